@@ -77,6 +77,7 @@ pub fn arrow_type(
         ast::DataType::Geometry(_) | ast::DataType::Geography(_) => {
             return Err(plan_datafusion_err!("GEOMETRY and GEOGRAPHY are not supported as types"));
         }
+        ast::DataType::Named(named) => return Err(plan_datafusion_err!("type \"{}\" does not exist", named.name)),
         ast::DataType::Array(item) => DataType::List(Arc::new(field(Field::LIST_FIELD_DEFAULT_NAME, item)?)),
         ast::DataType::Map(key, value) => {
             let sides = vec![field("key", key)?.with_nullable(false), field("value", value)?];

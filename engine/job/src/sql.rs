@@ -58,6 +58,8 @@ pub enum Language {
     DataFusion,
     /// Since version 2: that of Spark 4.
     Spark,
+    /// PostgreSQL's, on its port and in the views that are made there.
+    Postgres,
 }
 
 /// Why a text is not what it should be.
@@ -118,6 +120,7 @@ pub(crate) fn query_reads(language: Language, text: &str) -> Result<Vec<Referenc
     match language {
         Language::DataFusion => relations(query(text)?.as_ref()),
         Language::Spark => spark::reads(&lake_syntax::parse_query(text)?, text),
+        Language::Postgres => spark::reads(&lake_syntax::parse_postgres_query(text)?, text),
     }
 }
 
@@ -128,6 +131,9 @@ pub fn unnamed_columns(language: Language, text: &str) -> Vec<Unnamed> {
         Language::DataFusion => columns::unnamed_columns(text),
         Language::Spark => {
             lake_syntax::parse_query(text).map(|query| unnamed_columns_of(&query, text)).unwrap_or_default()
+        }
+        Language::Postgres => {
+            lake_syntax::parse_postgres_query(text).map(|query| unnamed_columns_of(&query, text)).unwrap_or_default()
         }
     }
 }
@@ -217,7 +223,7 @@ fn expect_end(parser: &mut Parser<'_>) -> Result<(), Problem> {
 /// What is wrong with the text.
 pub(crate) fn check_expression(language: Language, text: &str) -> Result<(), Problem> {
     match language {
-        Language::DataFusion => expression(text).map(|_| ()),
+        Language::DataFusion | Language::Postgres => expression(text).map(|_| ()),
         Language::Spark => spark::expression(text).map(|_| ()),
     }
 }
@@ -309,13 +315,14 @@ fn dialect(language: Language) -> &'static dyn Dialect {
     match language {
         Language::DataFusion => &DATAFUSION,
         Language::Spark => &spark_dialect::DIALECT,
+        Language::Postgres => &PostgreSqlDialect {},
     }
 }
 
 fn parser(language: Language, text: &str) -> Result<Parser<'static>, Problem> {
     let tokens = located_tokens(language, text)?;
     let tokens = match language {
-        Language::DataFusion => tokens,
+        Language::DataFusion | Language::Postgres => tokens,
         Language::Spark => older::in_names(tokens)?,
     };
     Ok(parser_of(language, tokens))
@@ -323,7 +330,7 @@ fn parser(language: Language, text: &str) -> Result<Parser<'static>, Problem> {
 
 fn parser_of(language: Language, tokens: Vec<TokenWithSpan>) -> Parser<'static> {
     let tokens = match language {
-        Language::DataFusion => unchained(dialect(language), tokens),
+        Language::DataFusion | Language::Postgres => unchained(dialect(language), tokens),
         Language::Spark => tokens,
     };
     Parser::new(dialect(language)).with_tokens_with_locations(stars::named(tokens))
@@ -331,12 +338,12 @@ fn parser_of(language: Language, tokens: Vec<TokenWithSpan>) -> Parser<'static> 
 
 fn located_tokens(language: Language, text: &str) -> Result<Vec<TokenWithSpan>, Problem> {
     let dialect = dialect(language);
-    let mut tokenizer = Tokenizer::new(dialect, text).with_unescape(language == Language::DataFusion);
+    let mut tokenizer = Tokenizer::new(dialect, text).with_unescape(language != Language::Spark);
     let tokens = tokenizer.tokenize_with_location();
     let tokens = tokens.map_err(|error| not_sql(lower_first(&error.message), error.location))?;
     depth::check(&tokens)?;
     Ok(match language {
-        Language::DataFusion => tokens,
+        Language::DataFusion | Language::Postgres => tokens,
         Language::Spark => numeric_names::join_numeric_names(spark_dialect::unescaped(tokens)),
     })
 }

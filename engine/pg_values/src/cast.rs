@@ -46,7 +46,11 @@ pub fn cast(value: &Value, to: &Type, modifier: Option<Modifier>, settings: &Set
     let converted = match (value, to) {
         (Value::Null, _) => return Ok(Value::Null),
         (Value::Array(items), Type::Array(element)) => {
-            return items.iter().map(|item| cast(item, element, modifier, settings)).collect::<Result<_>>().map(Value::Array);
+            return items
+                .iter()
+                .map(|item| cast(item, element, modifier, settings))
+                .collect::<Result<_>>()
+                .map(Value::Array);
         }
         (Value::Record(values), Type::Record(fields)) => {
             let pairs = values.iter().zip(fields);
@@ -54,7 +58,9 @@ pub fn cast(value: &Value, to: &Type, modifier: Option<Modifier>, settings: &Set
             return pairs.collect::<Result<_>>().map(Value::Record);
         }
         (Value::Char(text), Type::Text) => text.trim_end_matches(' ').into(),
-        (Value::Bool(value), Type::Text | Type::Char) => Value::parse(if *value { "true" } else { "false" }, to, settings)?,
+        (Value::Bool(value), Type::Text | Type::Char) => {
+            Value::parse(if *value { "true" } else { "false" }, to, settings)?
+        }
         (Value::Text(text) | Value::Char(text), Type::Interval) => datetime::parse_interval(text, modifier)?.into(),
         (Value::Text(text) | Value::Char(text), Type::Array(_)) => {
             return cast(&Value::parse(text, to, settings)?, to, modifier, settings);
@@ -72,7 +78,9 @@ pub fn cast(value: &Value, to: &Type, modifier: Option<Modifier>, settings: &Set
         _ => datetime::convert(value, to, settings)?,
     };
     match (converted, modifier) {
-        (Value::Numeric(number), Some(Modifier::Numeric { precision, scale })) => number.fit(precision, scale).map(Value::from),
+        (Value::Numeric(number), Some(Modifier::Numeric { precision, scale })) => {
+            number.fit(precision, scale).map(Value::from)
+        }
         (Value::Text(text), Some(Modifier::Length(length))) => Ok(Value::Text(text.chars().take(length).collect())),
         (Value::Char(text), Some(Modifier::Length(length))) => {
             Ok(Value::Char(text.chars().chain(std::iter::repeat(' ')).take(length).collect()))
@@ -111,7 +119,9 @@ impl Value {
     pub fn write(&self, settings: &Settings, out: &mut String) -> Result<()> {
         match self {
             Self::Null => {}
-            Self::Bool(_) | Self::Int(_) | Self::Float4(_) | Self::Float8(_) | Self::Numeric(_) => numbers::write(self, out),
+            Self::Bool(_) | Self::Int(_) | Self::Float4(_) | Self::Float8(_) | Self::Numeric(_) => {
+                numbers::write(self, out)
+            }
             Self::Text(text) | Self::Char(text) | Self::Json(text) | Self::Jsonb(text) => out.push_str(text),
             Self::Bytea(bytes) => strings::write_bytea(bytes, out),
             Self::Uuid(id) => strings::write_uuid(*id, out),

@@ -70,7 +70,8 @@ pub fn common_type(types: &[Type]) -> Option<Type> {
             (Type::Array(one), Type::Array(other)) => common_type(&[(**one).clone(), (**other).clone()])?.array(),
             (Type::Record(ones), Type::Record(others)) if ones.len() == others.len() => {
                 let fields = ones.iter().zip(others);
-                let fields = fields.map(|(one, other)| Some((one.0.clone(), common_type(&[one.1.clone(), other.1.clone()])?)));
+                let fields =
+                    fields.map(|(one, other)| Some((one.0.clone(), common_type(&[one.1.clone(), other.1.clone()])?)));
                 Type::Record(fields.collect::<Option<_>>()?)
             }
             _ if is_implicit(next, &common) && (is_preferred(&common) || !is_implicit(&common, next)) => continue,
@@ -96,7 +97,8 @@ fn keep_best(choices: &mut Vec<Choice>, score: impl Fn(&Choice) -> usize) {
 
 /// An untyped argument is a string if any function takes one there, or else of the preferred type of the only category.
 fn narrow_for_unknown(choices: &mut Vec<Choice>, at: usize) {
-    let wanted = |choice: &Choice| declared(choice).find(|(own, _)| *own == at).map_or(Type::Any, |found| found.1.clone());
+    let wanted =
+        |choice: &Choice| declared(choice).find(|(own, _)| *own == at).map_or(Type::Any, |found| found.1.clone());
     keep_best(choices, |choice| usize::from(wanted(choice).is_string()));
     let categories: Vec<Category> = choices.iter().map(|choice| category(&wanted(choice))).collect();
     if categories.iter().all(|own| Some(own) == categories.first()) {

@@ -52,11 +52,18 @@ pub enum ObjectKind {
 pub enum Modifier {
     /// Of `varchar` and `character`.
     Length(usize),
-    Numeric { precision: i32, scale: i32 },
+    Numeric {
+        precision: i32,
+        scale: i32,
+    },
     /// The digits of a second's fraction.
     Precision(u8),
     /// The last field of an interval, from 0 for YEAR to 5 for SECOND, and the first.
-    Fields { first: u8, last: u8, precision: Option<u8> },
+    Fields {
+        first: u8,
+        last: u8,
+        precision: Option<u8>,
+    },
 }
 
 /// The name in the catalogue, the name in SQL, and the type.
@@ -141,7 +148,9 @@ impl fmt::Display for Type {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Array(_) => write!(formatter, "{}[]", self.innermost()),
-            _ => formatter.write_str(NAMES.iter().find(|(.., known)| known == self).map_or(self.name(), |found| found.1)),
+            _ => {
+                formatter.write_str(NAMES.iter().find(|(.., known)| known == self).map_or(self.name(), |found| found.1))
+            }
         }
     }
 }

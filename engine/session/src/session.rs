@@ -124,7 +124,7 @@ pub fn session_in(
     moment: DateTime<Utc>,
 ) -> lake_engine_base::Result<SessionContext> {
     match language {
-        Language::DataFusion => Ok(SessionContext::new_with_state(
+        Language::DataFusion | Language::Postgres => Ok(SessionContext::new_with_state(
             clock_changes::resolved(builder(config, runtime, stores, moment)).build(),
         )),
         Language::Spark => spark_at(config, runtime, stores, moment, time_zone),

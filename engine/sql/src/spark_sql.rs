@@ -27,7 +27,7 @@ pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
     let (state, account) = (session.state(), Account::current());
     let plan = match language(&state) {
         Language::Spark => account.scope(Box::pin(resolve_job_query(&state, &lake_job::spark_query(text)?))).await?,
-        Language::DataFusion => account.scope(Box::pin(planner::query(&state, text))).await?,
+        Language::DataFusion | Language::Postgres => account.scope(Box::pin(planner::query(&state, text))).await?,
     };
     account.enter(|| PlanSize::measure(&plan, |_| None))?;
     session.execute_logical_plan(plan).await
@@ -40,7 +40,7 @@ pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
 pub fn expression(state: &SessionState, text: &str, schema: &DFSchema) -> Result<Expr> {
     match language(state) {
         Language::Spark => resolve_expression(state, &lake_job::spark_expression(text)?, schema),
-        Language::DataFusion => planner::expression(state, text, schema),
+        Language::DataFusion | Language::Postgres => planner::expression(state, text, schema),
     }
 }
 

@@ -21,6 +21,8 @@ impl ParseError {
     pub const SYNTAX: &str = "PARSE_SYNTAX_ERROR";
     /// The condition of a statement or clause that is not allowed where it stands.
     pub const MISPLACED: &str = "INVALID_STATEMENT_OR_CLAUSE";
+    /// The condition of a form that the dialect has, and Lake does not.
+    pub const UNSUPPORTED: &str = "UNSUPPORTED_FEATURE";
     /// The condition of a text without a statement.
     pub const EMPTY: &str = "PARSE_EMPTY_STATEMENT";
 

@@ -2,6 +2,8 @@
 //!
 //! It never fails: what is not closed becomes a token that no rule of the grammar takes.
 
+pub(crate) mod postgres;
+
 use crate::tree::{Position, Span};
 
 /// `>>` is two tokens, because it also closes two types.
@@ -9,6 +11,12 @@ const LONG_SYMBOLS: [&str; 11] = ["<=>", "<>", "<=", ">=", "!=", "==", "=>", "->
 const TYPE_SUFFIXES: [&str; 7] = ["", "BD", "D", "F", "L", "S", "Y"];
 /// Spark refuses `a = 1AND b`, but stored views may have it.
 const GLUED_KEYWORDS: [&str; 8] = ["AND", "AS", "ELSE", "END", "FROM", "OR", "THEN", "WHEN"];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    Spark,
+    Postgres,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -66,14 +74,17 @@ impl Position {
 }
 
 /// At most `limit` tokens of `text` from `start` on, and then [`Kind::End`].
-pub(crate) fn tokenize(text: &str, mut start: Position, limit: usize) -> Vec<Token<'_>> {
+pub(crate) fn tokenize(dialect: Dialect, text: &str, mut start: Position, limit: usize) -> Vec<Token<'_>> {
     let (mut tokens, mut open): (Vec<Token<'_>>, Vec<usize>) = (Vec::new(), Vec::new());
     let mut last_end = start;
     let mut rest = text.get(start.offset..).unwrap_or_default();
     while let Some(first) = rest.chars().next()
         && tokens.len() < limit
     {
-        let (kind, length) = scan(rest, first, &tokens);
+        let (kind, length) = match dialect {
+            Dialect::Spark => scan(rest, first, &tokens),
+            Dialect::Postgres => postgres::scan(rest, first),
+        };
         let (text, after) = rest.split_at(length);
         let span = Span { start, end: start.after(text) };
         (rest, start) = (after, span.end);

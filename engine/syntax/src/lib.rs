@@ -1,4 +1,4 @@
-//! The unresolved tree that Spark's SQL and data frames share, and the parser of that SQL. Pure.
+//! The unresolved tree that Spark's SQL, PostgreSQL's and data frames share, and the parser of both dialects. Pure.
 //!
 //! Never here: schemas, types of columns, functions. Those are the resolver's (`lake-engine-sql`).
 
@@ -18,6 +18,8 @@ mod walk;
 pub use self::error::ParseError;
 pub use self::intervals::{parse_calendar_interval, parse_interval};
 pub use self::literals::quote_name;
-pub use self::parser::{Parser, parse_data_type, parse_expression, parse_name, parse_query, parse_schema};
+pub use self::parser::{
+    Parser, SelectInto, parse_data_type, parse_expression, parse_name, parse_postgres_query, parse_query, parse_schema,
+};
 pub use self::statements::*;
 pub use self::tree::*;

@@ -276,6 +276,7 @@ macro_rules! children {
                     Expr::Binary { left: value, right: other, .. }
                     | Expr::Like { value, pattern: other, .. }
                     | Expr::AtTimeZone { value, zone: other }
+                    | Expr::Quantified { value, array: other, .. }
                     | Expr::Extract { value, key: other } => self.exprs.extend([value, other]),
                     Expr::Between { value, low, high } => self.exprs.extend([value, low, high]),
                     Expr::InList { value, list } => self.exprs.extend([value].into_iter().chain(list)),
@@ -289,7 +290,7 @@ macro_rules! children {
                     Expr::Row(fields) => self.exprs.extend(fields.$iter()),
                     Expr::Call(call) => self.call(call),
                     Expr::Subquery { kind, plan } => match kind {
-                        SubqueryKind::Scalar | SubqueryKind::Exists => self.plans.push(plan),
+                        SubqueryKind::Scalar | SubqueryKind::Exists | SubqueryKind::Array => self.plans.push(plan),
                         SubqueryKind::In(values) => self.add(plan, values),
                         SubqueryKind::Any { value, .. } | SubqueryKind::All { value, .. } => self.add(plan, [value]),
                     },

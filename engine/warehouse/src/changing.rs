@@ -143,7 +143,7 @@ impl Found {
                     ));
                 }
                 (query, Language::Spark) => typed_as_spark(&context, query, table.schema().fields(), change)?,
-                (query, Language::DataFusion) => typed(query, table.schema().fields())?,
+                (query, Language::DataFusion | Language::Postgres) => typed(query, table.schema().fields())?,
             };
             let decisions = decisions(query, table.schema().fields(), change, session.language)?;
             let decisions = fit_lengths(rounded(decisions, &context.state())?, &table)?;

@@ -345,7 +345,7 @@ impl Reading<'_> {
     /// The name of a column that is made: Spark keeps its spelling.
     pub(super) fn named(self, name: &Ident) -> String {
         match self.language {
-            Language::DataFusion => self.folded(name),
+            Language::DataFusion | Language::Postgres => self.folded(name),
             Language::Spark => name.value.clone(),
         }
     }

@@ -351,7 +351,7 @@ impl Warehouse {
             config = config.set_bool("datafusion.sql_parser.map_string_types_to_utf8view", false);
         }
         match language {
-            Language::DataFusion => {
+            Language::DataFusion | Language::Postgres => {
                 let config = config.set_str("datafusion.execution.time_zone", time_zone.unwrap_or("UTC"));
                 let checked = overflow::checked(builder(config, runtime, stores, Utc::now()));
                 Ok(SessionContext::new_with_state(clock_changes::resolved(checked).build()))

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use lake_syntax::{Expr, Expression, Literal, NodeId, ParseError, Plan, Query, TableVersion, Tree};
+use lake_syntax::{DataType, Expr, Expression, Literal, NodeId, ParseError, Plan, Query, TableVersion, Tree};
 use sqlparser::parser::ParserError;
 use sqlparser::tokenizer::Location;
 
@@ -43,6 +43,11 @@ pub fn as_of(tree: &Tree, version: &TableVersion) -> Option<AsOf> {
         TableVersion::Pin(name) => name.parse().ok().map(AsOf::Pin),
         TableVersion::Timestamp(time) => match &tree[*time] {
             Expr::Literal(Literal::String(value) | Literal::Typed { value, .. }) => AsOf::time(value),
+            // PostgreSQL's `TIMESTAMP '…'` is a cast.
+            Expr::Cast { value, data_type: DataType::Named(named), .. } => match (&tree[*value], named.name.as_str()) {
+                (Expr::Literal(Literal::String(value)), "date" | "timestamp" | "timestamptz") => AsOf::time(value),
+                _ => None,
+            },
             Expr::Literal(Literal::Timestamp(micros)) => Some(AsOf::Instant(*micros)),
             Expr::Literal(Literal::TimestampNtz(micros)) => Some(AsOf::Time(*micros)),
             _ => None,

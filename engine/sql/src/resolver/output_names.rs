@@ -89,6 +89,9 @@ impl Printer<'_, '_> {
                     replacement.map_or("dropfield()".to_owned(), |new| format!("WithField({})", self.text(new)));
                 format!("update_fields({}, {change})", self.text(*value))
             }
+            ast::Expr::Quantified { value, op, is_all, array } => {
+                format!("({} {op} {}({}))", self.text(*value), if *is_all { "ALL" } else { "ANY" }, self.text(*array))
+            }
             ast::Expr::Row(fields) => self.row(fields),
             ast::Expr::Call(call) => self.call(call),
             ast::Expr::Lambda { parameters, body } => {
@@ -100,6 +103,7 @@ impl Printer<'_, '_> {
             }
             ast::Expr::Subquery { kind, .. } => match kind {
                 SubqueryKind::Scalar => "scalarsubquery()".to_owned(),
+                SubqueryKind::Array => "array(listquery())".to_owned(),
                 SubqueryKind::Exists => "exists()".to_owned(),
                 SubqueryKind::In(values) if values.len() > 1 => format!("({} IN (listquery()))", self.row(values)),
                 SubqueryKind::In(values) => format!("({} IN (listquery()))", self.list(values)),

@@ -53,6 +53,7 @@ impl Resolver<'_> {
         let (value, op, quantifier) = match kind {
             ast::SubqueryKind::Scalar => return self.scalar_subquery(at, rows),
             ast::SubqueryKind::Exists => return Ok(Expr::Exists(Exists::new(self.intern_subquery(rows.plan), false))),
+            ast::SubqueryKind::Array => return Err(self.error(at, "UNSUPPORTED_FEATURE", "ARRAY takes no query")),
             ast::SubqueryKind::In(values) => {
                 let (value, _, keys) = self.subquery_operands(at, values, ast::BinaryOp::Eq, rows, scope)?;
                 return Ok(Expr::InSubquery(InSubquery::new(Box::new(value), keys, false)));

@@ -19,6 +19,11 @@ impl Parser<'_> {
         }
         let mut call = self.call(name)?;
         self.read_unit(&mut call);
+        self.call_clauses(start, call)
+    }
+
+    /// Adds a call, with what follows its brackets.
+    pub(super) fn call_clauses(&mut self, start: Position, mut call: Box<Call>) -> Result<ExprId> {
         if self.accept("WITHIN GROUP") {
             self.expect("( ORDER BY")?;
             call.within_group = self.sort_keys()?;
@@ -36,7 +41,7 @@ impl Parser<'_> {
 
     /// The brackets after the name of a function.
     pub(super) fn call(&mut self, mut qualifier: Vec<String>) -> Result<Box<Call>> {
-        let name = qualifier.pop().unwrap_or_default().to_lowercase();
+        let name = self.name_key(&qualifier.pop().unwrap_or_default());
         let mut call = Box::new(Call { qualifier, name, ..Call::default() });
         self.expect("(")?;
         call.is_distinct = self.accept_distinct();
@@ -58,13 +63,15 @@ impl Parser<'_> {
     }
 
     fn argument(&mut self, call: &mut Call) -> Result<()> {
-        if self.ahead(1).is("=>") {
+        if self.ahead(1).is_any(&["=>", ":="]) {
             let name = self.identifier()?;
             self.advance();
             call.named_arguments.push((name, self.argument_value()?));
         } else if !call.named_arguments.is_empty() {
             let error = self.expected("name => value after a named argument");
             return Err(ParseError { condition: "UNEXPECTED_POSITIONAL_ARGUMENT", ..error });
+        } else if self.is_postgres() && self.accept("VARIADIC") {
+            call.arguments.extend(self.variadic_arguments()?);
         } else if call.name == "struct" {
             call.arguments.push(self.named_expression()?);
         } else {

@@ -12,10 +12,13 @@ use crate::tree::{Literal, Position};
 const INVALID_INTERVAL: &str = "INVALID_INTERVAL_FORMAT";
 
 impl Parser<'_> {
-    /// One or more strings, which are joined.
+    /// One or more strings, which are joined. In PostgreSQL's SQL only a line break joins them.
     pub fn string(&mut self) -> Result<String> {
         if self.ahead(0).kind != Kind::String {
             return Err(self.expected("a string"));
+        }
+        if self.is_postgres() {
+            return self.postgres_quoted();
         }
         let mut value = literals::string(self.advance());
         while self.ahead(0).kind == Kind::String {

@@ -1,7 +1,7 @@
 //! The place of the parser among the tokens, and the tree that it builds. Pure.
 
 use crate::error::{ParseError, Result};
-use crate::lexer::{Kind, Token, tokenize};
+use crate::lexer::{Dialect, Kind, Token, tokenize};
 use crate::limits::{MAX_HEIGHT, check_size, too_complex};
 use crate::tree::{Call, Expr, ExprId, Literal, NodeId, Origin, Plan, PlanId, Position, Span, Transform, Tree};
 
@@ -16,12 +16,13 @@ pub(super) const COMMANDS: [&str; 20] = [
     "EXPLAIN", "GRANT", "INSERT", "MERGE", "SET", "SHOW", "TRUNCATE", "UPDATE", "USE",
 ];
 
-/// Reads Spark's SQL into a [`Tree`]. Grammars of statements are built from its rules.
+/// Reads Spark's SQL or PostgreSQL's into a [`Tree`]. Grammars of statements are built from its rules.
 ///
 /// An argument `words` has keywords in any case and symbols, with one space between them: `"IF NOT EXISTS"`, `"SET *"`.
 /// A rule that fails gives what it expected, and leaves the parser anywhere.
 #[derive(Debug)]
 pub struct Parser<'t> {
+    dialect: Dialect,
     pub(super) text: &'t str,
     pub(super) tokens: Vec<Token<'t>>,
     pub(super) next: usize,
@@ -29,6 +30,18 @@ pub struct Parser<'t> {
     pub(super) tree: Tree,
     /// Calls over a named window whose definition has not been read yet.
     pub(super) window_references: Vec<(ExprId, String, Position)>,
+    pub(super) into: Option<SelectInto>,
+}
+
+/// The new table of PostgreSQL's `SELECT … INTO`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SelectInto {
+    /// The parts of its name.
+    pub name: Vec<String>,
+    /// Whether it is `INTO TEMP`.
+    pub is_temporary: bool,
+    /// Where INTO stands.
+    pub position: Position,
 }
 
 impl<'t> Parser<'t> {
@@ -39,16 +52,41 @@ impl<'t> Parser<'t> {
 
     /// A parser at a byte of `text`. Positions count from the beginning of the text.
     pub fn starting_at(text: &'t str, offset: usize) -> Self {
-        Self::with_tokens(text, tokenize(text, Position::START.after(text.get(..offset).unwrap_or(text)), usize::MAX))
+        Self::with_tokens(Dialect::Spark, text, Position::START.after(text.get(..offset).unwrap_or(text)), usize::MAX)
+    }
+
+    /// A parser of PostgreSQL's SQL before the first token.
+    pub fn postgres(text: &'t str) -> Self {
+        Self::with_tokens(Dialect::Postgres, text, Position::START, usize::MAX)
     }
 
     /// A parser of the first few tokens, which say what kind of statement a long text is.
     pub fn head(text: &'t str) -> Self {
-        Self::with_tokens(text, tokenize(text, Position::START, HEAD_TOKENS))
+        Self::with_tokens(Dialect::Spark, text, Position::START, HEAD_TOKENS)
     }
 
-    fn with_tokens(text: &'t str, tokens: Vec<Token<'t>>) -> Self {
-        Self { text, tokens, next: 0, depth: 0, tree: Tree::default(), window_references: Vec::new() }
+    fn with_tokens(dialect: Dialect, text: &'t str, start: Position, limit: usize) -> Self {
+        let tokens = tokenize(dialect, text, start, limit);
+        Self {
+            dialect,
+            text,
+            tokens,
+            next: 0,
+            depth: 0,
+            tree: Tree::default(),
+            window_references: Vec::new(),
+            into: None,
+        }
+    }
+
+    /// Whether it reads PostgreSQL's SQL.
+    pub fn is_postgres(&self) -> bool {
+        self.dialect == Dialect::Postgres
+    }
+
+    /// The INTO of the query that was read. [`Self::expect_end`] refuses one that nobody has taken.
+    pub fn take_into(&mut self) -> Option<SelectInto> {
+        self.into.take()
     }
 
     /// The nodes that were read.
@@ -85,6 +123,9 @@ impl<'t> Parser<'t> {
 
     /// Reads the semicolons that end the text.
     pub fn expect_end(&mut self) -> Result<()> {
+        if let Some(into) = &self.into {
+            return Err(ParseError::new(into.position, ParseError::MISPLACED, "SELECT … INTO is not allowed here"));
+        }
         while self.accept(";") {}
         if self.ahead(0).is_any(&COMMANDS) || self.ahead(0).is_any(&["SELECT", "WITH"]) {
             let message = "expected one statement, found another one";
@@ -144,11 +185,19 @@ impl<'t> Parser<'t> {
             Kind::Unclosed if shown.starts_with('`') => {
                 (ParseError::SYNTAX, "unterminated name in backticks".to_owned())
             }
+            Kind::Unclosed if self.is_postgres() && shown.starts_with('"') => {
+                (ParseError::SYNTAX, "unterminated quoted identifier".to_owned())
+            }
             Kind::Unclosed => (ParseError::SYNTAX, "unterminated string literal".to_owned()),
             Kind::End => (ParseError::SYNTAX, format!("expected {what}, found the end of the text")),
             _ => (ParseError::SYNTAX, format!("expected {what}, found {shown}")),
         };
         ParseError::new(token.span.start, condition, message)
+    }
+
+    /// The refusal of what begins with the next token.
+    pub(super) fn unsupported(&self, message: &str) -> ParseError {
+        ParseError::new(self.position(), ParseError::UNSUPPORTED, message)
     }
 
     /// One or more of a rule, with commas between them.

@@ -11,12 +11,15 @@ impl Parser<'_> {
     /// `INT`, `MAP<STRING, ARRAY<DATE>>`.
     pub fn data_type(&mut self) -> Result<DataType> {
         self.nested(|parser| {
+            if parser.is_postgres() {
+                return parser.postgres_type();
+            }
             let element = parser.element_type()?;
             parser.array_suffixes(element)
         })
     }
 
-    fn element_type(&mut self) -> Result<DataType> {
+    pub(super) fn element_type(&mut self) -> Result<DataType> {
         if self.accept("ARRAY <") {
             let element = Box::new(self.data_type()?);
             return self.expect(">").map(|()| DataType::Array(element));

@@ -12,7 +12,18 @@ pub fn parse_query(text: &str) -> Result<Query> {
     if let Some(line) = Query::encoded_line(text) {
         return Query::decode(line);
     }
-    let mut parser = Parser::new(text);
+    whole_query(Parser::new(text))
+}
+
+/// The one query in `text`, which is PostgreSQL's SQL.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_postgres_query(text: &str) -> Result<Query> {
+    whole_query(Parser::postgres(text))
+}
+
+fn whole_query(mut parser: Parser<'_>) -> Result<Query> {
     while parser.accept(";") {}
     if parser.is_at_end() {
         return Err(ParseError::new(parser.position(), ParseError::EMPTY, "expected a SELECT, found no statement"));

@@ -5,7 +5,7 @@ use super::operators::Precedence;
 use crate::error::{ParseError, Result};
 use crate::tree::{Expr, ExprId, Join, JoinConstraint, JoinKind, Pivot, Plan, PlanId, Unpivot};
 
-const KINDS: [(&str, JoinKind); 14] = [
+pub(super) const KINDS: [(&str, JoinKind); 14] = [
     ("INNER", JoinKind::Inner),
     ("CROSS", JoinKind::Inner),
     ("LEFT SEMI", JoinKind::LeftSemi),
@@ -26,13 +26,19 @@ impl Parser<'_> {
     /// A table with its joins.
     pub fn relation(&mut self) -> Result<PlanId> {
         self.node(|parser| {
+            if parser.is_postgres() {
+                return parser.postgres_relation();
+            }
             let (first, _) = parser.join_operand()?;
             parser.extensions(first)
         })
     }
 
-    /// What follows FROM. As in Spark, a comma binds as tightly as JOIN.
+    /// What follows FROM. In Spark's SQL a comma binds as tightly as JOIN.
     pub fn relations(&mut self) -> Result<PlanId> {
+        if self.is_postgres() {
+            return self.postgres_relations();
+        }
         let (first, _) = self.join_operand()?;
         let mut left = self.extensions(first)?;
         while self.accept(",") {

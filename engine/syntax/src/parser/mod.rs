@@ -1,4 +1,4 @@
-//! The grammar of Spark's SQL, by recursive descent. Pure.
+//! The grammar of Spark's SQL and of PostgreSQL's, by recursive descent. Pure.
 //!
 //! Rules decide by looking ahead, and never read a nested part twice. Chains of operators, joins and pipes are loops. Few
 //! keywords are reserved, so a word is a keyword only where the tokens after it fit.
@@ -14,6 +14,7 @@ mod functions;
 mod joins;
 mod names;
 mod operators;
+mod postgres;
 mod primaries;
 mod queries;
 mod relations;
@@ -22,5 +23,5 @@ mod select;
 mod variables;
 mod windows;
 
-pub use self::cursor::Parser;
-pub use self::entry::{parse_data_type, parse_expression, parse_name, parse_query, parse_schema};
+pub use self::cursor::{Parser, SelectInto};
+pub use self::entry::{parse_data_type, parse_expression, parse_name, parse_postgres_query, parse_query, parse_schema};

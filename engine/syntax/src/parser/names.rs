@@ -79,7 +79,8 @@ impl Parser<'_> {
         if matches!(self.tree[value], Expr::Star(_)) || !(self.accept("AS") || self.is_at_column_alias()) {
             return Ok(value);
         }
-        let names = if self.is_at("(") { self.identifier_list()? } else { vec![self.identifier()?] };
+        let names =
+            if self.is_at("(") && !self.is_postgres() { self.identifier_list()? } else { vec![self.identifier()?] };
         Ok(self.add_expr(start, Expr::Alias { value, names, metadata: None }))
     }
 
@@ -96,13 +97,24 @@ impl Parser<'_> {
 
     /// Stored queries may have types after the names, which have no effect.
     pub(super) fn column_aliases(&mut self) -> Result<Vec<String>> {
+        if self.is_postgres() {
+            return self.postgres_column_aliases();
+        }
         self.tuple(|parser| {
             let name = parser.identifier()?;
             parser.primitive_type().map(|_| name)
         })
     }
 
+    /// What two names of CTEs, windows or functions have in common if they are the same.
+    pub(super) fn name_key(&self, name: &str) -> String {
+        if self.is_postgres() { name.to_owned() } else { name.to_lowercase() }
+    }
+
     pub(super) fn is_at_column_alias(&self) -> bool {
+        if self.is_postgres() {
+            return self.is_at_postgres_column_alias();
+        }
         let (token, next) = (self.ahead(0), self.ahead(1));
         match token.kind {
             Kind::Word if token.is("INSERT") => !next.is_any(&["INTO", "OVERWRITE"]),
@@ -114,6 +126,9 @@ impl Parser<'_> {
     }
 
     pub(super) fn is_at_table_alias(&self) -> bool {
+        if self.is_postgres() {
+            return self.is_at_postgres_table_alias();
+        }
         let (token, next) = (self.ahead(0), self.ahead(1));
         match token.kind {
             Kind::Word if token.is_any(&["PIVOT", "TABLESAMPLE", "UNPIVOT", "INSERT"]) => {
@@ -155,6 +170,9 @@ impl Parser<'_> {
     }
 
     pub(super) fn plain_identifier(&mut self) -> Result<String> {
+        if self.is_postgres() {
+            return self.postgres_identifier();
+        }
         match self.ahead(0).kind {
             Kind::Word => Ok(self.advance().to_owned()),
             Kind::String => Ok(literals::string(self.advance())),
@@ -168,7 +186,7 @@ impl Parser<'_> {
 
     /// One name, or those in `IDENTIFIER('a' || '.b')`.
     fn identifier_parts(&mut self) -> Result<Vec<String>> {
-        if self.ahead(2).kind != Kind::String || !self.accept("IDENTIFIER (") {
+        if self.is_postgres() || self.ahead(2).kind != Kind::String || !self.accept("IDENTIFIER (") {
             return Ok(vec![self.plain_identifier()?]);
         }
         let (position, mut name) = (self.position(), self.string()?);

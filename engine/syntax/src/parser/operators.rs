@@ -78,6 +78,9 @@ impl Parser<'_> {
 
     /// An expression whose operators bind more tightly than `floor`.
     pub(super) fn operand(&mut self, floor: Precedence) -> Result<ExprId> {
+        if self.is_postgres() {
+            return self.postgres_operand(floor);
+        }
         self.node(|parser| {
             let start = parser.position();
             let mut left = parser.prefixed()?;
@@ -144,7 +147,7 @@ impl Parser<'_> {
         }
     }
 
-    fn is_at_quantifier(&self) -> bool {
+    pub(super) fn is_at_quantifier(&self) -> bool {
         self.ahead(1).is("(") && self.ahead(0).is_any(&["ALL", "ANY", "SOME"])
     }
 
@@ -212,7 +215,7 @@ impl Parser<'_> {
     }
 
     /// What follows IS.
-    fn truth_test(&mut self, start: Position, value: ExprId) -> Result<ExprId> {
+    pub(super) fn truth_test(&mut self, start: Position, value: ExprId) -> Result<ExprId> {
         let is_negated = self.accept("NOT") || self.accept("!");
         if self.accept("NULL") || self.accept("UNKNOWN") {
             let op = if is_negated { UnaryOp::IsNotNull } else { UnaryOp::IsNull };
@@ -230,7 +233,7 @@ impl Parser<'_> {
     }
 
     /// What follows IN.
-    fn membership(&mut self, start: Position, value: ExprId) -> Result<ExprId> {
+    pub(super) fn membership(&mut self, start: Position, value: ExprId) -> Result<ExprId> {
         if !self.is_query_ahead(1) {
             let list = self.tuple(Self::expression)?;
             return Ok(self.add_expr(start, Expr::InList { value, list }));
@@ -281,7 +284,7 @@ impl Parser<'_> {
         }
     }
 
-    fn negate_if(&mut self, start: Position, is_negated: bool, value: ExprId) -> ExprId {
+    pub(super) fn negate_if(&mut self, start: Position, is_negated: bool, value: ExprId) -> ExprId {
         if is_negated { self.add_expr(start, Expr::Unary { op: UnaryOp::Not, value }) } else { value }
     }
 }

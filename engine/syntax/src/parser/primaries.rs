@@ -122,7 +122,7 @@ impl Parser<'_> {
         }
     }
 
-    fn case(&mut self, start: Position) -> Result<ExprId> {
+    pub(super) fn case(&mut self, start: Position) -> Result<ExprId> {
         self.expect("CASE")?;
         let operand = if self.is_at("WHEN") { None } else { Some(self.expression()?) };
         let mut branches = Vec::new();
@@ -138,9 +138,11 @@ impl Parser<'_> {
     }
 
     /// What follows `*`.
-    fn star(&mut self, start: Position, qualifier: Vec<String>) -> Result<ExprId> {
+    pub(super) fn star(&mut self, start: Position, qualifier: Vec<String>) -> Result<ExprId> {
         let mut star = Star { qualifier, ..Star::default() };
-        if self.is_at("EXCEPT (") && !self.is_query_ahead(2) {
+        if self.is_postgres() && self.accept("EXCLUDE") {
+            star.except = if self.is_at("(") { self.tuple(Self::name)? } else { vec![self.name()?] };
+        } else if self.is_at("EXCEPT (") && !self.is_query_ahead(2) {
             self.advance();
             star.except = self.tuple(Self::name)?;
         } else if self.ahead(1).is_name() && self.ahead(2).is_any(&[",", "FROM"]) && self.accept("EXCEPT") {
@@ -157,7 +159,7 @@ impl Parser<'_> {
     }
 
     /// `{d '2026-01-31'}` and `{fn upper(a)}`.
-    fn odbc_escape(&mut self, start: Position) -> Result<ExprId> {
+    pub(super) fn odbc_escape(&mut self, start: Position) -> Result<ExprId> {
         let types = [("{ d", DataType::Date), ("{ t", DataType::Time { precision: 6 }), ("{ ts", DataType::Timestamp)];
         let inner = if let Some((_, data_type)) = types.into_iter().find(|(words, _)| self.accept(words)) {
             let value = self.string()?;

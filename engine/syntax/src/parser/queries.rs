@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::cursor::{COMMANDS, Parser};
 use super::select::QueryTerm;
 use crate::error::{ParseError, Result};
-use crate::lexer::Kind;
+use crate::lexer::{Kind, Token};
 use crate::tree::{ColumnMatching, Cte, ExprId, Order, Plan, PlanId, SetOperator, SortKey, Transform};
 
 const UNIONS: [(&str, SetOperator); 3] =
@@ -72,14 +72,16 @@ impl Parser<'_> {
         let mut names = BTreeSet::new();
         let ctes = self.list(|parser| {
             let (start, name) = (parser.position(), parser.identifier()?);
-            if !names.insert(name.to_lowercase()) {
+            if !names.insert(parser.name_key(&name)) {
                 return Err(ParseError::new(start, "DUPLICATED_CTE_NAMES", format!("WITH has two queries '{name}'")));
             }
             let has_columns = parser.is_at("(") && !parser.is_query_ahead(1);
             let columns = if has_columns { parser.column_aliases()? } else { Vec::new() };
             let max_depth = parser.clause("MAX RECURSION LEVEL", Self::integer)?;
             parser.accept("AS");
-            Ok(Cte { name, columns, plan: parser.parenthesized(Self::query)?, max_depth })
+            let plan =
+                if parser.is_postgres() { parser.postgres_cte_body()? } else { parser.parenthesized(Self::query)? };
+            Ok(Cte { name, columns, plan, max_depth })
         })?;
         Ok((ctes, is_recursive))
     }
@@ -87,21 +89,34 @@ impl Parser<'_> {
     /// Whether a query is next, perhaps in brackets.
     pub fn is_at_query(&self) -> bool {
         let brackets = self.tokens[self.next..].iter().take_while(|token| token.is("(")).count();
-        self.is_query_ahead(brackets) || self.ahead(0).is_any(&["FROM", "SELECT", "VALUES", "WITH"])
+        self.is_query_ahead(brackets)
+            || self.ahead(0).is_any(&["SELECT", "VALUES", "WITH"])
+            || (self.is_at("FROM") && !self.is_postgres())
     }
 
     /// Whether a query begins at this distance: `(SELECT 1) UNION …` is one, and `(SELECT 1) + 1` is none.
     pub(super) fn is_query_ahead(&self, mut distance: usize) -> bool {
-        while self.ahead(distance).is("(") && self.after_brackets(distance).is_any(&AFTER_QUERY) {
+        let continues =
+            |next: &Token<'_>| next.is_any(&AFTER_QUERY) || (self.is_postgres() && next.is_any(&["FETCH", "FOR"]));
+        while self.ahead(distance).is("(") && continues(self.after_brackets(distance)) {
             distance += 1;
         }
         let word = self.ahead(distance);
+        if self.is_postgres() {
+            let next = self.ahead(distance + 1);
+            return word.is("SELECT")
+                || (word.is_any(&["TABLE", "WITH"]) && next.is_name())
+                || (word.is("VALUES") && next.is_any(&["(", "ROW"]));
+        }
         (word.is("SELECT") && !self.ahead(distance + 1).is_any(&[",", ")"]))
             || (word.is_any(&["FROM", "TABLE", "VALUES", "WITH"]) && self.is_operand_ahead(distance + 1))
     }
 
     /// Whether `|>` is next, or a `|` before what cannot be the operand of a bitwise OR.
     pub(super) fn is_at_pipe(&self) -> bool {
+        if self.is_postgres() {
+            return false;
+        }
         if !self.is_at("|") {
             return self.is_at("|>");
         }
@@ -150,11 +165,11 @@ impl Parser<'_> {
     fn query_primary(&mut self) -> Result<QueryTerm> {
         let plan = if self.is_at("SELECT") {
             return self.select(None);
-        } else if self.accept("FROM") {
+        } else if !self.is_postgres() && self.accept("FROM") {
             let source = self.relations()?;
             return if self.is_at("SELECT") { self.selects_of(source) } else { Ok(source.into()) };
         } else if self.accept("TABLE") {
-            self.table()
+            if self.is_postgres() { self.postgres_table() } else { self.table() }
         } else if self.is_at("VALUES") {
             self.values()
         } else if self.is_at("(") {
@@ -207,6 +222,9 @@ impl Parser<'_> {
     }
 
     fn limit(&mut self, input: PlanId) -> Result<PlanId> {
+        if self.is_postgres() {
+            return self.postgres_limit(input);
+        }
         let start = self.position();
         let early_offset = self.offset()?;
         let limit = if self.accept("LIMIT ALL") { None } else { self.clause("LIMIT", Self::expression)? };
@@ -219,7 +237,7 @@ impl Parser<'_> {
         Ok(if offset.or(limit).is_some() { self.add_plan(start, Plan::Limit { input, offset, limit }) } else { input })
     }
 
-    fn offset(&mut self) -> Result<Option<ExprId>> {
+    pub(super) fn offset(&mut self) -> Result<Option<ExprId>> {
         self.clause("OFFSET", |parser| {
             let count = parser.expression()?;
             parser.choose(&[("ROW", ()), ("ROWS", ())]);

@@ -11,6 +11,9 @@ impl Parser<'_> {
     /// One table, function or subquery with its alias.
     pub fn relation_primary(&mut self) -> Result<PlanId> {
         self.node(|parser| {
+            if parser.is_postgres() {
+                return parser.postgres_relation_primary();
+            }
             let start = parser.position();
             if parser.is_at("VALUES") && (parser.is_operand_ahead(1) || parser.ahead(1).is("-")) {
                 return parser.values();
@@ -129,6 +132,9 @@ impl Parser<'_> {
 
     /// `VALUES (1, 'a'), (2, 'b') AS t(id, name)`.
     pub(super) fn values(&mut self) -> Result<PlanId> {
+        if self.is_postgres() {
+            return self.postgres_values();
+        }
         let start = self.position();
         self.expect("VALUES")?;
         let is_bare = !self.is_at("(");
@@ -197,7 +203,7 @@ impl Parser<'_> {
     }
 
     /// The closing bracket, and the seed after it.
-    fn sample_end(&mut self) -> Result<Option<i64>> {
+    pub(super) fn sample_end(&mut self) -> Result<Option<i64>> {
         self.expect(")")?;
         self.clause("REPEATABLE", |parser| parser.parenthesized(Self::integer))
     }

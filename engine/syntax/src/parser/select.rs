@@ -3,7 +3,7 @@
 use super::cursor::Parser;
 use super::windows::NamedWindows;
 use crate::error::{ParseError, Result};
-use crate::lexer::{Kind, tokenize};
+use crate::lexer::{Dialect, Kind, tokenize};
 use crate::tree::{Expr, ExprId, Grouping, GroupingElement, Literal, Plan, PlanId, Position, Select, Transform};
 
 /// A query before its ORDER BY.
@@ -30,7 +30,7 @@ impl Parser<'_> {
             None => self.accept_distinct().then(Vec::new),
             keys => keys,
         };
-        let items = self.list(Self::named_expression)?;
+        let items = if self.is_postgres() { self.postgres_items()? } else { self.list(Self::named_expression)? };
         let input = self.select_input(source)?;
         let mut select = Box::new(Select { distinct, ..Select::new(input, items) });
         select.grouping = self.clause("GROUP BY", |parser| parser.grouping(Self::expression))?;
@@ -47,7 +47,9 @@ impl Parser<'_> {
 
     fn select_input(&mut self, source: Option<PlanId>) -> Result<PlanId> {
         let start = self.position();
-        if self.accept("INTO") {
+        if self.is_postgres() {
+            self.select_into()?;
+        } else if self.accept("INTO") {
             let message = "expected a SELECT without INTO: the step's table is filled by its rows";
             return Err(ParseError::new(self.position(), ParseError::MISPLACED, message));
         }
@@ -89,6 +91,9 @@ impl Parser<'_> {
 
     /// What follows GROUP BY.
     fn grouping(&mut self, key: fn(&mut Self) -> Result<ExprId>) -> Result<Grouping> {
+        if self.is_postgres() {
+            return self.postgres_grouping();
+        }
         let mut keys = Vec::new();
         let mut elements = self.list(|parser| {
             if let Some(element) = parser.grouping_analytics()? {
@@ -117,7 +122,7 @@ impl Parser<'_> {
     }
 
     /// ROLLUP, CUBE, GROUPING SETS or `()`, if one is next.
-    fn grouping_analytics(&mut self) -> Result<Option<GroupingElement>> {
+    pub(super) fn grouping_analytics(&mut self) -> Result<Option<GroupingElement>> {
         let has_list = self.ahead(1).is("(");
         Ok(Some(if has_list && self.accept("ROLLUP") {
             GroupingElement::Rollup(self.tuple(Self::grouping_set)?)
@@ -135,7 +140,7 @@ impl Parser<'_> {
         }))
     }
 
-    fn grouping_set(&mut self) -> Result<Vec<ExprId>> {
+    pub(super) fn grouping_set(&mut self) -> Result<Vec<ExprId>> {
         if self.accept("( )") {
             return Ok(Vec::new());
         }
@@ -151,7 +156,8 @@ impl Parser<'_> {
         let mut hints = Vec::new();
         while self.ahead(0).kind == Kind::Hint {
             let (text, span, after) = (self.text, self.ahead(0).span, self.next + 1);
-            let inner = tokenize(&text[..span.end.offset - "*/".len()], span.start.after("/*+"), usize::MAX);
+            let inner =
+                tokenize(Dialect::Spark, &text[..span.end.offset - "*/".len()], span.start.after("/*+"), usize::MAX);
             let outer = std::mem::replace(&mut self.tokens, inner);
             self.next = 0;
             while let (start, Ok(hint)) = (self.position(), self.hint()) {

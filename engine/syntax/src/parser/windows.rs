@@ -7,7 +7,7 @@ use super::operators::Precedence;
 use crate::error::{ParseError, Result};
 use crate::tree::{Call, Expr, ExprId, FrameBound, FrameUnits, Position, SortKey, Window, WindowFrame};
 
-/// By their names in lower case.
+/// By [`Parser::name_key`].
 pub(super) type NamedWindows = BTreeMap<String, Window>;
 
 /// The name of a window that another one is based on.
@@ -20,6 +20,9 @@ impl Parser<'_> {
     pub(super) fn sort_keys(&mut self) -> Result<Vec<SortKey>> {
         self.list(|parser| {
             let value = parser.expression()?;
+            if parser.is_postgres() {
+                return parser.postgres_sort_key(value);
+            }
             let is_ascending = parser.choose(&[("ASC", true), ("DESC", false)]).unwrap_or(true);
             let nulls_first = parser.choose(&[("NULLS FIRST", true), ("NULLS LAST", false)]);
             Ok(SortKey { value, is_ascending, nulls_first })
@@ -53,9 +56,9 @@ impl Parser<'_> {
         definitions.sort_by_key(|(_, _, (base, _))| base.is_some());
         for (position, name, (base, mut window)) in definitions {
             if let Some((position, base)) = base {
-                inherit(&mut window, windows.get(&base.to_lowercase()).ok_or_else(|| missing(position, &base))?);
+                inherit(&mut window, windows.get(&self.name_key(&base)).ok_or_else(|| missing(position, &base))?);
             }
-            if windows.insert(name.to_lowercase(), window).is_some() {
+            if windows.insert(self.name_key(&name), window).is_some() {
                 let condition = "INVALID_SQL_SYNTAX.REPETITIVE_WINDOW_DEFINITION";
                 return Err(ParseError::new(position, condition, format!("there are two windows '{name}'")));
             }
@@ -66,7 +69,7 @@ impl Parser<'_> {
     /// Gives their definitions to the references from the `first` on.
     pub(super) fn bind_windows(&mut self, first: usize, windows: &NamedWindows) {
         for (id, name, position) in self.window_references.split_off(first) {
-            match (windows.get(&name.to_lowercase()), &mut self.tree[id]) {
+            match (windows.get(&self.name_key(&name)), &mut self.tree[id]) {
                 (Some(base), Expr::Call(call)) => inherit(call.window.get_or_insert_default(), base),
                 _ => self.window_references.push((id, name, position)),
             }
@@ -97,6 +100,9 @@ impl Parser<'_> {
             let end =
                 if has_end { self.expect("AND").and_then(|()| self.frame_bound())? } else { FrameBound::CurrentRow };
             window.frame = Some(WindowFrame { units, start, end });
+            if self.is_postgres() {
+                self.frame_exclusion()?;
+            }
         }
         self.expect(")").map(|()| (base, window))
     }

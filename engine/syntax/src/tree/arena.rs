@@ -36,6 +36,8 @@ pub struct Tree {
     /// By the nodes that call them. They are linked just before a tree is resolved, and are not grafted or encoded.
     #[serde(skip)]
     pub(crate) functions: BTreeMap<NodeId, Function>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) locks_rows: bool,
 }
 
 /// A node of either kind.
@@ -63,6 +65,11 @@ impl Tree {
     /// The function written in SQL that a node calls.
     pub fn function(&self, call: NodeId) -> Option<&Function> {
         self.functions.get(&call)
+    }
+
+    /// Whether a query in PostgreSQL's SQL has FOR UPDATE or FOR SHARE.
+    pub fn locks_rows(&self) -> bool {
+        self.locks_rows
     }
 
     /// Where a node was written.

@@ -1,4 +1,4 @@
-//! Spark's types and literals. Pure.
+//! Types and literals. Pure.
 #![expect(missing_docs, reason = "most nodes are named as in the grammar")]
 
 use serde::{Deserialize, Serialize};
@@ -42,6 +42,30 @@ pub enum DataType {
     Array(Box<DataType>),
     Map(Box<DataType>, Box<DataType>),
     Struct(Vec<StructField>),
+    /// A type in PostgreSQL's SQL.
+    Named(Box<NamedType>),
+}
+
+/// `numeric(10, 2)`, `interval day to second(3)`.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct NamedType {
+    /// As in PostgreSQL's catalogue: `int4`, `bpchar`, `timestamptz`. An unknown name is as it is written.
+    pub name: String,
+    pub modifiers: Vec<i32>,
+    pub fields: Option<IntervalFields>,
+}
+
+impl NamedType {
+    /// One without modifiers.
+    pub fn new(name: &str) -> Self {
+        Self { name: name.to_owned(), modifiers: Vec::new(), fields: None }
+    }
+}
+
+impl From<NamedType> for DataType {
+    fn from(named: NamedType) -> Self {
+        Self::Named(Box::new(named))
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

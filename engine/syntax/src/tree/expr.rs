@@ -97,6 +97,13 @@ pub enum Expr {
         kind: SubqueryKind,
         plan: PlanId,
     },
+    /// PostgreSQL's `value op ANY (array)` or `ALL`. The operator is a symbol: `<>`, or `~~` for LIKE.
+    Quantified {
+        value: ExprId,
+        op: String,
+        is_all: bool,
+        array: ExprId,
+    },
 }
 
 /// `t.* EXCEPT (a, s.b)`.
@@ -173,6 +180,8 @@ pub enum SubqueryKind {
         value: ExprId,
         op: BinaryOp,
     },
+    /// PostgreSQL's `ARRAY(SELECT …)`.
+    Array,
 }
 
 /// The call of a function of any kind.
@@ -180,7 +189,7 @@ pub enum SubqueryKind {
 pub struct Call {
     /// The catalogue and schema, as far as they are written.
     pub qualifier: Vec<String>,
-    /// In lower case.
+    /// In lower case, unless it has quotes in PostgreSQL's SQL. There an operator is a call, too, named by its symbol.
     pub name: String,
     pub arguments: Vec<ExprId>,
     /// `name => value`.
@@ -194,6 +203,9 @@ pub struct Call {
     pub filter: Option<ExprId>,
     /// A named window is replaced by its definition.
     pub window: Option<Window>,
+    /// `WITH ORDINALITY` after a function in FROM.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_ordinality: bool,
 }
 
 impl Call {

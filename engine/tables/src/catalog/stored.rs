@@ -328,6 +328,7 @@ const fn dialect(language: Language) -> &'static str {
     match language {
         Language::DataFusion => "datafusion",
         Language::Spark => "spark",
+        Language::Postgres => "postgres",
     }
 }
 
@@ -335,6 +336,7 @@ fn language_of(dialect: Option<&str>, view: &TableName) -> Result<Language> {
     match dialect {
         Some("datafusion") => Ok(Language::DataFusion),
         Some("spark") => Ok(Language::Spark),
+        Some("postgres") => Ok(Language::Postgres),
         other => Err(damaged(&format!("view {view} is in the language {}", other.unwrap_or("NULL")))),
     }
 }

@@ -37,7 +37,7 @@ impl<'a> Cursor<'a> {
     pub(super) fn new(reading: Reading<'a>, text: &'a str) -> Result<Self> {
         let tokens = match reading.language {
             Language::Spark => Tokens::Spark(Box::new(ast::Parser::new(text))),
-            language @ Language::DataFusion => {
+            language @ (Language::DataFusion | Language::Postgres) => {
                 Tokens::Postgres(Box::new(lake_job::statement_parser(language, text).map_err(syntax)?))
             }
         };

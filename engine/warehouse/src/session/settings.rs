@@ -40,7 +40,7 @@ impl Session {
         }
         let shared = self.context.state_ref();
         match self.language {
-            Language::DataFusion => {
+            Language::DataFusion | Language::Postgres => {
                 shared.write().config_mut().options_mut().execution.time_zone = Some(zone.to_owned());
             }
             Language::Spark => self.replace_planners(Some(zone), self.eval_mode())?,

@@ -87,6 +87,7 @@ impl Resolver<'_> {
             ast::Expr::Extract { value, key } => {
                 self.resolve_each([*value, *key], scope).and_then(|[value, key]| self.extract(at, value, key))
             }
+            ast::Expr::Quantified { .. } => Err(self.error(at, "UNSUPPORTED_FEATURE", "ANY and ALL take a query")),
             ast::Expr::VariantPath { value, path } => self.variant_path(at, *value, path, scope),
             ast::Expr::UpdateField { value, path, replacement } => {
                 self.update_field(at, *value, path, *replacement, scope)
