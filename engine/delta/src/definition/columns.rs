@@ -92,6 +92,17 @@ impl TableDefinition {
         Ok(())
     }
 
+    /// Gives a column the type of `field`. The caller writes all files anew.
+    ///
+    /// # Errors
+    /// As [`Self::move_column`]; also for a type that a table cannot have.
+    pub fn set_type(&mut self, path: &[String], field: Field) -> Result<()> {
+        let typed = Self::new(&Schema::new(vec![field]))?.fields;
+        let data_type = typed.first().and_then(|field| field.get("type")).cloned().unwrap_or_default();
+        let (siblings, at) = self.find(path)?;
+        siblings.get_mut(at).map_or(Ok(()), |field| set(field, "type", data_type))
+    }
+
     /// Says whether a column takes NULL. The caller knows that its rows agree.
     ///
     /// # Errors
