@@ -15,6 +15,7 @@ mod overloads;
 mod registry;
 mod signature;
 mod sort_key;
+mod sql_forms;
 mod strings;
 mod types;
 mod value;

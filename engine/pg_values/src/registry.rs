@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use crate::function::Function;
-use crate::{arrays, datetime, json, numbers, sort_key, strings};
+use crate::{arrays, datetime, json, numbers, sql_forms, strings};
 
 static FUNCTIONS: LazyLock<BTreeMap<&'static str, Vec<Function>>> = LazyLock::new(|| {
     let families = [
@@ -13,7 +13,7 @@ static FUNCTIONS: LazyLock<BTreeMap<&'static str, Vec<Function>>> = LazyLock::ne
         datetime::functions(),
         json::functions(),
         arrays::functions(),
-        sort_key::functions(),
+        sql_forms::functions(),
     ];
     let mut by_name: BTreeMap<&str, Vec<Function>> = BTreeMap::new();
     for function in families.into_iter().flatten() {

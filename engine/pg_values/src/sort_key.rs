@@ -1,7 +1,6 @@
 //! SQL's order and equality of values, as bytes. Pure.
 
 use crate::error::Result;
-use crate::function::Function;
 use crate::json;
 use crate::value::Value;
 
@@ -41,10 +40,6 @@ impl Value {
         }
         Ok(())
     }
-}
-
-pub(crate) fn functions() -> Vec<Function> {
-    vec![Function::new("_sort_key(any) -> bytea", |call| call.value(0).sort_key().map(Value::Bytea))]
 }
 
 pub(crate) fn write_bytes(bytes: &[u8], key: &mut Vec<u8>) {

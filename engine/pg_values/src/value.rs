@@ -58,4 +58,15 @@ impl Value {
     pub fn is_null(&self) -> bool {
         matches!(self, Self::Null)
     }
+
+    /// About the memory that it holds besides itself.
+    pub fn heap_bytes(&self) -> usize {
+        match self {
+            Self::Text(text) | Self::Char(text) | Self::Json(text) | Self::Jsonb(text) => text.len(),
+            Self::Bytea(bytes) => bytes.len(),
+            Self::Array(items) => items.iter().map(|item| size_of::<Self>() + item.heap_bytes()).sum(),
+            Self::Record(fields) => fields.iter().map(|(_, value)| size_of::<Self>() + value.heap_bytes()).sum(),
+            _ => 0,
+        }
+    }
 }

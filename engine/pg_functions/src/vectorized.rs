@@ -1,0 +1,66 @@
+//! Frequent operators and casts over whole arrays. Each gives `None` for a batch with a rare value, which then goes row by row. Pure.
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, Float64Array};
+use arrow::buffer::NullBuffer;
+use arrow::compute::cast_with_options;
+use arrow::datatypes::{DataType, Date32Type, Decimal128Type, Float64Type, TimeUnit, TimestampMicrosecondType};
+use lake_engine_base::zone::{MICROS_PER_DAY, day_of};
+
+use crate::read::STRICT;
+use crate::types::UNCONSTRAINED_NUMERIC;
+
+/// Days from 1970 within which a date is a timestamp.
+const MAX_DAYS: i32 = 2_000_000;
+/// Integers and powers of ten that a double holds exactly, so that their quotient is rounded once.
+const MAX_EXACT_INTEGER: u128 = 1 << 53;
+const MAX_EXACT_SCALE: i8 = 22;
+
+/// `+`, `-`, `*` and `/` of doubles, unless a result overflows or underflows.
+pub(crate) fn float_operation(symbol: &str, left: &dyn Array, right: &dyn Array) -> Option<ArrayRef> {
+    let (left, right) = (left.as_primitive_opt::<Float64Type>()?, right.as_primitive_opt::<Float64Type>()?);
+    let pairs = || left.values().iter().zip(right.values());
+    let results: Vec<f64> = match symbol {
+        "+" => pairs().map(|(one, other)| one + other).collect(),
+        "-" => pairs().map(|(one, other)| one - other).collect(),
+        "*" => pairs().map(|(one, other)| one * other).collect(),
+        "/" => pairs().map(|(one, other)| one / other).collect(),
+        _ => return None,
+    };
+    let (nulls, is_sum) = (NullBuffer::union(left.nulls(), right.nulls()), matches!(symbol, "+" | "-"));
+    let are_usual = results.iter().zip(pairs()).enumerate().all(|(row, (result, (one, other)))| {
+        (result.is_finite() && (is_sum || *result != 0.0 || *one == 0.0 || *other == 0.0))
+            || nulls.as_ref().is_some_and(|nulls| nulls.is_null(row))
+    });
+    are_usual.then(|| Arc::new(Float64Array::new(results.into(), nulls)) as ArrayRef)
+}
+
+/// A cast whose modifier is all in `to`.
+pub(crate) fn cast(values: &dyn Array, to: &DataType, is_utc: bool) -> Option<ArrayRef> {
+    let by_arrow = || cast_with_options(values, to, &STRICT).ok();
+    match (values.data_type(), to) {
+        (from, _) if from.is_integer() && (to.is_numeric() || *to == DataType::Utf8) => by_arrow(),
+        (DataType::Decimal128(..), DataType::Decimal128(..)) => by_arrow(),
+        (from @ DataType::Decimal128(_, 0..=MAX_EXACT_SCALE), DataType::Float64) if *from != UNCONSTRAINED_NUMERIC => {
+            let digits = values.as_primitive::<Decimal128Type>().values();
+            digits.iter().all(|digits| digits.unsigned_abs() <= MAX_EXACT_INTEGER).then(by_arrow)?
+        }
+        (DataType::Date32, DataType::Timestamp(TimeUnit::Microsecond, zone)) if zone.is_none() || is_utc => {
+            let days = values.as_primitive::<Date32Type>();
+            days.values().iter().all(|day| (-MAX_DAYS..MAX_DAYS).contains(day)).then(|| {
+                let micros = days.unary::<_, TimestampMicrosecondType>(|day| i64::from(day) * MICROS_PER_DAY);
+                Arc::new(micros.with_timezone_opt(zone.clone())) as ArrayRef
+            })
+        }
+        (DataType::Timestamp(TimeUnit::Microsecond, zone), DataType::Date32) if zone.is_none() || is_utc => {
+            let micros = values.as_primitive::<TimestampMicrosecondType>();
+            let are_finite = micros.values().iter().all(|micros| !matches!(*micros, i64::MIN | i64::MAX));
+            are_finite.then(|| Arc::new(micros.unary::<_, Date32Type>(day_of)) as ArrayRef)
+        }
+        (DataType::Timestamp(TimeUnit::Microsecond, _), DataType::Timestamp(TimeUnit::Microsecond, zone)) if is_utc => {
+            Some(Arc::new(values.as_primitive::<TimestampMicrosecondType>().clone().with_timezone_opt(zone.clone())))
+        }
+        _ => None,
+    }
+}
