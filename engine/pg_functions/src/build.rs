@@ -32,6 +32,7 @@ pub fn to_scalar(value: Value, to: &DataType) -> Result<ScalarValue> {
     match (value, to) {
         (Value::Null, _) => ScalarValue::try_from(to),
         (Value::Text(text), DataType::Utf8) => Ok(ScalarValue::Utf8(Some(text))),
+        (Value::Int(number), DataType::Int64) => Ok(number.into()),
         (value, _) => ScalarValue::try_from_array(&build_array(vec![value], to)?, 0),
     }
 }
@@ -140,7 +141,8 @@ fn micros(value: &Value) -> Converted<i64> {
 
 fn interval(value: &Value) -> Converted<IntervalMonthDayNano> {
     let Value::Interval(own) = value else { return Err(mismatch(value)) };
-    let too_long = || Error::new("22008", "interval out of range: its hours may be at most 292 years; write them as days");
+    let too_long =
+        || Error::new("22008", "interval out of range: its hours may be at most 292 years; write them as days");
     Ok(IntervalMonthDayNano::new(own.months, own.days, own.micros.checked_mul(1000).ok_or_else(too_long)?))
 }
 
@@ -157,7 +159,8 @@ fn strings(values: Vec<Value>) -> Result<ArrayRef> {
 }
 
 fn binaries(values: &[Value]) -> Result<ArrayRef> {
-    let bytes = each(values, |value| if let Value::Bytea(own) = value { Ok(own.as_slice()) } else { Err(mismatch(value)) });
+    let bytes =
+        each(values, |value| if let Value::Bytea(own) = value { Ok(own.as_slice()) } else { Err(mismatch(value)) });
     let bytes = bytes.collect::<Result<Vec<_>>>()?;
     check_length(bytes.iter().flatten().map(|own| own.len()).sum())?;
     Ok(Arc::new(BinaryArray::from(bytes)))
@@ -208,7 +211,9 @@ fn check_length(length: usize) -> Result<()> {
 
 fn mismatch(value: &Value) -> Error {
     match value {
-        Value::Array(_) => Error::unsupported("the array has more dimensions than its type: write the type as in int[][]"),
+        Value::Array(_) => {
+            Error::unsupported("the array has more dimensions than its type: write the type as in int[][]")
+        }
         _ => Error::new("XX000", "a value has another type than its column"),
     }
 }

@@ -6,9 +6,10 @@ use lake_pg_values::Error;
 
 /// Any other state is reported as the first one of its class.
 const STATES: [&str; 42] = [
-    "0A000", "21000", "22000", "22001", "22003", "22004", "22007", "22008", "22009", "2200C", "22011", "22012", "22013", "22014",
-    "22015", "22016", "2201B", "2201E", "2201F", "2201G", "2201W", "2201X", "22021", "22023", "22025", "2202E", "22030", "22P02",
-    "22P05", "3F000", "42000", "42601", "42702", "42703", "42704", "42725", "42804", "42846", "42883", "42P01", "54000", "XX000",
+    "0A000", "21000", "22000", "22001", "22003", "22004", "22007", "22008", "22009", "2200C", "22011", "22012",
+    "22013", "22014", "22015", "22016", "2201B", "2201E", "2201F", "2201G", "2201W", "2201X", "22021", "22023",
+    "22025", "2202E", "22030", "22P02", "22P05", "3F000", "42000", "42601", "42702", "42703", "42704", "42725",
+    "42804", "42846", "42883", "42P01", "54000", "XX000",
 ];
 
 /// The error of a value as that of a query.
@@ -25,7 +26,8 @@ pub fn engine_error(error: Error) -> DataFusionError {
 /// The SQLSTATE that a message ends with, and the message without it.
 pub fn sql_state(message: &str) -> Option<(&'static str, &str)> {
     let (rest, state) = message.strip_suffix(']')?.rsplit_once(" [")?;
-    let class = state.get(..2).filter(|_| state.len() == 5 && state.bytes().all(|byte| byte.is_ascii_alphanumeric()))?;
+    let class =
+        state.get(..2).filter(|_| state.len() == 5 && state.bytes().all(|byte| byte.is_ascii_alphanumeric()))?;
     let known = STATES.into_iter().find(|known| *known == state);
     Some((known.or_else(|| STATES.into_iter().find(|known| known.starts_with(class)))?, rest))
 }

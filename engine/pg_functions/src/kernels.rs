@@ -98,7 +98,9 @@ impl Conversion {
             Some(Modifier::Numeric { precision, scale }) => format!("numeric {precision} {scale}"),
             Some(Modifier::Precision(digits)) => format!("precision {digits}"),
             Some(Modifier::Fields { first, last, precision: None }) => format!("fields {first} {last}"),
-            Some(Modifier::Fields { first, last, precision: Some(digits) }) => format!("fields {first} {last} {digits}"),
+            Some(Modifier::Fields { first, last, precision: Some(digits) }) => {
+                format!("fields {first} {last} {digits}")
+            }
         };
         if self.is_try { format!("try {modifier}") } else { modifier }
     }
@@ -162,13 +164,16 @@ impl ScalarUDFImpl for Kernel {
 
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let to = call.return_type();
-        let [arguments @ .., _, zone] = call.args.as_slice() else { return internal_err!("{} lacks its zone", self.name) };
+        let [arguments @ .., _, zone] = call.args.as_slice() else {
+            return internal_err!("{} lacks its zone", self.name);
+        };
         if call.number_rows == 0 {
             return Ok(ColumnarValue::Array(new_empty_array(to)));
         }
         let zone = Zone::from_setting(&first_string(zone)?).map_err(engine_error)?;
         let is_constant = arguments.iter().all(|argument| matches!(argument, ColumnarValue::Scalar(_)));
-        let batch = Batch { rows: if is_constant { 1 } else { call.number_rows }, to, settings: Settings { zone, now: None } };
+        let batch =
+            Batch { rows: if is_constant { 1 } else { call.number_rows }, to, settings: Settings { zone, now: None } };
         let results = match (self.function, arguments) {
             (Some(function), _) => batch.call(function, arguments)?,
             (None, [value, conversion]) => {
@@ -192,8 +197,11 @@ struct Batch<'a> {
 impl Batch<'_> {
     fn call(&self, function: &Function, arguments: &[ColumnarValue]) -> Result<ArrayRef> {
         if let ([left, right], DataType::Float64, 1) = (arguments, self.to, function.signature.name.len())
-            && let Some(results) =
-                vectorized::float_operation(function.signature.name, &left.to_array(self.rows)?, &right.to_array(self.rows)?)
+            && let Some(results) = vectorized::float_operation(
+                function.signature.name,
+                &left.to_array(self.rows)?,
+                &right.to_array(self.rows)?,
+            )
         {
             return Ok(results);
         }

@@ -42,7 +42,8 @@ pub fn read_value(array: &dyn Array, row: usize) -> Result<Value> {
         DataType::Float32 => array.as_primitive::<Float32Type>().value(row).into(),
         DataType::Float64 => array.as_primitive::<Float64Type>().value(row).into(),
         own @ DataType::Decimal128(_, scale @ 0..) => {
-            let number = Numeric::from_scaled(array.as_primitive::<Decimal128Type>().value(row), scale.unsigned_abs().into());
+            let number =
+                Numeric::from_scaled(array.as_primitive::<Decimal128Type>().value(row), scale.unsigned_abs().into());
             if *own == UNCONSTRAINED_NUMERIC { number.trimmed().into() } else { number.into() }
         }
         DataType::Decimal256(_, scale) => {
@@ -55,7 +56,9 @@ pub fn read_value(array: &dyn Array, row: usize) -> Result<Value> {
         DataType::Binary => Value::Bytea(array.as_binary::<i32>().value(row).to_vec()),
         DataType::BinaryView => Value::Bytea(array.as_binary_view().value(row).to_vec()),
         DataType::Date32 => Value::Date(array.as_primitive::<Date32Type>().value(row)),
-        DataType::Time64(TimeUnit::Microsecond) => Value::Time(array.as_primitive::<Time64MicrosecondType>().value(row)),
+        DataType::Time64(TimeUnit::Microsecond) => {
+            Value::Time(array.as_primitive::<Time64MicrosecondType>().value(row))
+        }
         DataType::Timestamp(TimeUnit::Microsecond, zone) => {
             let micros = array.as_primitive::<TimestampMicrosecondType>().value(row);
             if zone.is_some() { Value::TimestampTz(micros) } else { Value::Timestamp(micros) }

@@ -127,6 +127,7 @@ fn bind(function: &'static Function, types: &[Type], names: &[&str]) -> Option<C
     let element = element_type(arguments.iter().map(|(at, wanted)| (given(at), wanted)))?;
     for (at, wanted) in &mut arguments {
         *wanted = match (&*wanted, given(at)) {
+            (Type::Any, Type::Array(_)) if signature.name == "||" => return None,
             (Type::Any, Type::Unknown) => Type::Text,
             (Type::Any, own) => own.clone(),
             (wanted, _) => substitute(wanted, &element),

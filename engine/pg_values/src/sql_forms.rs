@@ -31,7 +31,9 @@ pub(crate) fn functions() -> Vec<Function> {
         Function::new("_sum(exact numeric, scale int4, approximate float8) -> numeric", sum).with_nulls(),
         Function::new("_found(int4, name text, kind text) -> int4", found).with_nulls(),
         Function::new("_pg_expandarray(anyelement[]) -> setof (x anyelement, n int4)", |call| {
-            let row = |(item, position): (&Value, i64)| Value::Record(vec![("x".into(), item.clone()), ("n".into(), position.into())]);
+            let row = |(item, position): (&Value, i64)| {
+                Value::Record(vec![("x".into(), item.clone()), ("n".into(), position.into())])
+            };
             Ok(Value::Array(call.array(0)?.iter().zip(1..).map(row).collect()))
         }),
     ]
@@ -82,7 +84,8 @@ fn quantified(call: &Call<'_>) -> Result<Value> {
             ">" | "<=" => (order == Ordering::Greater) == (symbol == ">"),
             _ => {
                 let operator = TEXT_OPERATORS.iter().find(|operator| operator.signature.name == symbol);
-                let refusal = || Error::unsupported(format!("{symbol} with ANY or ALL takes ARRAY[…] or a constant array"));
+                let refusal =
+                    || Error::unsupported(format!("{symbol} with ANY or ALL takes ARRAY[…] or a constant array"));
                 operator.ok_or_else(refusal)?.call(&[value.clone(), item.clone()], call.settings)? == Value::Bool(true)
             }
         };

@@ -31,7 +31,7 @@ use crate::planning::recursion::MAX_CARRIED_BYTES;
 use crate::shared_rows::SharedRowsExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 15;
+pub const VERSION: u32 = 16;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 

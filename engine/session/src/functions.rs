@@ -24,6 +24,7 @@ pub fn functions() -> BallistaFunctionRegistry {
     for function in all_default_nested_functions().into_iter().chain(ours) {
         functions.scalar_functions.insert(function.name().to_owned(), function);
     }
+    functions.scalar_functions.extend(lake_engine_sql::postgres::functions().map(|own| (own.name().to_owned(), own)));
     // Jobs of both versions run on one worker: what Spark has with another meaning has a name of its own in plans.
     let spark = spark::planned_functions();
     for function in spark.scalar {

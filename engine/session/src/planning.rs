@@ -30,12 +30,13 @@ use crate::shared_rows;
 pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
     let mut state = session.state();
     let mut rewritten = None;
+    let is_resolved = dialect::is_spoken(&state) || lake_engine_sql::postgres::is_postgres(&state);
     if recursion::is_recursive(query)? {
-        if !dialect::is_spoken(&state) {
+        if !is_resolved {
             return Err(EngineError::invalid("sql-unsupported", "WITH RECURSIVE that names itself is not supported"));
         }
         rewritten = Some(Box::new(recursion::with_scans(session, query.clone())?));
-    } else if is_for_cluster(state.config()) && dialect::is_spoken(&state) {
+    } else if is_for_cluster(state.config()) && is_resolved {
         rewritten = Some(Box::new(align_repetitions(query.clone())?));
     }
     let query = rewritten.as_deref().unwrap_or(query);

@@ -1,11 +1,11 @@
 //! From SQL to a logical plan. Pure, but for the tables that a plan looks up.
 //!
 //! ```text
-//! SQL ─► spark_sql ─┬─ Spark's dialect ─► tree ─► resolver ─► unnest ─┬─► LogicalPlan
-//!                   └─ version1 ─► DataFusion's planner ──────────────┘
+//! SQL ─► spark_sql ─┬─ Spark's or PostgreSQL's ─► tree ─► resolver ─► unnest ─┬─► LogicalPlan
+//!                   └─ version1 ─► DataFusion's planner ──────────────────────┘
 //! ```
 //!
-//! Data frames arrive as trees. `spark` has the sessions whose plans the resolver makes, with their rules.
+//! Data frames arrive as trees. `spark` and `postgres` have the sessions whose plans the resolver makes, with their rules.
 //!
 //! Never here: what functions compute, stores, where a plan runs.
 
@@ -15,6 +15,7 @@ pub mod join_hints;
 pub mod limits;
 pub mod long_chains;
 pub mod overflow;
+pub mod postgres;
 pub mod recursion;
 pub mod repeated_plans;
 pub mod resolver;

@@ -3,11 +3,15 @@
 //! DataFusion's operator reads the last level only once and has no limit of levels. The levels run in the process that plans the
 //! query. A plan for the cluster gets their rows as constants.
 
+use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
+use arrow::array::BooleanArray;
 use arrow::array::RecordBatch;
+use arrow::compute::filter_record_batch;
 use arrow::datatypes::SchemaRef;
+use arrow::row::{RowConverter, SortField};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
@@ -109,7 +113,8 @@ impl PartitionStream for Recursion {
 
     fn execute(&self, context: Arc<TaskContext>) -> SendableRecordBatchStream {
         let memory = MemoryConsumer::new("Recursion").register(context.memory_pool());
-        let start = Levels { recursion: self.clone(), context, memory, last: Vec::new(), level: 0, rows: 0 };
+        let seen = self.query.is_distinct.then(|| SeenRows { rows: HashSet::new(), memory: memory.new_empty() });
+        let start = Levels { recursion: self.clone(), context, memory, last: Vec::new(), level: 0, rows: 0, seen };
         let levels = stream::try_unfold(start, |levels| Box::pin(levels.advance()));
         let batches =
             levels.map_ok(|batches| stream::iter(batches.into_iter().map(Result::<RecordBatch>::Ok))).try_flatten();
@@ -125,6 +130,25 @@ struct Levels {
     /// How many have run.
     level: u32,
     rows: usize,
+    /// For UNION without ALL.
+    seen: Option<SeenRows>,
+}
+
+/// The rows of all levels so far, in Arrow's row format.
+struct SeenRows {
+    rows: HashSet<Box<[u8]>>,
+    memory: MemoryReservation,
+}
+
+impl SeenRows {
+    fn keep_new(&mut self, batch: &RecordBatch) -> Result<RecordBatch> {
+        let fields = batch.columns().iter().map(|column| SortField::new(column.data_type().clone()));
+        let rows = RowConverter::new(fields.collect())?.convert_columns(batch.columns())?;
+        let is_new: BooleanArray = rows.iter().map(|row| Some(self.rows.insert(row.data().into()))).collect();
+        let added = rows.iter().zip(is_new.values()).filter(|(_, is_new)| *is_new);
+        self.memory.try_grow(added.map(|(row, _)| row.data().len() + 2 * size_of::<Box<[u8]>>()).sum())?;
+        Ok(filter_record_batch(batch, &is_new)?)
+    }
 }
 
 impl Levels {
@@ -149,10 +173,14 @@ impl Levels {
         let memory = self.memory.new_empty();
         while !is_enough(self.rows) {
             let Some(batch) = rows.try_next().await? else { break };
+            let mut batch = shaped(&batch, query.schema.inner())?;
+            if let Some(seen) = &mut self.seen {
+                batch = seen.keep_new(&batch)?;
+            }
             if batch.num_rows() > 0 {
                 memory.try_grow(batch.get_array_memory_size())?;
                 self.rows += batch.num_rows();
-                batches.push(shaped(&batch, query.schema.inner())?);
+                batches.push(batch);
             }
         }
         (self.last, self.memory, self.level) = (batches.clone(), memory, self.level.saturating_add(1));

@@ -103,8 +103,12 @@ fn table_references(session: &SessionState, query: &ast::Query) -> Result<Vec<Ta
 fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: Naming) -> Result<LogicalPlan> {
     let mut resolver = Resolver::new(session, &query.tree);
     resolver.tables = tables;
-    resolver.dialect.naming = naming;
-    resolver.dialect.is_lenient = naming == Naming::Job;
+    if resolver.is_postgres() {
+        resolver.postgres.has_whole_rows = resolver.names_whole_rows(query.root);
+    } else {
+        resolver.dialect.naming = naming;
+        resolver.dialect.is_lenient = naming == Naming::Job;
+    }
     for node in query.tree.descendants(query.root) {
         let ast::NodeId::Expr(id) = node else { continue };
         let frame = match &query.tree[id] {
@@ -115,6 +119,9 @@ fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: N
         resolver.provenance.frames.extend(frame.map(|frame| (frame, Vec::new())));
     }
     let mut rows = resolver.plan(query.root, &Scope::empty())?;
+    if resolver.is_postgres() {
+        rows = resolver.answer_columns(query.root, rows)?;
+    }
     let check_height = |plan: &LogicalPlan, is_counted: fn(&LogicalPlan) -> bool, limit: usize| {
         if height(plan, is_counted) <= limit {
             return Ok(());

@@ -17,6 +17,8 @@ mod name_index;
 mod names;
 mod output_names;
 mod plans;
+mod postgres;
+mod postgres_notes;
 mod provenance;
 mod relation;
 mod routines;

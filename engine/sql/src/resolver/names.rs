@@ -35,6 +35,10 @@ impl Resolver<'_> {
         if let Some(found) = self.find_column(at, parts, frame, scope)? {
             return Ok(found);
         }
+        if self.is_postgres() {
+            let row = self.whole_row(at.into(), parts, scope)?;
+            return row.ok_or_else(|| self.unresolved_column(at.into(), parts, scope.input()));
+        }
         if let Some(found) = self.find_former_column(at, parts, frame, scope)? {
             return Ok(found);
         }
@@ -104,7 +108,7 @@ impl Resolver<'_> {
             for (qualifiers, name) in parts.iter().enumerate().take(MAX_QUALIFIER_PARTS + 1).rev() {
                 let candidates = attributes.iter().filter(|attribute| {
                     attribute.is_visible() == is_visible
-                        && same_name(&attribute.name, name)
+                        && self.is_same_name(&attribute.name, name)
                         && (qualifiers > 0 || is_visible)
                         && has_qualifier(&attribute.qualifier, &parts[..qualifiers])
                 });
@@ -166,7 +170,12 @@ impl Resolver<'_> {
         let shown = |attribute: &&Attribute| {
             let table = attribute.qualifier.last().map(String::as_str);
             let table = table.filter(|table| shows_tables && !table.starts_with("_lake_"));
-            table.into_iter().chain([&*attribute.name]).map(quote_if_needed).collect::<Vec<_>>().join(".")
+            table
+                .into_iter()
+                .chain([&*attribute.name])
+                .map(|name| quote_if_needed(name, self.is_postgres()))
+                .collect::<Vec<_>>()
+                .join(".")
         };
         let mut names: Vec<String> = listed.iter().take(MAX_LISTED_COLUMNS).map(shown).collect();
         if listed.len() > MAX_LISTED_COLUMNS {
@@ -285,7 +294,7 @@ impl Resolver<'_> {
     fn match_value(&self, at: NodeId, parts: &[String], values: &[NamedExpr]) -> Result<Option<Match>> {
         for (qualifiers, name) in parts.iter().enumerate().take(MAX_QUALIFIER_PARTS + 1).rev() {
             let is_meant = |value: &&NamedExpr| {
-                same_name(&value.name, name) && has_qualifier(&value.qualifier, &parts[..qualifiers])
+                self.is_same_name(&value.name, name) && has_qualifier(&value.qualifier, &parts[..qualifiers])
             };
             if let Some(found) =
                 self.only(at, &parts[..=qualifiers], values.iter().filter(is_meant).cloned().collect())?
@@ -384,7 +393,11 @@ pub(super) fn has_qualifier(qualifier: &[String], written: &[String]) -> bool {
         })
 }
 
-fn quote_if_needed(name: &str) -> String {
+fn quote_if_needed(name: &str, is_postgres: bool) -> String {
     let is_plain = name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
-    if is_plain { name.to_owned() } else { format!("`{}`", name.replace('`', "``")) }
+    if is_plain && !(is_postgres && name.contains(char::is_uppercase)) {
+        return name.to_owned();
+    }
+    let quote = if is_postgres { "\"" } else { "`" };
+    format!("{quote}{}{quote}", name.replace(quote, &quote.repeat(2)))
 }

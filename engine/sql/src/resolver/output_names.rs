@@ -14,6 +14,9 @@ const LAMBDA_VARIABLE: &str = "namedlambdavariable()";
 
 impl Resolver<'_> {
     pub(super) fn output_name(&mut self, id: ExprId, scope: &Scope) -> String {
+        if self.is_postgres() {
+            return self.postgres_output_name(id);
+        }
         let tree = self.tree;
         let mut printer = Printer { resolver: self, scope, parameters: Vec::new() };
         match &tree[id] {

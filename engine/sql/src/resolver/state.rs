@@ -16,8 +16,10 @@ use lake_syntax::{NodeId, Origin, Position, Tree};
 
 use super::columns::ColumnTable;
 use super::ctes::CteScope;
+use super::postgres_notes::PostgresNotes;
 use super::provenance::Provenance;
 use crate::limits::{MAX_EXPRESSIONS, PlanSize, TOO_LARGE, check_count, oversized_type};
+use crate::postgres::is_postgres;
 
 pub(super) use super::relation::same_name;
 
@@ -31,6 +33,7 @@ pub(super) struct Resolver<'a> {
     pub(super) tables: HashMap<TableReference, Arc<dyn TableSource>>,
     pub(super) ctes: CteScope,
     pub(super) provenance: Provenance,
+    pub(super) postgres: PostgresNotes,
     pub(super) walk: Walk,
     /// The different subqueries so far.
     pub(super) subqueries: Vec<Subquery>,
@@ -67,6 +70,8 @@ pub(super) enum Naming {
     /// The tables that jobs write have these names: `column1` for VALUES, `id:1` for the second `id` of a subquery, and a column
     /// in the spelling of its table. They also keep a few types that are not Spark's, such as `float` for `sin` of one.
     Job,
+    /// With PostgreSQL's rules for all else, too.
+    Postgres,
 }
 
 impl Naming {
@@ -74,7 +79,7 @@ impl Naming {
     pub(super) fn values_column(self, number: usize) -> String {
         match self {
             Self::Spark => format!("col{number}"),
-            Self::Job => format!("column{number}"),
+            Self::Job | Self::Postgres => format!("column{number}"),
         }
     }
 }
@@ -85,7 +90,7 @@ impl<'a> Resolver<'a> {
         let dialect = Dialect {
             mode: EvalMode::from_config(session.config()),
             time_zone: options.execution.time_zone.as_deref().unwrap_or("UTC").into(),
-            naming: Naming::Spark,
+            naming: if is_postgres(session) { Naming::Postgres } else { Naming::Spark },
             is_lenient: true,
         };
         Self {
@@ -96,9 +101,19 @@ impl<'a> Resolver<'a> {
             tables: HashMap::new(),
             ctes: None,
             provenance: Provenance::default(),
+            postgres: PostgresNotes::default(),
             walk: Walk::default(),
             subqueries: Vec::new(),
         }
+    }
+
+    pub(super) fn is_postgres(&self) -> bool {
+        self.dialect.naming == Naming::Postgres
+    }
+
+    /// PostgreSQL's parser has folded the names that are not quoted.
+    pub(super) fn is_same_name(&self, one: &str, other: &str) -> bool {
+        if self.is_postgres() { one == other } else { same_name(one, other) }
     }
 
     pub(super) fn field(&self, expr: &Expr) -> Result<FieldRef> {

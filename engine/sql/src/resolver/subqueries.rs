@@ -93,7 +93,7 @@ impl Resolver<'_> {
         unnest(plan, self.session.udf("raise_error")?.call(vec![lit(TOO_MANY_ROWS)]))
     }
 
-    fn scalar_subquery(&mut self, at: ExprId, rows: Relation) -> Result<Expr> {
+    pub(super) fn scalar_subquery(&mut self, at: ExprId, rows: Relation) -> Result<Expr> {
         let values: Vec<Expr> = rows.visible().map(Attribute::expr).collect();
         if values.len() != 1 {
             let message = format!("a subquery that stands for one value must have one column, not {}", values.len());
@@ -141,7 +141,9 @@ impl Resolver<'_> {
         let (mut values, mut keys) = (Vec::new(), Vec::new());
         for (id, mut key) in ids.iter().zip(columns) {
             let mut value = self.expression(*id, scope)?;
-            if let Some(common) = self.common_type(&[self.data_type(&value)?, self.data_type(&key)?]) {
+            if let Some(common) =
+                self.common_type(&[self.data_type(&value)?, self.data_type(&key)?]).filter(|_| !self.is_postgres())
+            {
                 (value, key) = (self.cast(at.into(), value, &common)?, self.cast(at.into(), key, &common)?);
             }
             let (value, key) = self.comparable(at.into(), value, key)?;

@@ -70,7 +70,7 @@ pub(crate) fn can_guard(condition: &Expr, schema: &dyn ExprSchema) -> bool {
 }
 
 /// Lets the optimizer guard conditions where it has made one WHERE of that of a subquery and that of the query around it.
-pub(super) fn add_after_filters(optimizer: &mut Optimizer) {
+pub(crate) fn add_after_filters(optimizer: &mut Optimizer) {
     let joining = PushDownFilter::new();
     let place = optimizer.rules.iter().position(|rule| rule.name() == joining.name());
     optimizer.rules.insert(place.map_or(optimizer.rules.len(), |place| place + 1), Arc::new(JoinedFilters));
@@ -117,7 +117,7 @@ fn operand() -> Option<Box<Expr>> {
 
 /// Keeps a CASE from being made AND and OR, where that would compute what may fail.
 #[derive(Debug)]
-pub(super) struct Choices;
+pub(crate) struct Choices;
 
 impl FunctionRewrite for Choices {
     fn name(&self) -> &str {
@@ -163,7 +163,10 @@ pub(crate) fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
             args.iter()
                 .any(|value| value.any_column_refs() && value.get_type(schema).is_ok_and(|own| own.is_floating()))
         }
-        Expr::ScalarFunction(ScalarFunction { func, .. }) => FAILING.contains(&func.name()),
+        Expr::ScalarFunction(call) => {
+            FAILING.contains(&call.name())
+                || lake_engine_pg_functions::may_fail(call, &|value| value.get_type(schema).ok())
+        }
         Expr::Cast(Cast { expr, field }) if !matches!(expr.as_ref(), Expr::Literal(..)) => {
             !field.data_type().is_string() && expr.get_type(schema).is_ok_and(|from| from.is_string())
         }

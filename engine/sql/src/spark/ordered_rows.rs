@@ -23,7 +23,7 @@ const COLLECT_LIST: &str = "spark_collect_list";
 type SortedRows = (LogicalPlan, Vec<SortExpr>);
 
 #[derive(Debug)]
-pub(super) struct OrderedRows;
+pub(crate) struct OrderedRows;
 
 impl AnalyzerRule for OrderedRows {
     fn name(&self) -> &str {
@@ -78,7 +78,8 @@ fn order_aggregate(aggregate: &Aggregate) -> Result<Option<LogicalPlan>> {
 /// The call, if its result depends on an order that it does not name, or would ignore.
 fn unordered_aggregate(expression: &Expr) -> Option<AggregateFunction> {
     let Expr::AggregateFunction(call) = expression.clone().unalias() else { return None };
-    let lacks_order = matches!(call.func.name(), "first_value" | "last_value") && call.params.order_by.is_empty();
+    let lacks_order = matches!(call.func.name(), "array_agg" | "first_value" | "last_value" | "string_agg")
+        && call.params.order_by.is_empty();
     ((lacks_order || call.func.name() == COLLECT_LIST) && !call.params.distinct).then_some(call)
 }
 
@@ -117,7 +118,7 @@ fn unordered_window(expression: &Expr) -> Option<WindowFunction> {
 }
 
 /// `None` for rows without an order. The columns of `rows` keep their places.
-fn with_sort_keys(rows: &LogicalPlan) -> Result<Option<SortedRows>> {
+pub(crate) fn with_sort_keys(rows: &LogicalPlan) -> Result<Option<SortedRows>> {
     let input = match rows {
         LogicalPlan::Sort(sort) => {
             return select_keys(columns(rows.schema()), (rows.clone(), sort.expr.clone())).map(Some);

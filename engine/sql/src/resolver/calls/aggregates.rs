@@ -23,17 +23,17 @@ pub(super) const UNSUPPORTED_SYNTAX: &str = "INVALID_SQL_SYNTAX.FUNCTION_WITH_UN
 
 /// What a call says besides its arguments.
 #[derive(Clone, Default)]
-pub(super) struct Clauses {
-    pub(super) is_distinct: bool,
-    filter: Option<Expr>,
-    pub(super) order_by: Vec<SortExpr>,
-    pub(super) ignores_nulls: Option<bool>,
-    pub(super) window: Option<WindowSpec>,
+pub(in crate::resolver) struct Clauses {
+    pub(in crate::resolver) is_distinct: bool,
+    pub(in crate::resolver) filter: Option<Expr>,
+    pub(in crate::resolver) order_by: Vec<SortExpr>,
+    pub(in crate::resolver) ignores_nulls: Option<bool>,
+    pub(in crate::resolver) window: Option<WindowSpec>,
 }
 
 impl Resolver<'_> {
     /// The call of an aggregate or a window function.
-    pub(super) fn aggregate_call(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Expr> {
+    pub(in crate::resolver) fn aggregate_call(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Expr> {
         let name = call.name.as_str();
         let counts_rows = name == "count" && !call.is_distinct && self.counts_rows(&call.arguments, scope)?;
         let mut arguments = if counts_rows { Vec::new() } else { self.call_arguments(at, call, scope)? };
@@ -74,7 +74,7 @@ impl Resolver<'_> {
         self.aggregate_function(at, name, arguments, clauses)
     }
 
-    pub(super) fn aggregate_function(
+    pub(in crate::resolver) fn aggregate_function(
         &mut self,
         at: NodeId,
         name: &str,
@@ -113,7 +113,9 @@ impl Resolver<'_> {
             ("listagg" | "string_agg", [_]) => arguments.push(lit("")),
             _ => {}
         }
-        if let Some(result) = self.composed_aggregate(at, name, &arguments, &clauses)? {
+        if !self.is_postgres()
+            && let Some(result) = self.composed_aggregate(at, name, &arguments, &clauses)?
+        {
             return Ok(result);
         }
         // DataFusion's `any_value` leaves NULL out.

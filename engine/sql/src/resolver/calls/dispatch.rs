@@ -107,6 +107,9 @@ impl Resolver<'_> {
 
     /// The call of a scalar function or an aggregate by its name in SQL.
     pub(in crate::resolver) fn function(&mut self, at: NodeId, name: &str, arguments: Vec<Expr>) -> Result<Expr> {
+        if self.is_postgres() && name == "coalesce" {
+            return self.postgres_coalesce(at, arguments);
+        }
         if self.has_aggregate(name) {
             return self.aggregate_function(at, name, arguments, Clauses::default());
         }
@@ -128,7 +131,8 @@ impl Resolver<'_> {
 
     /// Whether the call makes one value of a group. Over a window it does not.
     pub(in crate::resolver) fn is_aggregate(&self, call: &ast::Call) -> bool {
-        call.window.is_none() && self.has_aggregate(&call.name)
+        call.window.is_none()
+            && (self.has_aggregate(&call.name) || (self.is_postgres() && self.is_postgres_aggregate(&call.name)))
     }
 }
 

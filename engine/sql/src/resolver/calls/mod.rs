@@ -19,4 +19,5 @@ mod scalar;
 mod strings;
 mod windows;
 
+pub(super) use self::aggregates::Clauses;
 pub(crate) use self::registry::is_deterministic;

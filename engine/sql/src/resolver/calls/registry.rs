@@ -79,12 +79,12 @@ fn may_change(session: &SessionState, name: &str, arguments: usize) -> bool {
 
 impl Resolver<'_> {
     /// A scalar function that a user has registered hides an aggregate of its name.
-    pub(super) fn has_aggregate(&self, name: &str) -> bool {
+    pub(in crate::resolver) fn has_aggregate(&self, name: &str) -> bool {
         (self.session.aggregate_functions().contains_key(name) || matches!(name, "any_value" | "grouping_id"))
             && !self.session.scalar_functions().contains_key(name)
     }
 
-    pub(super) fn has_window_function(&self, name: &str) -> bool {
+    pub(in crate::resolver) fn has_window_function(&self, name: &str) -> bool {
         self.session.window_functions().contains_key(name) && !self.session.scalar_functions().contains_key(name)
     }
 

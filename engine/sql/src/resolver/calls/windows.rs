@@ -17,7 +17,7 @@ use crate::resolver::state::{Naming, Resolver};
 const UNBOUNDED: ScalarValue = ScalarValue::UInt64(None);
 
 #[derive(Clone)]
-pub(super) struct WindowSpec {
+pub(in crate::resolver) struct WindowSpec {
     partition_by: Vec<Expr>,
     pub(super) order_by: Vec<SortExpr>,
     frame: WindowFrame,
@@ -126,7 +126,12 @@ impl Resolver<'_> {
         self.checked_call(at, Expr::from(window.call(function.into(), arguments, null_treatment(ignores_nulls))))
     }
 
-    pub(super) fn window_spec(&mut self, at: NodeId, window: &ast::Window, scope: &Scope) -> Result<WindowSpec> {
+    pub(in crate::resolver) fn window_spec(
+        &mut self,
+        at: NodeId,
+        window: &ast::Window,
+        scope: &Scope,
+    ) -> Result<WindowSpec> {
         let mut partition_by = Vec::with_capacity(window.partition_by.len());
         for id in &window.partition_by {
             let key = self.expression(*id, scope)?;
@@ -161,6 +166,11 @@ impl Resolver<'_> {
                     // An offset may be larger than any key.
                     DataType::Int8 | DataType::Int16 | DataType::Int32 => {
                         key.expr = cast(std::mem::take(&mut key.expr), DataType::Int64)
+                    }
+                    // Days and months are those of the session's zone.
+                    DataType::Timestamp(unit, Some(_)) if self.is_postgres() => {
+                        let zoned = DataType::Timestamp(unit, Some(self.dialect.time_zone.clone()));
+                        key.expr = cast(std::mem::take(&mut key.expr), zoned);
                     }
                     DataType::Duration(_) | DataType::Interval(IntervalUnit::YearMonth) => {
                         key.expr = self.scalar_call(at, "to_ticks", vec![std::mem::take(&mut key.expr)])?;
@@ -199,7 +209,9 @@ impl Resolver<'_> {
         let offset = self.constant_argument(id.into(), "the offset of a frame", &offset)?;
         let mut offset = self.frame_offset(id, &offset, key_type)?;
         let is_negative = offset < ScalarValue::new_zero(&offset.data_type())?;
-        if is_negative {
+        if is_negative && self.is_postgres() {
+            return Err(self.error(id, "22013", "the offset of a frame must not be negative"));
+        } else if is_negative {
             offset = offset.arithmetic_negate()?;
         }
         if key_type.is_none() {

@@ -29,6 +29,9 @@ impl Resolver<'_> {
 
     /// As `CAST(value AS to)`.
     pub(in crate::resolver) fn explicit_cast(&mut self, at: NodeId, value: Expr, to: &DataType) -> Result<Expr> {
+        if self.is_postgres() {
+            return self.postgres_cast(at, value, to);
+        }
         self.cast_to_arrow_type(at, value, to, self.on_error())
     }
 
@@ -104,6 +107,13 @@ impl Resolver<'_> {
     }
 
     pub(super) fn coerce_operand(&self, at: NodeId, operand: Operand, to: &DataType) -> Result<Expr> {
+        if self.is_postgres() {
+            return if operand.data_type == *to {
+                Ok(operand.value)
+            } else {
+                self.postgres_cast(at, operand.value, to)
+            };
+        }
         self.convert_operand(at, operand, to, self.on_error())
     }
 

@@ -29,6 +29,9 @@ impl Resolver<'_> {
 
     /// The values with their common type. Fields of structs that are in different orders are paired by name.
     pub(in crate::resolver) fn unify(&mut self, at: NodeId, values: Vec<Expr>) -> Result<Vec<Expr>> {
+        if self.is_postgres() {
+            return self.postgres_unify(at, values);
+        }
         let types = values.iter().map(|value| self.data_type(value)).collect::<Result<Vec<_>>>()?;
         let common = self.common_type(&types).ok_or_else(|| self.different_types(at, &types))?;
         let mut metadata = None;
@@ -57,6 +60,7 @@ impl Resolver<'_> {
     ) -> Result<Vec<Expr>> {
         let types = values.iter().map(|value| self.data_type(value)).collect::<Result<Vec<_>>>()?;
         if self.dialect.is_lenient
+            && !self.is_postgres()
             && let Some(string) = types.iter().find(|data_type| data_type.is_string())
             && self.common_type(&types).is_some_and(|common| common.is_numeric())
         {

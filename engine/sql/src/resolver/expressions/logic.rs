@@ -111,7 +111,8 @@ impl Resolver<'_> {
         }
         let otherwise = otherwise.map(|otherwise| self.expression(otherwise, scope)).transpose()?;
         let mut value = self.case(at, resolved, otherwise)?;
-        if let (Some(_), Expr::Case(case)) = (operand, &mut value) {
+        // PostgreSQL's comparisons may have swapped their sides.
+        if let (Some(_), Expr::Case(case), false) = (operand, &mut value, self.is_postgres()) {
             self.share_case_operand(case)?;
         }
         Ok(value)

@@ -49,6 +49,11 @@ impl Resolver<'_> {
 
     fn expression_node(&mut self, id: ExprId, scope: &Scope) -> Result<Expr> {
         let (tree, at) = (self.tree, NodeId::from(id));
+        if self.is_postgres()
+            && let Some(value) = self.postgres_expression(id, scope)?
+        {
+            return Ok(value);
+        }
         match &tree[id] {
             ast::Expr::Literal(literal) => self.literal_value(at, literal),
             ast::Expr::Column { parts, frame } => self.column(id, parts, *frame, scope).map(|named| named.expr),

@@ -19,6 +19,9 @@ use crate::spark::Operation;
 
 impl Resolver<'_> {
     pub(in crate::resolver) fn binary(&mut self, at: NodeId, left: Expr, op: BinaryOp, right: Expr) -> Result<Expr> {
+        if self.is_postgres() {
+            return self.postgres_binary(at, left, op, right);
+        }
         let sides = [self.operand(left)?, self.operand(right)?];
         Ok(self.binary_operation(at, sides, op, self.on_error())?.value)
     }

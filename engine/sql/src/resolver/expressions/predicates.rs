@@ -25,11 +25,17 @@ use crate::resolver::state::Resolver;
 impl Resolver<'_> {
     /// Both sides as `=` compares them.
     pub(in crate::resolver) fn comparable(&mut self, at: NodeId, left: Expr, right: Expr) -> Result<(Expr, Expr)> {
+        if self.is_postgres() {
+            return self.postgres_comparable(at, left, right);
+        }
         self.comparison_sides(at, [self.operand(left)?, self.operand(right)?])
     }
 
-    /// What to group, deduplicate, partition and sort by. It has the type of the value.
+    /// What to group, deduplicate, partition and sort by. In Spark's SQL it has the type of the value.
     pub(in crate::resolver) fn comparison_key(&mut self, value: Expr) -> Result<Expr> {
+        if self.is_postgres() {
+            return self.postgres_key(value);
+        }
         let data_type = self.data_type(&value)?;
         let collation = self.comparing_collation([&value])?;
         self.normalized(self.collation_key(value, collation)?, &data_type)

@@ -24,6 +24,8 @@ impl Resolver<'_> {
         let lateral = lateral.for_subquery();
         let right = self.plan(join.right, if join.is_lateral { &lateral } else { outer })?;
         self.mark_null_extended(join.kind, &left.attributes, &right.attributes);
+        let left = if matches!(join.kind, JoinKind::Right | JoinKind::Full) { self.mark_rows(left)? } else { left };
+        let right = if matches!(join.kind, JoinKind::Left | JoinKind::Full) { self.mark_rows(right)? } else { right };
         match join.as_of {
             Some(condition) => self.as_of_join([left, right], condition, &join.constraint, outer),
             None => self.join_sides(at, [left, right], join, outer),
@@ -97,7 +99,8 @@ impl Resolver<'_> {
         both: &[Attribute],
     ) -> Vec<Attribute> {
         let mut earlier = self.provenance.before_comma.remove(&join.left).unwrap_or_default();
-        if join.kind == JoinKind::Inner && join.constraint == ast::JoinConstraint::None && self.is_sql(at.into()) {
+        let is_comma = join.kind == JoinKind::Inner && join.constraint == ast::JoinConstraint::None;
+        if is_comma && self.is_sql(at.into()) && !self.is_postgres() {
             earlier = left.attributes.iter().map(|attribute| attribute.column.name.clone()).collect();
         }
         let nearer = both.iter().filter(|attribute| !earlier.contains(&attribute.column.name)).cloned().collect();

@@ -12,6 +12,7 @@ mod with;
 use std::sync::Arc;
 
 use arrow::datatypes::DataType;
+use datafusion::common::tree_node::TreeNode as _;
 use datafusion::common::{ScalarValue, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Limit, LogicalPlan, lit};
@@ -152,7 +153,11 @@ impl Resolver<'_> {
     /// NULL is the same as no such clause.
     fn row_count(&mut self, clause: &str, id: Option<ExprId>, outer: &Scope) -> Result<Option<Box<Expr>>> {
         let Some(id) = id else { return Ok(None) };
-        let value = self.expression(id, outer)?;
+        let value = if self.is_postgres() { self.limit_value(id, outer) } else { self.expression(id, outer) }?;
+        // Such a plan only describes its statement.
+        if self.is_postgres() && value.exists(|node| Ok(matches!(node, Expr::Placeholder(_))))? {
+            return Ok(Some(Box::new(value)));
+        }
         let data_type = self.data_type(&value)?;
         let (reason, found) = if data_type.is_integer() || data_type.is_null() {
             let value = self.cast(id.into(), value, &DataType::Int64)?;

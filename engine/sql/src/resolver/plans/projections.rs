@@ -46,6 +46,9 @@ impl Resolver<'_> {
         let mut rows = self.project(input.plan, items)?;
         for (old, new) in input.attributes.iter().zip(&mut rows.attributes) {
             new.visibility = old.visibility;
+            if self.postgres.unconstrained.contains(&old.column.name) {
+                self.postgres.unconstrained.insert(new.column.name.clone());
+            }
             self.provenance.add_successor(&old.column, &new.column);
         }
         Ok(rows)
@@ -148,7 +151,7 @@ impl Resolver<'_> {
             let earlier = counts
                 .entry((attribute.name.clone(), name.is_none().then(|| attribute.qualifier.clone())))
                 .or_default();
-            if *earlier > 0 && self.is_sql(at.into()) {
+            if *earlier > 0 && self.is_sql(at.into()) && !self.is_postgres() {
                 self.provenance.shadowed.insert(attribute.column.name.clone());
                 if self.dialect.naming == Naming::Job && name.is_some() {
                     attribute.name = format!("{}:{earlier}", attribute.name).into();
@@ -160,7 +163,15 @@ impl Resolver<'_> {
             }
             rows.attributes.push(Attribute { qualifier: qualifier.clone(), ..attribute });
         }
-        if columns.is_empty() { Ok(rows) } else { self.rename_columns(at, rows, first, columns) }
+        if !self.is_postgres() {
+            return if columns.is_empty() { Ok(rows) } else { self.rename_columns(at, rows, first, columns) };
+        }
+        let (names, is_scalar) = self.alias_names(rows.attributes.get(first..).unwrap_or_default(), name, columns);
+        let rows = if names.is_empty() { rows } else { self.rename_columns(at, rows, first, &names)? };
+        self.postgres
+            .scalar_relations
+            .extend(rows.attributes.get(first).filter(|_| is_scalar).map(|own| own.column.name.clone()));
+        Ok(rows)
     }
 
     /// The same for the columns of a generator.
@@ -173,7 +184,7 @@ impl Resolver<'_> {
         (name, columns): (Option<&str>, &[String]),
     ) -> Result<Relation> {
         let count = rows.attributes.len() - first;
-        if !columns.is_empty() && columns.len() != count {
+        if !columns.is_empty() && columns.len() != count && !self.is_postgres() {
             let plural = if count == 1 { "" } else { "s" };
             let message = format!("{} gives {count} column{plural}, not {}", call.name, columns.len());
             return Err(self.error(at, "UDTF_ALIAS_NUMBER_MISMATCH", message));

@@ -84,6 +84,11 @@ impl Resolver<'_> {
             || (is_union && self.dialect.naming == Naming::Job && is_stored_by_name(self.tree, at));
         for (one, other) in lefts.iter_mut().zip(&mut rights) {
             let (mut first, mut second) = (std::mem::take(&mut one.expr), std::mem::take(&mut other.expr));
+            if self.is_postgres() {
+                let mut unified = self.unify_sides(at.into(), [first, second])?;
+                (other.expr, one.expr) = (unified.pop().unwrap_or_default(), unified.pop().unwrap_or_default());
+                continue;
+            }
             let types = [self.data_type(&first)?, self.data_type(&second)?];
             let [left_type, right_type] = &types;
             let all = merged(left_type, right_type);
@@ -107,6 +112,7 @@ impl Resolver<'_> {
         let before: Vec<_> = left.visible().map(|attribute| attribute.column.clone()).collect();
         let left = self.project_exactly(left.plan, lefts)?;
         for (old, new) in before.iter().zip(&left.attributes) {
+            self.postgres.untyped.remove(&new.column.name);
             self.provenance.add_successor(old, &new.column);
         }
         Ok([left, self.project_exactly(right.plan, rights)?])

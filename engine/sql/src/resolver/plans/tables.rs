@@ -42,14 +42,29 @@ impl Resolver<'_> {
     }
 
     pub(super) fn table_function(&mut self, at: PlanId, call: &ast::Call, outer: &Scope) -> Result<Relation> {
+        if self.is_postgres() {
+            return self
+                .function_in_from(at, call, outer)?
+                .map_or_else(|| self.session_table_function(at, call, outer), Ok);
+        }
         if self.is_generator(call) {
             return self.generate(at.into(), Relation::one_row(), call, false, outer);
         }
         if let Some(rows) = self.sql_table_function(at, call, outer)? {
             return Ok(rows);
         }
+        self.session_table_function(at, call, outer)
+    }
+
+    pub(in crate::resolver) fn session_table_function(
+        &mut self,
+        at: PlanId,
+        call: &ast::Call,
+        outer: &Scope,
+    ) -> Result<Relation> {
         let (session, name) = (self.session, call.name.as_str());
-        let Some(function) = session.table_functions().get(name).filter(|_| call.qualifier.is_empty()) else {
+        let is_builtin = call.qualifier.is_empty() || (self.is_postgres() && call.qualifier == ["pg_catalog"]);
+        let Some(function) = session.table_functions().get(name).filter(|_| is_builtin) else {
             let message = format!("there is no table function '{name}': expected one such as range or explode");
             return Err(self.error(at, "UNRESOLVABLE_TABLE_VALUED_FUNCTION", message));
         };
@@ -65,7 +80,7 @@ impl Resolver<'_> {
         let table = function.create_table_provider_with_args(TableFunctionArgs::new(&arguments, session))?;
         let scan =
             LogicalPlanBuilder::scan(TableReference::bare(format!("{name}()")), provider_as_source(table), None)?;
-        let names: Vec<Rc<str>> = if name == "range" { vec!["id".into()] } else { Vec::new() };
+        let names: Vec<Rc<str>> = if name == "range" && !self.is_postgres() { vec!["id".into()] } else { Vec::new() };
         self.scanned_relation(scan.build()?, &names, &Rc::from([name.to_owned()]))
     }
 
@@ -110,17 +125,18 @@ impl Resolver<'_> {
         let defaults = &self.session.config_options().catalog;
         let full = self.plain_reference(at, name)?.resolve(&defaults.default_catalog, &defaults.default_schema);
         let qualifier = Rc::from([full.catalog, full.schema, full.table].map(|part| part.to_string()));
-        self.scanned_relation(LogicalPlanBuilder::scan(reference, source, None)?.build()?, &[], &qualifier)
+        let rows =
+            self.scanned_relation(LogicalPlanBuilder::scan(reference, source, None)?.build()?, &[], &qualifier)?;
+        if self.is_postgres() { self.with_declared_types(at, rows) } else { Ok(rows) }
     }
 
-    /// Sessions have their tables in lower case.
+    /// Spark's sessions have their tables in lower case.
     fn plain_reference(&self, at: PlanId, name: &[String]) -> Result<TableReference> {
+        let fold = |part: &String| if self.is_postgres() { part.clone() } else { part.to_lowercase() };
         match name {
-            [table] => Ok(TableReference::bare(table.to_lowercase())),
-            [schema, table] => Ok(TableReference::partial(schema.to_lowercase(), table.to_lowercase())),
-            [catalog, schema, table] => {
-                Ok(TableReference::full(catalog.to_lowercase(), schema.to_lowercase(), table.to_lowercase()))
-            }
+            [table] => Ok(TableReference::bare(fold(table))),
+            [schema, table] => Ok(TableReference::partial(fold(schema), fold(table))),
+            [catalog, schema, table] => Ok(TableReference::full(fold(catalog), fold(schema), fold(table))),
             _ => {
                 let message = format!("the name '{}' has too many parts: expected schema.table", name.join("."));
                 Err(self.error(at, "REQUIRES_SINGLE_PART_NAMESPACE", message))

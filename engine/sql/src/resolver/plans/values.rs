@@ -32,11 +32,16 @@ impl Resolver<'_> {
         let mut values: Vec<Vec<Expr>> = vec![Vec::new(); rows.len()];
         let (mut attributes, mut fields) = (Vec::new(), Vec::new());
         for (position, column) in columns.into_iter().enumerate() {
-            let column = self.unify(at.into(), column)?;
+            let column =
+                if self.is_postgres() { self.unify_rows(at.into(), column) } else { self.unify(at.into(), column) }?;
             let Some(first) = column.first() else { continue };
             let field = Arc::new(self.field(first)?.as_ref().clone().with_nullable(true));
             let name = self.dialect.naming.values_column(position + 1);
             let id = self.columns.add(&name, &field);
+            if let Some(written) = rows.first().and_then(|row| row.get(position)).filter(|_| self.is_postgres()) {
+                self.note_column(&id.name, *written, true);
+                self.postgres.untyped.remove(&id.name);
+            }
             fields.push((None, self.columns.field_from_column(&id)?.clone()));
             attributes.push(Attribute::new(id, &name));
             values.iter_mut().zip(column).for_each(|(row, value)| row.push(value));

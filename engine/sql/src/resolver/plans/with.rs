@@ -23,6 +23,9 @@ use crate::resolver::state::{Resolver, same_name};
 use crate::shared_rows::{RandomSources, SharedId};
 use crate::unnest::{node_contains, outer_references};
 
+/// PostgreSQL has no limit. Each level is planned anew, so more would take hours.
+const MAX_POSTGRES_LEVELS: u32 = 1_000_000;
+
 impl Resolver<'_> {
     /// Resolves `body` where these CTEs are defined.
     pub(super) fn with_ctes(
@@ -103,7 +106,7 @@ impl Resolver<'_> {
         outer: &Scope,
     ) -> Result<Relation> {
         let tree = self.tree;
-        let (anchor, step) = match &tree[at] {
+        let (anchor, step, is_all) = match &tree[at] {
             ast::Plan::With { ctes, is_recursive, body } => {
                 let mut body = |resolver: &mut Self| resolver.recursive_cte(*body, cte, table, outer);
                 return self.with_ctes(at, ctes, *is_recursive, outer, &mut body);
@@ -112,12 +115,14 @@ impl Resolver<'_> {
                 left,
                 op: ast::SetOperator::Union,
                 right,
-                is_all: true,
+                is_all,
                 columns: ast::ColumnMatching::ByPosition,
-            } => (self.plan(*left, outer)?, *right),
+            } if *is_all || self.is_postgres() => (self.plan(*left, outer)?, *right, *is_all),
             _ => return Err(self.invalid_recursion(at, cte)),
         };
-        let name = work_table_name(&cte.name, self.walk.nodes, cte.max_depth);
+        let anchor = if self.is_postgres() { self.widen_anchor(at, anchor)? } else { anchor };
+        let max_depth = cte.max_depth.or(self.is_postgres().then_some(MAX_POSTGRES_LEVELS));
+        let name = work_table_name(&cte.name, self.walk.nodes, max_depth);
         let mut fields: Vec<Field> = Vec::new();
         for (position, attribute) in anchor.visible().enumerate() {
             let field = self.field(&attribute.expr())?.as_ref().clone();
@@ -136,14 +141,15 @@ impl Resolver<'_> {
         for (first, later) in firsts.iter().zip(&mut laters) {
             let types = [self.data_type(&first.expr)?, self.data_type(&later.expr)?];
             let [wanted, found] = types.each_ref().map(sql_type);
-            if self.common_type(&types).is_none_or(|common| sql_type(&common) != wanted) {
+            let fits = || self.common_type(&types).is_some_and(|common| sql_type(&common) == wanted);
+            if !(if self.is_postgres() { self.fits_anchor(&types) } else { fits() }) {
                 let message = format!("a column of '{}' is {wanted} at first and {found} later: CAST one", cte.name);
                 return Err(self.error(at, "CANNOT_MERGE_INCOMPATIBLE_DATA_TYPE", message));
             }
             later.expr = self.cast(at.into(), std::mem::take(&mut later.expr), &types[0])?;
         }
         let (anchor, step) = (self.project_exactly(anchor.plan, firsts)?, self.project_exactly(step.plan, laters)?);
-        let query = RecursiveQuery::try_new(name, Arc::new(anchor.plan), Arc::new(step.plan), false)?;
+        let query = RecursiveQuery::try_new(name, Arc::new(anchor.plan), Arc::new(step.plan), !is_all)?;
         self.columns.update(&query.schema);
         Ok(Relation::new(LogicalPlan::RecursiveQuery(query), anchor.attributes))
     }

@@ -82,7 +82,8 @@ impl Resolver<'_> {
             *clause = self.over_groups(&mut groups, block, take(clause))?;
         }
         // Spark has no row of totals over no rows.
-        let has_totals = group_by.sets.len() > 1 && group_by.sets.iter().any(|set| set.is_empty());
+        let has_totals =
+            !self.is_postgres() && group_by.sets.len() > 1 && group_by.sets.iter().any(|set| set.is_empty());
         let needs_count = has_totals || (group_expr.is_empty() && groups.calls.is_empty());
         let row_count = if needs_count { Some(self.aggregate_column(&mut groups, count(lit(1_i64)))?) } else { None };
         let mut aggr_expr = Vec::with_capacity(groups.calls.len());

@@ -16,7 +16,7 @@ use crate::resolver::state::Resolver;
 use crate::spark::is_sliding;
 
 #[derive(Default)]
-pub(super) struct Block {
+pub(in crate::resolver) struct Block {
     pub(super) plan: LogicalPlan,
     /// The values of columns that the plan does not have yet, by id. They may refer to each other.
     pub(super) pending: BTreeMap<String, Expr>,
@@ -119,7 +119,7 @@ impl Resolver<'_> {
     }
 
     /// The value as a column, so that it is computed once.
-    pub(super) fn define_once(&mut self, block: &mut Block, value: Expr) -> Result<Column> {
+    pub(in crate::resolver) fn define_once(&mut self, block: &mut Block, value: Expr) -> Result<Column> {
         match value {
             Expr::Column(column) => Ok(column),
             other => self.define(block, "expr", other),

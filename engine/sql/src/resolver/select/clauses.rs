@@ -110,8 +110,11 @@ impl Resolver<'_> {
         scope: &Scope,
     ) -> Result<Clauses> {
         let mut clauses = Clauses::default();
-        let is_key =
-            |column: &&Attribute| group_by.keys.iter().any(|key| key.value.try_as_col() == Some(&column.column));
+        let is_postgres = self.is_postgres();
+        let is_key = |column: &&Attribute| {
+            let reads_it = |key: &Expr| is_postgres && key.column_refs().contains(&column.column);
+            group_by.keys.iter().any(|key| key.value.try_as_col() == Some(&column.column) || reads_it(&key.value))
+        };
         if let Some(id) = select.having {
             let items = self.preferred_items(id, outputs, &input.iter().filter(is_key).cloned().collect::<Vec<_>>());
             // Unlike WHERE, HAVING casts its condition.
@@ -140,7 +143,9 @@ impl Resolver<'_> {
         let order = select.order.as_ref().map(|order| order.keys.as_slice()).unwrap_or_default();
         for (keys, resolved) in [(on.as_slice(), &mut clauses.distinct_on), (order, &mut clauses.order)] {
             for key in keys {
-                let items = self.preferred_items(key.value, outputs, &[]);
+                // In PostgreSQL only a name that stands alone means an item before a column.
+                let is_name = matches!(&self.tree[key.value], ast::Expr::Column { parts, .. } if parts.len() == 1);
+                let items = self.preferred_items(key.value, outputs, if is_postgres && !is_name { input } else { &[] });
                 let is_all = keys.len() == 1 && self.means_all(key.value, input) && self.means_all(key.value, outputs);
                 let scope = scope.with_values(&items).with_aggregate_scope(scope);
                 resolved.extend(if is_all {

@@ -25,6 +25,9 @@ const WRONG_TYPE: &str = "DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE";
 
 impl<'a> Resolver<'a> {
     pub(in crate::resolver) fn is_generator(&self, call: &ast::Call) -> bool {
+        if self.is_postgres() {
+            return self.reads_columns(call);
+        }
         MAKE_ROWS.contains(&call.name.as_str())
             || matches!(call.name.trim_end_matches("_outer"), "unnest" | "variant_explode")
     }
@@ -39,12 +42,17 @@ impl<'a> Resolver<'a> {
         outer: &Scope,
     ) -> Result<Relation> {
         let (mut block, mut attributes) = (Block::new(input.plan), input.attributes);
-        let generated = self.generated_columns(at, &mut block, call, is_outer, &outer.with_columns(&attributes))?;
+        let generate = if self.is_postgres() { Self::function_columns } else { Self::generated_columns };
+        let (kept, generated) =
+            (attributes.len(), generate(self, at, &mut block, call, is_outer, &outer.with_columns(&attributes))?);
         if block.pending.values().any(|value| contains(value, |node| matches!(node, Expr::AggregateFunction(_)))) {
             return Err(self.error(at, "UNSUPPORTED_EXPR_FOR_OPERATOR", "aggregates are not allowed in FROM"));
         }
         for column in generated {
             attributes.push(Attribute::new(self.define_once(&mut block, column.expr)?, &column.name));
+        }
+        if self.is_postgres() {
+            self.name_function_columns(call, attributes.get_mut(kept..).unwrap_or_default());
         }
         let columns = [block.generators.concat(), columns_of(&attributes)].concat();
         self.compute_columns(&mut block, columns)?;
@@ -57,7 +65,8 @@ impl<'a> Resolver<'a> {
             item = value;
         }
         let ast::Expr::Call(call) = &tree[item] else { return None };
-        self.is_generator(call).then_some(&**call)
+        // PostgreSQL's generators are expressions. `unnest` of a struct is DataFusion's.
+        (if self.is_postgres() { call.name == "unnest" } else { self.is_generator(call) }).then_some(&**call)
     }
 
     /// `SELECT explode(prices) FROM t WHERE key = 'a'` with its condition after the generator. Spark refuses it, and stored queries
@@ -67,7 +76,8 @@ impl<'a> Resolver<'a> {
         let (ast::Plan::Filter { condition, .. }, ast::Plan::Select(select)) = (&tree[filter], &tree[select]) else {
             return None;
         };
-        if select.grouping.is_some()
+        if self.is_postgres()
+            || select.grouping.is_some()
             || select.having.or(select.qualify).is_some()
             || select.items.iter().all(|id| self.generator_call(*id).is_none())
         {
@@ -178,7 +188,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// The elements of one or more arrays, side by side. An `outer` generator has a row of NULLs where there are none.
-    pub(super) fn unnest_arrays(
+    pub(in crate::resolver) fn unnest_arrays(
         &mut self,
         block: &mut Block,
         arrays: Vec<NamedExpr>,
@@ -245,7 +255,7 @@ impl<'a> Resolver<'a> {
     }
 
     /// `None` for what is no struct.
-    fn struct_columns(&self, value: &Expr) -> Result<Option<Vec<NamedExpr>>> {
+    pub(in crate::resolver) fn struct_columns(&self, value: &Expr) -> Result<Option<Vec<NamedExpr>>> {
         let DataType::Struct(fields) = self.data_type(value)? else { return Ok(None) };
         let mut columns = Vec::with_capacity(fields.len());
         for field in &fields {

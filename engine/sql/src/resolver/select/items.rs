@@ -134,7 +134,7 @@ impl Resolver<'_> {
 
     /// Whether a later item makes the name of the `first` ambiguous. Jobs and stored views may rely on the first.
     pub(super) fn is_rival_alias(&self, block: &Block, first: &Attribute, later: &Attribute) -> bool {
-        self.dialect.naming == Naming::Spark && block.definition(&first.expr()) != block.definition(&later.expr())
+        self.dialect.naming != Naming::Job && block.definition(&first.expr()) != block.definition(&later.expr())
     }
 
     /// The columns of an item, and whether other items can name them.
@@ -158,9 +158,16 @@ impl Resolver<'_> {
             // The name of a field is an alias.
             are_aliases |= matches!(tree[id], ast::Expr::Column { .. }) && expr.any_column_refs();
             let expr = self.hoist_calls(block, expr, is_unnest)?;
-            columns.push(Attribute { metadata, ..Attribute::new(self.define(block, &name, expr)?, &name) });
+            let (is_constant, source) = (expr.as_literal().is_some(), expr.try_as_col().cloned());
+            let column = self.define(block, &name, expr)?;
+            if self.is_postgres() {
+                let is_inherited = source.is_some_and(|source| self.postgres.unconstrained.contains(&source.name));
+                self.note_column(&column.name, id, is_constant || is_inherited);
+            }
+            columns.push(Attribute { metadata, ..Attribute::new(column, &name) });
         }
-        Ok((columns, are_aliases))
+        // PostgreSQL has no lateral aliases.
+        Ok((columns, are_aliases && !self.is_postgres()))
     }
 
     /// The columns `window` and `session_window`, if these functions are called. Rows without a time are in no window.

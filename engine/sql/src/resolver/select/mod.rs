@@ -14,4 +14,5 @@ mod misplaced;
 mod missing;
 mod pivot;
 
+pub(super) use self::block::Block;
 pub(super) use self::missing::DroppedColumns;
