@@ -1,0 +1,89 @@
+-- Each line goes to PostgreSQL and to the gateway. Names, types, rows and their order must be equal, or the class of the error.
+CREATE SCHEMA q
+SET search_path TO q
+CREATE TABLE t (id int, g text, n numeric(10, 2), u numeric, f float, d date, ts timestamp, tz timestamptz, j jsonb, k uuid, a int[])
+INSERT INTO t VALUES (1, 'a', 1.5, 1234.123456789012345, 1234567.89, '2025-03-29', '2025-03-30 01:30', '2025-03-29 01:30+01', '{"b": 1, "a": [1, 2]}', 'A0EEBC99-9C0B-4EF8-BB6D-6BB9BD380A11', '{1,2}'), (2, 'b', 263.15, 0.1, 2.5, '2024-02-29', '9999-12-31', '2025-10-26 02:30+02', '{"a": null}', NULL, '{}'), (3, 'a', NULL, NULL, '-0', NULL, NULL, NULL, NULL, NULL, NULL), (4, NULL, -2, 7, 'NaN', '0001-01-01', '2025-01-01 10:00:00.5', '2025-01-01 00:00Z', '[]', NULL, '{3,NULL}')
+CREATE TABLE s (id int, g text)
+INSERT INTO s VALUES (1, 'x'), (1, 'y'), (2, NULL), (NULL, NULL), (9, 'z')
+SELECT * FROM t ORDER BY id
+
+-- Untyped constants, and numbers.
+SELECT 1, 2147483648, 1.50, 1e3, 'a', true, 1::text, 1 + 1, pg_typeof(1), pg_typeof(1.0), pg_typeof(1::float)
+SELECT id, id = '1', d - '2024-01-01', coalesce(d, '2099-12-31'), true = 't' FROM t ORDER BY id
+SELECT id, n / 3, n * 1.19, round(n * 0.5, 2), n % 1, -n, u + 1, u * n, id / 2, id / 2.0, n::int, f::text FROM t ORDER BY id
+SELECT sum(id), sum(id::bigint), avg(id), sum(n), avg(n), sum(n / 3), avg(n / 7), min(n / 3), max(n / 3), variance(id), stddev_pop(n) FROM t
+SELECT sum(id), avg(n), sum(n / 3), max(ts - ts), array_agg(id), string_agg(g, ','), json_agg(id), count(*) FROM t WHERE id > 9
+SELECT x, count(*) FROM (VALUES (1.0), (1.00), (2)) v(x) GROUP BY x HAVING count(*) = 1
+SELECT id FROM t WHERE id > 1.5 AND id <= 3.5 AND id <> 2.5 ORDER BY id
+SELECT id, n > 1.499, n >= 1.501, n = 1.500, n < 1e40, f = 0, f IN (0, 2.5), f > 1e308 FROM t ORDER BY id
+SELECT 2147483647 + id FROM t
+SELECT n / (id - id) FROM t
+SELECT f * 1e308 * 1e308 FROM t WHERE id = 2
+SELECT id FROM t WHERE id <> 1 AND 10 / (id - 1) > 3 ORDER BY id
+SELECT x::int FROM (VALUES ('1'), ('x')) v(x) WHERE x ~ '^\d+$' AND x::int > 0
+SELECT id FROM t WHERE id = 'x'
+SELECT '2025-01-01' AS d UNION ALL SELECT max(d) FROM t ORDER BY 1
+SELECT NULL UNION SELECT 1 ORDER BY 1
+
+-- Intervals and zones.
+SELECT interval '36 hours' > interval '1 day', interval '1 day' = interval '24 hours', 3 * interval '1 day'
+SELECT id, tz - ts, tz - timestamptz '2025-01-01 00:00Z' > '7 days' FROM t WHERE id <> 2 ORDER BY tz - ts
+SELECT count(DISTINCT x), min(x), max(x), sum(x), avg(x) FROM (VALUES (interval '1 mon'), ('30 days'), ('25 hours'), ('32 days')) v(x)
+SELECT id, d <= timestamp '2025-03-29 10:00', d > timestamp '2025-03-28 10:00', d = timestamp '2025-03-29 10:00' FROM t ORDER BY id
+SET timezone = 'Europe/Vienna'
+SELECT id, tz, tz + interval '1 day', tz AT TIME ZONE 'Asia/Tokyo', tz::date, date_trunc('day', tz), tz::text, extract(hour FROM tz) FROM t ORDER BY id
+SELECT id FROM t WHERE tz >= '2025-03-29 01:30' AND tz < date '2025-03-30'
+SET timezone = 'UTC'
+
+-- Names, groups and order.
+SELECT -id AS id FROM t ORDER BY id + 1
+SELECT -id AS id FROM t ORDER BY id
+SELECT id / 2 AS id, count(*) FROM t GROUP BY id / 2 HAVING id / 2 > 0 ORDER BY 1
+SELECT g, count(*) FROM t GROUP BY ROLLUP (g) ORDER BY g, 2
+SELECT g, count(*), grouping(g) FROM t WHERE id > 9 GROUP BY ROLLUP (g)
+SELECT g FROM t ORDER BY g DESC, id
+SELECT 1 AS "A", 2 AS a, (SELECT max(id) FROM s), CASE WHEN true THEN 1 END, 'x'::text, ARRAY[1], EXISTS (SELECT FROM s)
+SELECT "ID" FROM t
+SELECT * FROM (SELECT id FROM t ORDER BY n DESC, id) x LIMIT 2
+SELECT array_agg(id), string_agg(id::text, ',') FROM (SELECT id FROM t ORDER BY id DESC) x
+SELECT DISTINCT ON (g) g, id FROM t ORDER BY g, id DESC
+SELECT id FROM s ORDER BY id FETCH FIRST 1 ROW WITH TIES
+SELECT * FROM t JOIN s USING (id) ORDER BY id, s.g
+SELECT t.id, count(s.*), count(s) FROM t LEFT JOIN (SELECT NULL::int AS z FROM s WHERE id = 9) s ON t.id = 1 GROUP BY 1 ORDER BY 1
+SELECT row_to_json(s) FROM s ORDER BY id, g
+
+-- Windows and aggregates.
+SELECT id, sum(id) OVER (w ORDER BY id), rank() OVER (ORDER BY id) - rank() OVER (ORDER BY id DESC), lead(id, 1, 1.5) OVER (ORDER BY id) = 1.5 FROM t WINDOW w AS (PARTITION BY g) ORDER BY id
+SELECT id, avg(n) OVER (ORDER BY id ROWS 1 PRECEDING), sum(n / 3) OVER (ORDER BY id ROWS 1 PRECEDING), max(n / 3) OVER (), ntile(2) OVER (ORDER BY id) FROM t ORDER BY id
+SELECT string_agg(DISTINCT g, ','), array_agg(DISTINCT g), array_agg(DISTINCT n / 1), jsonb_agg(j ORDER BY id), json_object_agg(id, g ORDER BY id) FROM t
+SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY id), percentile_disc(0.5) WITHIN GROUP (ORDER BY n DESC), mode() WITHIN GROUP (ORDER BY g) FROM t
+
+-- Subqueries, rows and arrays.
+SELECT id, id > ALL (SELECT id FROM t WHERE id < 3), id = ANY (SELECT id FROM s), id <> ALL (SELECT id FROM s) FROM t ORDER BY id
+SELECT id, 1 = ANY (a), 3 <> ALL (a), id < ANY ('{2,NULL}'), g LIKE ANY (ARRAY['a%']), a[1], a[2:], a || id, cardinality(a) FROM t ORDER BY id
+SELECT id, (id, g) < (3, 'b'), (id, g) IN ((1, 'a'), (4, 'x')), (id, g) IS NULL, (id, g) IS NOT NULL, ROW(id, g)::text FROM t ORDER BY id
+SELECT id, ARRAY(SELECT g FROM s WHERE s.id = t.id ORDER BY g DESC) FROM t ORDER BY id
+SELECT (SELECT g FROM s WHERE s.id = t.id) FROM t
+SELECT * FROM (VALUES ((SELECT 1))) v(x)
+WITH RECURSIVE r(n) AS (SELECT 1 UNION SELECT (n + 1) % 3 FROM r) SELECT * FROM r ORDER BY n
+WITH RECURSIVE r(n, x) AS (SELECT 1, 1.5 UNION ALL SELECT n + 1, x * 1.1 FROM r WHERE n < 3) SELECT * FROM r ORDER BY n
+
+-- Functions that give rows, and JSON.
+SELECT generate_series(1, 3), unnest(ARRAY['a', 'b'])
+SELECT d, d + 1 FROM generate_series(1, 2) AS d
+SELECT id, x, n FROM t, unnest(a) WITH ORDINALITY u(x, n) ORDER BY id, n
+SELECT id, x FROM t LEFT JOIN LATERAL unnest(a) x ON true ORDER BY id, x
+SELECT * FROM generate_series(date '2025-01-31', date '2025-03-31', '1 month')
+SELECT id, e.key, e.value FROM t, jsonb_each(j) e WHERE id < 3 ORDER BY id, key
+SELECT e, e.value, e ->> 0 FROM jsonb_array_elements('[[1], 2]') e
+SELECT id, j -> 'a', j ->> 'b', j #> '{a,1}', j ? 'a', j @> '{"b": 1}', j['a'], j = '{"a":null}', k::text FROM t ORDER BY id
+SELECT id FROM t WHERE k = 'a0eebc999c0b4ef8bb6d6bb9bd380a11'
+
+-- What is stored.
+CREATE TABLE c AS SELECT id, 1.5 AS x, j, k, NULL AS z FROM t
+INSERT INTO c (id, x, j) VALUES (5, 1234.5678, '{"z":1,  "a":2}')
+UPDATE c SET x = x / 4, j = j || '{"n": 1}' WHERE id = 5
+SELECT * FROM c ORDER BY id
+INSERT INTO c (j) VALUES ('{')
+CREATE VIEW v AS SELECT id, n / 3 AS third, j -> 'a' AS a, tz - ts AS gap FROM t WHERE id <> 2
+SELECT * FROM v WHERE third > 0.1 OR gap > '0' ORDER BY id
