@@ -43,6 +43,7 @@ use lake_engine_optimizer::workarounds::{
     chance_rows, late_conditions, lossy_casts, null_safe_joins, summed_sums, zoned_times,
 };
 use lake_engine_sql::long_chains::GroupConjuncts;
+use lake_engine_sql::postgres;
 use lake_engine_sql::spark;
 use lake_engine_sql::spark_sql;
 use lake_engine_sql::version1::{Correlated, CountedSets, LongUnions, MarkedRows, NestedCoalesce};
@@ -124,7 +125,10 @@ pub fn session_in(
     moment: DateTime<Utc>,
 ) -> lake_engine_base::Result<SessionContext> {
     match language {
-        Language::DataFusion | Language::Postgres => Ok(SessionContext::new_with_state(
+        Language::Postgres => {
+            Ok(postgres::session(config, time_zone, |config| builder(config, runtime, stores, moment)))
+        }
+        Language::DataFusion => Ok(SessionContext::new_with_state(
             clock_changes::resolved(builder(config, runtime, stores, moment)).build(),
         )),
         Language::Spark => spark_at(config, runtime, stores, moment, time_zone),

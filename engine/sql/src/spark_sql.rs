@@ -10,13 +10,20 @@ use lake_engine_base::memory::Account;
 use lake_job::Language;
 
 use crate::limits::PlanSize;
+use crate::postgres::is_postgres;
 use crate::resolver::{is_deterministic, resolve_expression, resolve_job_query};
 use crate::version1::planner;
 pub use crate::version1::planner::plan;
 
 /// Whose SQL the session has.
 pub fn language(state: &SessionState) -> Language {
-    if dialect::is_spoken(state) { Language::Spark } else { Language::DataFusion }
+    if dialect::is_spoken(state) {
+        Language::Spark
+    } else if is_postgres(state) {
+        Language::Postgres
+    } else {
+        Language::DataFusion
+    }
 }
 
 /// The query of a job over the session's tables.

@@ -82,10 +82,7 @@ pub fn type_syntax(of: &Type) -> Option<ast::DataType> {
     match of {
         Type::Unknown | Type::Record(_) | Type::Any | Type::AnyElement => None,
         Type::Array(element) => Some(ast::DataType::Array(Box::new(type_syntax(element)?))),
-        _ => {
-            let named = ast::NamedType { name: of.name().to_owned(), modifiers: Vec::new(), fields: None };
-            Some(ast::DataType::Named(Box::new(named)))
-        }
+        _ => Some(ast::NamedType::new(of.name()).into()),
     }
 }
 

@@ -57,7 +57,11 @@ impl Parser<'_> {
                 select.items.len()
             }
             _ => {
-                return Err(ParseError::new(start, ParseError::UNSUPPORTED, "expected a SELECT that lists its columns"));
+                return Err(ParseError::new(
+                    start,
+                    ParseError::UNSUPPORTED,
+                    "expected a SELECT that lists its columns",
+                ));
             }
         };
         let columns: Vec<String> = (1..=count).map(|number| format!("column{number}")).collect();
