@@ -18,8 +18,6 @@ mod to_number;
 mod trigonometry;
 mod whole;
 
-use std::num::IntErrorKind;
-
 pub use self::numeric::Numeric;
 use crate::error::{Error, Result};
 use crate::function::Function;
@@ -106,12 +104,14 @@ fn fits(integer: i64, of: &Type) -> bool {
 }
 
 fn parse_integer(text: &str, of: &Type) -> Result<i64> {
-    match syntax::trim(text).parse::<i64>() {
-        Ok(integer) if fits(integer, of) => Ok(integer),
-        Err(error) if !matches!(error.kind(), IntErrorKind::PosOverflow | IntErrorKind::NegOverflow) => {
-            Err(Error::invalid_input(of, text))
+    let written = syntax::trim(text);
+    let (digits, rest) = syntax::split_digits(syntax::split_sign(written).1);
+    match written.strip_suffix(rest).and_then(|number| number.parse().ok()).filter(|integer| fits(*integer, of)) {
+        Some(integer) if rest.is_empty() => Ok(integer),
+        None if !digits.is_empty() => {
+            Err(Error::new("22003", format!("value \"{text}\" is out of range for type {of}")))
         }
-        _ => Err(Error::new("22003", format!("value \"{text}\" is out of range for type {of}"))),
+        _ => Err(Error::invalid_input(of, text)),
     }
 }
 

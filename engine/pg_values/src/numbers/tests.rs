@@ -64,6 +64,7 @@ fn text_forms_are_read_and_written() {
         text::bool ; o => !22P02
         text::int2 ; ' +12 ' => 12
         text::int2 ; 32768 => !22003
+        text::int2 ; 99999.5 => !22003
         text::int2 ; 1.0 => !22P02
         text::float8 ; 1e23 => 9.999999999999999e+22
         text::float8 ; 1e15 => 1e+15

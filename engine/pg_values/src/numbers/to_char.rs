@@ -86,7 +86,8 @@ fn roman(number: Option<i64>, template: &Template) -> Result<Value> {
         }
     }
     let (width, blank) = if template.is_compact { (0, "") } else { (ROMAN_WIDTH, " ") };
-    let shown = template.parts.iter().map(|part| match part {
+    // A numeral has no sign, and the text ends where one is demanded.
+    let shown = template.parts.iter().take_while(|part| **part != Part::PlusOrMinus).map(|part| match part {
         Part::Roman { is_upper: true } => format!("{numeral:>width$}"),
         Part::Roman { is_upper: false } => format!("{:>width$}", numeral.to_ascii_lowercase()),
         Part::Comma | Part::Minus | Part::Plus => blank.to_owned(),

@@ -86,6 +86,7 @@ fn the_longest_or_shortest_match_is_divided_from_the_left() {
     check(
         r"substring(text, text) ; abcd ; a|ab|abc => abc
         substring(text, text) ; xy123z ; y*?(\d{1,3}) => 1
+        substring(text, text) ; Acé ; [a-c]|$.* => c
         substring(text, text) ; ab ; a?(ab)? => ab
         regexp_replace(text, text, text, text = c) ; weeknights ; (week|wee)(night|knights) ; \1,\2 ; c => wee,knights
         regexp_replace(text, text, text, text = c) ; abc ; (a*)+(.*?)(c?) ; \1,\2,\3 ; c => ,b,c

@@ -198,8 +198,10 @@ impl Walker<'_> {
     }
 }
 
+/// `is_match_input` would ignore the anchor.
 fn holds(fragment: &Fragment, text: &str, at: usize) -> Result<bool> {
-    fragment.regex()?.is_match_input(RegexInput::new(text).from_pos(at).anchored(true)).map_err(too_complex)
+    let found = fragment.regex()?.find_input(RegexInput::new(text).from_pos(at).anchored(true)).map_err(too_complex)?;
+    Ok(found.is_some())
 }
 
 /// How many nodes at the start have no group and agree in their preference. They take their share as one.
