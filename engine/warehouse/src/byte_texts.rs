@@ -1,4 +1,4 @@
-//! Texts that stand for bytes in PostgreSQL's language: `'\x00ff'` and `'a\000'`. Arrow would take their letters. Pure.
+//! Texts that stand for bytes in the SQL of version 1: `'\x00ff'` and `'a\000'`. Arrow would take their letters. Pure.
 
 use std::sync::Arc;
 

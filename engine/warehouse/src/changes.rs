@@ -4,9 +4,9 @@
 mod assignments;
 mod computed;
 mod history;
-mod postgres;
 mod sides;
 mod statement;
+mod version1;
 
 use std::collections::BTreeSet;
 
@@ -23,8 +23,8 @@ use lake_syntax::{
     UnaryOp,
 };
 
-use self::postgres::Leaves;
 pub use self::statement::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
+use self::version1::Leaves;
 use super::query::{Query, object_name};
 use super::statement::{PUBLIC, Reading, refused};
 use super::trees::{Ctes, add_cast, add_formula};
@@ -183,8 +183,8 @@ impl RowChange {
         let distinct = (!self.has_values() && !self.others.is_empty()).then(Vec::new);
         let select = Select { distinct, ..Select::new(self.input(&mut tree), items) };
         match &self.leaves {
-            Some(leaves) => leaves.select(&tree, &select).map(Query::Postgres),
-            None => Ok(self.spark_query(tree, select)),
+            Some(leaves) => leaves.select(&tree, &select).map(Query::Version1),
+            None => Ok(self.tree_query(tree, select)),
         }
     }
 
@@ -192,17 +192,17 @@ impl RowChange {
     pub(super) fn source_query(&self, item: &str) -> Result<Option<Query>> {
         let Some(source) = self.source else { return Ok(None) };
         if let Some(leaves) = &self.leaves {
-            return Ok(Some(Query::Postgres(leaves.select_text(&self.tree, item, source)?)));
+            return Ok(Some(Query::Version1(leaves.select_text(&self.tree, item, source)?)));
         }
         let mut tree = self.tree.clone();
         let select = Select::new(source, vec![add_formula(&mut tree, item)?]);
-        Ok(Some(self.spark_query(tree, select)))
+        Ok(Some(self.tree_query(tree, select)))
     }
 
-    fn spark_query(&self, mut tree: Tree, select: Select) -> Query {
+    fn tree_query(&self, mut tree: Tree, select: Select) -> Query {
         let body = tree.new_plan(Plan::Select(Box::new(select)));
         let root = tree.with(&self.ctes, body);
-        Query::spark(tree, root)
+        Query::tree(tree, root)
     }
 
     /// The rows of the target, each beside its partners.

@@ -239,7 +239,7 @@ fn typed_as_spark(
     Ok(LogicalPlanBuilder::from(plan).project(columns)?.build()?)
 }
 
-/// The same in PostgreSQL's language, whose plan has not found one type for the clauses yet.
+/// The same in the SQL of version 1, whose plan has not found one type for the clauses yet.
 fn typed(plan: LogicalPlan, fields: &Fields) -> Result<LogicalPlan> {
     let LogicalPlan::Projection(projection) = plan else {
         return Err(EngineError::internal("a change was planned as something else than a SELECT"));

@@ -27,10 +27,10 @@ impl Session {
         }
         for ColumnClauses { parent, name, data_type, .. } in columns {
             let kind = match data_type {
-                ColumnType::Spark(DataType::Char(length), _) => format!("char({length})"),
-                ColumnType::Spark(DataType::Varchar(length), _) => format!("varchar({length})"),
-                ColumnType::Spark(_, text) => text.to_lowercase().replace(" (", "(").replace("character(", "char("),
-                ColumnType::Postgres(_) => continue,
+                ColumnType::Tree(DataType::Char(length), _) => format!("char({length})"),
+                ColumnType::Tree(DataType::Varchar(length), _) => format!("varchar({length})"),
+                ColumnType::Tree(_, text) => text.to_lowercase().replace(" (", "(").replace("character(", "char("),
+                ColumnType::Version1(_) => continue,
             };
             if !kind.contains("char(") {
                 continue;

@@ -1,4 +1,4 @@
-//! Decimal constants beside doubles in PostgreSQL's language: `mass > 9999999999999999.99`. Pure.
+//! Decimal constants beside doubles in the SQL of version 1: `mass > 9999999999999999.99`. Pure.
 //!
 //! PostgreSQL makes a double of the decimal. DataFusion makes a decimal of the double, with 15 digits on each side of the point,
 //! and fails for a larger one.

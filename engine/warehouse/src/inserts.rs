@@ -46,7 +46,7 @@ enum Constant {
 }
 
 impl Reading<'_> {
-    /// What an INSERT in PostgreSQL's language asks for.
+    /// What an INSERT in the SQL of version 1 asks for.
     ///
     /// # Errors
     /// `invalid-job` (code `sql-unsupported`).
@@ -72,7 +72,7 @@ impl Reading<'_> {
         }
         let write = TableWrite::insert(if overwrite { SaveMode::Overwrite } else { SaveMode::Append }, into);
         let insert = Box::new(Insert { table: self.table(&name)?, write, partition: None, is_by_name: false });
-        Ok(Asked::MoreRows { insert, query: Query::Postgres(query) })
+        Ok(Asked::MoreRows { insert, query: Query::Version1(query) })
     }
 }
 
@@ -114,7 +114,7 @@ impl Insert {
                 tree[id] = tree[value].clone();
             }
         }
-        Ok(Query::spark(tree, query.root))
+        Ok(Query::tree(tree, query.root))
     }
 }
 

@@ -190,8 +190,8 @@ impl Entry {
         // Its language is not known here. What only one of them can read has the same parts in the other.
         let mut languages = [Language::DataFusion, Language::Spark].into_iter();
         match languages.find_map(|language| view::parse(language, text).ok()) {
-            Some((Query::Postgres(query), _)) => Some(query.to_string()),
-            Some((Query::Spark(_), clauses)) => text.get(clauses.query_start..).map(str::to_owned),
+            Some((Query::Version1(query), _)) => Some(query.to_string()),
+            Some((Query::Tree(_), clauses)) => text.get(clauses.query_start..).map(str::to_owned),
             None => Some(text.clone()),
         }
     }

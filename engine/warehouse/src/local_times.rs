@@ -1,4 +1,4 @@
-//! Days and hours of moments in the time zone of a session of PostgreSQL's language. Pure.
+//! Days and hours of moments in the time zone of a session of the SQL of version 1. Pure.
 //!
 //! DataFusion counts in the zone that a type names, and the types of stored times and of `now()` name UTC. So these get the
 //! session's zone where a clock or a calendar is asked. Every expression keeps its type, and a column that is compared stays

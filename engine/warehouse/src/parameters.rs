@@ -82,7 +82,7 @@ pub(super) fn insert(types: &mut [Option<DataType>], query: &Query, into: &[Stri
         None => table.fields().get(at).filter(|_| into.is_empty()),
     };
     match query {
-        Query::Postgres(query) => {
+        Query::Version1(query) => {
             let SetExpr::Values(values) = &*query.body else { return };
             for (at, value) in values.rows.iter().flat_map(|row| row.content.iter().enumerate()) {
                 if let Sql::Value(ValueWithSpan { value: Value::Placeholder(name), .. }) = value {
@@ -90,7 +90,7 @@ pub(super) fn insert(types: &mut [Option<DataType>], query: &Query, into: &[Stri
                 }
             }
         }
-        Query::Spark(query) => {
+        Query::Tree(query) => {
             for (at, value) in written_values(query) {
                 if let lake_syntax::Expr::Parameter(name) = &query.tree[value] {
                     give(types, name, column(at));
@@ -158,7 +158,7 @@ mod tests {
             ),
         ] {
             let mut types = [None, Some(DataType::Utf8), None];
-            insert(&mut types, &Query::Postgres(query.clone()), &into, &table);
+            insert(&mut types, &Query::Version1(query.clone()), &into, &table);
             assert_eq!(types, expected);
         }
     }

@@ -10,8 +10,8 @@ use lake_syntax::{self as ast, Plan, PlanId, Tree};
 
 #[derive(Debug, Clone)]
 pub(super) enum Query {
-    Postgres(Box<sql::Query>),
-    Spark(Arc<ast::Query>),
+    Version1(Box<sql::Query>),
+    Tree(Arc<ast::Query>),
 }
 
 /// A table or view that a query names.
@@ -25,12 +25,12 @@ pub(super) struct TableReference {
 
 impl From<ast::Query> for Query {
     fn from(query: ast::Query) -> Self {
-        Self::Spark(Arc::new(query))
+        Self::Tree(Arc::new(query))
     }
 }
 
 impl Query {
-    pub(super) fn spark(tree: Tree, root: PlanId) -> Self {
+    pub(super) fn tree(tree: Tree, root: PlanId) -> Self {
         ast::Query { tree, root }.into()
     }
 
@@ -38,10 +38,10 @@ impl Query {
     pub(super) fn tables(&self) -> Vec<TableReference> {
         let mut found = References(Vec::new());
         match self {
-            Self::Postgres(query) => {
+            Self::Version1(query) => {
                 let _ = walk(query.as_ref(), &mut found);
             }
-            Self::Spark(query) => {
+            Self::Tree(query) => {
                 for id in query.tree.tables(query.root) {
                     let Plan::Table { name, is_stream, .. } = &query.tree[id] else { continue };
                     let position = query.tree.span(id).and_then(|span| position(span.start.line, span.start.column));

@@ -1,4 +1,4 @@
-//! Fractions that become whole numbers in PostgreSQL's language: they are rounded, where Arrow cuts them off. Pure.
+//! Fractions that become whole numbers in the SQL of version 1: they are rounded, where Arrow cuts them off. Pure.
 
 use std::sync::Arc;
 

@@ -182,10 +182,10 @@ impl Reading<'_> {
     /// `invalid-job` (code `sql-unsupported`).
     pub(super) fn asked(self, statement: Statement, text: &str) -> Result<Asked> {
         Ok(match statement {
-            Statement::Query(query) => Asked::Rows(Query::Postgres(query)),
+            Statement::Query(query) => Asked::Rows(Query::Version1(query)),
             Statement::Explain { statement, verbose, analyze, .. } => match *statement {
                 Statement::Query(query) => Asked::Explanation {
-                    query: Query::Postgres(query),
+                    query: Query::Version1(query),
                     verbose,
                     analyze,
                     format: ExplainFormat::Indent,
@@ -215,7 +215,7 @@ impl Reading<'_> {
                 let head = format!("{table}{}", if select.is_some() { " AS SELECT 1" } else { "" });
                 let mut asked = self.parse_ddl(&head)?.ok_or_else(unsupported)?;
                 if let (Asked::NewTable { query, .. }, Some(select)) = (&mut asked, select) {
-                    *query = Query::Postgres(select);
+                    *query = Query::Version1(select);
                 }
                 asked
             }
@@ -329,7 +329,7 @@ impl Reading<'_> {
         let columns = columns.iter().map(|column| self.named(&column.name)).collect();
         let definition = text.trim().trim_end_matches(';').to_owned();
         let clauses = Box::new(ViewClauses { definition, columns, comment, ..ViewClauses::default() });
-        let (name, query) = (self.table(&name)?, Query::Postgres(query));
+        let (name, query) = (self.table(&name)?, Query::Version1(query));
         Ok(Asked::NewView { name, query, clauses, otherwise, is_temporary: temporary })
     }
 

@@ -85,7 +85,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     let mut state = context.state();
     state.config_mut().set_extension(names.own.routines.visible(&names.own.locals));
     let planned = match Box::pin(with_feeds(names, state.config_options(), query)).await? {
-        Query::Spark(mut query) => {
+        Query::Tree(mut query) => {
             let stored = names.link_functions(&state, &mut query)?;
             state.config_mut().set_extension(Arc::new(stored));
             let sources = RandomSources { view_plan, is_nondeterministic: Called::is_nondeterministic };
@@ -96,8 +96,8 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
                 None => Box::pin(resolve_query(&state, &query)).await,
             }
         }
-        Query::Postgres(_) if spark_sql::language(&state) == Language::Spark => return Err(unsupported()),
-        Query::Postgres(query) => {
+        Query::Version1(_) if spark_sql::language(&state) == Language::Spark => return Err(unsupported()),
+        Query::Version1(query) => {
             lake_job::check_query(&query).map_err(|error| mistakes::located(error.into()))?;
             Box::pin(spark_sql::plan(&state, query)).await
         }

@@ -58,8 +58,8 @@ const TRANSACTION: &str = "lake/sql";
 pub(super) fn check_names(query: &Query, unnamed: &[Unnamed], table: &TableName, plan: &LogicalPlan) -> Result<()> {
     let is_column = |name: &String| plan.schema().fields().iter().any(|field| field.name().eq_ignore_ascii_case(name));
     let unnamed = match query {
-        Query::Postgres(query) => unnamed_columns(Language::DataFusion, &query.to_string()),
-        Query::Spark(_) => unnamed.to_vec(),
+        Query::Version1(query) => unnamed_columns(Language::DataFusion, &query.to_string()),
+        Query::Tree(_) => unnamed.to_vec(),
     };
     match unnamed.iter().find(|found| !found.column.as_ref().is_some_and(is_column)) {
         Some(found) => {

@@ -34,10 +34,10 @@ const USAGE: &str = "table_changes takes the name of a table, a first version or
 pub(crate) async fn with_feeds(names: &Names, options: &ConfigOptions, query: &Query) -> Result<Query> {
     let (mut query, mut calls) = (query.clone(), Calls(Vec::new()));
     match &mut query {
-        Query::Postgres(query) => {
+        Query::Version1(query) => {
             let _ = walk_mut(query.as_mut(), &mut calls);
         }
-        Query::Spark(query) => calls.replace_all(query),
+        Query::Tree(query) => calls.replace_all(query),
     }
     for (id, arguments) in calls.0 {
         names.hold(&feed_key(&id), Box::pin(open(names, options, &arguments)).await?);
@@ -105,7 +105,7 @@ enum Argument {
 }
 
 impl Argument {
-    fn from_postgres(argument: FunctionArg) -> Self {
+    fn from_version1(argument: FunctionArg) -> Self {
         let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = argument else { return Self::Other };
         let constant = match value {
             Expr::Identifier(part) => return Self::Name(ObjectName::from(vec![part])),
@@ -120,7 +120,7 @@ impl Argument {
         }
     }
 
-    fn from_spark(argument: &ast::Expr) -> Self {
+    fn from_tree(argument: &ast::Expr) -> Self {
         match argument {
             ast::Expr::Column { parts, .. } => Self::Name(object_name(parts)),
             ast::Expr::Literal(Literal::Int(number)) => Self::Number(number.to_string()),
@@ -166,7 +166,7 @@ impl Calls {
                 && let Plan::TableFunction(call) = &query.tree[plan]
                 && call.name == FUNCTION
             {
-                let arguments = call.arguments.iter().map(|id| Argument::from_spark(&query.tree[*id]));
+                let arguments = call.arguments.iter().map(|id| Argument::from_tree(&query.tree[*id]));
                 let id = self.add(arguments.chain(call.named_arguments.iter().map(|_| Argument::Other)));
                 let (tree, name) = (&mut Arc::make_mut(query).tree, vec![older_versions::SCHEMA.to_owned(), id]);
                 let input = tree.new_plan(Plan::Table { name, version: None, is_stream: false });
@@ -183,7 +183,7 @@ impl VisitorMut for Calls {
         if let TableFactor::Table { name, alias, args, .. } = factor
             && let Some(arguments) = args.take_if(|_| name.to_string().eq_ignore_ascii_case(FUNCTION))
         {
-            let id = self.add(arguments.args.into_iter().map(Argument::from_postgres));
+            let id = self.add(arguments.args.into_iter().map(Argument::from_version1));
             *name = ObjectName::from(vec![Ident::with_quote('"', older_versions::SCHEMA), Ident::with_quote('"', &id)]);
             alias.get_or_insert_with(|| TableAlias {
                 explicit: true,

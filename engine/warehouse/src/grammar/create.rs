@@ -117,7 +117,7 @@ impl Cursor<'_> {
         let select = if like.is_none() && (self.take("AS") || !self.is_at_end()) { Some(self.query()?) } else { None };
         self.expect_end()?;
         clauses.check()?;
-        if let Some(Query::Spark(query)) = &select {
+        if let Some(Query::Tree(query)) = &select {
             clauses.unnamed = lake_job::unnamed_columns_of(query, self.text);
         }
         if is_external && clauses.location.is_none() {
@@ -348,11 +348,11 @@ pub(super) fn without_rows(columns: &[ColumnClauses]) -> Result<Query> {
     for column in columns {
         let path = column.path().join(".");
         match column.data_type.clone() {
-            ColumnType::Postgres(data_type) => {
+            ColumnType::Version1(data_type) => {
                 let (kind, expr) = (CastKind::Cast, Box::new(expression("NULL")?));
                 projection.push(named(Expr::Cast { kind, expr, data_type, array: false, format: None }, &path));
             }
-            ColumnType::Spark(data_type, _) => {
+            ColumnType::Tree(data_type, _) => {
                 let value = tree.constant(Literal::Null);
                 let value = tree.new_expr(ast::Expr::Cast { value, data_type, is_try: false });
                 items.push(tree.aliased(value, &path));
@@ -363,7 +363,7 @@ pub(super) fn without_rows(columns: &[ColumnClauses]) -> Result<Query> {
         let (mut query, mut select) = template("SELECT 1 WHERE FALSE")?;
         select.projection = projection;
         *query.body = SetExpr::Select(select);
-        return Ok(Query::Postgres(query));
+        return Ok(Query::Version1(query));
     }
     Ok(select_nothing(tree, Plan::OneRow, items))
 }
@@ -372,5 +372,5 @@ fn select_nothing(mut tree: Tree, from: Plan, items: Vec<ast::ExprId>) -> Query 
     let (input, condition) = (tree.new_plan(from), tree.constant(Literal::Boolean(false)));
     let input = tree.new_plan(Plan::Filter { input, condition });
     let root = tree.new_plan(Plan::Select(Box::new(Select::new(input, items))));
-    Query::spark(tree, root)
+    Query::tree(tree, root)
 }

@@ -21,24 +21,24 @@ pub(super) struct Cursor<'a> {
 }
 
 enum Tokens<'a> {
-    Postgres(Box<Parser<'static>>),
-    Spark(Box<ast::Parser<'a>>),
+    Version1(Box<Parser<'static>>),
+    Tree(Box<ast::Parser<'a>>),
 }
 
 /// The type of a new column.
 #[derive(Debug, Clone)]
 pub(crate) enum ColumnType {
-    Postgres(DataType),
+    Version1(DataType),
     /// With its text.
-    Spark(ast::DataType, String),
+    Tree(ast::DataType, String),
 }
 
 impl<'a> Cursor<'a> {
     pub(super) fn new(reading: Reading<'a>, text: &'a str) -> Result<Self> {
         let tokens = match reading.language {
-            Language::Spark => Tokens::Spark(Box::new(ast::Parser::new(text))),
-            language @ (Language::DataFusion | Language::Postgres) => {
-                Tokens::Postgres(Box::new(lake_job::statement_parser(language, text).map_err(syntax)?))
+            Language::Spark => Tokens::Tree(Box::new(ast::Parser::new(text))),
+            language @ Language::DataFusion => {
+                Tokens::Version1(Box::new(lake_job::statement_parser(language, text).map_err(syntax)?))
             }
         };
         let mut cursor = Self { reading, text, tokens };
@@ -47,10 +47,10 @@ impl<'a> Cursor<'a> {
     }
 
     /// The parser of Spark's SQL. In PostgreSQL's only expressions that a table would keep lead here.
-    pub(super) fn spark(&mut self) -> Result<&mut ast::Parser<'a>> {
+    pub(super) fn parser(&mut self) -> Result<&mut ast::Parser<'a>> {
         match &mut self.tokens {
-            Tokens::Spark(parser) => Ok(&mut **parser),
-            Tokens::Postgres(_) => {
+            Tokens::Tree(parser) => Ok(&mut **parser),
+            Tokens::Version1(_) => {
                 Err(refused("a table keeps CHECK, DEFAULT and GENERATED in Spark's SQL: use `lake sql` or PySpark"))
             }
         }
@@ -58,34 +58,34 @@ impl<'a> Cursor<'a> {
 
     /// Applies a rule of that parser.
     pub(super) fn read<T>(&mut self, rule: impl FnOnce(&mut ast::Parser<'a>) -> Result<T, ParseError>) -> Result<T> {
-        rule(self.spark()?).map_err(spark_syntax)
+        rule(self.parser()?).map_err(tree_syntax)
     }
 
     pub(super) fn read_with_text<T>(
         &mut self,
         rule: impl FnOnce(&mut ast::Parser<'a>) -> Result<T, ParseError>,
     ) -> Result<(T, String)> {
-        let start = self.spark()?.position();
-        Ok((self.read(rule)?, self.spark()?.text_since(start).to_owned()))
+        let start = self.parser()?.position();
+        Ok((self.read(rule)?, self.parser()?.text_since(start).to_owned()))
     }
 
     /// The byte at which the next token begins.
     pub(super) fn offset(&mut self) -> Result<usize> {
-        Ok(self.spark()?.position().offset)
+        Ok(self.parser()?.position().offset)
     }
 
     /// The nodes of a statement that has been read to its end.
     pub(super) fn finish(&mut self) -> Result<ast::Tree> {
         self.expect_end()?;
-        Ok(std::mem::replace(self.spark()?, ast::Parser::new("")).finish())
+        Ok(std::mem::replace(self.parser()?, ast::Parser::new("")).finish())
     }
 
     /// Whether these keywords and marks, with spaces between them, come next.
     pub(super) fn is_next(&self, words: &str) -> bool {
         match &self.tokens {
-            Tokens::Spark(parser) => parser.is_at(words),
+            Tokens::Tree(parser) => parser.is_at(words),
             // Names and strings print with their quotes, so that they equal no keyword.
-            Tokens::Postgres(parser) => {
+            Tokens::Version1(parser) => {
                 let mut words = words.split(' ').enumerate();
                 words.all(|(at, word)| parser.peek_nth_token_ref(at).token.to_string().eq_ignore_ascii_case(word))
             }
@@ -94,15 +94,15 @@ impl<'a> Cursor<'a> {
 
     pub(super) fn is_at_query(&self) -> bool {
         match &self.tokens {
-            Tokens::Spark(parser) => parser.is_at_query(),
-            Tokens::Postgres(_) => ["SELECT", "( SELECT", "VALUES"].iter().any(|words| self.is_next(words)),
+            Tokens::Tree(parser) => parser.is_at_query(),
+            Tokens::Version1(_) => ["SELECT", "( SELECT", "VALUES"].iter().any(|words| self.is_next(words)),
         }
     }
 
     fn advance(&mut self) {
         match &mut self.tokens {
-            Tokens::Postgres(parser) => parser.advance_token(),
-            Tokens::Spark(parser) => {
+            Tokens::Version1(parser) => parser.advance_token(),
+            Tokens::Tree(parser) => {
                 parser.advance();
             }
         }
@@ -111,9 +111,9 @@ impl<'a> Cursor<'a> {
     /// The next token as it is written.
     fn peek(&mut self) -> String {
         match &mut self.tokens {
-            Tokens::Postgres(parser) => parser.peek_token_ref().token.to_string(),
-            Tokens::Spark(parser) if parser.is_at_end() => Token::EOF.to_string(),
-            Tokens::Spark(parser) => {
+            Tokens::Version1(parser) => parser.peek_token_ref().token.to_string(),
+            Tokens::Tree(parser) if parser.is_at_end() => Token::EOF.to_string(),
+            Tokens::Tree(parser) => {
                 let (mark, token) = (parser.mark(), parser.advance().to_owned());
                 parser.reset(mark);
                 token
@@ -140,8 +140,8 @@ impl<'a> Cursor<'a> {
 
     pub(super) fn is_at_end(&self) -> bool {
         match &self.tokens {
-            Tokens::Postgres(parser) => matches!(parser.peek_token_ref().token, Token::EOF | Token::SemiColon),
-            Tokens::Spark(parser) => parser.is_at_end() || parser.is_at(";"),
+            Tokens::Version1(parser) => matches!(parser.peek_token_ref().token, Token::EOF | Token::SemiColon),
+            Tokens::Tree(parser) => parser.is_at_end() || parser.is_at(";"),
         }
     }
 
@@ -168,7 +168,7 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn object_name(&mut self) -> Result<ObjectName> {
-        let Tokens::Postgres(parser) = &mut self.tokens else { return Ok(object_name(&self.table_name()?)) };
+        let Tokens::Version1(parser) = &mut self.tokens else { return Ok(object_name(&self.table_name()?)) };
         parser.parse_object_name(false).map_err(syntax)
     }
 
@@ -183,7 +183,7 @@ impl<'a> Cursor<'a> {
 
     /// One name, in the case that its language gives to a column.
     pub(super) fn identifier(&mut self) -> Result<String> {
-        let Tokens::Postgres(parser) = &mut self.tokens else { return self.read(ast::Parser::identifier) };
+        let Tokens::Version1(parser) = &mut self.tokens else { return self.read(ast::Parser::identifier) };
         Ok(self.reading.named(&parser.parse_identifier().map_err(syntax)?))
     }
 
@@ -197,14 +197,14 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn data_type(&mut self) -> Result<ColumnType> {
-        if let Tokens::Postgres(parser) = &mut self.tokens {
-            return parser.parse_data_type().map(ColumnType::Postgres).map_err(syntax);
+        if let Tokens::Version1(parser) = &mut self.tokens {
+            return parser.parse_data_type().map(ColumnType::Version1).map_err(syntax);
         }
-        self.read_with_text(ast::Parser::data_type).map(|(data_type, text)| ColumnType::Spark(data_type, text))
+        self.read_with_text(ast::Parser::data_type).map(|(data_type, text)| ColumnType::Tree(data_type, text))
     }
 
     pub(super) fn string(&mut self) -> Result<String> {
-        let Tokens::Postgres(parser) = &mut self.tokens else { return self.read(ast::Parser::string) };
+        let Tokens::Version1(parser) = &mut self.tokens else { return self.read(ast::Parser::string) };
         let Token::SingleQuotedString(text) = parser.peek_token().token else {
             return self.expected("a string in quotes");
         };
@@ -229,12 +229,12 @@ impl<'a> Cursor<'a> {
 
     /// The query that the statement ends with.
     pub(super) fn query(&mut self) -> Result<Query> {
-        let Tokens::Postgres(parser) = &mut self.tokens else {
+        let Tokens::Version1(parser) = &mut self.tokens else {
             let root = self.read(ast::Parser::query)?;
-            return Ok(Query::spark(self.finish()?, root));
+            return Ok(Query::tree(self.finish()?, root));
         };
         match lake_job::parse_rest(self.reading.language, parser).map_err(syntax)? {
-            Statement::Query(query) => Ok(Query::Postgres(query)),
+            Statement::Query(query) => Ok(Query::Version1(query)),
             _ => Err(refused("CREATE TABLE … AS takes a SELECT")),
         }
     }
@@ -283,8 +283,8 @@ impl<'a> Cursor<'a> {
         loop {
             // Read alone, because Spark would join the two strings of `'key' 'value'`.
             let token = match &self.tokens {
-                Tokens::Postgres(parser) => parser.peek_token().token,
-                Tokens::Spark(_) => {
+                Tokens::Version1(parser) => parser.peek_token().token,
+                Tokens::Tree(_) => {
                     lake_job::statement_parser(Language::Spark, &self.peek()).map_err(syntax)?.peek_token().token
                 }
             };
@@ -303,13 +303,13 @@ impl<'a> Cursor<'a> {
 
     fn expected<T>(&self, what: &str) -> Result<T> {
         match &self.tokens {
-            Tokens::Postgres(parser) => parser.expected(what, parser.peek_token()).map_err(syntax),
-            Tokens::Spark(parser) => Err(spark_syntax(parser.expected(what))),
+            Tokens::Version1(parser) => parser.expected(what, parser.peek_token()).map_err(syntax),
+            Tokens::Tree(parser) => Err(tree_syntax(parser.expected(what))),
         }
     }
 }
 
-fn spark_syntax(error: ParseError) -> EngineError {
+fn tree_syntax(error: ParseError) -> EngineError {
     syntax(lake_job::parser_error(error))
 }
 

@@ -34,7 +34,7 @@ impl Cursor<'_> {
             let is_query = (self.take("QUERY") || !self.is_next("TABLE")) && self.is_at_query();
             return is_query.then(|| self.query().map(Asked::QueryColumns)).transpose();
         }
-        let start = self.spark()?.mark();
+        let start = self.parser()?.mark();
         let ctes = self.read(Parser::ctes)?;
         if self.is_next("INSERT") || self.is_next("FROM") {
             if let Some(inserts) = self.inserts(&ctes)? {
@@ -44,7 +44,7 @@ impl Cursor<'_> {
             change.ctes = ctes;
             return Ok(Some(Asked::Rework(Box::new(change))));
         }
-        self.spark()?.reset(start);
+        self.parser()?.reset(start);
         (self.is_at_query() || self.is_next("(")).then(|| self.query().map(Asked::Rows)).transpose()
     }
 
@@ -81,7 +81,7 @@ impl Cursor<'_> {
                 set_source(&mut tree, body, source)?;
             }
             let root = tree.with(ctes, body);
-            inserts.push(Asked::MoreRows { insert: Box::new(insert), query: Query::spark(tree, root) });
+            inserts.push(Asked::MoreRows { insert: Box::new(insert), query: Query::tree(tree, root) });
         }
         Ok(if inserts.len() == 1 { inserts.pop() } else { Some(Asked::MultiInsert(inserts)) })
     }
@@ -118,7 +118,7 @@ impl Cursor<'_> {
     /// `(day = '2026-03-01', country)`
     fn partition(&mut self) -> Result<Partition> {
         let columns = self.list(|cursor| Ok((cursor.identifier()?, cursor.predicate_after("=")?)))?;
-        Partition::new(self.spark()?.tree(), columns)
+        Partition::new(self.parser()?.tree(), columns)
     }
 
     fn row_change(&mut self) -> Result<Option<RowChange>> {

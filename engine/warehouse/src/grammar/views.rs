@@ -36,7 +36,7 @@ pub(crate) struct ViewClauses {
 impl Cursor<'_> {
     /// What follows CREATE; `None`, with nothing taken, when it makes no view.
     pub(super) fn create_view(&mut self) -> Result<Option<Asked>> {
-        let start = self.spark()?.mark();
+        let start = self.parser()?.mark();
         let replaces = self.take_any(&["OR REPLACE", "OR ALTER"]);
         let is_global = !self.take_any(&["LOCAL", "TRANSIENT"]) && self.take("GLOBAL");
         let is_temporary = self.take_any(&["TEMPORARY", "TEMP"]);
@@ -44,7 +44,7 @@ impl Cursor<'_> {
             return Err(refused(MATERIALIZED));
         }
         if !self.take_any(&["VIEW", "SECURE VIEW"]) {
-            self.spark()?.reset(start);
+            self.parser()?.reset(start);
             return Ok(None);
         }
         let (stays, name_start) = (self.take("IF NOT EXISTS"), self.offset()?);
@@ -56,10 +56,10 @@ impl Cursor<'_> {
         let mut clauses = ViewClauses { definition, name_span: name_start..self.offset()?, ..ViewClauses::default() };
         let otherwise = unless(stays || self.take("IF NOT EXISTS"));
         let otherwise = if replaces { Otherwise::Replace } else { otherwise };
-        let columns_start = self.spark()?.mark();
+        let columns_start = self.parser()?.mark();
         self.skip_until(&["AS", "USING"]);
         let is_over_files = is_temporary && self.is_next("USING");
-        self.spark()?.reset(columns_start);
+        self.parser()?.reset(columns_start);
         let query = if is_over_files {
             // Without a path it has no rows. A gateway reads those with one.
             let columns = self.list(|cursor| cursor.identifier().and_then(|name| cursor.column(name)))?;
@@ -118,11 +118,11 @@ impl Cursor<'_> {
 
     /// What follows ALTER VIEW.
     pub(super) fn alter_view(&mut self) -> Result<Asked> {
-        let (start, name_start) = (self.spark()?.mark(), self.offset()?);
+        let (start, name_start) = (self.parser()?.mark(), self.offset()?);
         let (name, is_temporary) = self.altered_name()?;
         if ["RENAME TO", "OWNER TO", "SET TBLPROPERTIES", "UNSET TBLPROPERTIES"].iter().any(|words| self.is_next(words))
         {
-            self.spark()?.reset(start);
+            self.parser()?.reset(start);
             return self.alter_table();
         }
         if self.take("WITH SCHEMA EVOLUTION") {

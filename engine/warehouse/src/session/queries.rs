@@ -23,7 +23,7 @@ const SELF_NAMING: [&str; 4] = ["window", "session_window", "variant_explode", "
 impl Session {
     /// Plans the query of a statement.
     pub(crate) async fn plan_statement(&self, asked: &Asked, query: &Query) -> Result<Planned> {
-        if let (Asked::MoreRows { insert, .. }, Query::Spark(query)) = (asked, query)
+        if let (Asked::MoreRows { insert, .. }, Query::Tree(query)) = (asked, query)
             && depends_on_table(query)
             && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
         {
@@ -55,7 +55,7 @@ impl Session {
 
     /// Gives each unnamed expression of the outermost SELECT its text as an alias.
     pub(super) fn name_as_written(&self, asked: &mut Asked, text: &str) {
-        let (Asked::Rows(Query::Spark(query)), false) = (asked, self.answers_as_delta()) else { return };
+        let (Asked::Rows(Query::Tree(query)), false) = (asked, self.answers_as_delta()) else { return };
         let mut root = query.root;
         let tree = &mut Arc::make_mut(query).tree;
         while let Plan::With { body: input, .. } | Plan::Limit { input, .. } = &tree[root] {

@@ -1,4 +1,4 @@
-//! DELETE, UPDATE and MERGE in PostgreSQL's language. Pure.
+//! DELETE, UPDATE and MERGE in the SQL of version 1. Pure.
 //!
 //! What the client has written stays sqlparser's, and is a leaf of the tree. The query that is built over these leaves is turned
 //! into sqlparser's at the end.
@@ -322,7 +322,7 @@ impl Leaves {
 }
 
 fn unknown_node() -> EngineError {
-    EngineError::internal("the query of a change has a node that PostgreSQL's language lacks")
+    EngineError::internal("the query of a change has a node that the SQL of version 1 lacks")
 }
 
 /// What the columns of a relation are written after.
