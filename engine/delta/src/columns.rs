@@ -68,6 +68,8 @@ pub struct TableColumn {
 /// The schemas of one table.
 #[derive(Debug, Clone)]
 pub struct Columns {
+    /// As the log has it, with all metadata.
+    pub logical: SchemaRef,
     /// Table types, table names, no metadata but collations: what writers cast to.
     pub table: SchemaRef,
     /// As `table` with text and bytes as views: what scans give.
@@ -107,7 +109,8 @@ impl Columns {
         });
         let list = list.collect();
         let schema = |fields| Arc::new(Schema::new(fields));
-        Ok(Self { table: schema(plain), scan: schema(scan), physical: schema(physical), list, mapping })
+        let logical = Arc::new(logical.clone());
+        Ok(Self { logical, table: schema(plain), scan: schema(scan), physical: schema(physical), list, mapping })
     }
 
     /// The column of this SQL name.

@@ -125,7 +125,15 @@ impl Session {
             }
         }
         apply(alteration, &mut definition, added)?;
-        self.declare_lengths(&alteration.typed_columns(), &mut definition)?;
+        let typed = alteration.typed_columns();
+        let whole = typed.iter().zip(added.fields()).filter(|(column, _)| column.parent.is_empty());
+        let whole = whole.map(|(column, field)| (&column.name, field.as_ref()));
+        if matches!(alteration, Alteration::AddColumns(_)) {
+            self.declare_types(&mut definition, whole)?;
+        } else {
+            self.keep_types(&mut definition, whole)?;
+        }
+        self.declare_lengths(&typed, &mut definition)?;
         check_lengths(table, &definition, alteration)?;
         check_mapping(table.columns().mapping, definition.mapping()?)?;
         let mut reads = Reads::Nothing;

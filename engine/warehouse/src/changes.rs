@@ -17,15 +17,17 @@ use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
 use lake_engine_delta::{FILE, ROW_NUMBER, Snapshot};
 use lake_engine_tables::catalog::Right;
 use lake_engine_tables::write::UNMATCHED;
-use lake_job::TableName;
+use lake_job::{Language, TableName};
 use lake_syntax::{
-    BinaryOp, Expr, ExprId, FrameId, Join, JoinConstraint, JoinKind, Literal, Plan, PlanId, Select, Transform, Tree,
-    UnaryOp,
+    self as ast, BinaryOp, Expr, ExprId, FrameId, Join, JoinConstraint, JoinKind, Literal, Plan, PlanId, Select,
+    Transform, Tree, UnaryOp,
 };
 
 pub use self::statement::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 use self::version1::Leaves;
-use super::query::{Query, object_name};
+use super::postgres::assignment::typed;
+use super::postgres::columns::table_fields;
+use super::query::Query;
 use super::statement::{PUBLIC, Reading, refused};
 use super::trees::{Ctes, add_cast, add_formula};
 
@@ -56,28 +58,43 @@ pub(super) struct RowChange {
     source: Option<PlanId>,
     condition: Option<Predicate>,
     clauses: Vec<ChangeClause>,
-    /// `None` in Spark's language.
+    language: Language,
+    /// Only in the SQL of version 1.
     leaves: Option<Leaves>,
 }
 
 impl RowChange {
-    /// One in Spark's language.
+    /// One in Spark's or PostgreSQL's language.
     pub(super) fn new(reading: Reading<'_>, statement: ChangeStatement) -> Result<Self> {
         let ChangeStatement { tree, table, alias, frames, source, condition, clauses, evolves_schema } = statement;
         if clauses.is_empty() {
             return Err(refused(MERGE_USAGE));
         }
         let alias = alias.unwrap_or_else(|| last_name(&table).to_owned());
-        let target = Self::without_clauses(reading.table(&object_name(&table))?, alias);
-        let mut change = Self { evolves_schema, tree, frames, source, condition, clauses, ..target };
+        let target = Self::without_clauses(reading.table(&reading.object_name(&table))?, alias);
+        let mut change =
+            Self { language: reading.language, evolves_schema, tree, frames, source, condition, clauses, ..target };
         change.bind_whole_names(reading);
         Ok(change)
     }
 
     fn without_clauses(table: TableName, alias: String) -> Self {
         let (ctes, others, tree, frames, clauses) = Default::default();
-        let (source, condition, leaves) = (None, None, None);
-        Self { table, evolves_schema: false, ctes, others, tree, alias, frames, source, condition, clauses, leaves }
+        let (source, condition, leaves, language) = (None, None, None, Language::DataFusion);
+        Self {
+            table,
+            evolves_schema: false,
+            ctes,
+            others,
+            tree,
+            alias,
+            frames,
+            source,
+            condition,
+            clauses,
+            language,
+            leaves,
+        }
     }
 
     /// `DELETE`, `UPDATE` or `MERGE`.
@@ -131,13 +148,10 @@ impl RowChange {
 
     /// How many values the query gives for a column of this type; all but one of them are NULL. Spark's CASE would pair the fields
     /// of structs by position, and they are stored by name. And without ANSI mode a CAST in the query would hide an
-    /// overflow. So each clause has its own value then.
+    /// overflow. So each clause has its own value then, and always in PostgreSQL's language, which assigns each by itself.
     pub(super) fn value_count(&self, data_type: &DataType, mode: EvalMode) -> usize {
-        if (data_type.is_nested() || mode == EvalMode::Legacy) && self.leaves.is_none() {
-            self.clauses.len()
-        } else {
-            1
-        }
+        let is_apart = data_type.is_nested() || mode == EvalMode::Legacy || self.language == Language::Postgres;
+        if is_apart && self.leaves.is_none() { self.clauses.len() } else { 1 }
     }
 
     /// The query that finds the rows. It gives what becomes of a row, then its new values where there are some, its file, its
@@ -155,8 +169,11 @@ impl RowChange {
         }
         let null = tree.constant(Literal::Null);
         let mut items = vec![chosen(&mut tree, &conditions, outcomes, OUTCOME)];
-        for field in table.schema().fields().iter().filter(|_| self.has_values()) {
+        for field in table_fields(table).iter().filter(|_| self.has_values()) {
             let mut values: Vec<ExprId> = rows.iter_mut().filter_map(Iterator::next).collect();
+            if self.language == Language::Postgres {
+                values = values.into_iter().map(|value| typed(&mut tree, value, field)).collect();
+            }
             if self.value_count(field.data_type(), mode) > 1 {
                 for (index, value) in values.into_iter().enumerate() {
                     let alone = std::iter::repeat_n(null, index).chain([value]).collect();
@@ -186,6 +203,23 @@ impl RowChange {
             Some(leaves) => leaves.select(&tree, &select).map(Query::Version1),
             None => Ok(self.tree_query(tree, select)),
         }
+    }
+
+    /// A query that has all parts of the statement with the ids that they have here. It is not meant to be planned.
+    pub(super) fn outline(&self) -> ast::Query {
+        let mut tree = self.tree.clone();
+        let mut input = tree.new_plan(Plan::Values(vec![self.expressions()]));
+        for right in self.others.iter().copied().chain(self.source) {
+            let (kind, constraint) = (JoinKind::Inner, JoinConstraint::None);
+            let join = Join { left: input, right, kind, constraint, is_lateral: false, as_of: None };
+            input = tree.new_plan(Plan::Join(Box::new(join)));
+        }
+        let root = tree.with(&self.ctes, input);
+        ast::Query { tree, root }
+    }
+
+    pub(super) const fn tree_mut(&mut self) -> &mut Tree {
+        &mut self.tree
     }
 
     /// The query that gives `item` of the source of a MERGE; `None` for other statements.

@@ -5,9 +5,10 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Fields};
+use arrow::datatypes::{DataType, Field, Fields};
 use datafusion::common::tree_node::TreeNode as _;
 use datafusion::common::{Column, ScalarValue};
+use datafusion::execution::session_state::SessionState;
 use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::{
     Case, Expr, ExprFunctionExt, ExprSchemable as _, LogicalPlan, LogicalPlanBuilder, cast, ident, lit,
@@ -18,6 +19,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::keyed::decision::{OUTCOME, ROWS};
 use lake_engine_delta::{Change, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written, stats};
 use lake_engine_session::planning;
+use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Right, Scope};
 use lake_engine_tables::write::{UNMATCHED, Uncommitted};
 use lake_job::{Language, TableName};
@@ -28,11 +30,13 @@ use super::byte_texts::stored;
 use super::changes::{NUMBERED, RowChange, When};
 use super::char_types::fit_lengths;
 use super::names::Names;
+use super::postgres::assignment;
+use super::postgres::columns::table_fields;
 use super::rounding::rounded;
 use super::schema_merge::{MergedSchema, Widening, find};
 use super::session::Session;
 use super::statement::refused;
-use super::view::{Planned, plan};
+use super::view::{Planned, as_stored, plan};
 use super::writes;
 use super::writes::nested::{FieldOrder, cast_nested, missing_field};
 
@@ -63,11 +67,11 @@ impl Found {
         let (mut change, before) = (change.clone(), table.schema().clone());
         let computes = session.language == Language::Spark && table.computed_columns().next().is_some();
         let (evolves, mut has_defaults) = (change.evolves_schema || session.merges_schemas(), change.has_defaults());
-        if (evolves || has_defaults || (session.language == Language::Spark && change.has_stars()))
+        if (evolves || has_defaults || (session.language != Language::DataFusion && change.has_stars()))
             && let Some(query) = change.source_query("*")?
         {
             let source = Box::pin(plan(context.clone(), &names, &query)).await?.plan;
-            let source = planning::columns(&context, &source)?;
+            let source = planning::columns(&context, &as_stored(source, session.language)?)?;
             has_defaults &= find(source.fields(), "default").is_none();
             if evolves {
                 let widening = Widening { small_integers: false, by_protocol: true };
@@ -98,7 +102,7 @@ impl Found {
             // A name may also be a unit of time, or a column that only the other side has, which is NULL.
             Err(error) if qualified.is_some() => Box::pin(plan(context, &names, &query)).await.map_err(|_| error)?,
             // The place of a row is the first column outside the aggregate.
-            Err(error) if error.to_string().contains(&format!("'{FILE}' must be in GROUP BY")) => {
+            Err(error) if [FILE, "GROUP BY"].iter().all(|part| error.to_string().contains(part)) => {
                 return Err(refused("a statement changes each row by itself: put the aggregate into a subquery"));
             }
             planned => planned?,
@@ -143,7 +147,8 @@ impl Found {
                     ));
                 }
                 (query, Language::Spark) => typed_as_spark(&context, query, table.schema().fields(), change)?,
-                (query, Language::DataFusion | Language::Postgres) => typed(query, table.schema().fields())?,
+                (query, Language::Postgres) => typed_as_postgres(&context, query, &table, change)?,
+                (query, Language::DataFusion) => typed(query, table.schema().fields())?,
             };
             let decisions = decisions(query, table.schema().fields(), change, session.language)?;
             let decisions = fit_lengths(rounded(decisions, &context.state())?, &table)?;
@@ -223,12 +228,41 @@ fn typed_as_spark(
         fields.iter().flat_map(|field| std::iter::repeat_n(field, change.value_count(field.data_type(), mode)));
     let wanted: Fields = plan.schema().fields().iter().take(1).chain(repeated).cloned().collect();
     let plan = cast_nested(context, plan, &wanted, FieldOrder::Name)?;
+    let count = |field: &Field| change.value_count(field.data_type(), mode);
+    one_value_each(plan, fields, &count, &|value, _, field| Ok(as_type(value, field.data_type(), Language::Spark)))
+}
+
+/// The same in PostgreSQL's language.
+fn typed_as_postgres(
+    context: &SessionContext,
+    plan: LogicalPlan,
+    table: &Snapshot,
+    change: &RowChange,
+) -> Result<LogicalPlan> {
+    let (state, count) = (context.state(), |field: &Field| change.value_count(field.data_type(), EvalMode::Ansi));
+    one_value_each(plan, &table_fields(table), &count, &|value, from, field| {
+        assignment::stored(value, from, field, &state)
+    })
+}
+
+/// Of the `count` values that the plan has for a column, takes the one that is not NULL. `store` gives each the type of the column.
+fn one_value_each(
+    plan: LogicalPlan,
+    fields: &Fields,
+    count: &dyn Fn(&Field) -> usize,
+    store: &dyn Fn(Expr, &DataType, &Field) -> Result<Expr>,
+) -> Result<LogicalPlan> {
     let mut given = plan.schema().columns().into_iter().map(Expr::Column);
     let mut columns: Vec<Expr> = given.next().into_iter().collect();
     for field in fields {
-        let values = given.by_ref().take(change.value_count(field.data_type(), mode));
-        let values = values.filter(|value| !value.get_type(plan.schema()).is_ok_and(|kind| kind.is_null()));
-        let value = values.map(|value| as_type(value, field.data_type(), Language::Spark)).reduce(|earlier, value| {
+        let mut values = Vec::new();
+        for value in given.by_ref().take(count(field)) {
+            let from = value.get_type(plan.schema())?;
+            if !from.is_null() {
+                values.push(store(value, &from, field)?);
+            }
+        }
+        let value = values.into_iter().reduce(|earlier, value| {
             let branch = (Box::new(value.clone().is_not_null()), Box::new(value));
             Expr::Case(Case::new(None, vec![branch], Some(Box::new(earlier))))
         });
@@ -281,9 +315,9 @@ pub(super) fn placed(
     table: &Snapshot,
     into: &[String],
     fixed: &[(String, Expr)],
-    language: Language,
+    state: &SessionState,
 ) -> Result<LogicalPlan> {
-    let fields = table.schema().fields();
+    let (fields, language) = (&table_fields(table), spark_sql::language(state));
     let fixed_at = |name: &str| fixed.iter().position(|(column, _)| column.eq_ignore_ascii_case(name));
     let into: Vec<&str> = match into {
         [] => fields.iter().map(|field| field.name().as_str()).filter(|name| fixed_at(name).is_none()).collect(),
@@ -316,7 +350,9 @@ pub(super) fn placed(
         let value = match at.and_then(|at| plan.schema().iter().nth(at)) {
             Some((relation, value)) => {
                 let column = Expr::Column(Column::new(relation.cloned(), value.name()));
-                if value.data_type() == field.data_type() || field.data_type().is_nested() {
+                if language == Language::Postgres {
+                    assignment::stored(column, value.data_type(), field, state)?
+                } else if value.data_type() == field.data_type() || field.data_type().is_nested() {
                     column
                 } else {
                     stored(column, field.data_type(), language)

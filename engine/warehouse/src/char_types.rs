@@ -29,6 +29,15 @@ impl Session {
             let kind = match data_type {
                 ColumnType::Tree(DataType::Char(length), _) => format!("char({length})"),
                 ColumnType::Tree(DataType::Varchar(length), _) => format!("varchar({length})"),
+                ColumnType::Tree(DataType::Named(named), _) => {
+                    match (named.name.as_str(), named.modifiers.as_slice()) {
+                        ("bpchar", [length]) => format!("char({length})"),
+                        ("varchar", [length]) => format!("varchar({length})"),
+                        _ => continue,
+                    }
+                }
+                // Arrays of PostgreSQL's strings take any length.
+                ColumnType::Tree(..) if self.language == Language::Postgres => continue,
                 ColumnType::Tree(_, text) => text.to_lowercase().replace(" (", "(").replace("character(", "char("),
                 ColumnType::Version1(_) => continue,
             };

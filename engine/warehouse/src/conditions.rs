@@ -1,8 +1,10 @@
-//! The exception, error condition and SQLSTATE that Spark or Delta Lake has for each of our errors. Pure.
+//! The exception, error condition and SQLSTATE that Spark or Delta Lake has for each of our errors, and PostgreSQL's SQLSTATE.
+//! Pure.
 //!
 //! Programs catch by the exception, and some look for the condition in the message. One code of ours may stand for several
 //! conditions, which only its message distinguishes.
 
+use lake_engine_pg_functions::sql_state;
 use lake_proto::{ErrorClass, Fault};
 
 /// How the message of a row begins that would be written in the place of others, and is none of their kind.
@@ -150,6 +152,35 @@ pub fn classify(fault: &Fault) -> (&str, Thrown<'_>) {
     (message, condition.map_or_else(|| thrown(fault), |condition| with_condition(fault, condition)))
 }
 
+/// PostgreSQL's SQLSTATEs, each before the conditions of the resolver and the parser that it stands for.
+const POSTGRES_STATES: &str = "\
+    0A000 UNSUPPORTED_FEATURE UNSUPPORTED_SUBQUERY_EXPRESSION_CATEGORY; \
+    21000 SCALAR_SUBQUERY_TOO_MANY_ROWS; 22003 ARITHMETIC_OVERFLOW CAST_OVERFLOW NUMERIC_VALUE_OUT_OF_RANGE; 22012 DIVIDE_BY_ZERO; \
+    22P02 CAST_INVALID_INPUT; 42601 INVALID_INLINE_TABLE INVALID_SUBQUERY_EXPRESSION NUM_COLUMNS_MISMATCH; 42701 \
+    COLUMN_ALREADY_EXISTS; 42702 AMBIGUOUS_REFERENCE AMBIGUOUS_COLUMN_REFERENCE AMBIGUOUS_LATERAL_COLUMN_ALIAS; 42703 \
+    UNRESOLVED_COLUMN UNRESOLVED_USING_COLUMN_FOR_JOIN FIELD_NOT_FOUND; 42704 MISSING_WINDOW_SPECIFICATION UNSUPPORTED_DATATYPE; \
+    42712 DUPLICATED_CTE_NAMES; 42803 MISSING_AGGREGATION MISSING_GROUP_BY GROUP_BY_AGGREGATE GROUP_BY_POS_AGGREGATE \
+    GROUPING_COLUMN_MISMATCH INVALID_WHERE_CONDITION NESTED_AGGREGATE_FUNCTION; 42804 DATATYPE_MISMATCH INCOMPATIBLE_COLUMN_TYPE; \
+    42809 WINDOW_FUNCTION_WITHOUT_OVER_CLAUSE; 42883 UNRESOLVED_ROUTINE UNRESOLVABLE_TABLE_VALUED_FUNCTION WRONG_NUM_ARGS; 42P01 \
+    CANNOT_RESOLVE_STAR_EXPAND TABLE_OR_VIEW_NOT_FOUND; 42P10 ASSIGNMENT_ARITY_MISMATCH GROUP_BY_POS_OUT_OF_RANGE \
+    ORDER_BY_POS_OUT_OF_RANGE; 42P19 INVALID_RECURSIVE_CTE INVALID_RECURSIVE_REFERENCE; 54001 FAILED_TO_PARSE_TOO_COMPLEX";
+
+/// A message without the SQLSTATE or condition at its end, and PostgreSQL's SQLSTATE where that names one.
+pub fn postgres_state(message: &str) -> (&str, Option<&'static str>) {
+    if let Some((state, text)) = sql_state(message) {
+        return (text, Some(state));
+    }
+    let (text, condition) = split_condition(message);
+    (text, condition.and_then(|condition| listed_state(POSTGRES_STATES, condition)))
+}
+
+/// The SQLSTATE that such a list has for a condition.
+fn listed_state(states: &'static str, condition: &str) -> Option<&'static str> {
+    let class = condition.split('.').next();
+    let mut groups = states.split("; ").filter_map(|group| group.split_once(' '));
+    groups.find(|(_, names)| names.split_whitespace().any(|name| Some(name) == class)).map(|(state, _)| state)
+}
+
 /// A message without the `[CONDITION]` at its end, and that condition.
 fn split_condition(message: &str) -> (&str, Option<&str>) {
     let is_part = |letter: char| letter.is_ascii_uppercase() || letter.is_ascii_digit() || "_.".contains(letter);
@@ -164,11 +195,7 @@ fn with_condition<'a>(fault: &Fault, condition: &'a str) -> Thrown<'a> {
     let class = condition.split('.').next();
     let known = CONDITIONS.iter().map(|(.., thrown)| *thrown).find(|(_, other, _)| other.split('.').next() == class);
     let (exception, _, state) = thrown(fault);
-    let listed = STATES
-        .split("; ")
-        .filter_map(|group| group.split_once(' '))
-        .find(|(_, names)| names.split_whitespace().any(|name| Some(name) == class));
-    let state = listed.map(|(state, _)| state).or(known.map(|(.., state)| state)).unwrap_or(state);
+    let state = listed_state(STATES, condition).or(known.map(|(.., state)| state)).unwrap_or(state);
     // Several exceptions share a condition, so the one that was found for the message comes first.
     let is_general = exception == RUNTIME && thrown(fault).1 != condition;
     (known.filter(|_| is_general).map_or(exception, |(exception, ..)| exception), condition, state)

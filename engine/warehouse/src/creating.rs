@@ -199,8 +199,8 @@ impl Session {
                 *field = stored.clone();
             }
         }
-        let columns = table_schema(&Schema::new(fields.clone()))?;
-        let mut definition = TableDefinition::new(&Schema::new(fields))?;
+        let given = Schema::new(fields);
+        let (columns, mut definition) = (table_schema(&given)?, TableDefinition::new(&given)?);
         if let Some(table) = replaced {
             definition.properties.clone_from(table.properties());
             if self.warehouse.is_private() {
@@ -215,6 +215,7 @@ impl Session {
         for column in &clauses.columns {
             column.describe(&mut definition)?;
         }
+        self.declare_types(&mut definition, given.fields().iter().map(|field| (field.name(), field.as_ref())))?;
         self.declare_lengths(&clauses.columns, &mut definition)?;
         self.check_expressions(&columns, clauses)?;
         definition.partition_by = writes::spelled(&clauses.partition_by, definition.schema()?.fields());

@@ -150,7 +150,7 @@ impl Reading<'_> {
 
     /// A word of a condition, which is in Spark's SQL whatever the language of the statement is.
     fn in_spark(self, word: &str) -> String {
-        match word.chars().next().filter(|_| self.language == Language::DataFusion) {
+        match word.chars().next().filter(|_| self.language != Language::Spark) {
             Some('"') => word.replace('"', "`"),
             Some('\'') => word.replace('\\', "\\\\"),
             _ => word.to_owned(),

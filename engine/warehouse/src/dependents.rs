@@ -7,7 +7,7 @@ use lake_engine_tables::catalog::{Edit, Objects, View};
 use lake_job::TableName;
 
 use super::statement::Reading;
-use super::view::{default_schema, parse};
+use super::view::{default_schema, stored_query};
 
 /// Names that a warning lists.
 const SHOWN: usize = 10;
@@ -44,7 +44,7 @@ fn reads(view: &View, name: &TableName) -> bool {
     if !view.definition.to_lowercase().contains(&name.table.to_lowercase()) {
         return false;
     }
-    let Ok((query, _)) = parse(view.language, &view.definition) else {
+    let Ok((query, _)) = stored_query(view) else {
         return false;
     };
     let reading = Reading { language: view.language, schema: default_schema(view) };

@@ -78,12 +78,19 @@ fn of_table(kind: &str, name: &TableName, columns: &Schema, stored: Option<&Snap
 /// As it was written, but with the name that the view has now.
 fn of_view(name: &TableName, view: &View) -> String {
     let reading = Reading { language: view.language, schema: PUBLIC };
-    if view.language == Language::Spark {
+    if view.language != Language::DataFusion {
         let mut text = view.definition.clone();
         if let Ok(Asked::NewView { name: first, clauses, .. }) = reading.parse(&text)
             && first != *name
         {
-            text.replace_range(clauses.name_span, &format!("{} ", parts(name).collect::<Vec<_>>().join(".")));
+            let written = |part: &str| match view.language {
+                Language::Postgres if part.contains(char::is_uppercase) => format!("\"{part}\""),
+                _ => part.to_owned(),
+            };
+            text.replace_range(
+                clauses.name_span,
+                &format!("{} ", parts(name).map(written).collect::<Vec<_>>().join(".")),
+            );
         }
         return text;
     }

@@ -24,6 +24,7 @@ use super::trees::{add_cast, add_formula, is_default};
 use super::{Matching, SaveMode, TableWrite};
 
 pub(super) const INSERT_USAGE: &str = "INSERT INTO only adds rows: MERGE INTO changes those with a key that is there";
+pub(super) const PARTITION_USAGE: &str = "PARTITION is Spark's SQL: give its columns their values in the query";
 
 /// What an INSERT says besides its query.
 #[derive(Debug, Clone)]
@@ -68,7 +69,7 @@ impl Reading<'_> {
             }
         }
         if partitioned.is_some() {
-            return Err(refused("PARTITION is Spark's SQL: give its columns their values in the query"));
+            return Err(refused(PARTITION_USAGE));
         }
         let write = TableWrite::insert(if overwrite { SaveMode::Overwrite } else { SaveMode::Append }, into);
         let insert = Box::new(Insert { table: self.table(&name)?, write, partition: None, is_by_name: false });

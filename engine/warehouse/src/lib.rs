@@ -13,7 +13,7 @@
 //! does so by itself after commits.
 //!
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
-//! `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
+//! In the SQL of version 1, `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
 //! `doubles` makes doubles of decimal constants that meet one, and `byte_texts` bytes of texts.
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! `program` is what only the warehouse of one PySpark program has, and `placement` has its queries and writes run on workers.
@@ -21,6 +21,7 @@
 //! `creating` makes tables, `locations` finds their places, and `altering` changes their metadata.
 //! `file_tables` has the tables that are no Delta tables, and `input_files` lists what a query reads.
 //! `routines` has variables, scripts and functions written in SQL, and `conditions` Spark's names for errors.
+//! `postgres` has the search path, the parameters and the assignments of PostgreSQL's language.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod altering;
@@ -61,6 +62,7 @@ mod partition_columns;
 mod partition_order;
 mod parts;
 mod placement;
+mod postgres;
 mod program;
 mod properties;
 mod query;
@@ -107,6 +109,7 @@ pub use self::journal::{Journal, Recorded};
 pub use self::lineage::ProgramLineage;
 pub use self::mistakes::place;
 pub use self::parts::Part;
+pub use self::postgres::ParsedStatement;
 use self::query::Query;
 pub use self::remembered::AnswerCounts;
 pub use self::routines::{Interpretation, LocalVariables, ResultSet};
@@ -187,9 +190,12 @@ impl Entry {
     /// The query of a view; `None` for a table.
     pub fn query(&self) -> Option<String> {
         let text = self.columns.metadata().get(DEFINITION)?;
-        // Its language is not known here. What only one of them can read has the same parts in the other.
-        let mut languages = [Language::DataFusion, Language::Spark].into_iter();
-        match languages.find_map(|language| view::parse(language, text).ok()) {
+        // Its language is not known otherwise. What only one of two can read has the same parts in the other.
+        let languages: &[Language] = match self.columns.metadata().contains_key(view::TABLE_SCHEMAS) {
+            true => &[Language::Postgres],
+            false => &[Language::DataFusion, Language::Spark],
+        };
+        match languages.iter().find_map(|language| view::parse(*language, text).ok()) {
             Some((Query::Version1(query), _)) => Some(query.to_string()),
             Some((Query::Tree(_), clauses)) => text.get(clauses.query_start..).map(str::to_owned),
             None => Some(text.clone()),
@@ -244,6 +250,17 @@ impl Prepared {
     /// Types of `$1`, `$2`, …; `None` where the statement does not say.
     pub fn parameters(&self) -> &[Option<DataType>] {
         &self.parameters
+    }
+
+    /// Whether it is a query, which gives rows even when it has no columns.
+    pub fn is_query(&self) -> bool {
+        matches!(*self.asked, Asked::Rows(_))
+    }
+
+    /// The same statement with the text that the journal shows, where it is a part of what its client has written.
+    #[must_use]
+    pub fn with_text(self, text: &str) -> Self {
+        Self { text: text.into(), ..self }
     }
 
     /// The same statement for one part of its rows, which [`Session::parts`] has named.

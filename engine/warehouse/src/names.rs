@@ -20,7 +20,7 @@ use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::{Result, older_versions};
 use lake_engine_tables::catalog::{Right, User, View};
 use lake_engine_tables::write::Staged;
-use lake_job::TableName;
+use lake_job::{Language, TableName};
 use lake_syntax::{Plan, Query};
 use parking_lot::Mutex;
 
@@ -306,14 +306,16 @@ impl Names {
 pub(super) struct Catalogs {
     names: Arc<Names>,
     older: Arc<Older>,
+    /// That of the query which reads the tables.
+    language: Language,
     /// Whether it is [`STORED`].
     is_stored: bool,
 }
 
 impl Catalogs {
     /// For a statement that is planned with these options.
-    pub(super) fn new(names: Arc<Names>, options: &ConfigOptions) -> Self {
-        Self { older: Arc::new(Older::new(names.clone(), options)), names, is_stored: false }
+    pub(super) fn new(names: Arc<Names>, options: &ConfigOptions, language: Language) -> Self {
+        Self { older: Arc::new(Older::new(names.clone(), options, language)), names, language, is_stored: false }
     }
 
     fn own(&self) -> Option<Arc<dyn CatalogProvider>> {
@@ -346,7 +348,8 @@ impl CatalogProvider for Catalogs {
             return Some(self.older.clone());
         }
         let own = self.own().and_then(|own| own.schema(name));
-        Some(Arc::new(Schema { names: self.names.clone(), name: name.to_owned(), own, is_stored: self.is_stored }))
+        let Self { names, language, is_stored, .. } = self.clone();
+        Some(Arc::new(Schema { names, name: name.to_owned(), language, own, is_stored }))
     }
 }
 
@@ -354,6 +357,7 @@ impl CatalogProvider for Catalogs {
 struct Schema {
     names: Arc<Names>,
     name: String,
+    language: Language,
     is_stored: bool,
     /// Of the session.
     own: Option<Arc<dyn SchemaProvider>>,
@@ -374,7 +378,7 @@ impl SchemaProvider for Schema {
         if self.is_stored {
             return Ok(self.names.behind_view(&self.name, name).await?);
         }
-        Ok(self.names.in_schema(&self.name, name).await?)
+        Ok(self.names.in_schema(&self.name, name).await?.map(|rows| view::as_read_in(self.language, rows)))
     }
 
     /// What is not open yet may be there all the same.

@@ -11,11 +11,12 @@ use datafusion::config::ConfigOptions;
 use datafusion::error::DataFusionError;
 use lake_engine_base::{Result, older_versions};
 use lake_engine_delta::{DeltaTableProvider, Wanted, as_it_was};
-use lake_job::TableName;
+use lake_job::{Language, TableName};
 
 use super::delta_lake::feed_key;
 use super::names::Names;
 use super::statement::{PUBLIC, refused};
+use super::view::as_read_in;
 
 /// The schema in which plans look for them.
 pub(super) struct Older {
@@ -24,6 +25,7 @@ pub(super) struct Older {
     schema: String,
     /// Of times without an offset.
     time_zone: Option<String>,
+    language: Language,
 }
 
 impl fmt::Debug for Older {
@@ -34,9 +36,9 @@ impl fmt::Debug for Older {
 
 impl Older {
     /// For a statement that is planned with these options.
-    pub(super) fn new(names: Arc<Names>, options: &ConfigOptions) -> Self {
+    pub(super) fn new(names: Arc<Names>, options: &ConfigOptions, language: Language) -> Self {
         let (schema, time_zone) = (options.catalog.default_schema.clone(), options.execution.time_zone.clone());
-        Self { names, schema, time_zone }
+        Self { names, schema, time_zone, language }
     }
 
     /// The rows of one that is named `written`; `None` when there is no such table.
@@ -94,7 +96,7 @@ impl SchemaProvider for Older {
     }
 
     async fn table(&self, name: &str) -> Result<Option<Arc<dyn TableProvider>>, DataFusionError> {
-        Ok(Box::pin(self.find(name)).await?)
+        Ok(Box::pin(self.find(name)).await?.map(|rows| as_read_in(self.language, rows)))
     }
 
     /// What is not open yet may be there all the same.

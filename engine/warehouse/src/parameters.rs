@@ -20,7 +20,7 @@ pub(super) fn types(plan: &LogicalPlan) -> Result<Vec<Option<DataType>>> {
     let stated = stated(plan)?;
     let mut types = Vec::new();
     for (name, kind) in plan.get_parameter_types()? {
-        let Some(at) = place(&name) else {
+        let Some(at) = position(&name) else {
             let message = format!("'{name}' is no parameter: write $1, $2 and so on");
             return Err(EngineError::invalid("parameters", message));
         };
@@ -34,8 +34,8 @@ pub(super) fn types(plan: &LogicalPlan) -> Result<Vec<Option<DataType>>> {
     Ok(types)
 }
 
-/// The place of `$1`, which is 0, and so on.
-fn place(name: &str) -> Option<usize> {
+/// The position of `$1`, which is 0, and so on.
+pub(super) fn position(name: &str) -> Option<usize> {
     let number = name.strip_prefix('$')?.parse::<u16>().ok()?;
     usize::from(number).checked_sub(1)
 }
@@ -113,7 +113,7 @@ pub(super) fn assigned<'a>(
 
 /// Gives a parameter without a type that of its column.
 fn give(types: &mut [Option<DataType>], name: &str, column: Option<&FieldRef>) {
-    if let Some(kind) = place(name).and_then(|place| types.get_mut(place))
+    if let Some(kind) = position(name).and_then(|place| types.get_mut(place))
         && kind.is_none()
     {
         *kind = column.map(|field| field.data_type().clone());

@@ -10,7 +10,9 @@ use lake_syntax::{self as ast, Plan, PlanId, Tree};
 
 #[derive(Debug, Clone)]
 pub(super) enum Query {
+    /// sqlparser's, in the SQL of version 1.
     Version1(Box<sql::Query>),
+    /// Our own, in Spark's or PostgreSQL's SQL.
     Tree(Arc<ast::Query>),
 }
 
@@ -45,7 +47,7 @@ impl Query {
                 for id in query.tree.tables(query.root) {
                     let Plan::Table { name, is_stream, .. } = &query.tree[id] else { continue };
                     let position = query.tree.span(id).and_then(|span| position(span.start.line, span.start.column));
-                    found.0.push(TableReference { name: object_name(name), position, is_stream: *is_stream });
+                    found.0.push(TableReference { name: exact_name(name), position, is_stream: *is_stream });
                 }
                 found.0.sort_by_key(|table| table.position);
             }
@@ -57,6 +59,11 @@ impl Query {
 /// A name in Spark's SQL, where quotes make no difference.
 pub(super) fn object_name(parts: &[String]) -> ObjectName {
     ObjectName::from(parts.iter().map(Ident::new).collect::<Vec<_>>())
+}
+
+/// A name whose case counts, unless its language ignores quotes.
+pub(super) fn exact_name(parts: &[String]) -> ObjectName {
+    ObjectName::from(parts.iter().map(|part| Ident::with_quote('"', part)).collect::<Vec<_>>())
 }
 
 struct References(Vec<TableReference>);

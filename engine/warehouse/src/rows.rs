@@ -208,8 +208,12 @@ pub(super) fn check_columns(prepared: &Schema, now: &Schema) -> Result<()> {
     if before.len() == after.len() && before.iter().zip(after).all(is_same) {
         return Ok(());
     }
+    Err(columns_changed())
+}
+
+pub(super) fn columns_changed() -> EngineError {
     let message = "the columns of the answer have changed since the statement was prepared: prepare it again";
-    Err(EngineError::new(ErrorClass::Conflict, "columns-changed", message))
+    EngineError::new(ErrorClass::Conflict, "columns-changed", message)
 }
 
 #[cfg(test)]

@@ -16,7 +16,6 @@ use datafusion::logical_expr::{ExplainOption, LogicalPlan, LogicalPlanBuilder, S
 use datafusion::physical_plan::execute_stream;
 use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::prelude::SessionContext;
-use datafusion::sql::sqlparser::ast::Statement;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::memory::Account;
 use lake_engine_base::{EngineError, Result};
@@ -43,9 +42,9 @@ use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
 use super::statement::{Asked, PUBLIC, Reading};
 use super::transaction::Transaction;
-use super::view::Planned;
+use super::view::{Planned, as_stored};
 use super::warehouse::Warehouse;
-use super::{Answer, Prepared, parameters, shown, unread, writes};
+use super::{Answer, Prepared, Upkeep, postgres, shown, unread, writes};
 
 const CLAMPS_CHANGES: &str = "spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled";
 
@@ -169,57 +168,38 @@ impl Session {
     /// # Errors
     /// What is wrong with it; the message begins with the place where that is known, see [`super::place`].
     pub async fn prepare(&self, text: &str) -> Result<Prepared> {
+        if self.language == Language::Postgres {
+            return Box::pin(self.prepare_postgres(self.parse_postgres(text)?, &[], &[])).await;
+        }
         let text = &*self.expand_identifiers(text)?;
         if let Some(asked) = self.parse_function_statement(text)? {
             return self.prepare_asked(asked, text).await;
         }
-        if let Some(prepared) = self.prepare_upkeep(text)? {
-            return Ok(prepared);
-        }
-        let schema = self.schema();
-        let mut asked = Reading { language: self.language, schema: &schema }.parse(text)?;
+        let mut asked = self.parse(text, &self.schema())?;
         self.find_altered_view(&mut asked);
         self.name_as_written(&mut asked, text);
         self.prepare_asked(asked, text).await
     }
 
-    /// The same for a statement that a door has parsed and rewritten; only with `Language::DataFusion`. `written` is the text of
-    /// the client.
-    ///
-    /// # Errors
-    /// As [`Self::prepare`].
-    pub async fn prepare_statement(&self, statement: Statement, written: &str) -> Result<Prepared> {
-        if self.language != Language::DataFusion {
-            return Err(EngineError::internal("a parsed statement is in PostgreSQL's language"));
+    /// Names without a schema are in this one.
+    pub(super) fn parse(&self, text: &str, schema: &str) -> Result<Asked> {
+        match self.parse_upkeep(text, schema)? {
+            Some(asked) => Ok(asked),
+            None => Reading { language: self.language, schema }.parse(text),
         }
-        let (text, schema) = (statement.to_string(), self.schema());
-        let asked = Reading { language: self.language, schema: &schema }.asked(statement, &text)?;
-        let prepared = self.prepare_asked(asked, &text).await?;
-        Ok(Prepared { text: written.into(), ..prepared })
     }
 
-    async fn prepare_asked(&self, asked: Asked, text: &str) -> Result<Prepared> {
+    pub(super) async fn prepare_asked(&self, asked: Asked, text: &str) -> Result<Prepared> {
         let planned = match (&asked, asked.query()) {
             (Asked::Rework(change), _) => Some(Account::current().scope(Box::pin(self.found(change))).await?.planned),
             (_, Some(query)) => Some(Account::current().scope(Box::pin(self.plan_statement(&asked, query))).await?),
             (_, None) => None,
         };
-        let mut parameters =
-            planned.as_ref().map_or_else(|| Ok(Vec::new()), |planned| parameters::types(&planned.plan))?;
-        if let Asked::MoreRows { insert, query } = &asked
-            && insert.partition.is_none()
-            && !insert.is_by_name
-            && parameters.contains(&None)
-            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
-        {
-            parameters::insert(&mut parameters, query, insert.columns(), table.schema());
-        }
-        if let Asked::Rework(change) = &asked
-            && parameters.contains(&None)
-            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &change.table).await?
-        {
-            parameters::assigned(&mut parameters, change.assigned_parameters(), table.schema());
-        }
+        let parameters = match &planned {
+            Some(planned) if self.language == Language::Postgres => postgres::parameters::inferred(&planned.plan)?,
+            Some(planned) => Box::pin(self.parameter_types(&asked, &planned.plan)).await?,
+            None => Vec::new(),
+        };
         let columns = match (&asked, &planned) {
             (Asked::Rows(_), Some(planned)) if self.language == Language::Spark => {
                 annotated(columns(planned, &parameters)?.as_ref(), &planned.plan, &[])
@@ -230,6 +210,11 @@ impl Session {
             (Asked::Definition(_), _) => shown::texts(shown::DEFINITION),
             (Asked::Schemas, _) => shown::texts(shown::SCHEMAS),
             (Asked::Columns(_) | Asked::QueryColumns(_), _) => shown::texts(shown::COLUMNS),
+            (Asked::History { .. }, _) => shown::history_columns(),
+            (Asked::Detail(_), _) => shown::detail_columns(),
+            (Asked::Upkeep(Upkeep { is_dry_run: true, .. }), _) if !self.answers_as_delta() => {
+                shown::texts(shown::TRIAL)
+            }
             _ => Arc::new(Schema::empty()),
         };
         let is_checked = matches!(asked, Asked::Rows(_));
@@ -267,6 +252,14 @@ impl Session {
             let message = format!("the statement has {expected} parameters, and there are {found} values");
             return Err(EngineError::invalid("parameters", message));
         }
+        let bound;
+        let (prepared, parameters) = if self.language == Language::Postgres && expected > 0 {
+            let asked = Arc::new(postgres::parameters::bind(&prepared.asked, &prepared.parameters, &parameters)?);
+            bound = Prepared { asked, ..prepared.clone() };
+            (&bound, Vec::new())
+        } else {
+            (prepared, parameters)
+        };
         Box::pin(self.permit(&prepared.asked)).await?;
         if prepared.asked.is_work() || (prepared.asked.query().is_some() && self.has_pending_cache()) {
             self.take_place(watch, Size::Large, self.shared_place.get()).await?;
@@ -306,9 +299,16 @@ impl Session {
             }
             None => None,
         };
+        let is_bound = self.language == Language::Postgres && !prepared.parameters.is_empty();
         match planned {
-            Some(planned) if matches!(*prepared.asked, Asked::Rows(_)) => {
+            Some(planned) if prepared.is_query() => {
+                if is_bound {
+                    postgres::parameters::check_columns(&prepared.columns, planned.plan.schema().as_arrow())?;
+                }
                 Ok(match Box::pin(self.rows(prepared, &planned, watch)).await? {
+                    Answer::Rows(rows) if is_bound => {
+                        Answer::Rows(postgres::parameters::as_prepared(rows, &prepared.columns))
+                    }
                     Answer::Rows(rows) => Answer::Rows(with_declared_types(rows, &prepared.columns)),
                     other => other,
                 })
@@ -318,7 +318,10 @@ impl Session {
         }
     }
 
-    async fn run_planned(&self, asked: &Asked, planned: Planned) -> Result<Answer> {
+    async fn run_planned(&self, asked: &Asked, mut planned: Planned) -> Result<Answer> {
+        if matches!(asked, Asked::QueryColumns(_) | Asked::NewTable { .. } | Asked::Alter { .. }) {
+            planned.plan = as_stored(planned.plan, self.language)?;
+        }
         match asked {
             Asked::Explanation { verbose, analyze, format, .. } => {
                 let options = ExplainOption::default().with_verbose(*verbose).with_analyze(*analyze);
@@ -344,7 +347,7 @@ impl Session {
                 }
             }
             Asked::NewTable { name, query, clauses, otherwise, is_temporary, command } => {
-                if !self.answers_as_delta() {
+                if !self.answers_as_delta() && self.language != Language::Postgres {
                     writes::check_names(query, &clauses.unnamed, name, &planned.plan)?;
                 }
                 if !clauses.ignored.is_empty() {
@@ -437,7 +440,7 @@ impl Session {
         let catalogs = state.read().catalog_list().clone();
         let session_zone = state.read().config_options().execution.time_zone.clone();
         // In Spark a stored view does not follow the zone of its reader.
-        let time_zone = session_zone.filter(|_| self.language == Language::DataFusion);
+        let time_zone = session_zone.filter(|_| self.language != Language::Spark);
         let view_schema = self.answers_as_delta().then(|| in_names(&self.schema()).to_owned());
         let clamps_changes = self.has_setting(CLAMPS_CHANGES, "true");
         let map_keys = state.read().config_options().spark.map_key_dedup_policy;

@@ -15,7 +15,7 @@ use super::changes::RowChange;
 use super::delta_lake::DeltaCommand;
 use super::grammar::{Alteration, NewSchema, TableClauses, ViewClauses};
 use super::inserts::Insert;
-use super::query::Query;
+use super::query::{Query, exact_name, object_name};
 use super::writes::TableWrite;
 
 /// The schema of names without one, until a client chooses another: tables right below the root of the warehouse.
@@ -209,20 +209,8 @@ impl Reading<'_> {
                 _ => return Err(refused("SHOW COLUMNS takes FROM and a table")),
             },
             Statement::CreateView(view) => self.view(view, text)?,
-            Statement::CreateTable(mut table) => {
-                // A door has rewritten the query, which need not parse again.
-                let select = table.query.take();
-                let head = format!("{table}{}", if select.is_some() { " AS SELECT 1" } else { "" });
-                let mut asked = self.parse_ddl(&head)?.ok_or_else(unsupported)?;
-                if let (Asked::NewTable { query, .. }, Some(select)) = (&mut asked, select) {
-                    *query = Query::Version1(select);
-                }
-                asked
-            }
             Statement::Insert(insert) => self.more_rows(insert)?,
-            Statement::CreateDatabase { .. } | Statement::CreateSchema { .. } | Statement::AlterTable(_) => {
-                self.parse_ddl(text)?.ok_or_else(unsupported)?
-            }
+
             Statement::Drop { object_type, if_exists, names, cascade, purge, .. } => {
                 let [name] = names.as_slice() else { return Err(refused("DROP takes one name at a time")) };
                 let otherwise = unless(if_exists);
@@ -286,6 +274,11 @@ impl Reading<'_> {
         Ok(TableName { schema, table })
     }
 
+    /// A name that our parser has read. In PostgreSQL's language that has folded it already.
+    pub(super) fn object_name(self, parts: &[String]) -> ObjectName {
+        if self.language == Language::Postgres { exact_name(parts) } else { object_name(parts) }
+    }
+
     pub(super) fn one(self, name: &ObjectName) -> Result<String> {
         Ok(self.parts(name)?.pop().unwrap_or_default())
     }
@@ -301,7 +294,7 @@ impl Reading<'_> {
 
     /// A name as it is found: what stands in quotes is as it is written, but for Spark.
     pub(super) fn folded(self, name: &Ident) -> String {
-        if name.quote_style.is_some() && self.language == Language::DataFusion {
+        if name.quote_style.is_some() && self.language != Language::Spark {
             name.value.clone()
         } else {
             name.value.to_lowercase()
@@ -382,16 +375,12 @@ mod tests {
     use super::*;
 
     fn asked(language: Language, text: &str) -> Result<Asked> {
-        if language == Language::Spark {
-            return Reading { language, schema: PUBLIC }.parse(text);
-        }
-        let statement = lake_job::parse_statement(language, text).unwrap_or_else(|error| panic!("{text}: {error}"));
-        Reading { language, schema: PUBLIC }.asked(statement, text)
+        Reading { language, schema: PUBLIC }.parse(text)
     }
 
     #[test]
-    fn both_languages_have_the_statements_about_tables_and_views() {
-        for language in [Language::DataFusion, Language::Spark] {
+    fn all_languages_have_the_statements_about_tables_and_views() {
+        for language in [Language::DataFusion, Language::Postgres, Language::Spark] {
             for (text, expected) in [
                 ("SELECT 1", "Rows"),
                 ("EXPLAIN SELECT 1", "Explanation"),

@@ -5,6 +5,7 @@ mod limits;
 mod overflow;
 mod partitions;
 mod parts;
+mod postgres;
 mod routines;
 mod schemas;
 mod upkeep;

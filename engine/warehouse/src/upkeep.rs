@@ -4,11 +4,9 @@
 //! Only those may who own the table. `maintain` does the work; the journal lists it among the statements, and can cancel it.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::Schema;
 use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::parse_url;
@@ -21,7 +19,7 @@ use lake_job::{AsOf, PinName, TableName};
 use super::session::Session;
 use super::statement::{Asked, Reading, refused};
 use super::warehouse::Warehouse;
-use super::{Answer, Prepared, shown, writes};
+use super::{Answer, shown, writes};
 
 /// What a person wants to have done with a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -195,9 +193,8 @@ impl Warehouse {
 
 impl Session {
     /// A statement of Delta Lake that no parser has; `None` for any other.
-    pub(super) fn prepare_upkeep(&self, text: &str) -> Result<Option<Prepared>> {
-        let schema = self.schema();
-        let Some(mut asked) = Reading { language: self.language, schema: &schema }.of_delta_lake(text)? else {
+    pub(super) fn parse_upkeep(&self, text: &str, schema: &str) -> Result<Option<Asked>> {
+        let Some(mut asked) = Reading { language: self.language, schema }.of_delta_lake(text)? else {
             return Ok(None);
         };
         if let Asked::Upkeep(Upkeep { work: Work::Restore { then, .. }, .. }) = &mut asked
@@ -206,14 +203,7 @@ impl Session {
             let state = self.context.state_ref();
             *then = AsOf::Instant(Zone::of(state.read().config_options())?.instant(local));
         }
-        let columns = match &asked {
-            Asked::History { .. } => shown::history_columns(),
-            Asked::Detail(_) => shown::detail_columns(),
-            Asked::Upkeep(Upkeep { is_dry_run: true, .. }) if !self.answers_as_delta() => shown::texts(shown::TRIAL),
-            _ => Arc::new(Schema::empty()),
-        };
-        let (asked, text) = (Arc::new(asked), text.into());
-        Ok(Some(Prepared { asked, text, columns, parameters: Vec::new(), fingerprint: None, part: None }))
+        Ok(Some(asked))
     }
 
     /// Does it, and gives what `lake table` prints.

@@ -4,6 +4,7 @@
 
 mod old_names;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -26,12 +27,14 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_operators::python::Called;
 use lake_engine_session::session::{for_workers, is_for_cluster};
 use lake_engine_session::{planning, shared_rows};
 use lake_engine_sql::limits::PlanSize;
+use lake_engine_sql::postgres::stored_columns;
 use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
 use lake_engine_sql::shared_rows::RandomSources;
 use lake_engine_sql::spark_sql;
@@ -48,6 +51,8 @@ use super::local_times::in_zone;
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
 use super::partition_order::{is_serial, serial};
+use super::postgres::columns::typed_scan;
+use super::postgres::search_path;
 use super::query::Query;
 use super::rounding::rounded;
 use super::statement::{Asked, PUBLIC, Reading, unsupported};
@@ -60,6 +65,8 @@ const SCHEMA: &str = "lake.view.schema";
 const SPARK_NAMES: &str = "lake.view.sparkNames";
 /// What the query of a view called its columns, as a JSON array. A view that lacks the key follows its tables.
 pub(super) const QUERY_COLUMNS: &str = "lake.view.queryColumns";
+/// Where the search path has found the tables of a view in PostgreSQL's language, as a JSON object. Each such view has the key.
+pub(super) const TABLE_SCHEMAS: &str = "lake.view.tableSchemas";
 /// Stands before the key of each of its TBLPROPERTIES.
 pub(super) const PROPERTY: &str = "lake.view.property.";
 
@@ -79,12 +86,19 @@ pub(super) struct Planned {
 /// # Errors
 /// What is wrong with the query, with its place.
 pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Query) -> Result<Planned> {
-    let catalogs = Catalogs::new(names.clone(), context.copied_config().options());
+    let language = spark_sql::language(&context.state_ref().read());
+    let catalogs = Catalogs::new(names.clone(), context.copied_config().options(), language);
     context.register_catalog_list(Arc::new(catalogs));
     Moment(names.moment).set_for_expressions(&context);
     let mut state = context.state();
     state.config_mut().set_extension(names.own.routines.visible(&names.own.locals));
     let planned = match Box::pin(with_feeds(names, state.config_options(), query)).await? {
+        // Functions that are written in Spark's SQL would mean something else here.
+        Query::Tree(query) if language == Language::Postgres => {
+            let sources = RandomSources { view_plan, is_nondeterministic: Called::is_nondeterministic };
+            state.config_mut().set_extension(Arc::new(sources));
+            Box::pin(resolve_query(&state, &query)).await
+        }
         Query::Tree(mut query) => {
             let stored = names.link_functions(&state, &mut query)?;
             state.config_mut().set_extension(Arc::new(stored));
@@ -96,7 +110,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
                 None => Box::pin(resolve_query(&state, &query)).await,
             }
         }
-        Query::Version1(_) if spark_sql::language(&state) == Language::Spark => return Err(unsupported()),
+        Query::Version1(_) if language != Language::DataFusion => return Err(unsupported()),
         Query::Version1(query) => {
             lake_job::check_query(&query).map_err(|error| mistakes::located(error.into()))?;
             Box::pin(spark_sql::plan(&state, query)).await
@@ -112,7 +126,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             if names.has_legacy_times() {
                 plan = mark_patterns(plan, names.moment.date_naive(), state.config_options())?;
             }
-            if spark_sql::language(&state) == Language::DataFusion {
+            if language == Language::DataFusion {
                 plan = with_bytes(plan)?;
                 plan = in_zone(beside_doubles(plan)?, state.config_options().execution.time_zone.as_deref())?;
             }
@@ -161,15 +175,15 @@ pub(super) fn with_settings(columns: &Schema, context: &SessionContext, is_tempo
     if EvalMode::from_config(state.config()) == EvalMode::Legacy {
         metadata.insert(ANSI.to_owned(), false.to_string());
     }
-    if spark_sql::language(&state) == Language::Spark {
-        let options = state.config_options();
+    let (language, options) = (spark_sql::language(&state), state.config_options());
+    if language == Language::Spark {
         metadata.insert(SPARK_NAMES.to_owned(), state.config().get_extension::<JobNaming>().is_none().to_string());
         // A stored view without a zone counts in UTC for Spark's SQL, and in the reader's zone for PostgreSQL's.
         let zone = options.execution.time_zone.clone().filter(|zone| is_temporary || zone != "UTC");
         metadata.extend(zone.map(|zone| (TIME_ZONE.to_owned(), zone)));
-        if options.catalog.default_schema != PUBLIC {
-            metadata.insert(SCHEMA.to_owned(), options.catalog.default_schema.clone());
-        }
+    }
+    if language != Language::DataFusion && options.catalog.default_schema != PUBLIC {
+        metadata.insert(SCHEMA.to_owned(), options.catalog.default_schema.clone());
     }
     Arc::new(columns.clone().with_metadata(metadata))
 }
@@ -190,6 +204,49 @@ pub(super) fn parse(language: Language, definition: &str) -> Result<(Query, Box<
         Asked::NewView { query, clauses, .. } => Ok((query, clauses)),
         _ => Err(EngineError::internal("its definition is no CREATE VIEW")),
     }
+}
+
+/// As [`parse`], with the tables that the view was made with.
+pub(super) fn stored_query(view: &View) -> Result<(Query, Box<ViewClauses>)> {
+    let (mut query, clauses) = parse(view.language, &view.definition)?;
+    if let Some(json) = view.columns.metadata().get(TABLE_SCHEMAS) {
+        let schemas = serde_json::from_str(json).map_err(|error| EngineError::internal(error.to_string()))?;
+        search_path::qualify(&mut query, &schemas);
+    }
+    Ok((query, clauses))
+}
+
+/// The plan with the names in the list of a view. In PostgreSQL's language that may end early.
+pub(super) fn with_listed_columns(plan: LogicalPlan, listed: &[String], language: Language) -> Result<LogicalPlan> {
+    let mut names = listed.to_vec();
+    if language == Language::Postgres {
+        names.extend(plan.schema().fields().iter().skip(listed.len()).map(|field| field.name().clone()));
+        let mut seen = BTreeSet::new();
+        if let Some(name) = names.iter().find(|name| !seen.insert(*name)) {
+            return Err(EngineError::invalid(
+                "sql-plan",
+                format!("column \"{name}\" specified more than once [42701]"),
+            ));
+        }
+    }
+    with_columns(plan, &names)
+}
+
+/// The plan of a query in this language with types that tables and all languages have.
+pub(super) fn as_stored(plan: LogicalPlan, language: Language) -> Result<LogicalPlan> {
+    if language == Language::Postgres { Ok(stored_columns(plan)?) } else { Ok(plan) }
+}
+
+/// A table or view with the types that a query in this language sees.
+pub(super) fn as_read_in(language: Language, rows: Arc<dyn TableProvider>) -> Arc<dyn TableProvider> {
+    if language != Language::Postgres {
+        return rows;
+    }
+    let typed = match rows.downcast_ref::<Behind>() {
+        Some(view) => view.in_postgres.clone(),
+        None => rows.downcast_ref::<DeltaTableProvider>().and_then(typed_scan),
+    };
+    typed.unwrap_or(rows)
 }
 
 /// The columns that a view was made with, although a star may have others, or another order, by now.
@@ -240,12 +297,14 @@ pub(super) async fn planned(
     if names.is_above(name, &own) {
         return Err(within(EngineError::invalid("sql-unsupported", "it reads itself")));
     }
-    let (query, clauses) = parse(view.language, &view.definition).map_err(within)?;
+    let (query, clauses) = stored_query(view).map_err(within)?;
     let zone = view.columns.metadata().get(TIME_ZONE).map(String::as_str).or(names.time_zone());
     let context = names.warehouse.context(view.language, zone, mode(view))?;
     default_schema(view).clone_into(&mut context.state_ref().write().config_mut().options_mut().catalog.default_schema);
     context.state_ref().write().config_mut().options_mut().spark.map_key_dedup_policy = names.map_key_policy();
-    if view.columns.metadata().get(SPARK_NAMES).is_none_or(|value| value != "true") {
+    if view.language != Language::Postgres
+        && view.columns.metadata().get(SPARK_NAMES).is_none_or(|value| value != "true")
+    {
         context.state_ref().write().config_mut().set_extension(Arc::new(JobNaming));
     }
     for function in own.functions.values() {
@@ -257,21 +316,28 @@ pub(super) async fn planned(
     if columns.is_empty() && view.language == Language::Spark && !view.columns.metadata().contains_key(SPARK_NAMES) {
         columns = old_names::stored_names(view.columns.fields(), plan.schema().fields());
     }
-    let plan = original_columns(plan, view, &columns).and_then(|plan| with_columns(plan, &columns)).map_err(within)?;
-    let schema = planning::columns(&context, &plan).map_err(within)?;
-    // What a plan gives may be NULL in fewer places than it says.
-    let fields: Vec<Field> = schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
-    let schema = Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone()));
-    Ok(Arc::new(Behind {
-        name: name.clone(),
-        size: PlanSize::measure(&plan, view_size)?,
-        language: view.language,
-        context,
-        plan,
-        has_time,
-        schema,
-        declared: Some(view.columns.clone()),
-    }))
+    let plan = original_columns(plan, view, &columns).map_err(within)?;
+    let plan = with_listed_columns(plan, &columns, view.language).map_err(within)?;
+    let behind = |plan: LogicalPlan, in_postgres| -> Result<Arc<dyn TableProvider>> {
+        let schema = planning::columns(&context, &plan).map_err(within)?;
+        // What a plan gives may be NULL in fewer places than it says.
+        let fields: Vec<Field> =
+            schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
+        Ok(Arc::new(Behind {
+            name: name.clone(),
+            size: PlanSize::measure(&plan, view_size)?,
+            language: view.language,
+            context: context.clone(),
+            plan,
+            has_time,
+            schema: Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone())),
+            declared: Some(view.columns.clone()),
+            in_postgres,
+        }))
+    };
+    let stored = as_stored(plan.clone(), view.language).map_err(within)?;
+    let has_own_types = stored.schema().fields() != plan.schema().fields();
+    behind(stored, has_own_types.then(|| behind(plan, None)).transpose()?)
 }
 
 /// The rows of a query that is no view, as if it were one.
@@ -283,7 +349,7 @@ pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn Ta
     let name = TableName { schema: String::new(), table: "a query".to_owned() };
     let schema = planning::columns(&context, &plan)?;
     let size = PlanSize::measure(&plan, view_size)?;
-    Ok(Arc::new(Behind { name, size, language, context, plan, has_time, schema, declared: None }))
+    Ok(Arc::new(Behind { name, size, language, context, plan, has_time, schema, declared: None, in_postgres: None }))
 }
 
 /// What a scan of a view reads.
@@ -299,6 +365,8 @@ pub(super) struct Behind {
     schema: SchemaRef,
     /// The columns that a view was made with, which have their metadata.
     pub(super) declared: Option<SchemaRef>,
+    /// The same view with the types that only PostgreSQL's language has, where its query gives some.
+    in_postgres: Option<Arc<dyn TableProvider>>,
 }
 
 impl fmt::Debug for Behind {

@@ -19,26 +19,24 @@ use crate::file_tables::FileStorage;
 use crate::grammar::{Alteration, ViewClauses};
 use crate::session::Session;
 use crate::statement::{Asked, refused};
-use crate::view::{Behind, PROPERTY, Planned, QUERY_COLUMNS, with_columns, with_settings};
+use crate::view::{
+    Behind, PROPERTY, Planned, QUERY_COLUMNS, TABLE_SCHEMAS, as_stored, with_listed_columns, with_settings,
+};
 
 impl Session {
     /// The view that a statement describes.
     pub(crate) fn define_view(&self, planned: Planned, clauses: &ViewClauses, is_temporary: bool) -> Result<View> {
         let query_columns: Vec<String> =
             planned.plan.schema().fields().iter().map(|field| field.name().clone()).collect();
-        let plan = with_columns(planned.plan, &clauses.columns)?;
-        // A door may write a statement in another way than it was sent.
-        if self.language == Language::DataFusion {
-            lake_job::parse_statement(self.language, &clauses.definition).map_err(|error| {
-                let hint = "an older version of a table is named by its number here, VERSION AS OF 12";
-                refused(&format!("the view could not be read again: {hint}: {error}"))
-            })?;
-        }
+        let plan = as_stored(with_listed_columns(planned.plan, &clauses.columns, self.language)?, self.language)?;
         let mut columns = Schema::clone(&*planning::columns(&planned.context, &plan)?);
         columns
             .metadata
             .extend(clauses.properties.iter().map(|(key, value)| (format!("{PROPERTY}{key}"), value.clone())));
-        if self.language == Language::Spark {
+        if self.language == Language::Postgres {
+            columns.metadata.insert(TABLE_SCHEMAS.to_owned(), serde_json::json!(clauses.table_schemas).to_string());
+        }
+        if self.language != Language::DataFusion {
             columns.metadata.insert(QUERY_COLUMNS.to_owned(), serde_json::json!(query_columns).to_string());
         }
         Ok(View {

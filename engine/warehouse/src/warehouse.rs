@@ -18,7 +18,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_files::with_table_files;
 use lake_engine_optimizer::clock_changes;
-use lake_engine_session::session::{builder, local_config, runtime, spark_at};
+use lake_engine_session::session::{builder, local_config, runtime, session_in, spark_at};
 use lake_engine_sql::overflow;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
 use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Right, Stored, Tables, User};
@@ -33,6 +33,7 @@ use super::cluster::Cluster;
 use super::delta_lake::scan_with_file;
 use super::file_tables::FileStorage;
 use super::journal::Journal;
+use super::postgres::columns::with_types;
 use super::program::ProgramState;
 use super::queue::Queue;
 use super::remembered::Answers;
@@ -351,11 +352,12 @@ impl Warehouse {
             config = config.set_bool("datafusion.sql_parser.map_string_types_to_utf8view", false);
         }
         match language {
-            Language::DataFusion | Language::Postgres => {
+            Language::DataFusion => {
                 let config = config.set_str("datafusion.execution.time_zone", time_zone.unwrap_or("UTC"));
                 let checked = overflow::checked(builder(config, runtime, stores, Utc::now()));
                 Ok(SessionContext::new_with_state(clock_changes::resolved(checked).build()))
             }
+            Language::Postgres => session_in(language, time_zone.or(Some("UTC")), config, runtime, stores, Utc::now()),
             Language::Spark => {
                 // Each step of a data frame is a query over the one below, and keeps the order of its rows.
                 let config = config.set_bool("datafusion.optimizer.enable_round_robin_repartition", false);
@@ -414,7 +416,8 @@ impl Warehouse {
         let (columns, comment) = match table {
             Ok(table) => {
                 let sensitive = table.properties().get(SENSITIVE).map_or("", String::as_str);
-                let columns = marked(objects.described(&name, &table.commented_schema()), sensitive);
+                let columns = Arc::new(with_types(&table.commented_schema(), &table.columns().logical));
+                let columns = marked(objects.described(&name, &columns), sensitive);
                 (columns, objects.comments.get(&name).cloned().or_else(|| table.description().map(str::to_owned)))
             }
             Err(error) => (Arc::new(Schema::empty()), Some(format!("cannot be read: {error}"))),

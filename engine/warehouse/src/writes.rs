@@ -12,6 +12,7 @@ mod save;
 mod settings;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::datatypes::{Int64Type, Schema};
@@ -40,6 +41,7 @@ use super::file_tables::FileStorage;
 use super::mistakes;
 use super::own_reads::reads_target;
 use super::placement::Placement;
+use super::postgres::columns::with_types;
 use super::query::Query;
 use super::session::Session;
 use super::transaction::Sight;
@@ -241,7 +243,8 @@ impl Writing<'_> {
         let moment = Utc::now();
         let runner = Box::pin(self.session.warehouse.place_write(self.context, plan)).await?;
         let physical = Box::pin(physical_plan(&runner.context, plan)).await?;
-        let schema = table_schema(planning::columns(self.context, plan)?.as_ref())?;
+        let columns = planning::columns(self.context, plan)?;
+        let schema = table_schema(&columns)?;
         let location = self.session.warehouse.temporary_location();
         let location = location.ok_or_else(|| EngineError::internal("the warehouse has no folder"))?;
         let like = NewTable {
@@ -252,6 +255,7 @@ impl Writing<'_> {
         };
         let writer = self.writer(WriteSpec::create(&location, &like, Table::DEFAULT_FILE_SIZE)?, moment, &runner);
         let rows = Rows { query: plan, plan: physical, checks: Vec::new() };
+        let schema = Arc::new(with_types(&schema, &columns));
         let (staged, written) = Box::pin(Staged::write(&writer, schema, rows)).await?;
         Ok((staged, written.output_rows))
     }

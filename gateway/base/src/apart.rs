@@ -9,7 +9,6 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use datafusion::common::ScalarValue;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::sql::sqlparser::ast::Statement;
 use futures::StreamExt as _;
 use lake_engine_base::commit_gate::CommitGate;
 use lake_engine_base::{EngineError, Result, cancellation};
@@ -31,15 +30,6 @@ use crate::held::Held;
 pub async fn prepare(session: &Held<Session>, text: &str) -> Result<Held<Prepared>> {
     let (session, text) = (session.clone(), text.to_owned());
     apart(move || async move { session.prepare(&text).await.map(Held::new) }).await
-}
-
-/// Understands a statement.
-///
-/// # Errors
-/// As [`Session::prepare_statement`].
-pub async fn prepare_statement(session: &Held<Session>, statement: Statement, written: &str) -> Result<Held<Prepared>> {
-    let (session, written) = (session.clone(), written.to_owned());
-    apart(move || async move { session.prepare_statement(statement, &written).await.map(Held::new) }).await
 }
 
 /// Understands a statement over data frames.

@@ -1,6 +1,7 @@
 //! Why a statement or a connection is refused, as PostgreSQL's clients read it: SQLSTATE, message, hint, place. Pure.
 
 use lake_engine_base::EngineError;
+use lake_engine_warehouse::conditions::postgres_state;
 use lake_proto::{ErrorClass, Fault, codes};
 use pgwire::error::{ErrorInfo, PgWireError, SEVERITY_ERROR, SEVERITY_FATAL};
 
@@ -56,8 +57,10 @@ impl Problem {
 }
 
 impl From<Fault> for Problem {
-    fn from(fault: Fault) -> Self {
-        let state = state(&fault);
+    fn from(mut fault: Fault) -> Self {
+        let (message, named) = postgres_state(&fault.message);
+        let (state, length) = (named.unwrap_or_else(|| state(&fault)), message.len());
+        fault.message.truncate(length);
         let code = Some(format!("{}/{}", fault.class, fault.code));
         // A message may begin with its place, and have a remedy alone.
         let is_problem = |text: &str| text.contains(char::is_alphabetic);
@@ -107,6 +110,7 @@ fn state(fault: &Fault) -> &'static str {
         (ErrorClass::InvalidJob, "setting" | "time-zone") => "22023",
         (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains("division by zero") => "22012",
         (ErrorClass::InvalidJob, "sql-runtime") if fault.message.to_lowercase().contains("overflow") => "22003",
+        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains("more than one row") => "21000",
         (ErrorClass::InvalidJob, "sql-runtime") => "22000",
         (ErrorClass::InvalidJob, _) if fault.message.contains("no column '") => "42703",
         (ErrorClass::InvalidJob, _) if fault.message.contains("nvalid function '") => "42883",
@@ -125,6 +129,8 @@ fn state(fault: &Fault) -> &'static str {
         (ErrorClass::Resource, _) => "53000",
         (ErrorClass::Unavailable, _) => "08006",
         (ErrorClass::Cancelled, _) => "57014",
+        (ErrorClass::DataQuality, _) if fault.message.contains("has at most that length") => "22001",
+        (ErrorClass::DataQuality, _) if fault.message.contains("NOT NULL") => "23502",
         (ErrorClass::DataQuality, _) => "23514",
         (ErrorClass::Denied, _) => "42501",
         (ErrorClass::Internal, _) => "XX000",
@@ -158,6 +164,20 @@ mod tests {
         }
         let too_large = Fault::new(ErrorClass::InvalidJob, "sql-runtime", "Int32Array overflow on abs(-2147483648)");
         assert_eq!(Problem::from(too_large).state, "22003");
+    }
+
+    #[test]
+    fn a_sqlstate_or_condition_at_the_end_of_a_message_decides_and_is_left_out() {
+        for (message, state) in [
+            ("wrong [22012]", "22012"),
+            ("wrong [UNRESOLVED_COLUMN.WITH_SUGGESTION]", "42703"),
+            ("wrong [AMBIGUOUS_REFERENCE]", "42702"),
+            ("wrong [DATATYPE_MISMATCH.BINARY_OP_DIFF_TYPES]", "42804"),
+            ("wrong [ONLY_IN_SPARK]", "42000"),
+        ] {
+            let problem = Problem::from(Fault::new(ErrorClass::InvalidJob, "sql-plan", message));
+            assert_eq!((problem.state, problem.message.as_str()), (state, "wrong"));
+        }
     }
 
     #[test]

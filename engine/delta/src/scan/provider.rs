@@ -120,6 +120,17 @@ impl DeltaTableProvider {
         &self.columns
     }
 
+    /// Its columns with the metadata that the log has.
+    pub const fn logical_schema(&self) -> &SchemaRef {
+        &self.columns.logical
+    }
+
+    /// The same rows, whose columns have the metadata of `scan`. That differs from its schema in nothing else.
+    #[must_use]
+    pub fn with_scan_schema(&self, scan: SchemaRef) -> Self {
+        Self { columns: Columns { scan, ..self.columns.clone() }, ..self.clone() }
+    }
+
     /// The root of its files.
     pub const fn location(&self) -> &Url {
         &self.location

@@ -6,10 +6,12 @@ use arrow::datatypes::{DataType, Fields};
 use lake_engine_base::Result;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
+use lake_job::Language;
 use lake_syntax::{Expr, ExprId, Literal, Tree};
 
 use super::sides::free_columns;
 use super::{RowAction, RowChange, TARGET, assigned, last_name};
+use crate::postgres::assignment::default_value;
 use crate::schema_merge::find;
 use crate::trees::{add_cast, add_formula, is_default};
 
@@ -63,7 +65,8 @@ impl RowChange {
     /// Whether a column is assigned DEFAULT.
     pub(crate) fn has_defaults(&self) -> bool {
         let mut assignments = self.clauses.iter().flat_map(|clause| clause.action.assignments());
-        self.others.is_empty() && assignments.any(|(_, value)| is_default(&self.tree[*value]))
+        (self.others.is_empty() || self.language == Language::Postgres)
+            && assignments.any(|(_, value)| is_default(&self.tree[*value]))
     }
 
     /// Replaces each DEFAULT. A generated column loses its assignment, and so is computed.
@@ -76,6 +79,10 @@ impl RowChange {
                 if is_default(&self.tree[value])
                     && let Some(column) = find(table.schema().fields(), last_name(&path))
                 {
+                    if self.language == Language::Postgres {
+                        assignments.push((path, self.tree.new_expr(default_value(table, column)?)));
+                        continue;
+                    }
                     if table.generation_expression(column.name()).is_some() {
                         continue;
                     }

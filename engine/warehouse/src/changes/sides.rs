@@ -3,7 +3,6 @@
 use lake_syntax::{Expr, ExprId, FrameId, NodeId, Plan, PlanId, Tree};
 
 use super::{ChangeClause, RowChange, SOURCE, TARGET, When};
-use crate::query::object_name;
 use crate::statement::Reading;
 
 impl RowChange {
@@ -49,7 +48,8 @@ impl RowChange {
 
     /// Binds columns after the whole name of the target, which the query reads under another name.
     pub(super) fn bind_whole_names(&mut self, reading: Reading<'_>) {
-        let is_target = |name: &[String]| reading.table(&object_name(name)).is_ok_and(|name| name == self.table);
+        let is_target =
+            |name: &[String]| reading.table(&reading.object_name(name)).is_ok_and(|name| name == self.table);
         // Below an alias a table no longer has its name.
         let has_name = |plan: PlanId| {
             let mut pending = vec![NodeId::Plan(plan)];
@@ -94,7 +94,7 @@ impl RowChange {
         aliases
     }
 
-    fn expressions(&self) -> Vec<ExprId> {
+    pub(super) fn expressions(&self) -> Vec<ExprId> {
         let condition = self.condition.as_ref().map(|condition| condition.expr);
         self.clauses.iter().flat_map(ChangeClause::expressions).chain(condition).collect()
     }

@@ -120,8 +120,17 @@ impl Argument {
         }
     }
 
-    fn from_tree(argument: &ast::Expr) -> Self {
-        match argument {
+    fn from_tree(tree: &ast::Tree, argument: ast::ExprId) -> Self {
+        match &tree[argument] {
+            // PostgreSQL's `TIMESTAMP '…'`.
+            ast::Expr::Cast { value, data_type: ast::DataType::Named(named), .. }
+                if named.name.starts_with("timestamp") || named.name == "date" =>
+            {
+                match &tree[*value] {
+                    ast::Expr::Literal(Literal::String(text)) => Self::String(text.clone()),
+                    _ => Self::Other,
+                }
+            }
             ast::Expr::Column { parts, .. } => Self::Name(object_name(parts)),
             ast::Expr::Literal(Literal::Int(number)) => Self::Number(number.to_string()),
             ast::Expr::Literal(Literal::BigInt(number)) => Self::Number(number.to_string()),
@@ -166,7 +175,7 @@ impl Calls {
                 && let Plan::TableFunction(call) = &query.tree[plan]
                 && call.name == FUNCTION
             {
-                let arguments = call.arguments.iter().map(|id| Argument::from_tree(&query.tree[*id]));
+                let arguments = call.arguments.iter().map(|id| Argument::from_tree(&query.tree, *id));
                 let id = self.add(arguments.chain(call.named_arguments.iter().map(|_| Argument::Other)));
                 let (tree, name) = (&mut Arc::make_mut(query).tree, vec![older_versions::SCHEMA.to_owned(), id]);
                 let input = tree.new_plan(Plan::Table { name, version: None, is_stream: false });

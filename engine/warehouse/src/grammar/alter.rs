@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lake_engine_base::Result;
 use lake_engine_delta::definition::{COMMENT, ColumnPosition};
 use lake_engine_tables::catalog::{Edit, User};
-use lake_job::TableName;
+use lake_job::{Language, TableName};
 
 use super::create::{ColumnClauses, without_rows};
 use super::cursor::Cursor;
@@ -119,6 +119,7 @@ impl Cursor<'_> {
         if others.iter().any(|words| self.is_next(words)) {
             return Err(refused(USAGE));
         }
+        let is_postgres = self.reading.language == Language::Postgres;
         Ok(if self.take("SET TBLPROPERTIES") {
             Alteration::SetProperties(self.properties()?)
         } else if self.take("UNSET TBLPROPERTIES") {
@@ -137,9 +138,11 @@ impl Cursor<'_> {
             Alteration::DropConstraint { if_exists: self.take("IF EXISTS"), name: self.identifier()?.to_lowercase() }
         } else if self.take_any(&["ADD COLUMNS", "ADD COLUMN", "ADD"]) {
             Alteration::AddColumns(self.list(Self::added_column)?)
+        } else if is_postgres && !self.is_next("DROP COLUMNS") && self.is_next("DROP") {
+            self.dropped_columns()?
         } else if self.take_any(&["DROP COLUMNS", "DROP COLUMN"]) {
             Alteration::DropColumns { if_exists: self.take("IF EXISTS"), columns: self.list(Self::column_path)? }
-        } else if self.take("RENAME COLUMN") {
+        } else if self.take("RENAME COLUMN") || (is_postgres && self.take("RENAME")) {
             let column = self.column_path()?;
             self.expect("TO")?;
             Alteration::RenameColumn { column, to: self.identifier()? }
@@ -152,6 +155,21 @@ impl Cursor<'_> {
         } else {
             return Err(self.unsupported(USAGE));
         })
+    }
+
+    /// PostgreSQL may repeat the words for each column. Nothing depends on a column, so CASCADE is RESTRICT.
+    fn dropped_columns(&mut self) -> Result<Alteration> {
+        let parts = self.list(|cursor| {
+            cursor.take_any(&["DROP COLUMN", "DROP"]);
+            let column = (cursor.take("IF EXISTS"), cursor.column_path()?);
+            cursor.take_any(&["CASCADE", "RESTRICT"]);
+            Ok(column)
+        })?;
+        let if_exists = parts.first().is_some_and(|(if_exists, _)| *if_exists);
+        if parts.iter().any(|(is_optional, _)| *is_optional && !if_exists) {
+            return Err(refused("IF EXISTS holds for all columns that are dropped: write it before the first one"));
+        }
+        Ok(Alteration::DropColumns { if_exists, columns: parts.into_iter().map(|(_, column)| column).collect() })
     }
 
     fn added_column(&mut self) -> Result<ColumnClauses> {

@@ -97,7 +97,7 @@ impl Cursor<'_> {
     pub(super) fn create_table(&mut self, verb: &str) -> Result<Option<Asked>> {
         let mut clauses = TableClauses { must_exist: verb == "REPLACE", ..TableClauses::default() };
         let replaces = clauses.must_exist || self.take("OR REPLACE");
-        self.take_any(&["LOCAL", "GLOBAL", "TRANSIENT"]);
+        self.take_any(&["LOCAL", "GLOBAL", "TRANSIENT", "UNLOGGED"]);
         let (is_temporary, is_external) = (self.take_any(&["TEMPORARY", "TEMP"]), self.take("EXTERNAL"));
         if !self.take("TABLE") {
             return Ok(None);
@@ -117,7 +117,7 @@ impl Cursor<'_> {
         let select = if like.is_none() && (self.take("AS") || !self.is_at_end()) { Some(self.query()?) } else { None };
         self.expect_end()?;
         clauses.check()?;
-        if let Some(Query::Tree(query)) = &select {
+        if let (Some(Query::Tree(query)), Language::Spark) = (&select, self.reading.language) {
             clauses.unnamed = lake_job::unnamed_columns_of(query, self.text);
         }
         if is_external && clauses.location.is_none() {

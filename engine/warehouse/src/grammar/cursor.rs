@@ -10,8 +10,10 @@ use lake_job::Language;
 use lake_syntax::{self as ast, ParseError};
 
 use crate::mistakes;
-use crate::query::{Query, object_name};
+use crate::query::Query;
 use crate::statement::{Reading, older_version, refused};
+
+const STORED_EXPRESSIONS: &str = "a table keeps CHECK, DEFAULT and GENERATED in Spark's SQL: use `lake sql` or PySpark";
 
 /// A position in a statement.
 pub(super) struct Cursor<'a> {
@@ -37,6 +39,7 @@ impl<'a> Cursor<'a> {
     pub(super) fn new(reading: Reading<'a>, text: &'a str) -> Result<Self> {
         let tokens = match reading.language {
             Language::Spark => Tokens::Tree(Box::new(ast::Parser::new(text))),
+            Language::Postgres => Tokens::Tree(Box::new(ast::Parser::postgres(text))),
             language @ Language::DataFusion => {
                 Tokens::Version1(Box::new(lake_job::statement_parser(language, text).map_err(syntax)?))
             }
@@ -46,13 +49,11 @@ impl<'a> Cursor<'a> {
         Ok(cursor)
     }
 
-    /// The parser of Spark's SQL. In PostgreSQL's only expressions that a table would keep lead here.
+    /// Our own parser. In the SQL of version 1 only expressions that a table would keep lead here.
     pub(super) fn parser(&mut self) -> Result<&mut ast::Parser<'a>> {
         match &mut self.tokens {
             Tokens::Tree(parser) => Ok(&mut **parser),
-            Tokens::Version1(_) => {
-                Err(refused("a table keeps CHECK, DEFAULT and GENERATED in Spark's SQL: use `lake sql` or PySpark"))
-            }
+            Tokens::Version1(_) => Err(refused(STORED_EXPRESSIONS)),
         }
     }
 
@@ -146,7 +147,7 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn expect_end(&mut self) -> Result<()> {
-        if self.reading.language == Language::Spark {
+        if matches!(self.tokens, Tokens::Tree(_)) {
             return self.read(ast::Parser::expect_end);
         }
         while self.take(";") {}
@@ -168,11 +169,13 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn object_name(&mut self) -> Result<ObjectName> {
-        let Tokens::Version1(parser) = &mut self.tokens else { return Ok(object_name(&self.table_name()?)) };
+        let Tokens::Version1(parser) = &mut self.tokens else {
+            return Ok(self.reading.object_name(&self.table_name()?));
+        };
         parser.parse_object_name(false).map_err(syntax)
     }
 
-    /// The parts of a name in Spark's SQL, which no version may follow.
+    /// The parts of a name, which no version may follow.
     pub(super) fn table_name(&mut self) -> Result<Vec<String>> {
         let name = self.read(ast::Parser::name)?;
         if ["VERSION AS OF", "TIMESTAMP AS OF", "FOR", "@"].iter().any(|words| self.is_next(words)) {
@@ -214,6 +217,7 @@ impl<'a> Cursor<'a> {
 
     /// An expression as it is written. Delta tables keep it in Spark's SQL.
     pub(super) fn expression(&mut self) -> Result<String> {
+        self.require_spark()?;
         let (_, text) = self.read_with_text(ast::Parser::expression)?;
         lake_job::spark_expression(&text).map_err(syntax)?;
         Ok(text)
@@ -221,10 +225,15 @@ impl<'a> Cursor<'a> {
 
     /// The same in parentheses, which are left out.
     pub(super) fn enclosed_expression(&mut self) -> Result<String> {
+        self.require_spark()?;
         self.expect("(")?;
         let (_, text) = self.read_with_text(ast::Parser::condition)?;
         self.expect(")")?;
         Ok(text)
+    }
+
+    fn require_spark(&self) -> Result<()> {
+        if self.reading.language == Language::Spark { Ok(()) } else { Err(refused(STORED_EXPRESSIONS)) }
     }
 
     /// The query that the statement ends with.
@@ -285,7 +294,10 @@ impl<'a> Cursor<'a> {
             let token = match &self.tokens {
                 Tokens::Version1(parser) => parser.peek_token().token,
                 Tokens::Tree(_) => {
-                    lake_job::statement_parser(Language::Spark, &self.peek()).map_err(syntax)?.peek_token().token
+                    // Only Spark's strings have escapes.
+                    let language =
+                        if self.reading.language == Language::Spark { Language::Spark } else { Language::DataFusion };
+                    lake_job::statement_parser(language, &self.peek()).map_err(syntax)?.peek_token().token
                 }
             };
             match token {

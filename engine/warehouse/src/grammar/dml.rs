@@ -1,34 +1,27 @@
-//! Queries, EXPLAIN, INSERT, DELETE, UPDATE and MERGE in Spark's SQL. Pure.
+//! Queries, INSERT, DELETE, UPDATE and MERGE in Spark's and PostgreSQL's SQL. Pure.
 
-use datafusion::logical_expr::ExplainFormat;
-use lake_engine_base::Result;
-use lake_syntax::{self as ast, ExprId, Parser, Plan, PlanId};
+use lake_engine_base::{EngineError, Result};
+use lake_job::Language;
+use lake_syntax::{self as ast, BinaryOp, Expr, ExprId, Literal, Parser, Plan, PlanId, UnaryOp};
 
 use super::cursor::Cursor;
 use crate::changes::{
     ChangeClause, ChangeStatement, DELETE_USAGE, Predicate, RowAction, RowChange, SET_USAGE, UPDATE_USAGE, When,
 };
-use crate::inserts::{INSERT_USAGE, Insert, Partition};
+use crate::inserts::{INSERT_USAGE, Insert, PARTITION_USAGE, Partition};
 use crate::query::Query;
 use crate::statement::{Asked, refused};
 use crate::trees::Ctes;
 use crate::{SaveMode, TableWrite};
 
+/// Of a MERGE in PostgreSQL's language, whose query grows with the square of their number.
+const MAX_CLAUSES: usize = 100;
+
 impl Cursor<'_> {
     /// One of these statements; `None` for any other.
     pub(super) fn dml(&mut self) -> Result<Option<Asked>> {
         if self.take("EXPLAIN") {
-            let analyze = self.take("ANALYZE");
-            let verbose = self.take_any(&["VERBOSE", "EXTENDED"]);
-            self.take_any(&["FORMATTED", "QUERY PLAN", "ESTIMATE"]);
-            let format = if self.take("FORMAT") { self.explain_format()? } else { ExplainFormat::Indent };
-            if analyze && format == ExplainFormat::Graphviz {
-                return Err(refused("EXPLAIN ANALYZE draws no graph: write FORMAT TEXT or FORMAT JSON"));
-            }
-            return self
-                .is_at_query()
-                .then(|| Ok(Asked::Explanation { query: self.query()?, verbose, analyze, format }))
-                .transpose();
+            return self.explain();
         }
         if self.take_any(&["DESCRIBE", "DESC"]) {
             let is_query = (self.take("QUERY") || !self.is_next("TABLE")) && self.is_at_query();
@@ -36,7 +29,7 @@ impl Cursor<'_> {
         }
         let start = self.parser()?.mark();
         let ctes = self.read(Parser::ctes)?;
-        if self.is_next("INSERT") || self.is_next("FROM") {
+        if self.is_next("INSERT") || (self.is_spark() && self.is_next("FROM")) {
             if let Some(inserts) = self.inserts(&ctes)? {
                 return Ok(Some(inserts));
             }
@@ -48,25 +41,14 @@ impl Cursor<'_> {
         (self.is_at_query() || self.is_next("(")).then(|| self.query().map(Asked::Rows)).transpose()
     }
 
-    fn explain_format(&mut self) -> Result<ExplainFormat> {
-        self.take("=");
-        let formats = [
-            ("TEXT", ExplainFormat::Indent),
-            ("JSON", ExplainFormat::PostgresJSON),
-            ("GRAPHVIZ", ExplainFormat::Graphviz),
-        ];
-        let found = formats.into_iter().find(|(word, _)| self.take(word));
-        found
-            .map(|(_, format)| format)
-            .ok_or_else(|| self.unsupported("the FORMAT of EXPLAIN is TEXT, JSON or GRAPHVIZ"))
-    }
-
     /// One INSERT, or several after a FROM that they share; `None` for a query that begins with FROM.
     fn inserts(&mut self, ctes: &Ctes) -> Result<Option<Asked>> {
         let source = if self.take("FROM") { Some(self.read(Parser::relations)?) } else { None };
         let mut parsed = Vec::new();
         while (source.is_some() || parsed.is_empty()) && self.take("INSERT") {
-            parsed.push((self.insert()?, self.read(Parser::query)?));
+            let insert = self.insert()?;
+            let body = if self.take("DEFAULT VALUES") { None } else { Some(self.read(Parser::query)?) };
+            parsed.push((insert, body));
         }
         if parsed.is_empty() {
             return Ok(None);
@@ -77,6 +59,7 @@ impl Cursor<'_> {
         let trees = std::iter::repeat_n(self.finish()?, parsed.len());
         let mut inserts = Vec::with_capacity(parsed.len());
         for ((insert, body), mut tree) in parsed.into_iter().zip(trees) {
+            let body = body.unwrap_or_else(|| tree.new_plan(Plan::Values(vec![Vec::new()])));
             if let Some(source) = source {
                 set_source(&mut tree, body, source)?;
             }
@@ -88,7 +71,8 @@ impl Cursor<'_> {
 
     /// What stands between INSERT and its query.
     fn insert(&mut self) -> Result<Insert> {
-        let merge_schema = self.take("WITH SCHEMA EVOLUTION").then_some(true);
+        let is_spark = self.is_spark();
+        let merge_schema = (is_spark && self.take("WITH SCHEMA EVOLUTION")).then_some(true);
         let is_overwrite = self.take("OVERWRITE");
         if ["OR", "IGNORE INTO"].iter().any(|words| self.is_next(words)) {
             return Err(refused(INSERT_USAGE));
@@ -97,14 +81,16 @@ impl Cursor<'_> {
         self.take("TABLE");
         let table = self.reading.table(&self.object_name()?)?;
         let (mut columns, mut partition, mut is_by_name, mut replace_where) = (Vec::new(), None, false, None);
-        while !self.is_at_query() {
+        while !self.is_at_query() && (is_spark || !self.is_next("DEFAULT VALUES")) {
             if columns.is_empty() && !is_by_name && self.is_next("(") {
                 columns = self.list(Self::identifier)?;
-            } else if columns.is_empty() && self.take("BY NAME") {
+            } else if !is_spark && self.is_next("PARTITION") {
+                return Err(refused(PARTITION_USAGE));
+            } else if is_spark && columns.is_empty() && self.take("BY NAME") {
                 is_by_name = true;
             } else if partition.is_none() && self.take("PARTITION") {
                 partition = Some(self.partition()?);
-            } else if !is_overwrite && replace_where.is_none() && self.take("REPLACE WHERE") {
+            } else if is_spark && !is_overwrite && replace_where.is_none() && self.take("REPLACE WHERE") {
                 replace_where = Some(self.predicate()?.text);
             } else {
                 return Err(self.unsupported("INSERT INTO takes a table, and VALUES or a SELECT"));
@@ -160,7 +146,11 @@ impl Cursor<'_> {
         statement.source = Some(self.read(Parser::relation_primary)?);
         self.expect("ON")?;
         statement.condition = Some(self.predicate()?);
+        let mut clauses = Vec::new();
         while self.take("WHEN") {
+            if !self.is_spark() && clauses.len() == MAX_CLAUSES {
+                return Err(refused(&format!("MERGE takes at most {MAX_CLAUSES} clauses: write several statements")));
+            }
             let when = if self.take("NOT MATCHED BY SOURCE") {
                 When::NotMatchedBySource
             } else if self.take_any(&["NOT MATCHED BY TARGET", "NOT MATCHED"]) {
@@ -171,12 +161,17 @@ impl Cursor<'_> {
             };
             let condition = self.predicate_after("AND")?;
             self.expect("THEN")?;
-            statement.clauses.push(ChangeClause { when, condition, action: self.merge_action(when)? });
+            let is_idle = !self.is_spark() && self.take("DO NOTHING");
+            clauses.push((when, condition, if is_idle { None } else { Some(self.merge_action(when)?) }));
         }
         if self.is_next("WHERE") {
             return Err(refused("a condition of MERGE stands before THEN: WHEN MATCHED AND … THEN UPDATE"));
         }
+        if self.is_next("RETURNING") {
+            return Err(refused("MERGE gives no rows back: leave out RETURNING"));
+        }
         statement.tree = self.finish()?;
+        statement.clauses = acting_clauses(&mut statement.tree, clauses);
         RowChange::new(self.reading, statement)
     }
 
@@ -199,6 +194,9 @@ impl Cursor<'_> {
 
     /// A statement that has only its table so far.
     fn target(&mut self) -> Result<ChangeStatement> {
+        if !self.is_spark() {
+            self.take("ONLY");
+        }
         let table = self.table_name()?;
         let (alias, columns) = self.read(Parser::table_alias)?.unzip();
         if columns.is_some_and(|columns| !columns.is_empty()) {
@@ -208,14 +206,39 @@ impl Cursor<'_> {
     }
 
     fn assignments(&mut self) -> Result<Vec<(Vec<String>, ExprId)>> {
-        if self.is_next("(") {
+        let mut assignments = Vec::new();
+        while assignments.is_empty() || self.take(",") {
+            if self.is_next("(") {
+                assignments.extend(self.row_assignment()?);
+                continue;
+            }
+            let path = self.read(Parser::name)?;
+            self.expect("=")?;
+            assignments.push((path, self.read(Parser::expression)?));
+        }
+        Ok(assignments)
+    }
+
+    /// PostgreSQL's `(a, b) = (1, 2)`.
+    fn row_assignment(&mut self) -> Result<Vec<(Vec<String>, ExprId)>> {
+        if self.is_spark() {
             return Err(refused(SET_USAGE));
         }
-        self.list(|cursor| {
-            let path = cursor.read(Parser::name)?;
-            cursor.expect("=")?;
-            Ok((path, cursor.read(Parser::expression)?))
-        })
+        let columns = self.read(|parser| parser.tuple(Parser::name))?;
+        self.expect("=")?;
+        self.take("ROW");
+        if !self.is_next("(") || self.is_at_query() {
+            return Err(refused(SET_USAGE));
+        }
+        let values = self.list(|cursor| cursor.read(Parser::expression))?;
+        if values.len() != columns.len() {
+            return Err(EngineError::invalid("sql-syntax", "number of columns does not match number of values"));
+        }
+        Ok(columns.into_iter().zip(values).collect())
+    }
+
+    fn is_spark(&self) -> bool {
+        self.reading.language == Language::Spark
     }
 
     fn relations_after(&mut self, word: &str) -> Result<Vec<PlanId>> {
@@ -230,6 +253,35 @@ impl Cursor<'_> {
         let (expr, text) = self.read_with_text(Parser::condition)?;
         Ok(Predicate { expr, text })
     }
+}
+
+/// The clauses of a MERGE that have an action. They pass over the rows that an earlier DO NOTHING has taken.
+fn acting_clauses(
+    tree: &mut ast::Tree,
+    written: Vec<(When, Option<Predicate>, Option<RowAction>)>,
+) -> Vec<ChangeClause> {
+    let (mut clauses, mut idle) = (Vec::new(), Vec::new());
+    for (when, mut condition, action) in written {
+        let Some(action) = action else {
+            let always = || Predicate { expr: tree.constant(Literal::Boolean(true)), text: "true".to_owned() };
+            idle.push((when, condition.unwrap_or_else(always)));
+            continue;
+        };
+        for (_, taken) in idle.iter().filter(|(other, _)| *other == when) {
+            let value = tree.new_expr(Expr::Unary { op: UnaryOp::IsTrue, value: taken.expr });
+            let (left, text) =
+                (tree.new_expr(Expr::Unary { op: UnaryOp::Not, value }), format!("({}) IS NOT TRUE", taken.text));
+            condition = Some(match condition {
+                Some(own) => Predicate {
+                    expr: tree.new_expr(Expr::Binary { left, op: BinaryOp::And, right: own.expr }),
+                    text: format!("{text} AND ({})", own.text),
+                },
+                None => Predicate { expr: left, text },
+            });
+        }
+        clauses.push(ChangeClause { when, condition, action });
+    }
+    clauses
 }
 
 /// Gives a SELECT without FROM its input.

@@ -1,15 +1,18 @@
-//! The grammar of CREATE and ALTER for tables and schemas in both languages, and of all statements with a query in Spark's. Pure.
+//! The grammar of CREATE and ALTER for tables and schemas in each language, and of all statements with a query in Spark's and
+//! PostgreSQL's. Pure.
 //!
 //! The general parser lacks many of Spark's clauses, and reads many others that nothing here would follow. So each clause is read by
 //! name, and what has no branch is refused. `cursor` reads tokens, `create` and `alter` have the statements about tables, `views`
-//! those about views, and `dml` those about rows.
+//! those about views, `dml` those about rows, and `explain` EXPLAIN. `commands` passes PostgreSQL's other statements to sqlparser.
 //!
 //! Never here: what the statements do.
 
 mod alter;
+mod commands;
 mod create;
 mod cursor;
 mod dml;
+mod explain;
 mod views;
 
 use std::collections::BTreeMap;
@@ -46,15 +49,19 @@ impl Reading<'_> {
     /// As [`Self::parse_ddl`].
     pub(super) fn parse(self, text: &str) -> Result<Asked> {
         lake_engine_sql::limits::ensure_room_to_parse(text)?;
-        if self.language == Language::Spark
+        if self.language != Language::DataFusion
             && let Some(asked) = Cursor::new(self, text)?.dml()?
         {
             return Ok(asked);
         }
-        match self.parse_ddl(text)? {
-            Some(asked) => Ok(asked),
-            None => self.asked(lake_job::parse_statement(self.language, text).map_err(syntax)?, text),
+        if let Some(asked) = self.parse_ddl(text)? {
+            return Ok(asked);
         }
+        let statement = match self.language {
+            Language::Postgres => commands::parse_command(text),
+            Language::DataFusion | Language::Spark => lake_job::parse_statement(self.language, text),
+        };
+        self.asked(statement.map_err(syntax)?, text)
     }
 
     /// What a definition asks for; `None` for any other.
@@ -62,20 +69,20 @@ impl Reading<'_> {
     /// # Errors
     /// `invalid-job`: code `sql-syntax` with the place, code `sql-unsupported` for a clause that would not be followed.
     pub(super) fn parse_ddl(self, text: &str) -> Result<Option<Asked>> {
-        let is_spark = self.language == Language::Spark;
-        if !is_spark && !VERBS.contains(&first_word(text).to_ascii_uppercase().as_str()) {
+        let (is_spark, has_tree) = (self.language == Language::Spark, self.language != Language::DataFusion);
+        if !has_tree && !VERBS.contains(&first_word(text).to_ascii_uppercase().as_str()) {
             return Ok(None);
         }
         let mut cursor = Cursor::new(self, text)?;
         let verb = VERBS.into_iter().find(|verb| cursor.take(verb)).unwrap_or_default();
-        if is_spark
+        if has_tree
             && verb == "CREATE"
             && let Some(view) = cursor.create_view()?
         {
             return Ok(Some(view));
         }
         let asked = match verb {
-            "ALTER" if is_spark && cursor.take("VIEW") => cursor.alter_view()?,
+            "ALTER" if has_tree && cursor.take("VIEW") => cursor.alter_view()?,
             "CREATE" if !is_spark && cursor.is_next("DATABASE") => {
                 return Err(refused("the warehouse is the only database: write CREATE SCHEMA"));
             }

@@ -1,4 +1,4 @@
-//! CREATE VIEW and ALTER VIEW in Spark's SQL. Pure.
+//! CREATE VIEW and ALTER VIEW in Spark's and PostgreSQL's SQL. Pure.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -10,6 +10,7 @@ use lake_job::{Language, TableName};
 use super::alter::Alteration;
 use super::create::without_rows;
 use super::cursor::Cursor;
+use crate::postgres::search_path::TableSchemas;
 use crate::statement::{Asked, MATERIALIZED, refused, unless};
 
 /// The schema of global temporary views.
@@ -22,13 +23,15 @@ pub(crate) const SCHEMA_EVOLUTION: (&str, &str) = ("view.schemaMode", "EVOLUTION
 pub(crate) struct ViewClauses {
     /// The whole statement, or an encoded data frame.
     pub(crate) definition: String,
-    /// Where the definition has the name, and where its query begins. Only in Spark's SQL.
+    /// Where the definition has the name, and where its query begins. Not in the SQL of version 1.
     pub(crate) name_span: Range<usize>,
     pub(crate) query_start: usize,
     pub(crate) columns: Vec<String>,
     pub(crate) column_comments: BTreeMap<String, String>,
     pub(crate) comment: Option<String>,
     pub(crate) properties: BTreeMap<String, String>,
+    /// Where the search path has found tables of the query.
+    pub(crate) table_schemas: TableSchemas,
     /// ALTER VIEW makes no new one.
     pub(crate) must_exist: bool,
 }
@@ -49,7 +52,7 @@ impl Cursor<'_> {
         }
         let (stays, name_start) = (self.take("IF NOT EXISTS"), self.offset()?);
         let mut name = self.reading.table(&self.object_name()?)?;
-        if is_global && is_temporary {
+        if is_global && is_temporary && self.reading.language == Language::Spark {
             GLOBAL.clone_into(&mut name.schema);
         }
         let definition = self.text.trim().trim_end_matches(';').to_owned();
@@ -58,7 +61,7 @@ impl Cursor<'_> {
         let otherwise = if replaces { Otherwise::Replace } else { otherwise };
         let columns_start = self.parser()?.mark();
         self.skip_until(&["AS", "USING"]);
-        let is_over_files = is_temporary && self.is_next("USING");
+        let is_over_files = is_temporary && self.reading.language == Language::Spark && self.is_next("USING");
         self.parser()?.reset(columns_start);
         let query = if is_over_files {
             // Without a path it has no rows. A gateway reads those with one.
@@ -118,6 +121,9 @@ impl Cursor<'_> {
 
     /// What follows ALTER VIEW.
     pub(super) fn alter_view(&mut self) -> Result<Asked> {
+        if self.is_next("IF EXISTS") {
+            return self.alter_table();
+        }
         let (start, name_start) = (self.parser()?.mark(), self.offset()?);
         let (name, is_temporary) = self.altered_name()?;
         if ["RENAME TO", "OWNER TO", "SET TBLPROPERTIES", "UNSET TBLPROPERTIES"].iter().any(|words| self.is_next(words))

@@ -5,14 +5,18 @@
 
 use std::sync::Arc;
 
+use arrow::datatypes::DataType;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_sql::spark::has_reordered_structs;
-use lake_job::MAKE_ROWS;
+use lake_job::{Language, MAKE_ROWS};
 use lake_syntax::{Expr, Plan};
 
 use super::Session;
 use crate::inserts::depends_on_table;
+use crate::parameters;
+use crate::postgres::assignment;
 use crate::query::Query;
 use crate::statement::Asked;
 use crate::view::{JobNaming, Planned, plan};
@@ -24,19 +28,43 @@ impl Session {
     /// Plans the query of a statement.
     pub(crate) async fn plan_statement(&self, asked: &Asked, query: &Query) -> Result<Planned> {
         if let (Asked::MoreRows { insert, .. }, Query::Tree(query)) = (asked, query)
-            && depends_on_table(query)
+            && (self.language == Language::Postgres || depends_on_table(query))
             && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
         {
             Box::pin(self.permit(asked)).await?;
-            return Box::pin(self.planned(&insert.fit_values(query, &table)?)).await;
+            let fitted = match self.language {
+                Language::Postgres => assignment::fit_values(query, insert.columns(), &table)?,
+                Language::DataFusion | Language::Spark => insert.fit_values(query, &table)?,
+            };
+            return Box::pin(self.planned(&fitted)).await;
         }
         Box::pin(self.planned(query)).await
+    }
+
+    /// The types of the parameters of a statement that is not in PostgreSQL's language.
+    pub(super) async fn parameter_types(&self, asked: &Asked, plan: &LogicalPlan) -> Result<Vec<Option<DataType>>> {
+        let mut parameters = parameters::types(plan)?;
+        if let Asked::MoreRows { insert, query } = asked
+            && insert.partition.is_none()
+            && !insert.is_by_name
+            && parameters.contains(&None)
+            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
+        {
+            parameters::insert(&mut parameters, query, insert.columns(), table.schema());
+        }
+        if let Asked::Rework(change) = asked
+            && parameters.contains(&None)
+            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &change.table).await?
+        {
+            parameters::assigned(&mut parameters, change.assigned_parameters(), table.schema());
+        }
+        Ok(parameters)
     }
 
     /// A copy of its context, for one query.
     pub(crate) fn query_context(&self) -> SessionContext {
         let mut state = self.context.state();
-        if !self.answers_as_delta() {
+        if !self.answers_as_delta() && self.language != Language::Postgres {
             state.config_mut().set_extension(Arc::new(JobNaming));
         }
         SessionContext::new_with_state(state)

@@ -201,7 +201,7 @@ impl Writing<'_> {
             plan = LogicalPlanBuilder::from(plan).project(all)?.build()?;
             names.push(column.to_owned());
         }
-        let plan = fit_lengths(rounded(placed(plan, table, &names, fixed, language)?, &state)?, table)?;
+        let plan = fit_lengths(rounded(placed(plan, table, &names, fixed, &state)?, &state)?, table)?;
         Ok(Input { plan, columns: table.schema().fields().clone() })
     }
 

@@ -13,7 +13,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use datafusion::common::ScalarValue;
-use datafusion::sql::sqlparser::tokenizer::TokenWithSpan;
 use lake_engine_warehouse::{self as warehouse, Session, User, Warehouse};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
@@ -29,11 +28,9 @@ use self::cursors::Cursor;
 use self::prepared::{Action, Query, Statement};
 use crate::catalog::{self, Facts, Identity};
 use crate::parsing::offload;
+use crate::statement::excerpt::Excerpt;
 use crate::statement::settings::settings;
-use crate::statement::words::Words;
-use crate::statement::{
-    commands as session_commands, copy, cursors as cursor_statements, place, query, search_path, tokens,
-};
+use crate::statement::{catalog_use, commands as session_commands, copy, cursors as cursor_statements, place, tokens};
 use crate::transaction::Transaction;
 use crate::variables::Variables;
 
@@ -65,7 +62,7 @@ impl Connection {
         variables: Variables,
         interrupts: Arc<Interrupts>,
     ) -> Result<Self, Problem> {
-        let session = Held::new(warehouse.session_of(user, Language::DataFusion)?);
+        let session = Held::new(warehouse.session_of(user, Language::Postgres)?);
         session.share_place();
         let facts = Arc::new(Facts::new(identity, warehouse.clone(), variables));
         facts.follow(&session);
@@ -85,44 +82,51 @@ impl Connection {
             return Ok(Statement::new(Action::Command(command)));
         }
         if let Some(copy) = copy::copy(text, &tokens)? {
-            let query = Box::pin(self.query(text, copy.query, types)).await?;
+            let query = Box::pin(self.query(text, Excerpt::from_tokens(text, &copy.query), types)).await?;
             return Ok(Statement::new(Action::Copy { query, format: copy.format }));
         }
         if let Some(declare) = cursor_statements::declare(text, &tokens)? {
-            let query = Box::pin(self.query(text, declare.query, types)).await?;
+            let query = Box::pin(self.query(text, Excerpt::from_tokens(text, &declare.query), types)).await?;
             return Ok(Statement::new(Action::Declare { name: declare.name, is_held: declare.is_held, query }));
         }
         if let Some(fetch) = cursor_statements::fetch(text, &tokens)? {
             let columns = self.cursor(&fetch.cursor)?.columns;
             return Ok(Statement::new(Action::Fetch { fetch, columns }));
         }
-        if is_of_delta_lake(text, &tokens) || is_spark_definition(text, &tokens, types) {
-            let prepared = self.interrupts.unless(apart::prepare(&self.session, text)).await?;
-            let prepared = prepared.map_err(|error| located(text, error.into()))?;
-            return Ok(Statement::new(Action::Query(Query::new(prepared, None, &[], false))));
-        }
-        Ok(Statement::new(Action::Query(Box::pin(self.query(text, tokens, types)).await?)))
+        drop(tokens);
+        Ok(Statement::new(Action::Query(Box::pin(self.query(text, Excerpt::whole(text), types)).await?)))
     }
 
-    async fn query(&self, text: &str, tokens: Vec<TokenWithSpan>, types: &[Option<Type>]) -> Result<Query, Problem> {
-        let declared = types.to_vec();
-        let parsing = offload(&self.interrupts, text, move |text| query::sql(text, tokens, &declared).map(Box::new));
-        let query::Sql { mut statement, names, types, needs_listing } = *Box::pin(parsing).await?;
-        let settings = settings(&statement);
-        let mut path = self.facts.variables().search_path();
+    /// Has the engine understand a part of the client's `text`.
+    async fn query(&self, text: &str, part: Excerpt, types: &[Option<Type>]) -> Result<Query, Problem> {
+        let (session, facts, mut types) = (self.session.clone(), self.facts.clone(), types.to_vec());
+        let (written, has_places) = (text.to_owned(), part.has_places);
+        let mut path = facts.variables().search_path();
         path.retain(|schema| schema != "$user" && schema != "pg_catalog");
-        if path.len() > 1 && search_path::is_needed(&statement) {
-            let listing = self.interrupts.unless(self.facts.listing()).await??;
-            search_path::qualify(&mut statement, &|name: &str| {
-                let found = listing.by_name(None, name, &path).filter(|_| !self.session.has_temporary(name));
-                found.map(|relation| relation.schema.to_owned())
-            });
-        }
-        let planned = self.interrupts.unless(apart::prepare_statement(&self.session, statement, text)).await?;
-        let prepared = planned.map_err(|error| located(text, error.into()))?;
-        let mut query = Query::new(prepared, names, &types, needs_listing);
-        query.settings = settings;
-        Ok(query)
+        let preparing = apart::apart(move || async move {
+            let statement = session.parse_postgres(&part.text)?;
+            let (mut needs_listing, mut assignments) = (false, Vec::new());
+            if let Some(query) = statement.outline() {
+                needs_listing = catalog_use::needs_listing(&query);
+                types = catalog_use::parameter_types(&query, &types);
+                assignments.extend(settings(&query).into_iter().filter(|_| statement.is_query()));
+            }
+            if needs_listing {
+                // The resolver may compute constants.
+                facts.listing().await?;
+            }
+            let declared: Vec<_> =
+                types.iter().map(|wire| lake_pg_values::Type::from_name(wire.as_ref()?.name())).collect();
+            let prepared = Box::pin(session.prepare_postgres(statement, &declared, &path)).await?.with_text(&written);
+            Ok(Query::new(Held::new(prepared), &types, needs_listing, assignments))
+        });
+        self.interrupts.unless(preparing).await?.map_err(|error| {
+            let mut problem = Problem::from(error);
+            if !has_places {
+                problem.message = place::leading(&problem.message).1.to_owned();
+            }
+            located(text, problem)
+        })
     }
 
     /// Runs a statement. `is_failed` says that the transaction block has failed before.
@@ -215,13 +219,6 @@ impl Connection {
     }
 }
 
-/// Whether the engine reads the text itself: the parser of PostgreSQL does not have these statements.
-fn is_of_delta_lake(text: &str, tokens: &[TokenWithSpan]) -> bool {
-    let mut words = Words::of(text, tokens);
-    words.take_any(&["optimize", "vacuum", "restore"])
-        || (words.take_any(&["describe", "desc"]) && words.take_any(&["history", "detail"]))
-}
-
 /// The problem with its place, which the message begins with, or which is that of the name that it is about.
 fn located(text: &str, mut problem: Problem) -> Problem {
     let (location, message) = place::leading(&problem.message);
@@ -238,37 +235,14 @@ fn located(text: &str, mut problem: Problem) -> Problem {
             None => quotes,
         });
     }
-    problem.message = message.to_owned();
+    let is_syntax = problem.state == "42601" && message.starts_with("expected ");
+    problem.message = if is_syntax { format!("syntax error: {message}") } else { message.to_owned() };
     problem.at(place)
-}
-
-/// Whether it defines a table or a schema with clauses that only the engine reads, such as `USING delta`.
-fn is_spark_definition(text: &str, tokens: &[TokenWithSpan], types: &[Option<Type>]) -> bool {
-    let start = Words::of(text, tokens).take_any(&["create", "replace", "alter", "refresh"]);
-    let words = tokens.iter().filter(|_| start).map(|token| token.token.to_string().to_ascii_lowercase());
-    let mut head = words.take_while(|word| word != "as");
-    let clauses =
-        ["using", "location", "comment", "tblproperties", "dbproperties", "columns", "cluster", "namespace", "refresh"];
-    head.any(|word| clauses.contains(&word.as_str())) && query::sql(text, tokens.to_vec(), types).is_err()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn statements_of_delta_lake_are_known_by_their_first_words() {
-        for (text, expected) in [
-            ("/* upkeep */ optimize gold.sales", true),
-            ("DESCRIBE HISTORY gold.sales", true),
-            ("DESCRIBE DETAIL gold.sales", true),
-            ("VACUUM gold.sales DRY RUN", true),
-            ("describe gold.sales", false),
-            ("select optimize from gold.sales", false),
-        ] {
-            assert_eq!(is_of_delta_lake(text, &tokens(text).unwrap()), expected, "{text}");
-        }
-    }
 
     #[test]
     fn a_problem_of_the_engine_has_its_place_in_the_clients_text() {

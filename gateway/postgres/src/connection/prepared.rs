@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::{Schema, SchemaRef};
+use arrow::datatypes::SchemaRef;
 use lake_engine_warehouse::Prepared;
 use lake_gateway_base::held::Held;
 use pgwire::api::Type;
 
 use crate::statement::commands::Command;
+use crate::statement::copy;
 use crate::statement::cursors::Fetch;
 use crate::statement::settings::Setting;
-use crate::statement::{copy, naming};
 use crate::types::kinds;
 
 /// A statement, cheap to clone.
@@ -30,8 +30,6 @@ pub(crate) enum Action {
 #[derive(Debug)]
 pub(crate) struct Query {
     pub(super) prepared: Held<Prepared>,
-    /// With the names that PostgreSQL gives them, of which several may be the same.
-    columns: SchemaRef,
     parameters: Vec<Type>,
     /// Whether its functions look into the list of tables.
     pub(super) needs_listing: bool,
@@ -70,15 +68,10 @@ impl Statement {
 impl Query {
     pub(super) fn new(
         prepared: Held<Prepared>,
-        names: Option<Vec<String>>,
         declared: &[Option<Type>],
         needs_listing: bool,
+        settings: Vec<Setting>,
     ) -> Self {
-        let fields = prepared.columns().fields();
-        let of_engine = || fields.iter().map(|field| naming::shown(field.name()).to_owned()).collect();
-        let names: Vec<String> = names.filter(|names| names.len() == fields.len()).unwrap_or_else(of_engine);
-        let columns = fields.iter().zip(names).map(|(field, name)| field.as_ref().clone().with_name(name));
-        let columns = Arc::new(Schema::new(columns.collect::<Vec<_>>()));
         let inferred = prepared.parameters().iter().enumerate();
         let parameters = inferred.map(|(at, inferred)| {
             let declared = declared.get(at).cloned().flatten().filter(|declared| *declared != Type::UNKNOWN);
@@ -86,16 +79,17 @@ impl Query {
             declared.unwrap_or_else(inferred)
         });
         let parameters = parameters.collect();
-        Self { prepared, columns, parameters, needs_listing, settings: Vec::new() }
+        Self { prepared, parameters, needs_listing, settings }
     }
 
+    /// Several may have one name.
     pub(crate) fn columns(&self) -> SchemaRef {
-        self.columns.clone()
+        self.prepared.columns().clone()
     }
 
     /// Whether it does something instead of giving rows.
     pub(crate) fn is_command(&self) -> bool {
-        self.columns.fields().is_empty()
+        self.prepared.columns().fields().is_empty() && !self.prepared.is_query()
     }
 
     /// The types in which clients send its parameters.

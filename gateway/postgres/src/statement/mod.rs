@@ -1,29 +1,16 @@
 //! What clients send, before anything is planned. Pure.
 //!
 //! Rooms: [`pieces`] (the statements of a message), [`place`] (where in the text something stands), [`words`] (tokens one by
-//! one), [`commands`] (what concerns the connection alone, such as SET and BEGIN), [`cursors`], [`copy`], [`query`] (SQL as
-//! the engine takes it), [`rewrite`] and [`catalog_rules`] (what PostgreSQL writes otherwise), [`naming`] (columns without a
-//! name), [`integers`] (the types of whole numbers in an answer), [`patterns`] (those of `to_char`), [`settings`] (calls of
-//! `set_config`), [`search_path`] (tables without a schema), [`long_numbers`] (those that a double would change),
-//! [`alike_aggregates`] (those that differ only in casts), [`numerics`] (decimal parameters in arithmetic), [`row_lookups`]
-//! (`IN` with several columns).
+//! one), [`commands`] (what concerns the connection alone, such as SET and BEGIN), [`cursors`], [`copy`], [`excerpt`] (the query
+//! inside these two), [`settings`] (calls of `set_config`), [`catalog_use`] (functions and casts that need the catalogue).
 
-pub(crate) mod alike_aggregates;
-pub(crate) mod catalog_rules;
+pub(crate) mod catalog_use;
 pub(crate) mod commands;
 pub(crate) mod copy;
 pub(crate) mod cursors;
-pub(crate) mod integers;
-pub(crate) mod long_numbers;
-pub(crate) mod naming;
-pub(crate) mod numerics;
-pub(crate) mod patterns;
+pub(crate) mod excerpt;
 pub mod pieces;
 pub(crate) mod place;
-pub(crate) mod query;
-pub(crate) mod rewrite;
-pub(crate) mod row_lookups;
-pub(crate) mod search_path;
 pub(crate) mod settings;
 pub(crate) mod words;
 

@@ -1,8 +1,6 @@
 //! Where in a client's text something stands, as psql shows it: `LINE 1: … ^`. Pure.
 
-use datafusion::sql::sqlparser::parser::ParserError;
 use datafusion::sql::sqlparser::tokenizer::{Location, Token, TokenWithSpan};
-use lake_gateway_base::problem::Problem;
 
 /// The number of the character at a line and column, the first being 1.
 pub(crate) fn character(text: &str, at: Location) -> Option<usize> {
@@ -14,27 +12,6 @@ pub(crate) fn character(text: &str, at: Location) -> Option<usize> {
         (line, column) = if letter == '\n' { (line + 1, 1) } else { (line, column + 1) };
     }
     None
-}
-
-/// Why a text does not parse. Its end is the place of what is missing there.
-pub(crate) fn syntax(text: &str, error: &ParserError) -> Problem {
-    let message = match error {
-        ParserError::ParserError(message) | ParserError::TokenizerError(message) => message.as_str(),
-        ParserError::RecursionLimitExceeded => return Problem::new("54001", "the statement nests too deeply"),
-    };
-    // The parser gives the place in its text only, in one fixed form.
-    let (message, location) = match message.rsplit_once(" at Line: ") {
-        Some((message, location)) => (message, parsed(location)),
-        None => (message, None),
-    };
-    let place =
-        location.map_or_else(|| Some(text.trim_end().chars().count() + 1), |location| character(text, location));
-    Problem::new("42601", sentence(message)).at(place)
-}
-
-fn parsed(location: &str) -> Option<Location> {
-    let (line, column) = location.split_once(", Column: ")?;
-    Some(Location { line: line.parse().ok()?, column: column.trim().parse().ok()? })
 }
 
 /// `Expected: ), found: FROM` as a part of a sentence.
@@ -108,15 +85,5 @@ mod tests {
         assert_eq!(place("there is no column 'amuont'"), Some(14));
         assert_eq!(place("there is no table 'gold.t'"), Some(8));
         assert_eq!(place("it isn't there"), None);
-    }
-
-    #[test]
-    fn what_is_missing_at_the_end_has_its_place_there() {
-        let error = ParserError::ParserError("Expected: an expression, found: EOF".to_owned());
-        let problem = syntax("select 1 + ", &error);
-        assert_eq!(problem.message, "syntax error: expected an expression, found the end of the statement");
-        assert_eq!(problem.place, Some(11));
-        let error = ParserError::ParserError("Expected: ), found: FROM at Line: 1, Column: 11".to_owned());
-        assert_eq!(syntax("select (1 from t", &error).place, Some(11));
     }
 }

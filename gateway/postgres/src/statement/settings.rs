@@ -3,12 +3,10 @@
 //! A query may run its functions more than once, or never. So the connection sets the variables before the query runs.
 
 use datafusion::common::ScalarValue;
-use datafusion::sql::sqlparser::ast::{
-    Expr, FunctionArg, FunctionArgExpr, FunctionArguments, SelectItem, SetExpr, Statement, Value,
-};
+use lake_syntax::{Expr, ExprId, Literal, Plan, Query, Tree};
 
+use super::catalog_use::parameter_position;
 use super::commands::Assignment;
-use super::rewrite::function_name;
 use crate::variables::is_custom;
 
 /// A call of `set_config`: name, value, and whether it ends with the transaction.
@@ -38,55 +36,44 @@ impl Setting {
 }
 
 /// The calls with constants and parameters that a query without tables and conditions selects.
-pub(crate) fn settings(statement: &Statement) -> Vec<Setting> {
-    let Statement::Query(query) = statement else { return Vec::new() };
-    match query.body.as_ref() {
-        SetExpr::Select(select) if select.from.is_empty() && select.selection.is_none() => {
-            select.projection.iter().filter_map(setting).collect()
+pub(crate) fn settings(Query { tree, root }: &Query) -> Vec<Setting> {
+    match &tree[*root] {
+        Plan::Select(select) if tree[select.input] == Plan::OneRow => {
+            select.items.iter().filter_map(|item| setting(tree, *item)).collect()
         }
         _ => Vec::new(),
     }
 }
 
-fn setting(item: &SelectItem) -> Option<Setting> {
-    let (SelectItem::UnnamedExpr(expr) | SelectItem::ExprWithAlias { expr, .. }) = item else { return None };
-    let Expr::Function(function) = expr else { return None };
-    let FunctionArguments::List(list) = &function.args else { return None };
-    if function_name(function) != "set_config" {
+fn setting(tree: &Tree, item: ExprId) -> Option<Setting> {
+    let item = if let Expr::Alias { value, .. } = &tree[item] { *value } else { item };
+    let Expr::Call(call) = &tree[item] else { return None };
+    if call.name != "set_config" {
         return None;
     }
-    let arguments = list.args.iter().map(|given| match given {
-        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => argument(expr),
-        _ => None,
-    });
-    let arguments: Vec<Argument> = arguments.collect::<Option<_>>()?;
+    let arguments: Vec<Argument> = call.arguments.iter().map(|id| argument(tree, *id)).collect::<Option<_>>()?;
     <[Argument; 3]>::try_from(arguments).ok().map(Setting)
 }
 
-fn argument(expr: &Expr) -> Option<Argument> {
-    match expr {
-        Expr::Cast { expr, .. } | Expr::Nested(expr) => argument(expr),
-        Expr::Value(constant) => match &constant.value {
-            Value::SingleQuotedString(text) | Value::Number(text, _) => Some(Argument::Text(text.clone())),
-            Value::Boolean(is_true) => Some(Argument::Text(is_true.to_string())),
-            Value::Placeholder(name) => {
-                let number: usize = name.strip_prefix('$')?.parse().ok()?;
-                number.checked_sub(1).map(Argument::Parameter)
-            }
-            _ => None,
-        },
-        _ => None,
+fn argument(tree: &Tree, mut id: ExprId) -> Option<Argument> {
+    while let Expr::Cast { value, .. } = &tree[id] {
+        id = *value;
     }
+    Some(Argument::Text(match &tree[id] {
+        Expr::Literal(Literal::String(text) | Literal::Typed { value: text, .. }) => text.clone(),
+        Expr::Literal(Literal::Int(number)) => number.to_string(),
+        Expr::Literal(Literal::BigInt(number)) => number.to_string(),
+        Expr::Literal(Literal::Boolean(is_true)) => is_true.to_string(),
+        other => return parameter_position(other).map(Argument::Parameter),
+    }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::statement::{query, tokens};
 
     fn set(text: &str) -> Vec<String> {
-        let statement = query::sql(text, tokens(text).unwrap(), &[]).unwrap().statement;
-        let found = settings(&statement);
+        let found = settings(&lake_syntax::parse_postgres_query(text).unwrap());
         let assignments = found.iter().filter_map(|setting| setting.assignment(&[ScalarValue::from("8")]));
         assignments.map(|((name, values), is_local)| format!("{name} {} {is_local}", values.concat())).collect()
     }

@@ -1,0 +1,144 @@
+//! Finds the schemas of tables whose names have none. The resolver knows only that of the session. Edge: it opens tables.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use lake_engine_base::Result;
+use lake_engine_tables::catalog::Edit;
+use lake_job::TableName;
+use lake_syntax::{self as ast, Plan, PlanId, Tree};
+
+use crate::query::Query;
+use crate::session::Session;
+use crate::statement::{Asked, PUBLIC};
+use crate::transaction::Sight;
+
+const PG_CATALOG: &str = "pg_catalog";
+
+/// The schemas of tables, by the names that a query has for them.
+pub(crate) type TableSchemas = BTreeMap<String, String>;
+
+impl Session {
+    /// The statement with a schema for each table that is not in that of the session.
+    pub(super) async fn find_tables(&self, mut asked: Asked, text: &str, path: &[String]) -> Result<Asked> {
+        let (sight, current) = (if path.len() > 1 { Some(self.sight().await?) } else { None }, self.schema());
+        let path = sight.as_ref().map(|sight| (sight, path));
+        if let Some(target) = existing_target(&asked).filter(|target| schema_name(target) == current).cloned()
+            && let Some(schema) = self.find_schema(&target.table, path).await?.filter(|schema| *schema != current)
+        {
+            // Only a name that was written without a schema changes.
+            asked = self.parse(text, &schema)?;
+        }
+        let tables = asked.outline().map(|query| unqualified(&query)).unwrap_or_default();
+        let mut found = BTreeMap::new();
+        for (_, table) in &tables {
+            if !found.contains_key(table) {
+                found.insert(table.clone(), self.find_schema(table, path).await?.filter(|schema| *schema != current));
+            }
+        }
+        let schemas: TableSchemas = found.into_iter().filter_map(|(table, schema)| Some((table, schema?))).collect();
+        if !schemas.is_empty()
+            && let Some(tree) = asked.tree_mut()
+        {
+            set_schemas(tree, &tables, &schemas);
+        }
+        if let Asked::NewView { clauses, .. } = &mut asked {
+            clauses.table_schemas = schemas;
+        }
+        Ok(asked)
+    }
+
+    /// `path` is `None` when it has no other schema than that of the session.
+    async fn find_schema(&self, table: &str, path: Option<(&Sight, &[String])>) -> Result<Option<String>> {
+        if let Some(schema) = self.temporary_schema(table) {
+            return Ok(Some(schema));
+        }
+        if table.starts_with("pg_") && self.is_registered(PG_CATALOG, table) {
+            return Ok(Some(PG_CATALOG.to_owned()));
+        }
+        let Some((sight, path)) = path else { return Ok(None) };
+        for schema in path {
+            let name =
+                TableName { schema: if schema == PUBLIC { "" } else { schema }.to_owned(), table: table.to_owned() };
+            if self.is_registered(schema, table)
+                || sight.objects.views.contains_key(&name)
+                || sight.open(&self.warehouse.tables, &name).await?.is_some()
+            {
+                return Ok(Some(schema.clone()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// A temporary table is in the schema that its session had when it was made.
+    fn temporary_schema(&self, table: &str) -> Option<String> {
+        let mut names: Vec<TableName> = self.views.lock().keys().filter(|name| name.table == table).cloned().collect();
+        names.extend(self.tables.lock().keys().filter(|name| name.table == table).cloned());
+        let current = self.schema();
+        names.iter().map(schema_name).min_by_key(|schema| *schema != current).map(str::to_owned)
+    }
+
+    /// Whether a door has registered such a table.
+    fn is_registered(&self, schema: &str, table: &str) -> bool {
+        let catalog = self.context.state_ref().read().config_options().catalog.default_catalog.clone();
+        let schema = self.context.catalog(&catalog).and_then(|catalog| catalog.schema(schema));
+        schema.is_some_and(|schema| schema.table_exist(table))
+    }
+}
+
+/// Gives the tables of a view's query the schemas that they were found in when it was made.
+pub(crate) fn qualify(query: &mut Query, schemas: &TableSchemas) {
+    if let (Query::Tree(query), false) = (query, schemas.is_empty()) {
+        let tables = unqualified(query);
+        set_schemas(&mut Arc::make_mut(query).tree, &tables, schemas);
+    }
+}
+
+/// The tables without a schema, which are no CTEs.
+fn unqualified(query: &ast::Query) -> Vec<(PlanId, String)> {
+    let named = |id: PlanId| match &query.tree[id] {
+        Plan::Table { name, .. } if name.len() == 1 => Some((id, name.concat())),
+        _ => None,
+    };
+    query.tree.tables(query.root).into_iter().filter_map(named).collect()
+}
+
+fn set_schemas(tree: &mut Tree, tables: &[(PlanId, String)], schemas: &TableSchemas) {
+    for (id, table) in tables {
+        if let (Some(schema), Plan::Table { name, .. }) = (schemas.get(table), &mut tree[*id]) {
+            name.insert(0, schema.clone());
+        }
+    }
+}
+
+/// The table or view that a statement changes or describes, and does not make.
+fn existing_target(asked: &Asked) -> Option<&TableName> {
+    match asked {
+        Asked::Columns(name)
+        | Asked::Definition(name)
+        | Asked::Detail(name)
+        | Asked::Refresh(name)
+        | Asked::Truncate(name)
+        | Asked::History { table: name, .. }
+        | Asked::DropTable { name, .. }
+        | Asked::Rename { from: name, .. }
+        | Asked::Alter { name, .. }
+        | Asked::Change {
+            edit:
+                Edit::DropView { name, .. }
+                | Edit::CommentOnTable { name, .. }
+                | Edit::CommentOnColumn { name, .. }
+                | Edit::CommentOnView { name, .. }
+                | Edit::Own { name, .. },
+            ..
+        } => Some(name),
+        Asked::Upkeep(upkeep) => Some(&upkeep.table),
+        Asked::MoreRows { insert, .. } => Some(&insert.table),
+        Asked::Rework(change) => Some(&change.table),
+        _ => None,
+    }
+}
+
+fn schema_name(name: &TableName) -> &str {
+    if name.schema.is_empty() { PUBLIC } else { &name.schema }
+}
