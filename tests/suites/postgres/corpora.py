@@ -14,7 +14,7 @@ from processes import CACHE, run
 
 COUNTS = pathlib.Path(__file__).resolve().parent / "counts.tsv"
 REGRESS = CACHE / "postgres-regress"
-SOURCES = "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] http://deb.debian.org/debian bookworm main\n"
+KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 BI_ZONES = ["UTC", "Europe/Vienna"]
 # What is counted, with the players' classes of answers that count for it.
 MEASURES = {"equal": ["equal"], "equal values": ["equal", "other type"], "both fail": ["both fail"]}
@@ -82,7 +82,9 @@ def fetch_regress() -> None:
         folder = pathlib.Path(name)
         for inner in ("lists/partial", "parts", "sql"):
             (folder / inner).mkdir(parents=True)
-        (folder / "sources.list").write_text(SOURCES)
+        mirrors = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Label: Debian"]
+        mirror = run(mirrors, capture_output=True).stdout.partition("\n")[0] or sys.exit("apt knows no mirror of Debian: run apt-get update")
+        (folder / "sources.list").write_text(f"deb-src [signed-by={KEYRING}] {mirror} bookworm main\n")
         places = {"Etc::SourceList": "sources.list", "Etc::SourceParts": "parts", "State::Lists": "lists", "Cache": "."}
         apt = ["apt-get", *(f"-oDir::{key}={folder / place}" for key, place in places.items())]
         run([*apt, "update"], capture_output=True)
