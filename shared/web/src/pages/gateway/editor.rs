@@ -46,7 +46,7 @@ pub fn editor(visitor: &Visitor, editor: &Editor) -> String {
     ];
     let parts = [
         visitor.seal(),
-        element("label", &[("for", "sql")], &[text("Statement")]),
+        element("label", &[("for", "sql")], &[text("Statement in PostgreSQL's SQL")]),
         // Browsers leave out a line end at the beginning.
         element("textarea", &statement, &[text("\n"), text(&editor.sql)]),
         element("div", &[("class", "tools")], &tools),
