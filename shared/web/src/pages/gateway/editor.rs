@@ -43,10 +43,11 @@ pub fn editor(visitor: &Visitor, editor: &Editor) -> String {
         element("button", &[], &[text("Run")]),
         element("label", &[], &[text("Rows "), element("select", &[("name", "limit")], &[limits])]),
         element("button", &[("formaction", route::DOWNLOAD)], &[text("Download all as CSV")]),
+        element("span", &[], &[text("Dialect: PostgreSQL 15")]),
     ];
     let parts = [
         visitor.seal(),
-        element("label", &[("for", "sql")], &[text("Statement in PostgreSQL's SQL")]),
+        element("label", &[("for", "sql")], &[text("Statement")]),
         // Browsers leave out a line end at the beginning.
         element("textarea", &statement, &[text("\n"), text(&editor.sql)]),
         element("div", &[("class", "tools")], &tools),
