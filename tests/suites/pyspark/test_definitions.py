@@ -89,6 +89,22 @@ def test_a_default_has_the_time_of_its_insert(spark: SparkSession) -> None:
     assert spark.sql("SHOW CREATE TABLE timed").collect()[0][0].endswith("CLUSTER BY (`n`)")
 
 
+def test_statements_of_dbt_make_namespaces_checks_and_clones(shared_spark: SparkSession) -> None:
+    comment = '/* {"app": "dbt"} */\n'
+    for statement in [
+        "create namespace shop",
+        "create table shop.orders using delta as select 1 as id",
+        "alter table shop.orders add constraint 0e5c1b7d2f6a4c3e9b8a7d6c5e4f3a2b check (id > 0);",
+        "create or replace table shop.copied shallow clone shop.orders",
+    ]:
+        shared_spark.sql(comment + statement)
+    assert read(shared_spark, "shop.copied") == [{"id": 1}]
+    with pytest.raises(PySparkException, match="0e5c1b7d"):
+        shared_spark.sql("insert into shop.orders values (0)")
+    shared_spark.sql(comment + "drop namespace shop cascade")
+    assert not shared_spark.catalog.databaseExists("shop")
+
+
 def test_what_would_not_be_followed_is_refused(spark: SparkSession) -> None:
     spark.sql("CREATE TABLE firm (a INT, b INT) PARTITIONED BY (p INT) OPTIONS (delta.columnMapping.mode 'name')")
     spark.sql("ALTER TABLE firm ADD CONSTRAINT small CHECK (a < 9)")

@@ -109,8 +109,9 @@ pub(super) fn properties(written: &spec::Table, node: &Node, lowering: &mut Lowe
 /// What is wrong, and what is expected.
 pub fn check_property(key: &str, value: &str) -> Result<(), String> {
     if let Some(name) = key.strip_prefix(CONSTRAINT) {
-        if !names::is_identifier(name) {
-            return Err(format!("'{name}' is not a name of a constraint: expected {}", names::RULE));
+        // dbt names constraints by a hash, which may begin with a digit.
+        if !names::is_identifier(&name.replacen(|letter: char| letter.is_ascii_digit(), "_", 1)) {
+            return Err(format!("'{name}' is not a name of a constraint: expected letters, digits and '_'"));
         }
         return sql::check_expression(sql::Language::Spark, value).map_err(|problem| problem.message);
     }
@@ -297,6 +298,7 @@ mod tests {
             ("delta.checkpointPolicy", "v2", None),
             ("delta.checkpointPolicy", "v3", Some("expected classic or v2")),
             ("delta.constraints.a b", "amount > 0", Some("'a b' is not a name")),
+            ("delta.constraints.7f3a", "amount > 0", None),
             ("delta.constraints.positive", "amount >", Some("xpected")),
             ("delta.columnMapping.mode", "name", Some("is not honoured")),
             ("delta.apendOnly", "true", Some("did you mean 'delta.appendOnly'?")),

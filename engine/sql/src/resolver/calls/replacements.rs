@@ -57,10 +57,9 @@ impl Resolver<'_> {
             }
             ("assert_true", [condition, message]) => {
                 let failure = self.user_error(at, message)?;
-                (
-                    vec![(self.cast(at, condition.clone(), &DataType::Boolean)?, lit(ScalarValue::Boolean(None)))],
-                    Some(failure),
-                )
+                // It is void in Spark. Jobs may have stored it, and a table has no such column.
+                let passed = if self.dialect.is_lenient { ScalarValue::Boolean(None) } else { ScalarValue::Null };
+                (vec![(self.cast(at, condition.clone(), &DataType::Boolean)?, lit(passed))], Some(failure))
             }
             // The function computes its value only once, but does not know all that `=` does.
             ("nullif", [value, other]) if !value.is_volatile() && !self.are_plainly_comparable(value, other)? => {
