@@ -16,7 +16,7 @@ use lake_gateway_base::login::Users;
 use lake_gateway_base::{grpc, users};
 use lake_gateway_postgres::catalog::Fixed;
 use lake_gateway_postgres::variables::Variables;
-use lake_gateway_postgres::wire::{Cancels, Door, Handlers, Shared};
+use lake_gateway_postgres::wire::{Cancels, Door, Shared, serve_socket};
 use lake_gateway_spark as connect;
 use lake_http::Certificate;
 use lake_job::Language;
@@ -27,7 +27,7 @@ use lake_security::{bundle, source};
 use lake_settings::invalid;
 use pgwire::api::RandomPidSecretKeyGenerator;
 use pgwire::api::auth::sasl::scram::ScramAuth;
-use pgwire::tokio::{TlsAcceptor, process_socket};
+use pgwire::tokio::TlsAcceptor;
 use tokio::io::Interest;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -258,7 +258,7 @@ async fn serve(socket: TcpStream, slot: Slot, tls: Option<TlsAcceptor>, shared: 
     let watched = again(&socket)?;
     let stopping = shared.stopping.clone();
     let door = Arc::new(Door::new(shared, move || slot.handle().set_logged_in()));
-    let mut client = Box::pin(process_socket(socket, tls, Handlers(door.clone())));
+    let mut client = Box::pin(serve_socket(socket, tls, door.clone()));
     let has_left = tokio::select! {
         ended = &mut client => return ended,
         () = left(&watched) => true,

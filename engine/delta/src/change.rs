@@ -61,6 +61,8 @@ pub const COMPACTION: &str = "OPTIMIZE";
 pub const RESTORE: &str = "RESTORE";
 /// The parameter that says the same of another operation, with the value `false`.
 pub const DATA_CHANGE: &str = "dataChange";
+/// The parameter of a commit that follows no other change of rows.
+const SERIALIZABLE: (&str, &str) = ("isolationLevel", "Serializable");
 
 impl Change {
     /// Rows are added.
@@ -131,5 +133,15 @@ impl Change {
     pub(super) fn changes_rows(&self) -> bool {
         self.operation != COMPACTION
             && !self.parameters.iter().any(|(name, value)| *name == DATA_CHANGE && value == "false")
+    }
+
+    /// Has it conflict with each commit that has changed rows since the version that it is based on.
+    pub fn make_serializable(&mut self) {
+        self.reads = Reads::Everything;
+        self.parameters.push((SERIALIZABLE.0, SERIALIZABLE.1.to_owned()));
+    }
+
+    pub(super) fn is_serializable(&self) -> bool {
+        self.parameters.iter().any(|(name, value)| (*name, value.as_str()) == SERIALIZABLE)
     }
 }

@@ -1,8 +1,9 @@
 //! When the rows of a table last changed. Edge: reads the log.
 
+use futures::TryStreamExt as _;
 use lake_engine_base::Result;
 
-use super::log::{Entry, last};
+use super::log::{Entry, entries, last};
 use super::table::Snapshot;
 
 /// Entries that are looked at: runs without new input commit transactions only, and may be many.
@@ -28,6 +29,20 @@ pub async fn changed_at_ms(table: &Snapshot) -> Result<Option<i64>> {
 /// As [`changed_at_ms`].
 pub async fn last_change(table: &Snapshot) -> Result<Option<(i64, i64)>> {
     newest(table, |version, entry| version == 0 || entry.changes_rows()).await
+}
+
+/// Whether a commit after `version` has changed rows or metadata, or the log does not say any more. A compaction does not count.
+///
+/// # Errors
+/// As [`changed_at_ms`].
+pub async fn has_changed_since(table: &Snapshot, version: i64) -> Result<bool> {
+    let mut later = entries(table, version.saturating_add(1)..=table.version());
+    while let Some((_, entry)) = later.try_next().await? {
+        if entry.is_none_or(|entry| entry.changes_rows() || entry.metadata.is_some()) {
+            return Ok(true);
+        }
+    }
+    Ok(table.version() < version)
 }
 
 /// The newest entry that is wanted, by its version and its time.

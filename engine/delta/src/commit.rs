@@ -219,7 +219,8 @@ impl<'a> Attempt<'a> {
         let change = &self.request.change;
         // A commit that removes no file has no other way to notice a DELETE. A RESTORE is repeated in that case.
         let is_insert = self.intent.removes.is_empty() && change.operation != RESTORE;
-        if is_insert && matches!(change.reads, Reads::Everything) && entry.changes_rows() {
+        let reads_all = change.is_serializable() || (is_insert && matches!(change.reads, Reads::Everything));
+        if reads_all && entry.changes_rows() {
             return Err(self.conflict(version, "rows that it has read were deleted"));
         }
         Ok(())

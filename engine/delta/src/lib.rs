@@ -85,7 +85,7 @@ pub use after::{Size, Stays, history, size_after};
 pub use ancestry::restored_version;
 pub use back::{Back, changed_states, difference, written_since};
 pub use change::{Change, Reads, Removes};
-pub use changed::{changed_at_ms, last_change};
+pub use changed::{changed_at_ms, has_changed_since, last_change};
 pub use checkpoint::{checkpoint_if_due, wants_checkpoint};
 pub use columns::Columns;
 pub use commit::{CONFLICT, CommitOutcome, CommitRequest, commit, commit_while};

@@ -28,6 +28,15 @@ pub async fn mark(snapshot: &Snapshot) -> Result<Option<Mark>> {
     find(root.as_ref(), snapshot.version()).await
 }
 
+/// When the entry of a version was written, by the clock of the store; `None` when it was cleaned up.
+///
+/// # Errors
+/// The store's class.
+pub async fn written_at(table: &Snapshot, version: i64) -> Result<Option<DateTime<Utc>>> {
+    let root = table.stores().rooted(table.location())?;
+    Ok(find(root.as_ref(), version).await?.map(|mark| mark.written))
+}
+
 /// Whether the table has no other rows than those of the snapshot, whose [`mark`] this is.
 ///
 /// # Errors

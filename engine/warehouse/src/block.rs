@@ -2,28 +2,100 @@
 
 use std::sync::Arc;
 
-use chrono::Utc;
+use chrono::{DateTime, Utc};
 use datafusion::catalog::TableProvider as _;
 use lake_engine_base::{Result, cancellation};
-use lake_engine_tables::catalog::Edit;
+use lake_engine_delta::Snapshot;
+use lake_engine_tables::catalog::{Edit, Otherwise};
 use parking_lot::MutexGuard;
 
+use super::isolation::{Isolation, IsolationLevel};
 use super::session::Session;
+use super::statement::Asked;
 use super::transaction::{Sight, Transaction};
-use super::{Entry, EntryKind, with_definition, writes};
+use super::{Entry, EntryKind, Prepared, with_definition, writes};
 
 impl Session {
     /// Begins a transaction: what statements change from now on, no other client sees before [`Self::commit`]. In one that has
     /// begun it does nothing.
     pub fn begin(&self) {
-        self.transaction().get_or_insert_default();
+        self.transaction().get_or_insert_with(|| self.new_transaction()).is_implicit = false;
+    }
+
+    /// The same for statements that were sent together. Until they change something, their answers may be remembered ones.
+    pub fn begin_implicit(&self) {
+        self.transaction().get_or_insert_with(|| self.new_transaction());
+    }
+
+    fn new_transaction(&self) -> Transaction {
+        Transaction::new(Utc::now(), Isolation::new(self.warehouse.tables.clone(), self.warehouse.commits.clone()))
+    }
+
+    /// Sets the level of the transaction, if there is one. `false` when one of its statements has begun at another level.
+    pub fn set_isolation(&self, level: IsolationLevel) -> bool {
+        self.transaction().as_ref().is_none_or(|transaction| transaction.isolation.set_level(level))
+    }
+
+    /// Whether a transaction has begun and not ended.
+    pub fn is_in_transaction(&self) -> bool {
+        self.transaction().is_some()
+    }
+
+    /// Whether [`Self::commit`] would write something.
+    pub fn has_changes(&self) -> bool {
+        self.transaction().as_ref().is_some_and(Transaction::has_changes)
+    }
+
+    /// `false` when it is known before a statement runs that it cannot be a part of the transaction.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn fits_transaction(&self, prepared: &Prepared) -> Result<bool> {
+        let name = match prepared.asked.as_ref() {
+            Asked::DropTable { is_purge: true, .. } => return Ok(false),
+            Asked::NewTable { otherwise: Otherwise::Replace, .. } | Asked::Alter { .. } => {
+                prepared.asked.written_table()
+            }
+            asked => asked.written_table().filter(|_| self.changes_only_rows(prepared)),
+        };
+        let Some(name) = name.filter(|_| self.has_changes()) else { return Ok(true) };
+        let table = self.sight().await?.open(&self.warehouse.tables, name).await?;
+        Ok(table.is_none_or(|table| self.can_change(&table)))
+    }
+
+    /// Whether all that a statement does is to change rows of a table of the warehouse, so that a rollback leaves nothing of it.
+    pub fn changes_only_rows(&self, prepared: &Prepared) -> bool {
+        matches!(*prepared.asked, Asked::MoreRows { .. } | Asked::Rework(_) | Asked::Truncate(_))
+            && prepared.asked.written_table().is_some_and(|name| !self.tables.lock().contains_key(name))
+    }
+
+    /// Whether the transaction, if there is one, can take a change of this table.
+    pub(super) fn can_change(&self, table: &Snapshot) -> bool {
+        self.transaction().as_ref().is_none_or(|open| open.has_made(table) || open.check_room(table).is_ok())
+    }
+
+    /// What `now()` gives in a statement that begins now.
+    pub(super) fn moment(&self) -> DateTime<Utc> {
+        self.transaction().as_ref().map_or_else(Utc::now, |transaction| transaction.began)
+    }
+
+    /// What a transaction has changed has no version yet.
+    pub(super) fn may_remember_answers(&self) -> bool {
+        self.transaction().as_ref().is_none_or(|transaction| transaction.is_implicit && !transaction.has_changes())
+    }
+
+    /// A statement has opened all of its tables.
+    pub(super) fn end_statement(&self) {
+        if let Some(transaction) = self.transaction().as_ref() {
+            transaction.isolation.fix_snapshot();
+        }
     }
 
     /// Ends the transaction, if there is one: first the rows of its table are committed, then names and views, all at once.
     ///
     /// # Errors
-    /// `conflict` when others have changed the same meanwhile. Then nothing of it is there, unless they took a name between the
-    /// two commits.
+    /// `conflict` when others have changed the same meanwhile, or what it has read under SERIALIZABLE or FOR UPDATE. Then nothing
+    /// of it is there, unless they took a name between the two commits.
     pub async fn commit(&self) -> Result<()> {
         let taken = {
             let mut open = self.transaction();
@@ -31,14 +103,21 @@ impl Session {
             cancellation::checkpoint()?;
             open.take()
         };
-        let Some(mut transaction) = taken else { return Ok(()) };
-        let holds = std::mem::take(&mut transaction.holds);
+        let Some(mut transaction) = taken.filter(Transaction::has_changes) else { return Ok(()) };
+        let (holds, isolation) = (std::mem::take(&mut transaction.holds), transaction.isolation.clone());
         let (rows, mut edits) = transaction.into_parts();
-        if !edits.is_empty() {
+        let turn = isolation.take_turn().await;
+        if turn.is_some() || !edits.is_empty() {
+            let objects = self.warehouse.stored.objects().await?;
+            Box::pin(isolation.check_reads(&objects)).await?;
             // What cannot be named is not to be written either.
-            self.warehouse.stored.objects().await?.after_all(&edits)?;
+            objects.after_all(&edits)?;
         }
-        if let Some((table, rows)) = rows {
+        if let Some((table, mut rows)) = rows {
+            if isolation.has_read(&table) {
+                // Other processes do not wait for the turn, but the log orders them.
+                rows.change.make_serializable();
+            }
             Box::pin(writes::commit_rows(self, table, &rows)).await?;
         }
         drop(holds);
@@ -54,6 +133,7 @@ impl Session {
         if !edits.is_empty() {
             self.warehouse.stored.change_all(&edits).await?;
         }
+        drop(turn);
         if edits.iter().any(|edit| matches!(edit, Edit::DropTable { .. })) {
             Box::pin(self.remove_dropped()).await;
         }
@@ -100,11 +180,13 @@ impl Session {
     pub async fn entries(&self) -> Result<Arc<Vec<Entry>>> {
         let entries = self.warehouse.entries().await?;
         let own = self.own().tables;
-        let has_changes = self.transaction().as_ref().is_some_and(Transaction::has_changes);
-        if own.is_empty() && !has_changes {
+        if own.is_empty() && !self.has_changes() {
             return Ok(entries);
         }
-        let (sight, tables) = (self.sight().await?, &self.warehouse.tables);
+        // As in PostgreSQL, the catalogue is no part of a snapshot.
+        let (objects, tables) = (self.warehouse.stored.objects().await?, &self.warehouse.tables);
+        let sight =
+            self.transaction().as_ref().map_or_else(|| Ok(Sight::of(objects.clone())), |open| open.sight(&objects))?;
         let is_there = |entry: &&Entry| match entry.kind {
             EntryKind::Table => {
                 let location = tables.location_by(&sight.objects, &entry.name);
@@ -160,6 +242,7 @@ impl Session {
     /// As [`Self::edit`].
     pub(super) async fn edit_all(&self, edits: Vec<Edit>) -> Result<()> {
         if let Some(transaction) = self.transaction().as_mut() {
+            cancellation::checkpoint()?;
             transaction.edits.extend(edits);
             return Ok(());
         }
@@ -169,9 +252,11 @@ impl Session {
     /// The warehouse with what this client has changed in its transaction.
     pub(super) async fn sight(&self) -> Result<Sight> {
         let objects = self.warehouse.stored.objects().await?;
-        match self.transaction().as_ref() {
-            Some(transaction) => transaction.sight(&objects),
-            None => Ok(Sight::of(objects)),
-        }
+        let (sight, isolation) = match self.transaction().as_ref() {
+            Some(transaction) => (transaction.sight(&objects)?, transaction.isolation.clone()),
+            None => return Ok(Sight::of(objects)),
+        };
+        isolation.start(&objects).await;
+        Ok(sight.isolated(isolation, objects))
     }
 }

@@ -22,6 +22,7 @@
 //! `file_tables` has the tables that are no Delta tables, and `input_files` lists what a query reads.
 //! `routines` has variables, scripts and functions written in SQL, and `conditions` Spark's names for errors.
 //! `postgres` has the search path, the parameters and the assignments of PostgreSQL's language.
+//! `isolation` says which versions a transaction sees, and `copying` takes rows that a client streams.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod altering;
@@ -36,6 +37,7 @@ mod cluster;
 mod column_metadata;
 mod commands;
 pub mod conditions;
+mod copying;
 mod creating;
 mod delta_lake;
 mod dependents;
@@ -48,6 +50,7 @@ mod grammar;
 mod grants;
 mod input_files;
 mod inserts;
+mod isolation;
 mod journal;
 mod legacy_times;
 mod lineage;
@@ -104,7 +107,9 @@ use lake_proto::v1::RowChanges;
 
 pub use self::changes::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 pub use self::char_types::string_type;
+pub use self::copying::CopyTarget;
 pub use self::file_tables::{FileStorage, ResolveOptions};
+pub use self::isolation::IsolationLevel;
 pub use self::journal::{Journal, Recorded};
 pub use self::lineage::ProgramLineage;
 pub use self::mistakes::place;

@@ -44,8 +44,7 @@ impl Session {
             check_columns(&prepared.columns, planning::columns(context, query)?.as_ref())?;
         }
         let is_work = needs_place(query)?;
-        // What a transaction has changed has no version yet.
-        let answers = self.warehouse.answers().filter(|_| is_work && self.transaction().is_none());
+        let answers = self.warehouse.answers().filter(|_| is_work && self.may_remember_answers());
         let question = answers.and_then(|_| Question::of(&self.user, self.language, planned));
         if let (Some(answers), Some(question)) = (answers, &question)
             && let Some(rows) = answers.find(question)?

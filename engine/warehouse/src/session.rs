@@ -10,7 +10,6 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Schema, SchemaRef};
-use chrono::Utc;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ExplainOption, LogicalPlan, LogicalPlanBuilder, ScalarUDF};
 use datafusion::physical_plan::execute_stream;
@@ -235,7 +234,9 @@ impl Session {
         let start = account.scope(Box::pin(self.start(prepared, parameters, &watch)));
         // The rows of other statements report a commit, which a kill must not turn into a failure.
         let is_query = matches!(*prepared.asked, Asked::Rows(_) | Asked::Explanation { .. });
-        let answer = match running.answer(start).await? {
+        let answer = running.answer(start).await;
+        self.end_statement();
+        let answer = match answer? {
             Answer::Rows(rows) if is_query => Answer::Rows(account.stream(rows)),
             answer => answer,
         };
@@ -427,7 +428,7 @@ impl Session {
     /// What names mean to a statement that begins now.
     pub(super) async fn names(&self) -> Result<Arc<Names>> {
         let (sight, user) = (self.sight().await?, self.user.clone());
-        Ok(Names::new(self.warehouse.clone(), sight, user, self.own(), Utc::now()))
+        Ok(Names::new(self.warehouse.clone(), sight, user, self.own(), self.moment()))
     }
 
     pub(super) fn own(&self) -> Own {

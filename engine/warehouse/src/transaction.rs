@@ -1,4 +1,4 @@
-//! What a client has changed between BEGIN and COMMIT, which other clients do not see yet. Pure, but for reading the live files of a table.
+//! What a client has changed between BEGIN and COMMIT, which other clients do not see yet. Pure, but for opening tables.
 //!
 //! Changes of the catalogue are gathered, and new tables are filled at once, where no name leads to them yet. Of the tables that
 //! are there, one may get other rows: its files are gathered, too. So COMMIT is one commit of that table, and then one of the
@@ -6,9 +6,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use chrono::{DateTime, Utc};
 use deltalake_core::kernel::{Add, AddCDCFile};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, Result, cancellation};
 use lake_engine_delta::files::FileKey;
 use lake_engine_delta::{Change, DeltaTableProvider, LiveFile, Reads, Removes, Snapshot, Written};
 use lake_engine_tables::catalog::{Edit, Objects, Tables};
@@ -17,25 +19,51 @@ use lake_job::TableName;
 use lake_proto::v1::RowChanges;
 use tokio::sync::OwnedRwLockReadGuard;
 
+use super::isolation::Isolation;
+
 /// The warehouse as one client sees it.
 #[derive(Clone)]
 pub(super) struct Sight {
     pub(super) objects: Arc<Objects>,
     changed: Option<(Snapshot, Arc<[LiveFile]>)>,
+    isolated: Option<Arc<Isolated>>,
+}
+
+/// A statement in a transaction.
+struct Isolated {
+    isolation: Arc<Isolation>,
+    /// The catalogue without the changes of the transaction.
+    committed: Arc<Objects>,
+    locks_rows: AtomicBool,
 }
 
 impl Sight {
     /// Without a transaction.
     pub(super) fn of(objects: Arc<Objects>) -> Self {
-        Self { objects, changed: None }
+        Self { objects, changed: None, isolated: None }
+    }
+
+    /// The same with the versions of tables that a transaction sees.
+    pub(super) fn isolated(self, isolation: Arc<Isolation>, committed: Arc<Objects>) -> Self {
+        Self { isolated: Some(Arc::new(Isolated { isolation, committed, locks_rows: AtomicBool::new(false) })), ..self }
+    }
+
+    /// The statement has FOR UPDATE or FOR SHARE: the tables that it reads from now on must not change before the commit.
+    pub(super) fn lock_rows(&self) {
+        if let Some(isolated) = &self.isolated {
+            isolated.locks_rows.store(true, Ordering::Relaxed);
+        }
     }
 
     /// The table of this name; `None` when there is none.
     ///
     /// # Errors
-    /// Those of the store.
+    /// Those of the store; as [`Isolation::version`].
     pub(super) async fn open(&self, tables: &Tables, name: &TableName) -> Result<Option<Snapshot>> {
-        let found = tables.open_by(&self.objects, name).await?;
+        let mut found = tables.open_by(&self.objects, name).await?;
+        if let Some(isolated) = &self.isolated {
+            found = Box::pin(isolated.isolation.version(&isolated.committed, name, found)).await?;
+        }
         Ok(found.map(|found| self.changed(&found).map_or_else(|| found.clone(), |(table, _)| table.clone())))
     }
 
@@ -44,6 +72,7 @@ impl Sight {
     /// # Errors
     /// Those of the store.
     pub(super) async fn files(&self, table: &Snapshot) -> Result<Arc<[LiveFile]>> {
+        self.note_read(table);
         match self.changed(table) {
             Some((_, files)) => Ok(files.clone()),
             None => table.live_files().await,
@@ -52,9 +81,18 @@ impl Sight {
 
     /// The rows of a table.
     pub(super) fn rows(&self, table: &Snapshot) -> DeltaTableProvider {
+        self.note_read(table);
         match self.changed(table) {
             Some((table, files)) => DeltaTableProvider::over(table.clone(), files.to_vec()),
             None => DeltaTableProvider::new(table.clone()),
+        }
+    }
+
+    fn note_read(&self, table: &Snapshot) {
+        if let Some(isolated) = &self.isolated
+            && (isolated.locks_rows.load(Ordering::Relaxed) || isolated.isolation.is_serializable())
+        {
+            isolated.isolation.add_read(table);
         }
     }
 
@@ -64,8 +102,13 @@ impl Sight {
 }
 
 /// What was changed since BEGIN.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) struct Transaction {
+    /// What `now()` gives.
+    pub(super) began: DateTime<Utc>,
+    pub(super) isolation: Arc<Isolation>,
+    /// Whether it is that of statements that were sent together, without BEGIN.
+    pub(super) is_implicit: bool,
     pub(super) edits: Vec<Edit>,
     /// Places of tables that it has made, each with the number of savepoints at that time.
     made: BTreeMap<String, usize>,
@@ -77,6 +120,19 @@ pub(super) struct Transaction {
 }
 
 impl Transaction {
+    pub(super) fn new(began: DateTime<Utc>, isolation: Isolation) -> Self {
+        Self {
+            began,
+            isolation: Arc::new(isolation),
+            is_implicit: true,
+            edits: Vec::new(),
+            made: BTreeMap::new(),
+            pending: None,
+            holds: BTreeMap::new(),
+            saved: Vec::new(),
+        }
+    }
+
     /// Whether its client sees something else than the others do.
     pub(super) fn has_changes(&self) -> bool {
         !self.edits.is_empty() || self.pending.is_some()
@@ -112,11 +168,12 @@ impl Transaction {
     pub(super) fn sight(&self, objects: &Objects) -> Result<Sight> {
         let objects = Arc::new(objects.after_all(&self.edits)?);
         let changed = self.pending.as_ref().map(|pending| (pending.base.clone(), pending.files.clone().into()));
-        Ok(Sight { objects, changed })
+        Ok(Sight { objects, changed, isolated: None })
     }
 
     /// Remembers a table that was made where no name leads to it.
     pub(super) fn make(&mut self, table: &Snapshot) {
+        self.isolation.add_own(table);
         self.made.insert(table.location().to_string(), self.saved.len());
     }
 
@@ -127,25 +184,33 @@ impl Transaction {
         !waits && self.made.get(table.location().as_str()) == Some(&self.saved.len())
     }
 
-    /// Takes a change of `table`, whose files were `live` when the transaction began, in place of a commit.
+    /// Refuses a change of `table` that cannot be one commit with the earlier ones.
     ///
     /// # Errors
     /// `invalid-job` (code `sql-unsupported`) for a second table, and for a second change of a table with a change data feed.
+    pub(super) fn check_room(&self, table: &Snapshot) -> Result<()> {
+        let message = match self.pending.as_ref().map(|pending| pending.base.location()) {
+            Some(changed) if changed != table.location() => {
+                format!(
+                    "a transaction changes the rows of one table, and this one has changed {changed} already: COMMIT first"
+                )
+            }
+            Some(_) if table.has_change_feed() => {
+                "a table with a change data feed is changed by one statement of a transaction: COMMIT first".to_owned()
+            }
+            _ => return Ok(()),
+        };
+        Err(EngineError::invalid("sql-unsupported", message))
+    }
+
+    /// Takes a change of `table`, whose files were `live` when the transaction began, in place of a commit.
+    ///
+    /// # Errors
+    /// As [`Self::check_room`].
     pub(super) fn take(&mut self, table: Snapshot, live: &Arc<[LiveFile]>, rows: &Uncommitted) -> Result<()> {
-        if let Some(pending) = &self.pending {
-            if pending.base.location() != table.location() {
-                let message = format!(
-                    "a transaction changes the rows of one table, and this one has changed {} already: COMMIT first",
-                    pending.base.location()
-                );
-                return Err(EngineError::invalid("sql-unsupported", message));
-            }
-            if table.has_change_feed() {
-                let message =
-                    "a table with a change data feed is changed by one statement of a transaction: COMMIT first";
-                return Err(EngineError::invalid("sql-unsupported", message));
-            }
-        }
+        // After a cancelled statement, this may be the client's next transaction.
+        cancellation::checkpoint()?;
+        self.check_room(&table)?;
         let pending = self.pending.get_or_insert_with(|| Pending::new(table.clone(), live.clone()));
         pending.base = table;
         pending.take(rows)

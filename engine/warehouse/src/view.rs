@@ -95,6 +95,9 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     let planned = match Box::pin(with_feeds(names, state.config_options(), query)).await? {
         // Functions that are written in Spark's SQL would mean something else here.
         Query::Tree(query) if language == Language::Postgres => {
+            if query.tree.locks_rows() {
+                names.sight.lock_rows();
+            }
             let sources = RandomSources { view_plan, is_nondeterministic: Called::is_nondeterministic };
             state.config_mut().set_extension(Arc::new(sources));
             Box::pin(resolve_query(&state, &query)).await

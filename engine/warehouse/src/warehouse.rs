@@ -32,6 +32,7 @@ use super::beside::Beside;
 use super::cluster::Cluster;
 use super::delta_lake::scan_with_file;
 use super::file_tables::FileStorage;
+use super::isolation::Commits;
 use super::journal::Journal;
 use super::postgres::columns::with_types;
 use super::program::ProgramState;
@@ -56,6 +57,7 @@ pub struct Warehouse {
     answers: OnceLock<Arc<Answers>>,
     pub(super) journal: Journal,
     pub(super) beside: Beside,
+    pub(super) commits: Arc<Commits>,
     pub(super) audit: LogAudit,
     pub(super) program: Arc<ProgramState>,
     listed: Mutex<Option<Listed>>,
@@ -135,6 +137,7 @@ impl Warehouse {
             answers,
             journal,
             beside,
+            commits: Arc::default(),
             audit: LogAudit::default(),
             program: Arc::default(),
             listed,

@@ -336,7 +336,9 @@ impl Writing<'_> {
                     table.name.clear();
                 }
                 let (stores, request) = (&self.session.warehouse.stores, commit_request(self.session, rows, 0));
+                let began = Utc::now();
                 let made = DeltaTable::create_with_rows(stores, location, &table, declared, &request).await?;
+                self.session.warehouse.commits.record(&made, 0, began);
                 self.session.warehouse.record_commit(location.as_str(), 0, &rows.written);
                 if let Some(transaction) = self.session.transaction().as_mut() {
                     transaction.make(&made);
@@ -361,8 +363,10 @@ pub(super) async fn commit_rows(session: &Session, mut base: Snapshot, rows: &Un
     let is_added = rows.change.is_blind() && !base.is_reshaped();
     for attempt in 1.. {
         let last = base.txn_version(TRANSACTION).await?.unwrap_or(0);
+        let began = Utc::now();
         match commit(stores, &base, commit_request(session, rows, last)).await {
             Ok(outcome) => {
+                warehouse.commits.record(&base, outcome.version(), began);
                 warehouse.record_commit(base.location().as_str(), outcome.version(), &rows.written);
                 warehouse.after_commit(&base, outcome.version());
                 return Ok(());

@@ -1,14 +1,38 @@
 //! What a transaction block does with variables and savepoints. Pure.
 //!
-//! What its statements change is kept by the engine's session. Each of them reads the tables at the versions of its own moment.
+//! What its statements change is kept by the engine's session.
 
+use lake_engine_warehouse::IsolationLevel;
 use lake_gateway_base::problem::Problem;
 
 use crate::variables::Variables;
 
-/// A block between BEGIN and its end.
+/// The variable that has the level of the current transaction.
+pub(crate) const ISOLATION: &str = "transaction_isolation";
+
+/// READ UNCOMMITTED is READ COMMITTED, as in PostgreSQL.
+pub(crate) fn isolation_level(variables: &Variables) -> IsolationLevel {
+    match variables.show(ISOLATION).map(|(_, level)| level).as_deref() {
+        Ok("serializable") => IsolationLevel::Serializable,
+        Ok("repeatable read") => IsolationLevel::RepeatableRead,
+        _ => IsolationLevel::ReadCommitted,
+    }
+}
+
+/// How a transaction has begun.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Block {
+    /// By statements that were sent together.
+    Implicit,
+    /// By BEGIN after such statements, whose changes are the only ones so far.
+    Adopted,
+    Explicit,
+}
+
+/// A transaction until its end.
 #[derive(Debug, Clone)]
 pub(crate) struct Transaction {
+    pub(crate) block: Block,
     /// What ROLLBACK gives back.
     before: Variables,
     /// What COMMIT leaves: without those that were set for the block alone.
@@ -26,7 +50,7 @@ struct Savepoint {
 
 impl Transaction {
     pub(crate) fn new(variables: &Variables) -> Self {
-        Self { before: variables.clone(), lasting: variables.clone(), savepoints: Vec::new() }
+        Self { block: Block::Explicit, before: variables.clone(), lasting: variables.clone(), savepoints: Vec::new() }
     }
 
     /// Follows a change that is to last.
@@ -47,6 +71,10 @@ impl Transaction {
 
     pub(crate) fn save(&mut self, name: String, current: Variables) {
         self.savepoints.push(Savepoint { name, current, lasting: self.lasting.clone() });
+    }
+
+    pub(crate) fn has_savepoints(&self) -> bool {
+        !self.savepoints.is_empty()
     }
 
     /// Forgets a savepoint and those after it.

@@ -234,10 +234,7 @@ impl Variables {
 
     /// Whether statements may change nothing now.
     pub(crate) fn is_read_only(&self) -> bool {
-        // A transaction that says nothing of it is as the default.
-        let is_said = [&self.values, &self.defaults].iter().any(|set| set.contains_key("transaction_read_only"));
-        let name = if is_said { "transaction_read_only" } else { "default_transaction_read_only" };
-        self.show(name).is_ok_and(|(_, value)| value == "on")
+        self.show("transaction_read_only").is_ok_and(|(_, value)| value == "on")
     }
 
     fn custom(&mut self, name: &str) -> Result<&mut Custom, Problem> {
@@ -250,6 +247,13 @@ impl Variables {
 
     fn value(&self, variable: &Variable) -> &str {
         let value = self.values.get(variable.name).or_else(|| self.defaults.get(variable.name));
+        // A transaction that says nothing of a mode has the default.
+        if value.is_none()
+            && variable.name.starts_with("transaction_")
+            && let Ok(default) = find(&format!("default_{}", variable.name))
+        {
+            return self.value(default);
+        }
         let value = value.map_or(variable.default, String::as_str);
         let asked = || Duration::from_millis(milliseconds(value).unwrap_or_default());
         match &self.max_timeout {

@@ -75,11 +75,18 @@ impl Session {
         let end = limit.and_then(deadline);
         let _running = connection.interrupts.begin(limit);
         let mut last = None;
-        for piece in pieces(text)? {
+        let pieces = pieces(text)?;
+        for (piece, number) in pieces.iter().zip(1..) {
+            if number == pieces.len() {
+                connection.begin_single();
+            } else {
+                connection.begin_implicit();
+            }
             let moved = |problem: Problem| Problem { place: problem.place.map(|place| place + piece.begin), ..problem };
             let statement = Box::pin(connection.prepare(piece.text, &[])).await.map_err(moved)?;
-            last = Some(Box::pin(connection.run(&statement, Vec::new(), false)).await.map_err(moved)?);
+            last = Some(Box::pin(connection.run_in_turn(&statement, Vec::new(), false)).await.map_err(moved)?);
         }
+        Box::pin(connection.commit_implicit()).await?;
         match last {
             Some(Answer::Rows(rows) | Answer::Copy { rows, .. }) => {
                 let columns = columns(&rows.columns);

@@ -1,7 +1,9 @@
 //! Clients of PostgreSQL, Arrow Flight SQL and Spark Connect read the tables that a job has written: psql, a driver, a client
 //! of columns, what PySpark sends, and people with a browser.
 
+mod copying;
 mod limits;
+mod transactions;
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -320,7 +320,7 @@ impl Tables {
     ///
     /// # Errors
     /// As [`Self::open`].
-    pub(super) async fn open_at(&self, location: &Url) -> Result<Option<Snapshot>> {
+    pub async fn open_at(&self, location: &Url) -> Result<Option<Snapshot>> {
         let known = self.known.lock().get(location).cloned();
         if let Some(Known { snapshot, mark }) = known
             && is_newest(&snapshot, &mark).await?

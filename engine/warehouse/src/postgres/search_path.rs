@@ -49,7 +49,7 @@ impl Session {
     }
 
     /// `path` is `None` when it has no other schema than that of the session.
-    async fn find_schema(&self, table: &str, path: Option<(&Sight, &[String])>) -> Result<Option<String>> {
+    pub(crate) async fn find_schema(&self, table: &str, path: Option<(&Sight, &[String])>) -> Result<Option<String>> {
         if let Some(schema) = self.temporary_schema(table) {
             return Ok(Some(schema));
         }

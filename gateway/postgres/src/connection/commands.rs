@@ -5,13 +5,13 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, RecordBatch, StringArray};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use futures::StreamExt as _;
-use lake_gateway_base::apart;
+use lake_engine_warehouse::IsolationLevel;
 use lake_gateway_base::problem::Problem;
 
 use super::Connection;
 use super::answer::{Answer, Rows};
 use crate::statement::commands::{Assignment, Command};
-use crate::transaction::Transaction;
+use crate::transaction::{Block, ISOLATION, Transaction, isolation_level};
 use crate::variables::Variables;
 
 /// Whether a statement is heeded in a block that has failed.
@@ -38,6 +38,11 @@ impl Connection {
                 self.set(variables, *is_local)?;
                 "SET"
             }
+            Command::Reset(Some(name)) if name.eq_ignore_ascii_case(ISOLATION) => {
+                let (_, level) = self.facts.variables().show("default_transaction_isolation")?;
+                self.set(&[(ISOLATION.to_owned(), vec![level])], true)?;
+                "RESET"
+            }
             Command::Reset(name) => {
                 self.change(|variables| variables.reset(name.as_deref()))?;
                 "RESET"
@@ -45,7 +50,6 @@ impl Connection {
             Command::Show(name) => return self.show(name.as_deref()),
             Command::Begin(modes) => {
                 self.begin(modes)?;
-                self.session.begin();
                 "BEGIN"
             }
             Command::Commit if is_failed => {
@@ -54,10 +58,9 @@ impl Connection {
                 "ROLLBACK"
             }
             Command::Commit => {
-                let committed = self.interrupts.unless_committing(apart::commit(&self.session)).await;
-                let committed =
-                    committed.inspect_err(|_| self.session.roll_back()).and_then(|done| done.map_err(Problem::from));
+                let committed = Box::pin(self.commit_changes()).await;
                 self.end(if committed.is_ok() { Transaction::commit } else { Transaction::roll_back });
+                self.follow_variables().await?;
                 committed?;
                 "COMMIT"
             }
@@ -72,6 +75,7 @@ impl Connection {
                     transaction.save(name.clone(), variables);
                     Ok(())
                 })?;
+                self.note_change();
                 self.session.save(name);
                 "SAVEPOINT"
             }
@@ -92,7 +96,7 @@ impl Connection {
                 return Err(Problem::new("26000", format!("prepared statement \"{name}\" does not exist")));
             }
             Command::Discard("ALL") => {
-                if self.state.lock().transaction.is_some() {
+                if self.is_in_block() && !self.is_implicit() {
                     return Err(Problem::new("25001", "DISCARD ALL cannot run inside a transaction block"));
                 }
                 self.close(None)?;
@@ -111,6 +115,11 @@ impl Connection {
             }
             Command::Unlisten => "UNLISTEN",
             Command::CreateIndex => "CREATE INDEX",
+            Command::CopyFrom(_) => {
+                return Err(
+                    Problem::unsupported("COPY FROM STDIN needs a client that sends rows").with_hint("use psql")
+                );
+            }
         };
         self.follow_variables().await?;
         Ok(Answer::done(tag))
@@ -119,24 +128,49 @@ impl Connection {
     /// Sets variables until the connection ends, or the transaction block.
     pub(super) fn set(&self, variables: &[Assignment], is_local: bool) -> Result<(), Problem> {
         let set = |all: &mut Variables| variables.iter().try_for_each(|(name, values)| all.set(name, values));
-        if !is_local {
+        let has_level = variables.iter().any(|(name, _)| name.eq_ignore_ascii_case(ISOLATION));
+        if !is_local && !has_level {
             return self.change(set);
         }
         let mut changed = self.facts.variables();
         set(&mut changed)?;
-        // Outside of a block it ends with its own statement.
-        if self.state.lock().transaction.is_some() {
-            self.facts.set_variables(changed);
+        if !self.is_in_block() {
+            // It ends with its own statement.
+            self.state.lock().implicit.notice =
+                has_level.then_some("SET TRANSACTION can only be used in transaction blocks");
+            return Ok(());
         }
+        self.set_isolation(isolation_level(&changed))?;
+        self.facts.set_variables(changed);
+        Ok(())
+    }
+
+    fn set_isolation(&self, level: IsolationLevel) -> Result<(), Problem> {
+        if level == isolation_level(&self.facts.variables()) {
+            return Ok(());
+        }
+        if self.state.lock().transaction.as_ref().is_some_and(Transaction::has_savepoints) {
+            return Err(Problem::new(
+                "25001",
+                "SET TRANSACTION ISOLATION LEVEL must not be called in a subtransaction",
+            ));
+        }
+        if !self.session.set_isolation(level) {
+            return Err(Problem::new("25001", "SET TRANSACTION ISOLATION LEVEL must be called before any query"));
+        }
+        self.forget_writes();
         Ok(())
     }
 
     /// Changes variables for good, all or none of them.
     fn change(&self, change: impl Fn(&mut Variables) -> Result<(), Problem>) -> Result<(), Problem> {
         let mut changed = self.facts.variables();
+        let (_, level) = changed.show(ISOLATION)?;
         change(&mut changed)?;
         if let Some(transaction) = &mut self.state.lock().transaction {
             transaction.keep(&change)?;
+            // Neither a new default nor RESET ALL changes the level of a transaction that has begun.
+            changed.set(ISOLATION, &[level])?;
         }
         self.facts.set_variables(changed);
         Ok(())
@@ -164,18 +198,45 @@ impl Connection {
     }
 
     fn begin(&self, modes: &[Assignment]) -> Result<(), Problem> {
-        let variables = self.facts.variables();
-        // A second BEGIN in one block changes nothing but its modes.
-        self.state.lock().transaction.get_or_insert_with(|| Transaction::new(&variables));
+        let level = isolation_level(&self.facts.variables());
+        let block = match self.block() {
+            Some(Block::Implicit) if self.session.has_changes() => {
+                // What was made before BEGIN counts as committed, because it may be.
+                self.session.save("");
+                if level == IsolationLevel::ReadCommitted { Block::Adopted } else { Block::Explicit }
+            }
+            None | Some(Block::Implicit) => {
+                self.session.roll_back();
+                Block::Explicit
+            }
+            // A second BEGIN in one block changes nothing but its modes.
+            Some(block) => block,
+        };
+        // The client may act on what it has been answered, so a block is never run again.
+        self.forget_writes();
+        self.open_block(block);
+        self.session.begin();
+        self.session.set_isolation(level);
         self.set(modes, true)
     }
 
+    pub(super) fn block(&self) -> Option<Block> {
+        self.state.lock().transaction.as_ref().map(|transaction| transaction.block)
+    }
+
+    /// Begins a block, or changes the kind of the open one.
+    pub(super) fn open_block(&self, block: Block) {
+        let variables = self.facts.variables();
+        self.state.lock().transaction.get_or_insert_with(|| Transaction::new(&variables)).block = block;
+    }
+
     /// Ends the block, if there is one; `outcome` says which variables stay.
-    fn end(&self, outcome: fn(Transaction) -> Variables) {
+    pub(super) fn end(&self, outcome: fn(Transaction) -> Variables) {
         let transaction = self.state.lock().transaction.take();
         if let Some(transaction) = transaction {
             self.facts.set_variables(outcome(transaction));
         }
+        self.forget_writes();
         self.end_cursors();
     }
 
@@ -185,8 +246,8 @@ impl Connection {
         change: impl FnOnce(&mut Transaction) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
         match &mut self.state.lock().transaction {
-            Some(transaction) => change(transaction),
-            None => Err(Problem::new("25P01", format!("{command} can only be used in transaction blocks"))),
+            Some(transaction) if transaction.block != Block::Implicit => change(transaction),
+            _ => Err(Problem::new("25P01", format!("{command} can only be used in transaction blocks"))),
         }
     }
 

@@ -1,11 +1,13 @@
 //! One client's connection: its session in the warehouse, its variables, transaction and cursors. Edge: asks the engine.
 //!
 //! Rooms: [`prepared`] (statements that were understood), [`cursors`], [`commands`] (what SET, BEGIN and the like do),
-//! [`answer`] (what a statement gives).
+//! [`answer`] (what a statement gives), [`implicit`] (statements that are sent together), [`copying`] (COPY into a table).
 
 pub mod answer;
 mod commands;
+mod copying;
 mod cursors;
+mod implicit;
 pub(crate) mod prepared;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,6 +48,7 @@ pub struct Connection {
 #[derive(Default)]
 struct State {
     transaction: Option<Transaction>,
+    implicit: implicit::Implicit,
     cursors: BTreeMap<String, Cursor>,
     /// Names of prepared statements.
     statements: BTreeSet<String>,

@@ -3,6 +3,7 @@
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
 use lake_gateway_base::problem::Problem;
 
+use super::copy::{CopyFrom, copy_from};
 use super::words::Words;
 
 /// A variable with the value that a statement gives it.
@@ -35,9 +36,11 @@ pub(crate) enum Command {
     Unlisten,
     /// An index changes no answer, and tables have none. pandas asks for one with each new table.
     CreateIndex,
+    /// Its rows follow in messages of their own.
+    CopyFrom(Box<CopyFrom>),
 }
 
-/// Names of PostgreSQL for kinds of isolation. All read one state of each table for a statement.
+/// Names of PostgreSQL for kinds of isolation.
 const ISOLATION: [&[&str]; 4] =
     [&["serializable"], &["repeatable", "read"], &["read", "committed"], &["read", "uncommitted"]];
 
@@ -59,6 +62,9 @@ pub(crate) fn command(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Com
     let mut words = Words::of(text, tokens);
     if OF_ENGINE.iter().any(|phrase| words.clone().take_all(phrase)) {
         return Ok(None);
+    }
+    if let Some(copy) = copy_from(text, tokens)? {
+        return Ok(Some(Command::CopyFrom(Box::new(copy))));
     }
     if words.take_all(&["create", "index"]) {
         return Ok(Some(Command::CreateIndex));

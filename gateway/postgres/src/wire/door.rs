@@ -20,9 +20,7 @@ use pgwire::api::auth::{
     AuthDriver, AuthOutcome, ServerParameterProvider, StartupHandler, finish_authentication, protocol_negotiation,
     save_startup_parameters_to_metadata,
 };
-use pgwire::api::{
-    ClientInfo, ErrorHandler, METADATA_USER, PgWireServerHandlers, PidSecretKeyGenerator, RandomPidSecretKeyGenerator,
-};
+use pgwire::api::{ClientInfo, METADATA_USER, PidSecretKeyGenerator, RandomPidSecretKeyGenerator};
 use pgwire::error::{PgWireError, PgWireResult, SEVERITY_FATAL};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -86,9 +84,9 @@ pub(super) struct Client {
 
 /// The handlers of one socket.
 pub struct Door {
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     pub interrupts: Arc<Interrupts>,
-    client: Client,
+    pub(super) client: Client,
     logins: AuthDriver<Client>,
     on_login: Box<dyn Fn() + Send + Sync>,
     /// What ends with the socket: its place among the clients, and in the list for those who cancel.
@@ -243,45 +241,4 @@ fn denied(client: &impl ClientInfo, error: PgWireError) -> PgWireError {
     let user = client.metadata().get(METADATA_USER).map(String::as_str).unwrap_or_default();
     tracing::warn!(user, address = %client.socket_addr().ip(), "login refused: wrong name or password");
     Problem::fatal("28P01", format!("password authentication failed for user \"{user}\"")).into()
-}
-
-/// What a socket is handled with.
-pub struct Handlers(pub Arc<Door>);
-
-impl PgWireServerHandlers for Handlers {
-    fn startup_handler(&self) -> Arc<impl StartupHandler> {
-        self.0.clone()
-    }
-
-    fn simple_query_handler(&self) -> Arc<impl pgwire::api::query::SimpleQueryHandler> {
-        Arc::new(self.0.client.clone())
-    }
-
-    fn extended_query_handler(&self) -> Arc<impl pgwire::api::query::ExtendedQueryHandler> {
-        Arc::new(self.0.client.clone())
-    }
-
-    fn cancel_handler(&self) -> Arc<impl pgwire::api::cancel::CancelHandler> {
-        self.0.shared.cancels.clone()
-    }
-
-    fn error_handler(&self) -> Arc<impl ErrorHandler> {
-        Arc::new(Reports)
-    }
-}
-
-/// Faults of ours are in the log; what clients do wrong is for them.
-struct Reports;
-
-impl ErrorHandler for Reports {
-    fn on_error<C>(&self, client: &C, error: &mut PgWireError)
-    where
-        C: ClientInfo,
-    {
-        let address = client.socket_addr();
-        match error.code() {
-            "XX000" => tracing::error!(%address, "a statement failed: {error}"),
-            code => tracing::debug!(%address, code, "refused: {error}"),
-        }
-    }
 }

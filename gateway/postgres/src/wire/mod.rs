@@ -1,10 +1,11 @@
 //! PostgreSQL's protocol, version 3. Edge: sockets.
 //!
-//! Rooms: [`door`] (the handlers of one socket), [`login`] (who it is), [`greeting`] (what a client asks for when it
+//! Rooms: [`socket`] (its messages in their order), [`door`] (the login), [`greeting`] (what a client asks for when it
 //! connects), [`simple`] and [`extended`] (the two ways to send statements), [`replies`] (answers as messages), [`copy_out`]
-//! (rows as lines of COPY), [`cancels`] (requests to end the statement of another connection).
+//! and [`copy_in`] (the rows of COPY), [`cancels`] (requests to end the statement of another connection).
 
 mod cancels;
+mod copy_in;
 mod copy_out;
 mod door;
 mod encoding;
@@ -12,6 +13,8 @@ mod extended;
 mod greeting;
 mod replies;
 mod simple;
+mod socket;
 
 pub use self::cancels::Cancels;
-pub use self::door::{Door, Handlers, Shared};
+pub use self::door::{Door, Shared};
+pub use self::socket::serve_socket;

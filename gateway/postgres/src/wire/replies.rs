@@ -21,6 +21,8 @@ use pgwire::messages::copy::{CopyDone, CopyOutResponse};
 use pgwire::messages::data::DataRow;
 use pgwire::messages::response::TransactionStatus;
 use pgwire::messages::startup::ParameterStatus;
+use pgwire::tokio::server::{MaybeTls, PgWireMessageServerCodec};
+use tokio_util::codec::Framed;
 
 use super::{copy_out, encoding};
 use crate::connection::Connection;
@@ -29,6 +31,8 @@ use crate::connection::prepared::{Action, Statement};
 use crate::statement::commands::Command;
 use crate::types::rows;
 use crate::variables::Variables;
+
+pub(super) type Socket = Framed<MaybeTls, PgWireMessageServerCodec<Statement>>;
 
 /// Runs a statement, tells the client of variables that it has changed, and returns its answer.
 pub(super) async fn run<C>(
@@ -48,7 +52,7 @@ where
     let is_failed = client.transaction_status() == TransactionStatus::Error;
     let answer = {
         let (mut queue, mut running) =
-            (connection.queue_number(), Box::pin(connection.run(statement, parameters, is_failed)));
+            (connection.queue_number(), Box::pin(connection.run_in_turn(statement, parameters, is_failed)));
         loop {
             tokio::select! {
                 biased;
@@ -64,10 +68,7 @@ where
         client.set_transaction_status(TransactionStatus::Idle);
     }
     let answer = answer?;
-    if let Some(message) = connection.take_warning() {
-        let notice = ErrorInfo::new("NOTICE".to_owned(), "00000".to_owned(), message);
-        client.feed(PgWireBackendMessage::NoticeResponse(notice.into())).await?;
-    }
+    notify(client, connection).await?;
     if let Action::Command(command) = statement.action() {
         follow(client, connection, command);
         for status in changed(&before, &connection.facts.variables()) {
@@ -75,6 +76,48 @@ where
         }
     }
     Ok(response(connection, answer, format)?)
+}
+
+/// Sends what the connection and the last statement have to say besides an answer.
+pub(super) async fn notify<C>(client: &mut C, connection: &Connection) -> PgWireResult<()>
+where
+    C: Sink<PgWireBackendMessage> + Unpin + Send,
+    PgWireError: From<<C as Sink<PgWireBackendMessage>>::Error>,
+{
+    for message in connection.take_notice().map(str::to_owned).into_iter().chain(connection.take_warning()) {
+        let notice = ErrorInfo::new("NOTICE".to_owned(), "00000".to_owned(), message);
+        client.feed(PgWireBackendMessage::NoticeResponse(notice.into())).await?;
+    }
+    Ok(())
+}
+
+/// Commits the implicit transaction, if there is one, and reports the variables that end with it.
+pub(super) async fn commit_implicit(socket: &mut Socket, connection: &Connection) -> PgWireResult<()> {
+    if !connection.is_implicit() {
+        return Ok(());
+    }
+    let before = connection.facts.variables();
+    Box::pin(connection.commit_implicit()).await?;
+    report(socket, connection, &before).await
+}
+
+/// Rolls it back after an error, whose statement may have left a notice.
+pub(super) async fn roll_back_implicit(socket: &mut Socket, connection: &Connection) -> PgWireResult<()> {
+    let before = connection.facts.variables();
+    Box::pin(connection.roll_back_implicit()).await?;
+    report(socket, connection, &before).await
+}
+
+async fn report(socket: &mut Socket, connection: &Connection, before: &Variables) -> PgWireResult<()> {
+    for status in changed(before, &connection.facts.variables()) {
+        socket.feed(PgWireBackendMessage::ParameterStatus(status)).await?;
+    }
+    notify(socket, connection).await
+}
+
+/// The client has left within a statement, or has sent what is no message.
+pub(super) fn lost() -> Problem {
+    Problem::fatal("08006", "connection to client lost")
 }
 
 /// What a client reads while its statement waits for others.

@@ -1,68 +1,58 @@
 //! Statements as text, answers as text: what psql sends. Edge.
 
-use std::fmt::Debug;
-
-use async_trait::async_trait;
-use futures::{Sink, SinkExt as _};
+use futures::SinkExt as _;
+use pgwire::api::ClientInfo as _;
 use pgwire::api::portal::Format;
-use pgwire::api::query::{SimpleQueryHandler, send_ready_for_query};
+use pgwire::api::query::send_ready_for_query;
 use pgwire::api::results::Response;
-use pgwire::api::store::PortalStore;
-use pgwire::api::{ClientInfo, ClientPortalStore, PgWireConnectionState};
 use pgwire::error::{PgWireError, PgWireResult};
 use pgwire::messages::PgWireBackendMessage;
 use pgwire::messages::response::EmptyQueryResponse;
-use pgwire::messages::simplequery::Query;
 
+use super::copy_in;
 use super::door::Client;
-use super::replies;
+use super::replies::{self, Socket};
 use crate::parsing::split;
 
-#[async_trait]
-impl SimpleQueryHandler for Client {
-    /// Runs the statements of a message one after the other. Each is answered before the next one begins; the first that fails
-    /// ends the message.
-    async fn on_query<C>(&self, client: &mut C, message: Query) -> PgWireResult<()>
-    where
-        C: ClientInfo + ClientPortalStore + Sink<PgWireBackendMessage> + Unpin + Send + Sync,
-        C::PortalStore: PortalStore,
-        C::Error: Debug,
-        PgWireError: From<<C as Sink<PgWireBackendMessage>>::Error>,
-    {
-        if !matches!(client.state(), PgWireConnectionState::ReadyForQuery) {
-            return Err(PgWireError::NotReadyForQuery);
-        }
-        client.set_state(PgWireConnectionState::QueryInProgress);
-        let connection = self.connection()?;
-        let mut first = Some(connection.interrupts.begin(connection.facts.variables().statement_timeout()));
-        let pieces = split(&connection.interrupts, &message.query).await?;
-        if pieces.is_empty() {
-            client.feed(PgWireBackendMessage::EmptyQueryResponse(EmptyQueryResponse::new())).await?;
-        }
-        for (text, begin) in pieces {
-            let timeout = connection.facts.variables().statement_timeout();
-            let _running = first.take().unwrap_or_else(|| connection.interrupts.begin(timeout));
-            let answers = self.do_query(client, &text).await.map_err(|error| moved(error, begin))?;
-            for answer in answers {
-                replies::send(client, connection, answer).await?;
-            }
-        }
-        client.set_state(PgWireConnectionState::ReadyForQuery);
-        let status = client.transaction_status();
-        send_ready_for_query(client, status).await
+/// Runs the statements of a message one after the other, as one transaction. Each is answered before the next one begins; the
+/// first that fails ends the message.
+pub(super) async fn answer(socket: &mut Socket, client: &Client, message: &str) -> PgWireResult<()> {
+    let connection = client.connection()?;
+    let mut first = Some(connection.interrupts.begin(connection.facts.variables().statement_timeout()));
+    let mut pieces = split(&connection.interrupts, message).await?.into_iter().peekable();
+    if pieces.peek().is_none() {
+        replies::commit_implicit(socket, connection).await?;
+        socket.feed(PgWireBackendMessage::EmptyQueryResponse(EmptyQueryResponse::new())).await?;
     }
+    while let Some((text, begin)) = pieces.next() {
+        let timeout = connection.facts.variables().statement_timeout();
+        let _running = first.take().unwrap_or_else(|| connection.interrupts.begin(timeout));
+        let is_last = pieces.peek().is_none();
+        if is_last {
+            connection.begin_single();
+        } else {
+            connection.begin_implicit();
+        }
+        let response = Box::pin(run(socket, client, &text)).await.map_err(|error| moved(error, begin))?;
+        // The last command is complete when it is committed. Rows may still fail, so they come before the commit.
+        if is_last && matches!(response, Response::Execution(_)) {
+            replies::commit_implicit(socket, connection).await?;
+        }
+        replies::send(socket, connection, response).await?;
+        if is_last {
+            replies::commit_implicit(socket, connection).await?;
+        }
+    }
+    let status = socket.transaction_status();
+    send_ready_for_query(socket, status).await
+}
 
-    async fn do_query<C>(&self, client: &mut C, text: &str) -> PgWireResult<Vec<Response>>
-    where
-        C: ClientInfo + ClientPortalStore + Sink<PgWireBackendMessage> + Unpin + Send + Sync,
-        C::PortalStore: PortalStore,
-        C::Error: Debug,
-        PgWireError: From<<C as Sink<PgWireBackendMessage>>::Error>,
-    {
-        let connection = self.confirmed().await?;
-        let statement = Box::pin(connection.prepare(text, &[])).await?;
-        let answer = replies::run(client, connection, &statement, Vec::new(), &Format::UnifiedText).await?;
-        Ok(vec![answer])
+async fn run(socket: &mut Socket, client: &Client, text: &str) -> PgWireResult<Response> {
+    let connection = client.confirmed().await?;
+    let statement = Box::pin(connection.prepare(text, &[])).await?;
+    match copy_in::requested(&statement) {
+        Some(copy) => Box::pin(copy_in::receive(socket, connection, copy)).await,
+        None => replies::run(socket, connection, &statement, Vec::new(), &Format::UnifiedText).await,
     }
 }
 
