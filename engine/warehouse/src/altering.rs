@@ -1,5 +1,7 @@
 //! ALTER TABLE and comments, as commits of metadata. Edge.
 
+mod rewrite;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -24,6 +26,7 @@ use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 use serde_json::json;
 
+use self::rewrite::{apply_anew, needs_rewrite};
 use super::char_types::check_lengths;
 use super::commands::done;
 use super::describing::quoted;
@@ -32,7 +35,7 @@ use super::schema_merge::find;
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
-use super::{Answer, properties, writes};
+use super::{Answer, materialized, properties, writes};
 
 impl Session {
     /// Changes the metadata of a table. `added` has the types of new columns. When others have changed the table meanwhile, it is
@@ -44,9 +47,11 @@ impl Session {
         added: &Schema,
         otherwise: Otherwise,
     ) -> Result<Answer> {
-        self.check_not_own(name)?;
-        if let Some(answer) = Box::pin(self.alter_view(name, alteration)).await? {
-            return Ok(answer);
+        if !self.is_writable_temporary(name) {
+            self.check_not_own(name)?;
+            if let Some(answer) = Box::pin(self.alter_view(name, alteration)).await? {
+                return Ok(answer);
+            }
         }
         for attempt in 1.. {
             let sight = self.sight().await?;
@@ -109,6 +114,12 @@ impl Session {
         alteration: &Alteration,
         added: &Schema,
     ) -> Result<()> {
+        let is_temporary = sight.temporary.contains_key(name);
+        let changes_columns =
+            |part: &Alteration| matches!(part, Alteration::DropColumns { .. }) || !part.typed_columns().is_empty();
+        if !is_temporary && alteration.parts().iter().any(changes_columns) {
+            materialized::check_is_table(&sight.objects, name)?;
+        }
         let mut definition = table.definition()?;
         if let Alteration::AddConstraint { name, .. } = alteration
             && definition.properties.contains_key(&format!("{CONSTRAINT}{name}"))
@@ -124,18 +135,63 @@ impl Session {
                 self.check_default(table, column, value)?;
             }
         }
-        apply(alteration, &mut definition, added)?;
-        let typed = alteration.typed_columns();
-        let whole = typed.iter().zip(added.fields()).filter(|(column, _)| column.parent.is_empty());
-        let whole = whole.map(|(column, field)| (&column.name, field.as_ref()));
-        if matches!(alteration, Alteration::AddColumns(_)) {
-            self.declare_types(&mut definition, whole)?;
-        } else {
-            self.keep_types(&mut definition, whole)?;
+        let rewrites = self.language == Language::Postgres && needs_rewrite(table, alteration, added);
+        let mut fields = added.fields().iter().cloned();
+        for part in alteration.parts() {
+            let own = Schema::new(fields.by_ref().take(part.typed_columns().len()).collect::<Vec<_>>());
+            if matches!(part, Alteration::AddMissingColumn(column) if definition.has_column(&column.path())) {
+                continue;
+            }
+            if rewrites {
+                apply_anew(part, table, &mut definition, &own)?;
+            } else {
+                apply(part, &mut definition, &own)?;
+            }
+            self.declare_columns(part, &own, rewrites, &mut definition)?;
         }
-        self.declare_lengths(&typed, &mut definition)?;
-        check_lengths(table, &definition, alteration)?;
         check_mapping(table.columns().mapping, definition.mapping()?)?;
+        if rewrites {
+            Box::pin(self.rewrite(sight, name, table, table.redefined(definition)?, alteration)).await?;
+        } else {
+            Box::pin(self.commit_metadata(sight, name, table, definition, alteration)).await?;
+        }
+        let comments = sight.objects.columns.get(name).filter(|_| !is_temporary);
+        match comments.map(|comments| moved_comments(name, alteration, comments)).filter(|edits| !edits.is_empty()) {
+            Some(edits) => Box::pin(self.edit_all(edits)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Notes the types and lengths of the columns of one part. `typed` has their fields.
+    fn declare_columns(
+        &self,
+        part: &Alteration,
+        typed: &Schema,
+        rewrites: bool,
+        definition: &mut TableDefinition,
+    ) -> Result<()> {
+        let columns = part.typed_columns();
+        let whole = columns.iter().zip(typed.fields()).filter(|(column, _)| column.parent.is_empty());
+        let whole = whole.map(|(column, field)| (&column.name, field.as_ref()));
+        if matches!(part, Alteration::ChangeColumn(_)) && !rewrites {
+            self.keep_types(definition, whole)?;
+        } else {
+            self.declare_types(definition, whole)?;
+        }
+        self.declare_lengths(&columns, definition)
+    }
+
+    async fn commit_metadata(
+        &self,
+        sight: &Sight,
+        name: &TableName,
+        table: &Snapshot,
+        definition: TableDefinition,
+        alteration: &Alteration,
+    ) -> Result<()> {
+        for part in alteration.parts().iter().filter(|part| matches!(part, Alteration::ChangeColumn(_))) {
+            check_lengths(table, &definition, part)?;
+        }
         let mut reads = Reads::Nothing;
         for (key, condition) in &definition.properties {
             if let Some(constraint) = key.strip_prefix(CONSTRAINT)
@@ -149,12 +205,7 @@ impl Session {
         }
         let (operation, parameters) = operation(alteration);
         let nothing = Uncommitted::new(Written::default(), Change { operation, reads, parameters, ..Change::append() });
-        Box::pin(self.writing(name, &self.context, sight).finish(table.redefined(definition)?, &nothing)).await?;
-        let edits = sight.objects.columns.get(name).map(|comments| moved_comments(name, alteration, comments));
-        match edits.filter(|edits| !edits.is_empty()) {
-            Some(edits) => Box::pin(self.edit_all(edits)).await,
-            None => Ok(()),
-        }
+        Box::pin(self.writing(name, &self.context, sight).finish(table.redefined(definition)?, &nothing)).await
     }
 
     fn check_default(&self, table: &Snapshot, column: &[String], value: &str) -> Result<()> {
@@ -209,6 +260,9 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
                 definition.add_column(&column.parent, field, column.position.as_ref())?;
                 column.describe(definition)?;
             }
+        }
+        Alteration::AddMissingColumn(column) => {
+            apply(&Alteration::AddColumns(vec![ColumnClauses::clone(column)]), definition, added)?
         }
         Alteration::DropColumns { columns, if_exists } => {
             for column in columns {
@@ -285,7 +339,7 @@ fn change_column(column: &ColumnClauses, definition: &mut TableDefinition, typed
     column.position.as_ref().map_or(Ok(()), |position| definition.move_column(&path, position))
 }
 
-fn not_null_key(column: &[String]) -> String {
+pub(super) fn not_null_key(column: &[String]) -> String {
     format!("{CONSTRAINT}{}_not_null", column.join("_").to_lowercase())
 }
 
@@ -315,6 +369,7 @@ fn operation(alteration: &Alteration) -> (&'static str, Vec<(&'static str, Strin
             let new: Vec<&str> = parent.chain([to]).map(String::as_str).collect();
             ("RENAME COLUMN", vec![("oldColumnPath", column.join(".")), ("newColumnPath", new.join("."))])
         }
+        Alteration::AddMissingColumn(_) => operation(&Alteration::AddColumns(alteration.typed_columns())),
         Alteration::ChangeColumn(column) => {
             ("CHANGE COLUMN", vec![("column", json!({ "name": column.name }).to_string())])
         }

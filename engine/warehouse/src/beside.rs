@@ -114,7 +114,11 @@ impl Session {
             Asked::MoreRows { insert, .. } if is_in_transaction || insert.write.mode != SaveMode::Append => {
                 &insert.table
             }
-            Asked::Alter { name, .. } if is_in_transaction => name,
+            Asked::Alter { name, alteration, .. } if is_in_transaction || alteration.may_rewrite() => name,
+            Asked::Relations(command) => match command.refreshed() {
+                Some(name) => name,
+                None => return Ok(None),
+            },
             _ => return Ok(None),
         };
         let sight = self.sight().await?;

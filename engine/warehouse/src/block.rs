@@ -13,7 +13,7 @@ use super::isolation::{Isolation, IsolationLevel};
 use super::session::Session;
 use super::statement::Asked;
 use super::transaction::{Sight, Transaction};
-use super::{Entry, EntryKind, Prepared, with_definition, writes};
+use super::{Entry, EntryKind, Prepared, materialized, with_definition, writes};
 
 impl Session {
     /// Begins a transaction: what statements change from now on, no other client sees before [`Self::commit`]. In one that has
@@ -28,7 +28,11 @@ impl Session {
     }
 
     fn new_transaction(&self) -> Transaction {
-        Transaction::new(Utc::now(), Isolation::new(self.warehouse.tables.clone(), self.warehouse.commits.clone()))
+        Transaction::new(
+            Utc::now(),
+            Isolation::new(self.warehouse.tables.clone(), self.warehouse.commits.clone()),
+            self.temporaries(),
+        )
     }
 
     /// Sets the level of the transaction, if there is one. `false` when one of its statements has begun at another level.
@@ -103,7 +107,16 @@ impl Session {
             cancellation::checkpoint()?;
             open.take()
         };
-        let Some(mut transaction) = taken.filter(Transaction::has_changes) else { return Ok(()) };
+        let Some(mut transaction) = taken else { return Ok(()) };
+        let temporaries = std::mem::take(&mut transaction.temporaries);
+        self.drop_at_commit();
+        if !transaction.has_changes() {
+            return Ok(());
+        }
+        Box::pin(self.commit_changes(transaction)).await.inspect_err(|_| self.restore_temporaries(temporaries))
+    }
+
+    async fn commit_changes(&self, mut transaction: Transaction) -> Result<()> {
         let (holds, isolation) = (std::mem::take(&mut transaction.holds), transaction.isolation.clone());
         let (rows, mut edits) = transaction.into_parts();
         let turn = isolation.take_turn().await;
@@ -143,13 +156,16 @@ impl Session {
 
     /// Ends the transaction, if there is one, as if it had never begun.
     pub fn roll_back(&self) {
-        drop(self.transaction().take());
+        let ended = self.transaction().take();
+        if let Some(transaction) = ended {
+            self.restore_temporaries(transaction.temporaries);
+        }
     }
 
     /// Remembers what the transaction has changed so far; without one it does nothing.
     pub fn save(&self, savepoint: &str) {
         if let Some(transaction) = self.transaction().as_mut() {
-            transaction.save(savepoint);
+            transaction.save(savepoint, self.temporaries());
         }
     }
 
@@ -162,8 +178,9 @@ impl Session {
 
     /// Forgets what the transaction has changed since [`Self::save`] with this name.
     pub fn roll_back_to(&self, savepoint: &str) {
-        if let Some(transaction) = self.transaction().as_mut() {
-            transaction.roll_back_to(savepoint);
+        let saved = self.transaction().as_mut().and_then(|transaction| transaction.roll_back_to(savepoint));
+        if let Some(temporaries) = saved {
+            self.restore_temporaries(temporaries);
         }
     }
 
@@ -200,7 +217,7 @@ impl Session {
                 continue;
             }
             if let Some(table) = sight.open(tables, name).await? {
-                let columns = sight.objects.described(name, table.schema());
+                let columns = materialized::described(&sight.objects, name, table.schema());
                 let comment = sight.objects.comments.get(name).cloned();
                 let location = table.location().to_string();
                 seen.push(Entry { name: name.clone(), kind: EntryKind::Table, columns, comment, location });
@@ -252,11 +269,12 @@ impl Session {
     /// The warehouse with what this client has changed in its transaction.
     pub(super) async fn sight(&self) -> Result<Sight> {
         let objects = self.warehouse.stored.objects().await?;
+        let temporary = self.writable_temporaries();
         let (sight, isolation) = match self.transaction().as_ref() {
             Some(transaction) => (transaction.sight(&objects)?, transaction.isolation.clone()),
-            None => return Ok(Sight::of(objects)),
+            None => return Ok(Sight::of(objects).with_temporary(temporary)),
         };
         isolation.start(&objects).await;
-        Ok(sight.isolated(isolation, objects))
+        Ok(sight.isolated(isolation, objects).with_temporary(temporary))
     }
 }

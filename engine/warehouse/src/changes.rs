@@ -6,6 +6,7 @@ mod computed;
 mod history;
 mod sides;
 mod statement;
+mod upsert;
 mod version1;
 
 use std::collections::BTreeSet;
@@ -24,6 +25,7 @@ use lake_syntax::{
 };
 
 pub use self::statement::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
+pub(crate) use self::upsert::Upsert;
 use self::version1::Leaves;
 use super::postgres::assignment::typed;
 use super::postgres::columns::table_fields;
@@ -52,6 +54,8 @@ pub(super) struct RowChange {
     pub(super) ctes: Ctes,
     /// The tables after USING of a DELETE, or FROM of an UPDATE.
     pub(super) others: Vec<PlanId>,
+    /// What makes it an `INSERT … ON CONFLICT`.
+    pub(super) upsert: Option<Upsert>,
     tree: Tree,
     alias: String,
     frames: Vec<FrameId>,
@@ -86,6 +90,7 @@ impl RowChange {
             evolves_schema: false,
             ctes,
             others,
+            upsert: None,
             tree,
             alias,
             frames,
@@ -269,7 +274,10 @@ impl RowChange {
             (false, true) => JoinKind::Right,
             (false, false) => JoinKind::Inner,
         };
-        tree.new_plan(join(source, input, kind, condition.map_or(JoinConstraint::None, JoinConstraint::On)))
+        let input =
+            tree.new_plan(join(source, input, kind, condition.map_or(JoinConstraint::None, JoinConstraint::On)));
+        let guard = self.upsert.as_ref().and_then(|upsert| upsert.guard);
+        guard.map_or(input, |condition| tree.new_plan(Plan::Filter { input, condition }))
     }
 
     /// The condition of a clause of MERGE; `None` for other statements, which change every row that is found.

@@ -27,7 +27,7 @@ use lake_proto::quantity::counted;
 use lake_proto::v1::RowChanges;
 
 use super::byte_texts::stored;
-use super::changes::{NUMBERED, RowChange, When};
+use super::changes::{NUMBERED, RowChange, Upsert, When};
 use super::char_types::fit_lengths;
 use super::names::Names;
 use super::postgres::assignment;
@@ -63,8 +63,13 @@ impl Found {
         let mut table = writes::open(&names.warehouse, &names.sight, &change.table).await?;
         let files = names.sight.files(&table).await?;
         // Where the statement reads its own table, it reads the same version.
-        names.hold(&change.table, Arc::new(names.sight.rows(&table)));
+        if !names.is_own(&change.table) {
+            names.hold(&change.table, Arc::new(names.sight.rows(&table)));
+        }
         let (mut change, before) = (change.clone(), table.schema().clone());
+        if change.upsert.is_some() {
+            Box::pin(complete_upsert(&mut change, &table, &context, &names)).await?;
+        }
         let computes = session.language == Language::Spark && table.computed_columns().next().is_some();
         let (evolves, mut has_defaults) = (change.evolves_schema || session.merges_schemas(), change.has_defaults());
         if (evolves || has_defaults || (session.language != Language::DataFusion && change.has_stars()))
@@ -177,6 +182,20 @@ impl Found {
         }
         Ok(changes)
     }
+}
+
+/// Makes a MERGE of an `INSERT … ON CONFLICT`, which takes the columns of its new rows.
+async fn complete_upsert(
+    change: &mut RowChange,
+    table: &Snapshot,
+    context: &SessionContext,
+    names: &Arc<Names>,
+) -> Result<()> {
+    context.register_udf(Upsert::guard_function());
+    change.fit_new_rows(table)?;
+    let Some(query) = change.source_query("*")? else { return Ok(()) };
+    let rows = Box::pin(plan(context.clone(), names, &query)).await?.plan;
+    change.merge_by_key(rows.schema().fields(), table, &context.state())
 }
 
 /// What the query of a change gives, as decisions: the columns of the table, what becomes of the row, its file, how many rows it

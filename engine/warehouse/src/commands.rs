@@ -1,7 +1,5 @@
 //! What a session does with statements that change something. Edge.
 
-use std::sync::Arc;
-
 use datafusion::common::ScalarValue;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
@@ -18,33 +16,13 @@ use super::statement::{Asked, refused};
 use super::transaction::Sight;
 use super::view::Planned;
 use super::writes::{self, Matching, SaveMode, Writing};
-use super::{Answer, Entry, EntryKind, dependents, mistakes};
+use super::{Answer, Entry, EntryKind, dependents, materialized, mistakes};
 
 impl Session {
-    /// Makes a table that only this client sees, until it goes away.
-    pub(super) async fn make_temporary_table(
-        &self,
-        name: &TableName,
-        planned: Planned,
-        otherwise: Otherwise,
-        command: &str,
-    ) -> Result<Answer> {
-        let is_there = self.own().tables.contains_key(name);
-        match otherwise {
-            Otherwise::Leave if is_there => return Ok(done("CREATE TABLE")),
-            Otherwise::Fail if is_there => return Err(name_taken("temporary table", name)),
-            _ => {}
-        }
-        let sight = self.sight().await?;
-        let (rows, count) = Box::pin(self.writing(name, &planned.context, &sight).stage(&planned.plan)).await?;
-        self.tables.lock().insert(name.clone(), Arc::new(rows));
-        Ok(made(command, Some(count)))
-    }
-
     pub(super) async fn insert(&self, insert: &Insert, planned: Planned) -> Result<Answer> {
         let (name, mut write) = (&insert.table, insert.write.clone());
-        self.check_not_own(name)?;
         let sight = self.sight().await?;
+        self.check_writable(&sight, name)?;
         if insert.is_by_name {
             let columns = planned.plan.schema().fields().iter().map(|field| field.name().clone());
             write.matching = Matching::ByPosition(columns.collect());
@@ -52,7 +30,7 @@ impl Session {
         // dbt lists the partition columns of its model, which the table need not have.
         let is_lenient = self.answers_as_delta() && write.mode == SaveMode::Overwrite;
         let partition = insert.partition.as_ref().filter(|partition| !is_lenient || partition.fixed().next().is_some());
-        if let Some((storage, stored)) = FileStorage::find(&sight.objects, name) {
+        if let Some((storage, stored)) = sight.file_table(name) {
             return Box::pin(self.write_files(&storage, &stored, planned, &write, partition))
                 .await
                 .map(writes::inserted);
@@ -92,6 +70,9 @@ impl Session {
                 Err(error) => return Err(error),
                 Ok(changes) => {
                     let rows = Some(changes.inserted + changes.updated + changes.deleted);
+                    if change.upsert.is_some() {
+                        return Ok(writes::inserted(changes.inserted + changes.updated));
+                    }
                     return Ok(Answer::Done { command: change.command().to_owned(), rows, changes: Some(changes) });
                 }
             }
@@ -100,18 +81,18 @@ impl Session {
 
     /// The rows that a statement changes, planned over the table as it is now.
     pub(super) async fn found(&self, change: &RowChange) -> Result<Found> {
-        self.check_not_own(&change.table)?;
         let names = self.names().await?;
+        self.check_writable(&names.sight, &change.table)?;
         Box::pin(Found::of(self, names, change)).await
     }
 
     pub(super) async fn truncate(&self, name: &TableName) -> Result<Answer> {
-        self.check_not_own(name)?;
         let mut attempt = 0;
         loop {
             attempt += 1;
             let sight = self.sight().await?;
-            if let Some((storage, columns)) = FileStorage::find(&sight.objects, name) {
+            self.check_writable(&sight, name)?;
+            if let Some((storage, columns)) = sight.file_table(name) {
                 return Box::pin(self.truncate_files(&storage, &columns)).await.map(|()| done("TRUNCATE TABLE"));
             }
             let table = writes::open(&self.warehouse, &sight, name).await?;
@@ -125,7 +106,11 @@ impl Session {
 
     /// Gives a table or a view another name. No file moves.
     pub(super) async fn rename(&self, from: &TableName, to: &TableName, otherwise: Otherwise) -> Result<Answer> {
+        if self.is_writable_temporary(from) {
+            return Box::pin(self.rename_temporary_table(from, to)).await;
+        }
         writes::check_name(to)?;
+        self.move_temporary_aside(to);
         if Outside::location(to).is_some() {
             return Err(is_elsewhere(to));
         }
@@ -165,11 +150,23 @@ impl Session {
         Writing { session: self, context, name, sight, options: None }
     }
 
+    /// Refuses to change the rows of what keeps them.
+    fn check_writable(&self, sight: &Sight, name: &TableName) -> Result<()> {
+        if sight.temporary.contains_key(name) {
+            return Ok(());
+        }
+        self.check_not_own(name)?;
+        materialized::check_is_table(&sight.objects, name)
+    }
+
     /// Refuses to write what is temporary here, and may be a table to others.
     pub(super) fn check_not_own(&self, name: &TableName) -> Result<()> {
         let own = self.own();
         if own.views.contains_key(name) {
             return Err(writes::is_view(name));
+        }
+        if self.is_writable_temporary(name) {
+            return Err(refused(&format!("{name} is a temporary table, which has no log: copy its rows into a table")));
         }
         if own.tables.contains_key(name) {
             let message = format!(

@@ -24,7 +24,7 @@ use super::schema_merge::find;
 use super::session::Session;
 use super::statement::refused;
 use super::view::Planned;
-use super::{Answer, partition_columns, properties, writes};
+use super::{Answer, materialized, partition_columns, properties, writes};
 
 impl Session {
     /// Makes a table of the rows of a query. Its first commit has all that the statement says.
@@ -39,6 +39,7 @@ impl Session {
         if clauses.is_over_files() {
             return Box::pin(self.create_file_table(name, Some(planned), clauses, otherwise)).await;
         }
+        self.move_temporary_aside(name);
         let Some((mut placement, found)) = Box::pin(self.claim_name(name, clauses, otherwise)).await? else {
             return Ok(done("CREATE TABLE"));
         };
@@ -46,10 +47,12 @@ impl Session {
             self.warn_of_delta(name, format);
         }
         let mut arranged = Box::new(clauses.clone());
-        let model = match clauses.like.as_ref().filter(|model| self.check_not_own(model).is_ok()) {
-            Some(model) => placement.sight.open(&self.warehouse.tables, model).await?,
-            None => None,
-        };
+        let model =
+            match clauses.like.as_ref().filter(|model| clauses.included.is_none() && self.check_not_own(model).is_ok())
+            {
+                Some(model) => placement.sight.open(&self.warehouse.tables, model).await?,
+                None => None,
+            };
         if otherwise != Otherwise::Replace && self.has_partitions_last(name, clauses) {
             (planned.plan, arranged.columns) =
                 partition_columns::move_last(planned.plan, &clauses.columns, &clauses.partition_by)?;
@@ -76,11 +79,15 @@ impl Session {
             }
             _ => {}
         }
-        let definition = match (model, &found) {
+        if found.is_some() {
+            materialized::check_is_table(&placement.sight.objects, name)?;
+        }
+        let mut definition = match (model, &found) {
             (Some(model), None) => defined_like(&model, clauses)?,
             (Some(_), Some(_)) => return Err(refused("LIKE replaces no table: DROP TABLE first")),
             (None, _) => self.define(&columns, clauses, found.as_ref())?,
         };
+        Box::pin(self.copy_columns(&placement.sight, clauses, &mut definition)).await?;
         let operation = match (otherwise, has_query && clauses.like.is_none()) {
             (_, true) if clauses.must_exist => "REPLACE TABLE AS SELECT",
             (_, false) if clauses.must_exist => "REPLACE TABLE",
@@ -95,6 +102,7 @@ impl Session {
         if rows.is_some() {
             // Older comments in the catalogue would hide those of the log.
             placement.edits.extend(comment_edits(name, clauses, |_| None));
+            placement.edits.extend(clauses.edits.iter().cloned());
             Box::pin(self.name_table(name, placement)).await?;
         }
         Ok(made(command, rows))
@@ -191,7 +199,12 @@ impl Session {
     }
 
     /// The table that a statement describes, in the place of one that is `replaced`.
-    fn define(&self, columns: &Schema, clauses: &TableClauses, replaced: Option<&Snapshot>) -> Result<TableDefinition> {
+    pub(super) fn define(
+        &self,
+        columns: &Schema,
+        clauses: &TableClauses,
+        replaced: Option<&Snapshot>,
+    ) -> Result<TableDefinition> {
         let mut fields = columns.fields().to_vec();
         // NULL has no type of its own.
         for field in fields.iter_mut().filter(|field| field.data_type().is_null()) {

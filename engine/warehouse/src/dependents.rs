@@ -22,24 +22,34 @@ pub(super) fn warning(objects: &Objects, edit: &Edit) -> Option<String> {
         Edit::DropView { name, .. } if objects.views.contains_key(name) => name,
         _ => return None,
     };
+    readers_warning(objects, name)
+}
+
+/// The warning that views read a name which is gone; `None` when none does.
+pub(super) fn readers_warning(objects: &Objects, name: &TableName) -> Option<String> {
     let readers = objects.views.iter().filter(|(_, view)| reads(view, name));
-    let mut readers: Vec<String> = readers.map(|(reader, _)| reader.to_string()).collect();
+    let readers: Vec<String> = readers.map(|(reader, _)| reader.to_string()).collect();
     if readers.is_empty() {
         return None;
-    }
-    if readers.len() > SHOWN {
-        let more = format!("and {} more", readers.len() - SHOWN);
-        readers.truncate(SHOWN);
-        readers.push(more);
     }
     Some(format!(
         "views that read {name} fail until a table or view has this name again, or CREATE OR REPLACE VIEW gives them another \
          query: {}",
-        readers.join(", ")
+        listed(readers)
     ))
 }
 
-fn reads(view: &View, name: &TableName) -> bool {
+/// The first names, and the number of the others.
+pub(super) fn listed(mut names: Vec<String>) -> String {
+    if names.len() > SHOWN {
+        let more = format!("and {} more", names.len() - SHOWN);
+        names.truncate(SHOWN);
+        names.push(more);
+    }
+    names.join(", ")
+}
+
+pub(super) fn reads(view: &View, name: &TableName) -> bool {
     // Most views need not be parsed.
     if !view.definition.to_lowercase().contains(&name.table.to_lowercase()) {
         return false;

@@ -117,7 +117,7 @@ impl Session {
     }
 
     /// The folder that goes with this name, if it is that of a managed table of plain files.
-    fn folder_of_files(&self, sight: &Sight, name: &TableName) -> Result<Option<Url>> {
+    pub(super) fn folder_of_files(&self, sight: &Sight, name: &TableName) -> Result<Option<Url>> {
         let found = FileStorage::find(&sight.objects, name);
         let Some(folder) = found.and_then(|(storage, _)| storage.managed_folder()) else { return Ok(None) };
         if self.transaction().is_some() {
@@ -146,7 +146,7 @@ impl Session {
     }
 
     /// The change that takes the name from a table, and its folder if that is to be removed at once.
-    async fn dropped(&self, sight: &Sight, name: &TableName) -> Result<(Edit, Option<Url>)> {
+    pub(super) async fn dropped(&self, sight: &Sight, name: &TableName) -> Result<(Edit, Option<Url>)> {
         let (objects, tables) = (&sight.objects, &self.warehouse.tables);
         let path = tables.stored_place(objects, name).ok_or_else(|| is_elsewhere(name))?;
         let unregister = Edit::UnregisterTable { name: name.clone(), path: path.clone() };

@@ -149,6 +149,7 @@ impl Asked {
             Self::Write { name, .. } => Some(name),
             Self::Rework(change) => Some(&change.table),
             Self::Delta(command) => Some(&command.table),
+            Self::Relations(command) => command.refreshed(),
             _ => None,
         }
     }
@@ -186,6 +187,8 @@ impl Asked {
             Self::DropTable { name, .. } | Self::Alter { name, .. } => {
                 vec![(Right::Own, table(name))]
             }
+            // DROP checks each name when it knows what that means.
+            Self::Relations(command) => command.refreshed().map(|name| (Right::Own, table(name))).into_iter().collect(),
             Self::Register { name, .. } => vec![(Right::Create, schema(name))],
             Self::NewSchema(_) => vec![(Right::Create, Scope::Warehouse)],
             Self::Rename { from, to, .. } => vec![(Right::Own, table(from)), (Right::Create, schema(to))],
@@ -242,6 +245,11 @@ impl Session {
         }
         let is_temporary = match asked {
             Asked::DropTable { name, .. } => own.tables.contains_key(name),
+            Asked::Alter { name, .. } | Asked::Rename { from: name, .. } | Asked::Truncate(name) => {
+                self.is_writable_temporary(name)
+            }
+            Asked::MoreRows { insert, .. } => self.is_writable_temporary(&insert.table),
+            Asked::Rework(change) => self.is_writable_temporary(&change.table),
             Asked::Change { edit: Edit::DropView { name, .. }, .. } => own.views.contains_key(name),
             _ => false,
         };

@@ -34,6 +34,8 @@ pub(super) struct Insert {
     pub(super) partition: Option<Partition>,
     /// The columns of the query take the place of a list.
     pub(super) is_by_name: bool,
+    /// What ON CONFLICT calls the table, unless by its name.
+    pub(super) alias: Option<String>,
 }
 
 /// The columns after PARTITION, each with its value as text. The query gives those without one.
@@ -72,7 +74,8 @@ impl Reading<'_> {
             return Err(refused(PARTITION_USAGE));
         }
         let write = TableWrite::insert(if overwrite { SaveMode::Overwrite } else { SaveMode::Append }, into);
-        let insert = Box::new(Insert { table: self.table(&name)?, write, partition: None, is_by_name: false });
+        let insert =
+            Box::new(Insert { table: self.table(&name)?, write, partition: None, is_by_name: false, alias: None });
         Ok(Asked::MoreRows { insert, query: Query::Version1(query) })
     }
 }

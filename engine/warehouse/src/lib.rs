@@ -23,6 +23,7 @@
 //! `routines` has variables, scripts and functions written in SQL, and `conditions` Spark's names for errors.
 //! `postgres` has the search path, the parameters and the assignments of PostgreSQL's language.
 //! `isolation` says which versions a transaction sees, and `copying` takes rows that a client streams.
+//! `temporary` has the tables of one session, and `materialized` the tables that keep their query.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod altering;
@@ -56,6 +57,7 @@ mod legacy_times;
 mod lineage;
 mod local_times;
 mod locations;
+mod materialized;
 mod mistakes;
 mod names;
 mod older;
@@ -78,6 +80,7 @@ mod schema_merge;
 mod session;
 mod shown;
 mod statement;
+mod temporary;
 #[cfg(test)]
 mod tests;
 mod transaction;
@@ -192,7 +195,17 @@ impl Entry {
         FileStorage::parse(self.columns.metadata().get(DEFINITION)?)
     }
 
-    /// The query of a view; `None` for a table.
+    /// Whether it is a table that REFRESH fills with the rows of [`Self::query`].
+    pub fn is_materialized_view(&self) -> bool {
+        self.kind == EntryKind::Table && self.columns.metadata().contains_key(DEFINITION)
+    }
+
+    /// `false` for a materialized view that waits for a REFRESH.
+    pub fn is_populated(&self) -> bool {
+        materialized::is_populated(&self.columns)
+    }
+
+    /// The query of a view or a materialized view; `None` for a table.
     pub fn query(&self) -> Option<String> {
         let text = self.columns.metadata().get(DEFINITION)?;
         // Its language is not known otherwise. What only one of two can read has the same parts in the other.

@@ -19,7 +19,6 @@ use datafusion::error::DataFusionError;
 use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::{Result, older_versions};
 use lake_engine_tables::catalog::{Right, User, View};
-use lake_engine_tables::write::Staged;
 use lake_job::{Language, TableName};
 use lake_syntax::{Plan, Query};
 use parking_lot::Mutex;
@@ -29,9 +28,10 @@ use super::changes::NUMBERED;
 use super::older::Older;
 use super::routines::{LocalVariables, Routines};
 use super::statement::PUBLIC;
+use super::temporary::TemporaryTable;
 use super::transaction::Sight;
-use super::view;
 use super::warehouse::Warehouse;
+use super::{materialized, view};
 
 /// The catalogue in which names are that say none.
 const CATALOG: &str = "datafusion";
@@ -64,7 +64,7 @@ pub(super) struct Names {
 pub(super) struct Own {
     pub(super) catalogs: Arc<dyn CatalogProviderList>,
     pub(super) views: BTreeMap<TableName, View>,
-    pub(super) tables: BTreeMap<TableName, Arc<Staged>>,
+    pub(super) tables: BTreeMap<TableName, TemporaryTable>,
     pub(super) caches: BTreeMap<TableName, Arc<CacheEntry>>,
     pub(super) functions: BTreeMap<String, Arc<ScalarUDF>>,
     pub(super) routines: Arc<Routines>,
@@ -216,6 +216,7 @@ impl Names {
         let rows: Rows = match self.sight.open(&self.warehouse.tables, name).await? {
             Some(table) => {
                 self.check(name)?;
+                materialized::check_populated(&self.sight.objects, name)?;
                 Arc::new(self.sight.rows(&table))
             }
             None => match self.sight.objects.views.get(name) {

@@ -22,7 +22,6 @@ use lake_engine_delta::CONFLICT;
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_tables::catalog::{User, View};
-use lake_engine_tables::write::Staged;
 use lake_job::{Language, TableName};
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -40,6 +39,7 @@ use super::rounding::rounded;
 use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
 use super::statement::{Asked, PUBLIC, Reading};
+use super::temporary::TemporaryTable;
 use super::transaction::Transaction;
 use super::view::{Planned, as_stored};
 use super::warehouse::Warehouse;
@@ -60,7 +60,7 @@ pub struct Session {
     /// Temporary views.
     pub(super) views: Mutex<BTreeMap<TableName, View>>,
     /// Rows of temporary tables.
-    pub(super) tables: Mutex<BTreeMap<TableName, Arc<Staged>>>,
+    pub(super) tables: Mutex<BTreeMap<TableName, TemporaryTable>>,
     /// Queries and views whose rows are kept.
     pub(super) caches: Mutex<BTreeMap<TableName, Arc<CacheEntry>>>,
     /// Functions that its client has made, which its temporary views call, too.
@@ -336,6 +336,9 @@ impl Session {
             Asked::QueryColumns(_) => {
                 stream(shown::columns(planning::columns(&planned.context, &planned.plan)?.as_ref())?)
             }
+            Asked::NewView { name, query, clauses, otherwise, .. } if clauses.is_materialized => {
+                Box::pin(self.create_materialized(name, query, planned, clauses, *otherwise)).await
+            }
             Asked::NewView { name, query, clauses, otherwise, is_temporary, .. } => {
                 if !is_temporary {
                     Box::pin(self.check_stored_query(query)).await?;
@@ -356,7 +359,7 @@ impl Session {
                         Some(format!("{} has no effect on a Delta table: leave it out", clauses.ignored.join(", ")));
                 }
                 match is_temporary {
-                    true => self.make_temporary_table(name, planned, *otherwise, command).await,
+                    true => Box::pin(self.make_temporary_table(name, planned, clauses, *otherwise, command)).await,
                     false => Box::pin(self.make_table(name, planned, clauses, *otherwise, command)).await,
                 }
             }
@@ -393,6 +396,7 @@ impl Session {
             }
             Asked::MultiInsert(inserts) => return Box::pin(self.insert_all(inserts)).await,
             Asked::Function(statement, text) => return Box::pin(self.run_function_statement(statement, text)).await,
+            Asked::Relations(command) => return Box::pin(self.run_relation_command(command)).await,
             Asked::Truncate(name) => return Box::pin(self.truncate(name)).await,
             Asked::DropTable { name, otherwise, is_purge } => {
                 return Box::pin(self.drop_table(name, *otherwise, *is_purge)).await;
@@ -473,7 +477,7 @@ pub(super) fn fingerprint(planned: &Planned) -> u64 {
 }
 
 /// A schema as names of tables have it.
-fn in_names(schema: &str) -> &str {
+pub(super) fn in_names(schema: &str) -> &str {
     if schema == PUBLIC { "" } else { schema }
 }
 

@@ -13,7 +13,7 @@ use lake_job::{Language, TableName, older};
 use super::Upkeep;
 use super::changes::RowChange;
 use super::delta_lake::DeltaCommand;
-use super::grammar::{Alteration, NewSchema, TableClauses, ViewClauses};
+use super::grammar::{Alteration, NewSchema, RelationCommand, TableClauses, Verb, ViewClauses};
 use super::inserts::Insert;
 use super::query::{Query, exact_name, object_name};
 use super::writes::TableWrite;
@@ -101,6 +101,7 @@ pub(super) enum Asked {
     },
     /// Only its name is checked, because each statement reads a table as it is.
     Refresh(TableName),
+    Relations(Box<RelationCommand>),
     NewSchema(NewSchema),
     MoreRows {
         insert: Box<Insert>,
@@ -139,6 +140,12 @@ pub(super) enum Asked {
 impl Asked {
     /// Whether it reads or writes rows before it answers.
     pub(super) fn is_work(&self) -> bool {
+        match self {
+            Self::NewView { clauses, .. } => return clauses.is_materialized,
+            Self::Alter { alteration, .. } => return alteration.may_rewrite(),
+            Self::Relations(command) => return matches!(command.verb, Verb::Refresh { .. }),
+            _ => {}
+        }
         matches!(
             self,
             Self::Explanation { analyze: true, .. }
@@ -228,7 +235,9 @@ impl Reading<'_> {
             }
             Statement::Comment { object_type, object_name, comment, .. } => {
                 let edit = match object_type {
-                    CommentObject::Table => Edit::CommentOnTable { name: self.table(&object_name)?, comment },
+                    CommentObject::Table | CommentObject::MaterializedView => {
+                        Edit::CommentOnTable { name: self.table(&object_name)?, comment }
+                    }
                     CommentObject::View => Edit::CommentOnView { name: self.table(&object_name)?, comment },
                     CommentObject::Schema | CommentObject::Database => {
                         Edit::CommentOnSchema { name: self.one(&object_name)?, comment }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use arrow::datatypes::SchemaRef;
 use chrono::{DateTime, Utc};
 use deltalake_core::kernel::{Add, AddCDCFile};
 use lake_engine_base::{EngineError, Result, cancellation};
@@ -19,7 +20,9 @@ use lake_job::TableName;
 use lake_proto::v1::RowChanges;
 use tokio::sync::OwnedRwLockReadGuard;
 
+use super::file_tables::FileStorage;
 use super::isolation::Isolation;
+use super::temporary::{Temporaries, WritableTable};
 
 /// The warehouse as one client sees it.
 #[derive(Clone)]
@@ -27,6 +30,8 @@ pub(super) struct Sight {
     pub(super) objects: Arc<Objects>,
     changed: Option<(Snapshot, Arc<[LiveFile]>)>,
     isolated: Option<Arc<Isolated>>,
+    /// The temporary tables that statements write. No stored view sees them.
+    pub(super) temporary: BTreeMap<TableName, Arc<WritableTable>>,
 }
 
 /// A statement in a transaction.
@@ -40,7 +45,11 @@ struct Isolated {
 impl Sight {
     /// Without a transaction.
     pub(super) fn of(objects: Arc<Objects>) -> Self {
-        Self { objects, changed: None, isolated: None }
+        Self { objects, changed: None, isolated: None, temporary: BTreeMap::new() }
+    }
+
+    pub(super) fn with_temporary(self, temporary: BTreeMap<TableName, Arc<WritableTable>>) -> Self {
+        Self { temporary, ..self }
     }
 
     /// The same with the versions of tables that a transaction sees.
@@ -67,6 +76,26 @@ impl Sight {
         Ok(found.map(|found| self.changed(&found).map_or_else(|| found.clone(), |(table, _)| table.clone())))
     }
 
+    /// The same for a statement that writes it, which may mean a temporary table.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub(super) async fn target(&self, tables: &Tables, name: &TableName) -> Result<Option<Snapshot>> {
+        match self.temporary.get(name) {
+            Some(own) => Ok(Some(own.table.clone())),
+            None => self.open(tables, name).await,
+        }
+    }
+
+    /// The table of plain files that a statement writes, if it means one.
+    pub(super) fn file_table(&self, name: &TableName) -> Option<(FileStorage, SchemaRef)> {
+        FileStorage::find(&self.objects, name).filter(|_| !self.temporary.contains_key(name))
+    }
+
+    pub(super) fn temporary_at(&self, table: &Snapshot) -> Option<&Arc<WritableTable>> {
+        self.temporary.values().find(|own| own.table.location() == table.location())
+    }
+
     /// The live files of a table.
     ///
     /// # Errors
@@ -90,14 +119,18 @@ impl Sight {
 
     fn note_read(&self, table: &Snapshot) {
         if let Some(isolated) = &self.isolated
+            && self.temporary_at(table).is_none()
             && (isolated.locks_rows.load(Ordering::Relaxed) || isolated.isolation.is_serializable())
         {
             isolated.isolation.add_read(table);
         }
     }
 
-    fn changed(&self, table: &Snapshot) -> Option<&(Snapshot, Arc<[LiveFile]>)> {
-        self.changed.as_ref().filter(|(changed, _)| changed.location() == table.location())
+    fn changed(&self, table: &Snapshot) -> Option<(&Snapshot, &Arc<[LiveFile]>)> {
+        let changed = self.changed.as_ref().filter(|(changed, _)| changed.location() == table.location());
+        changed
+            .map(|(table, files)| (table, files))
+            .or_else(|| self.temporary_at(table).map(|own| (&own.table, &own.files)))
     }
 }
 
@@ -115,12 +148,14 @@ pub(super) struct Transaction {
     pending: Option<Pending>,
     /// They keep merges of small files out of the tables that it writes, by their places.
     pub(super) holds: BTreeMap<String, Arc<OwnedRwLockReadGuard<()>>>,
+    /// What a rollback to its beginning, or to its savepoint, gives back to the session.
+    pub(super) temporaries: Temporaries,
     /// What it was at each savepoint.
     saved: Vec<(String, Transaction)>,
 }
 
 impl Transaction {
-    pub(super) fn new(began: DateTime<Utc>, isolation: Isolation) -> Self {
+    pub(super) fn new(began: DateTime<Utc>, isolation: Isolation, temporaries: Temporaries) -> Self {
         Self {
             began,
             isolation: Arc::new(isolation),
@@ -129,6 +164,7 @@ impl Transaction {
             made: BTreeMap::new(),
             pending: None,
             holds: BTreeMap::new(),
+            temporaries,
             saved: Vec::new(),
         }
     }
@@ -138,19 +174,18 @@ impl Transaction {
         !self.edits.is_empty() || self.pending.is_some()
     }
 
-    pub(super) fn save(&mut self, name: &str) {
-        let state = Self { saved: Vec::new(), ..self.clone() };
+    pub(super) fn save(&mut self, name: &str, temporaries: Temporaries) {
+        let state = Self { temporaries, saved: Vec::new(), ..self.clone() };
         self.saved.push((name.to_owned(), state));
     }
 
     /// Forgets what was changed since the savepoint, which stays.
-    pub(super) fn roll_back_to(&mut self, name: &str) {
-        if let Some(at) = self.saved.iter().rposition(|(saved, _)| saved == name) {
-            self.saved.truncate(at + 1);
-            if let Some((_, state)) = self.saved.last().cloned() {
-                *self = Self { saved: std::mem::take(&mut self.saved), ..state };
-            }
-        }
+    pub(super) fn roll_back_to(&mut self, name: &str) -> Option<Temporaries> {
+        self.saved.truncate(self.saved.iter().rposition(|(saved, _)| saved == name)? + 1);
+        let (_, mut state) = self.saved.last().cloned()?;
+        let temporaries = std::mem::replace(&mut state.temporaries, std::mem::take(&mut self.temporaries));
+        *self = Self { saved: std::mem::take(&mut self.saved), ..state };
+        Some(temporaries)
     }
 
     /// Forgets the savepoint and those after it, and keeps what was changed since.
@@ -168,7 +203,7 @@ impl Transaction {
     pub(super) fn sight(&self, objects: &Objects) -> Result<Sight> {
         let objects = Arc::new(objects.after_all(&self.edits)?);
         let changed = self.pending.as_ref().map(|pending| (pending.base.clone(), pending.files.clone().into()));
-        Ok(Sight { objects, changed, isolated: None })
+        Ok(Sight { changed, ..Sight::of(objects) })
     }
 
     /// Remembers a table that was made where no name leads to it.
@@ -245,20 +280,8 @@ impl Pending {
     }
 
     fn take(&mut self, rows: &Uncommitted) -> Result<()> {
-        match &rows.change.removes {
-            Removes::Nothing => {}
-            Removes::Everything => self.files.clear(),
-            Removes::Files(gone) => {
-                let gone: BTreeSet<FileKey> = gone.iter().map(LiveFile::key).collect();
-                self.files.retain(|file| !gone.contains(&file.key()));
-            }
-        }
-        self.files.extend(rows.change.returns.iter().cloned());
-        for add in rows.adds() {
-            // Without statistics no row of it is hidden by a deletion vector, which a new file cannot have.
-            self.files.push(LiveFile { stats: None, ..LiveFile::of_add(add)? });
-            self.adds.push(add.clone());
-        }
+        change_files(&mut self.files, rows)?;
+        self.adds.extend(rows.adds().cloned());
         self.feed.extend(rows.change.feed.iter().cloned());
         self.is_blind &= matches!((&rows.change.removes, &rows.change.reads), (Removes::Nothing, Reads::Nothing));
         match &rows.changes {
@@ -290,4 +313,22 @@ impl Pending {
         let written = Written { adds, output_rows, ..Written::default() };
         (self.base, Uncommitted { changes: Some(self.changes), ..Uncommitted::new(written, change) })
     }
+}
+
+/// Makes the live files of a table those after a change that is not in its log.
+pub(super) fn change_files(files: &mut Vec<LiveFile>, rows: &Uncommitted) -> Result<()> {
+    match &rows.change.removes {
+        Removes::Nothing => {}
+        Removes::Everything => files.clear(),
+        Removes::Files(gone) => {
+            let gone: BTreeSet<FileKey> = gone.iter().map(LiveFile::key).collect();
+            files.retain(|file| !gone.contains(&file.key()));
+        }
+    }
+    files.extend(rows.change.returns.iter().cloned());
+    for add in rows.adds() {
+        // Without statistics no row of it is hidden by a deletion vector, which a new file cannot have.
+        files.push(LiveFile { stats: None, ..LiveFile::of_add(add)? });
+    }
+    Ok(())
 }

@@ -116,6 +116,7 @@ impl Session {
             let message = format!("'{name}' is no name for a view: expected a schema that begins with a letter or '_'");
             return Err(EngineError::invalid("sql-plan", message));
         }
+        self.move_temporary_aside(name);
         let sight = self.sight().await?;
         if sight.open(&self.warehouse.tables, name).await?.is_some()
             || FileStorage::find(&sight.objects, name).is_some()

@@ -39,7 +39,9 @@ use super::program::ProgramState;
 use super::queue::Queue;
 use super::remembered::Answers;
 use super::session::Session;
-use super::{AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, with_definition};
+use super::{
+    AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, materialized, with_definition,
+};
 
 /// How long a shared warehouse takes names and columns from memory. The program of a private one removes folders by itself.
 const FRESH: Duration = Duration::from_secs(1);
@@ -420,7 +422,7 @@ impl Warehouse {
             Ok(table) => {
                 let sensitive = table.properties().get(SENSITIVE).map_or("", String::as_str);
                 let columns = Arc::new(with_types(&table.commented_schema(), &table.columns().logical));
-                let columns = marked(objects.described(&name, &columns), sensitive);
+                let columns = marked(materialized::described(objects, &name, &columns), sensitive);
                 (columns, objects.comments.get(&name).cloned().or_else(|| table.description().map(str::to_owned)))
             }
             Err(error) => (Arc::new(Schema::empty()), Some(format!("cannot be read: {error}"))),

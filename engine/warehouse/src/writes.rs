@@ -2,8 +2,10 @@
 //!
 //! `request` says what a data frame or an INSERT wants, and `save` does it. `conform` and `nested` fit rows and table to each
 //! other, `settings` has what the session adds, `repartition` the number of files, and `history` what the commit says of itself.
+//! `hidden` makes a table without a name.
 
 mod conform;
+mod hidden;
 pub(crate) mod history;
 pub(crate) mod nested;
 mod repartition;
@@ -78,7 +80,7 @@ pub(super) fn check_names(query: &Query, unnamed: &[Unnamed], table: &TableName,
 /// # Errors
 /// `not-found` when there is none, with what was probably meant; `invalid-job` (code `sql-unsupported`) for a view.
 pub(super) async fn open(warehouse: &Warehouse, sight: &Sight, name: &TableName) -> Result<Snapshot> {
-    if let Some(found) = sight.open(&warehouse.tables, name).await? {
+    if let Some(found) = sight.target(&warehouse.tables, name).await? {
         return Ok(found);
     }
     if FileStorage::find(&sight.objects, name).is_some() {
@@ -224,6 +226,9 @@ impl Writing<'_> {
 
     /// Commits what was written, or keeps it for the end of the transaction.
     pub(super) async fn finish(&self, base: Snapshot, rows: &Uncommitted) -> Result<()> {
+        if let Some(own) = self.sight.temporary_at(&base) {
+            return self.session.change_temporary(self.name, own, base, rows);
+        }
         let is_kept = self.session.transaction().as_ref().is_some_and(|transaction| !transaction.has_made(&base));
         if !is_kept {
             return Box::pin(commit_rows(self.session, base, rows)).await;

@@ -4,6 +4,7 @@
 mod copying;
 mod limits;
 mod transactions;
+mod writes;
 
 use std::collections::BTreeMap;
 use std::fs;

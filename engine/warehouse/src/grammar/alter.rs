@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lake_engine_base::Result;
 use lake_engine_delta::definition::{COMMENT, ColumnPosition};
 use lake_engine_tables::catalog::{Edit, User};
-use lake_job::{Language, TableName};
+use lake_job::TableName;
 
 use super::create::{ColumnClauses, without_rows};
 use super::cursor::Cursor;
@@ -21,6 +21,8 @@ const COLUMN_USAGE: &str =
 #[derive(Debug, Clone)]
 pub(crate) enum Alteration {
     AddColumns(Vec<ColumnClauses>),
+    /// ADD COLUMN IF NOT EXISTS
+    AddMissingColumn(Box<ColumnClauses>),
     DropColumns {
         columns: Vec<Vec<String>>,
         if_exists: bool,
@@ -67,11 +69,18 @@ impl Alteration {
         if let Self::Columns(parts) = self { parts } else { std::slice::from_ref(self) }
     }
 
+    /// Whether PostgreSQL's language may write all rows anew for it.
+    pub(crate) fn may_rewrite(&self) -> bool {
+        self.parts()
+            .iter()
+            .any(|part| matches!(part, Self::DropColumns { .. } | Self::RenameColumn { .. } | Self::ChangeColumn(_)))
+    }
+
     /// The columns that it gives a type, in the order of its query.
     pub(crate) fn typed_columns(&self) -> Vec<ColumnClauses> {
         match self {
             Self::AddColumns(columns) => columns.clone(),
-            Self::ChangeColumn(column) => vec![ColumnClauses::clone(column)],
+            Self::ChangeColumn(column) | Self::AddMissingColumn(column) => vec![ColumnClauses::clone(column)],
             Self::Columns(parts) => parts.iter().flat_map(Self::typed_columns).collect(),
             _ => Vec::new(),
         }
@@ -115,11 +124,13 @@ impl Cursor<'_> {
     }
 
     fn alteration(&mut self) -> Result<Alteration> {
+        if self.is_postgres() && self.is_at_column_action() {
+            return self.column_actions();
+        }
         let others = ["ADD PARTITION", "ADD IF NOT", "ADD PRIMARY KEY", "ADD FOREIGN KEY", "ADD UNIQUE", "ADD CHECK"];
         if others.iter().any(|words| self.is_next(words)) {
             return Err(refused(USAGE));
         }
-        let is_postgres = self.reading.language == Language::Postgres;
         Ok(if self.take("SET TBLPROPERTIES") {
             Alteration::SetProperties(self.properties()?)
         } else if self.take("UNSET TBLPROPERTIES") {
@@ -138,11 +149,9 @@ impl Cursor<'_> {
             Alteration::DropConstraint { if_exists: self.take("IF EXISTS"), name: self.identifier()?.to_lowercase() }
         } else if self.take_any(&["ADD COLUMNS", "ADD COLUMN", "ADD"]) {
             Alteration::AddColumns(self.list(Self::added_column)?)
-        } else if is_postgres && !self.is_next("DROP COLUMNS") && self.is_next("DROP") {
-            self.dropped_columns()?
         } else if self.take_any(&["DROP COLUMNS", "DROP COLUMN"]) {
             Alteration::DropColumns { if_exists: self.take("IF EXISTS"), columns: self.list(Self::column_path)? }
-        } else if self.take("RENAME COLUMN") || (is_postgres && self.take("RENAME")) {
+        } else if self.take("RENAME COLUMN") || (self.is_postgres() && self.take("RENAME")) {
             let column = self.column_path()?;
             self.expect("TO")?;
             Alteration::RenameColumn { column, to: self.identifier()? }
@@ -157,22 +166,7 @@ impl Cursor<'_> {
         })
     }
 
-    /// PostgreSQL may repeat the words for each column. Nothing depends on a column, so CASCADE is RESTRICT.
-    fn dropped_columns(&mut self) -> Result<Alteration> {
-        let parts = self.list(|cursor| {
-            cursor.take_any(&["DROP COLUMN", "DROP"]);
-            let column = (cursor.take("IF EXISTS"), cursor.column_path()?);
-            cursor.take_any(&["CASCADE", "RESTRICT"]);
-            Ok(column)
-        })?;
-        let if_exists = parts.first().is_some_and(|(if_exists, _)| *if_exists);
-        if parts.iter().any(|(is_optional, _)| *is_optional && !if_exists) {
-            return Err(refused("IF EXISTS holds for all columns that are dropped: write it before the first one"));
-        }
-        Ok(Alteration::DropColumns { if_exists, columns: parts.into_iter().map(|(_, column)| column).collect() })
-    }
-
-    fn added_column(&mut self) -> Result<ColumnClauses> {
+    pub(super) fn added_column(&mut self) -> Result<ColumnClauses> {
         // PostgreSQL repeats these words for each column.
         self.take_any(&["ADD COLUMN", "ADD"]);
         if self.is_next("IF NOT EXISTS") {
@@ -193,7 +187,7 @@ impl Cursor<'_> {
         Ok(column)
     }
 
-    fn altered_column(&mut self) -> Result<Alteration> {
+    pub(super) fn altered_column(&mut self) -> Result<Alteration> {
         let column = self.column_path()?;
         Ok(if self.take("COMMENT") {
             Alteration::CommentOnColumn { column, comment: Some(self.string()?) }
@@ -201,6 +195,12 @@ impl Cursor<'_> {
             Alteration::SetNotNull(column)
         } else if self.take("DROP NOT NULL") {
             Alteration::DropNotNull(column)
+        } else if self.is_postgres()
+            && self.is_next("SET DEFAULT NULL")
+            && self.take("SET")
+            && self.take_null_default()?
+        {
+            Alteration::SetDefault { column, value: None }
         } else if self.take("SET DEFAULT") {
             Alteration::SetDefault { column, value: Some(self.expression()?) }
         } else if self.take("DROP DEFAULT") {
@@ -225,7 +225,7 @@ impl Cursor<'_> {
         {
             return Err(refused(COLUMN_USAGE));
         }
-        Ok(ColumnClauses { parent, position: self.position()?, ..column })
+        Ok(ColumnClauses { parent, position: self.position()?, conversion: self.conversion()?, ..column })
     }
 
     fn position(&mut self) -> Result<Option<ColumnPosition>> {

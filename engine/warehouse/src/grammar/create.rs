@@ -6,17 +6,19 @@ use datafusion::sql::sqlparser::ast::{CastKind, Expr, SetExpr};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{COMMENT, ColumnPosition, DEFAULT, GENERATED, TableDefinition};
-use lake_engine_tables::catalog::Otherwise;
+use lake_engine_tables::catalog::{Edit, Otherwise};
 use lake_job::{Language, TableName, Unnamed};
 use lake_syntax::{self as ast, Literal, Plan, Select, Tree};
 
 use super::cursor::{ColumnType, Cursor};
-use crate::query::{Query, object_name};
+use crate::query::Query;
 use crate::statement::{Asked, refused, unless};
 use crate::trees::{expression, named, template};
 
 const USAGE: &str = "CREATE TABLE takes columns, USING delta, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
                      OPTIONS and AS SELECT";
+const NO_KEYS: &str =
+    "a Delta table has no keys: leave this one out, and write its rows with INSERT … ON CONFLICT (columns)";
 const CLAUSES: [&str; 10] = [
     "USING",
     "STORED AS",
@@ -71,6 +73,12 @@ pub(crate) struct TableClauses {
     pub(crate) file_format: Option<String>,
     /// The table or view after LIKE.
     pub(crate) like: Option<TableName>,
+    /// What PostgreSQL's LIKE copies besides names, types and NOT NULL. Spark's copies everything.
+    pub(crate) included: Option<BTreeSet<&'static str>>,
+    /// ON COMMIT DROP
+    pub(crate) is_dropped_at_commit: bool,
+    /// Changes of the catalogue that go with a new table.
+    pub(crate) edits: Vec<Edit>,
     /// The columns without a name of a query in Spark's SQL.
     pub(crate) unnamed: Vec<Unnamed>,
     /// Those of its files.
@@ -90,6 +98,8 @@ pub(crate) struct ColumnClauses {
     /// Its comment, default and formula, by the keys of Delta's log.
     pub(crate) metadata: Vec<(&'static str, String)>,
     pub(crate) position: Option<ColumnPosition>,
+    /// USING after a new type.
+    pub(crate) conversion: Option<ast::Expression>,
 }
 
 impl Cursor<'_> {
@@ -107,6 +117,8 @@ impl Cursor<'_> {
         let name = self.reading.table(&self.object_name()?)?;
         let like = if self.reading.language == Language::Spark && self.take("LIKE") {
             Some(self.like(&mut clauses)?)
+        } else if self.is_postgres() && self.take("( LIKE") {
+            Some(self.like_columns(&mut clauses)?)
         } else {
             None
         };
@@ -114,11 +126,18 @@ impl Cursor<'_> {
             self.list(|cursor| cursor.table_element(&mut clauses))?;
         }
         self.table_clauses(&mut clauses)?;
-        let select = if like.is_none() && (self.take("AS") || !self.is_at_end()) { Some(self.query()?) } else { None };
+        let select = if like.is_none() && (self.take("AS") || !self.is_at_end()) {
+            Some(if self.is_postgres() { self.table_query()? } else { self.query()? })
+        } else {
+            None
+        };
         self.expect_end()?;
         clauses.check()?;
         if let (Some(Query::Tree(query)), Language::Spark) = (&select, self.reading.language) {
             clauses.unnamed = lake_job::unnamed_columns_of(query, self.text);
+        }
+        if clauses.is_dropped_at_commit && !(is_temporary && self.is_postgres()) {
+            clauses.ignored.push("ON COMMIT DROP");
         }
         if is_external && clauses.location.is_none() {
             clauses.ignored.push("EXTERNAL without LOCATION");
@@ -143,9 +162,9 @@ impl Cursor<'_> {
     }
 
     /// The columns of the table after LIKE, as a query without rows.
-    fn like(&mut self, clauses: &mut TableClauses) -> Result<Query> {
+    pub(super) fn like(&mut self, clauses: &mut TableClauses) -> Result<Query> {
         let (name, mut tree) = (self.table_name()?, Tree::default());
-        clauses.like = Some(self.reading.table(&object_name(&name))?);
+        clauses.like = Some(self.reading.table(&self.reading.object_name(&name))?);
         let items = vec![tree.new_expr(ast::Expr::Star(Box::default()))];
         Ok(select_nothing(tree, Plan::Table { name, version: None, is_stream: false }, items))
     }
@@ -157,7 +176,11 @@ impl Cursor<'_> {
             clauses.properties.insert(format!("{CONSTRAINT}{name}"), condition);
         } else if ["PRIMARY KEY", "FOREIGN KEY", "UNIQUE (", "CHECK (", "LIKE"].iter().any(|words| self.is_next(words))
         {
-            return Err(self.unsupported("a Delta table takes columns and CONSTRAINT name CHECK (…), and has no keys"));
+            return Err(self.unsupported(if self.is_postgres() && !self.is_next("CHECK") && !self.is_next("LIKE") {
+                NO_KEYS
+            } else {
+                "a Delta table takes columns and CONSTRAINT name CHECK (…), and has no keys"
+            }));
         } else {
             let name = self.identifier()?;
             clauses.columns.push(self.column(name)?);
@@ -178,7 +201,7 @@ impl Cursor<'_> {
     pub(super) fn column(&mut self, name: String) -> Result<ColumnClauses> {
         let (data_type, mut is_required, mut metadata) = (self.data_type()?, false, Vec::new());
         let mut annotations = None;
-        while !self.is_at_end() && ![",", ")", "FIRST", "AFTER"].iter().any(|end| self.is_next(end)) {
+        while !self.is_at_end() && ![",", ")", "FIRST", "AFTER", "USING"].iter().any(|end| self.is_next(end)) {
             if self.take("NOT NULL") {
                 is_required = true;
             } else if self.take("COMMENT") {
@@ -189,6 +212,10 @@ impl Cursor<'_> {
                     return Err(refused(&format!("METADATA of column {name} takes a JSON object")));
                 }
                 annotations = Some(json);
+            } else if self.is_postgres() && (self.is_next("PRIMARY KEY") || self.is_next("UNIQUE")) {
+                return Err(self.unsupported(NO_KEYS));
+            } else if self.take_null_default()? {
+                metadata.retain(|(key, _)| *key != DEFAULT);
             } else if self.take("DEFAULT") {
                 metadata.push((DEFAULT, self.expression()?));
             } else if self.take_any(&["GENERATED ALWAYS AS IDENTITY", "GENERATED BY DEFAULT AS IDENTITY"]) {
@@ -203,7 +230,16 @@ impl Cursor<'_> {
                 return Err(self.unsupported(&usage));
             }
         }
-        Ok(ColumnClauses { parent: Vec::new(), name, data_type, annotations, is_required, metadata, position: None })
+        Ok(ColumnClauses {
+            parent: Vec::new(),
+            name,
+            data_type,
+            annotations,
+            is_required,
+            metadata,
+            position: None,
+            conversion: None,
+        })
     }
 
     /// The clauses before the query, in any order.
@@ -230,7 +266,7 @@ impl Cursor<'_> {
                 "COMMENT" => clauses.comment = Some(self.string()?),
                 "TBLPROPERTIES" => clauses.properties.extend(self.properties()?),
                 "ON COMMIT" if self.take("PRESERVE ROWS") => {}
-                "ON COMMIT" if self.take("DROP") => clauses.ignored.push("ON COMMIT DROP"),
+                "ON COMMIT" if self.take("DROP") => clauses.is_dropped_at_commit = true,
                 "ON COMMIT" => return Err(self.unsupported("a temporary table keeps its rows: leave out ON COMMIT")),
                 _ => {
                     if clause == "ROW FORMAT" {

@@ -232,6 +232,10 @@ impl<'a> Cursor<'a> {
         Ok(text)
     }
 
+    pub(super) fn is_postgres(&self) -> bool {
+        self.reading.language == Language::Postgres
+    }
+
     fn require_spark(&self) -> Result<()> {
         if self.reading.language == Language::Spark { Ok(()) } else { Err(refused(STORED_EXPRESSIONS)) }
     }

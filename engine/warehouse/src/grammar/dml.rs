@@ -38,7 +38,7 @@ impl Cursor<'_> {
             return Ok(Some(Asked::Rework(Box::new(change))));
         }
         self.parser()?.reset(start);
-        (self.is_at_query() || self.is_next("(")).then(|| self.query().map(Asked::Rows)).transpose()
+        (self.is_at_query() || self.is_next("(")).then(|| self.query_or_into()).transpose()
     }
 
     /// One INSERT, or several after a FROM that they share; `None` for a query that begins with FROM.
@@ -52,6 +52,11 @@ impl Cursor<'_> {
         }
         if parsed.is_empty() {
             return Ok(None);
+        }
+        if let ([(insert, rows)], false) = (parsed.as_slice(), self.is_spark())
+            && self.take("ON CONFLICT")
+        {
+            return self.on_conflict(insert, *rows, ctes).map(Some);
         }
         if self.is_next("ON") || self.is_next("RETURNING") {
             return Err(refused(INSERT_USAGE));
@@ -80,6 +85,7 @@ impl Cursor<'_> {
         self.take("INTO");
         self.take("TABLE");
         let table = self.reading.table(&self.object_name()?)?;
+        let alias = (!is_spark && self.take("AS")).then(|| self.identifier()).transpose()?;
         let (mut columns, mut partition, mut is_by_name, mut replace_where) = (Vec::new(), None, false, None);
         while !self.is_at_query() && (is_spark || !self.is_next("DEFAULT VALUES")) {
             if columns.is_empty() && !is_by_name && self.is_next("(") {
@@ -98,7 +104,7 @@ impl Cursor<'_> {
         }
         let mode = if is_overwrite || replace_where.is_some() { SaveMode::Overwrite } else { SaveMode::Append };
         let write = TableWrite { replace_where, merge_schema, ..TableWrite::insert(mode, columns) };
-        Ok(Insert { table, write, partition, is_by_name })
+        Ok(Insert { table, write, partition, is_by_name, alias })
     }
 
     /// `(day = '2026-03-01', country)`
@@ -205,7 +211,7 @@ impl Cursor<'_> {
         Ok(ChangeStatement { table, alias, ..ChangeStatement::default() })
     }
 
-    fn assignments(&mut self) -> Result<Vec<(Vec<String>, ExprId)>> {
+    pub(super) fn assignments(&mut self) -> Result<Vec<(Vec<String>, ExprId)>> {
         let mut assignments = Vec::new();
         while assignments.is_empty() || self.take(",") {
             if self.is_next("(") {
@@ -227,10 +233,14 @@ impl Cursor<'_> {
         let columns = self.read(|parser| parser.tuple(Parser::name))?;
         self.expect("=")?;
         self.take("ROW");
-        if !self.is_next("(") || self.is_at_query() {
+        if !self.is_next("(") {
             return Err(refused(SET_USAGE));
         }
-        let values = self.list(|cursor| cursor.read(Parser::expression))?;
+        let values = if self.is_next("( SELECT") || self.is_next("( WITH") {
+            self.read(Parser::subquery_columns)?
+        } else {
+            self.list(|cursor| cursor.read(Parser::expression))?
+        };
         if values.len() != columns.len() {
             return Err(EngineError::invalid("sql-syntax", "number of columns does not match number of values"));
         }
@@ -245,7 +255,7 @@ impl Cursor<'_> {
         if self.take(word) { self.read(|parser| parser.list(Parser::relation)) } else { Ok(Vec::new()) }
     }
 
-    fn predicate_after(&mut self, word: &str) -> Result<Option<Predicate>> {
+    pub(super) fn predicate_after(&mut self, word: &str) -> Result<Option<Predicate>> {
         self.take(word).then(|| self.predicate()).transpose()
     }
 

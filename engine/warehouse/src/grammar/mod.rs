@@ -4,15 +4,19 @@
 //! The general parser lacks many of Spark's clauses, and reads many others that nothing here would follow. So each clause is read by
 //! name, and what has no branch is refused. `cursor` reads tokens, `create` and `alter` have the statements about tables, `views`
 //! those about views, `dml` those about rows, and `explain` EXPLAIN. `commands` passes PostgreSQL's other statements to sqlparser.
+//! `relations`, `columns` and `conflicts` have forms that only PostgreSQL's SQL has.
 //!
 //! Never here: what the statements do.
 
 mod alter;
+mod columns;
 mod commands;
+mod conflicts;
 mod create;
 mod cursor;
 mod dml;
 mod explain;
+mod relations;
 mod views;
 
 use std::collections::BTreeMap;
@@ -25,6 +29,7 @@ pub(super) use self::alter::Alteration;
 pub(super) use self::create::{ColumnClauses, TableClauses};
 pub(super) use self::cursor::ColumnType;
 use self::cursor::{Cursor, syntax};
+pub(super) use self::relations::{RelationCommand, RelationKind, Target, Verb};
 pub(super) use self::views::{SCHEMA_EVOLUTION, ViewClauses};
 use super::statement::{Asked, Reading, refused, unless};
 
@@ -74,6 +79,10 @@ impl Reading<'_> {
             return Ok(None);
         }
         let mut cursor = Cursor::new(self, text)?;
+        let is_postgres = self.language == Language::Postgres;
+        if is_postgres && let Some(command) = cursor.relation_command()? {
+            return Ok(Some(command));
+        }
         let verb = VERBS.into_iter().find(|verb| cursor.take(verb)).unwrap_or_default();
         if has_tree
             && verb == "CREATE"
@@ -88,6 +97,7 @@ impl Reading<'_> {
             }
             "CREATE" if cursor.take_any(&SCHEMA_WORDS) => cursor.create_schema()?,
             "CREATE" | "REPLACE" => return cursor.create_table(verb),
+            "ALTER" if is_postgres && cursor.take("MATERIALIZED VIEW") => cursor.alter_table()?,
             "ALTER" if cursor.take("TABLE") => cursor.alter_table()?,
             "ALTER" if cursor.take_any(&SCHEMA_WORDS) => cursor.alter_schema()?,
             "DROP" if cursor.take("NAMESPACE") => {

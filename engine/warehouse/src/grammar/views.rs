@@ -32,6 +32,9 @@ pub(crate) struct ViewClauses {
     pub(crate) properties: BTreeMap<String, String>,
     /// Where the search path has found tables of the query.
     pub(crate) table_schemas: TableSchemas,
+    pub(crate) is_materialized: bool,
+    /// WITH NO DATA
+    pub(crate) has_no_data: bool,
     /// ALTER VIEW makes no new one.
     pub(crate) must_exist: bool,
 }
@@ -43,8 +46,14 @@ impl Cursor<'_> {
         let replaces = self.take_any(&["OR REPLACE", "OR ALTER"]);
         let is_global = !self.take_any(&["LOCAL", "TRANSIENT"]) && self.take("GLOBAL");
         let is_temporary = self.take_any(&["TEMPORARY", "TEMP"]);
-        if self.is_next("MATERIALIZED VIEW") {
+        let is_materialized = self.is_next("MATERIALIZED VIEW") && self.take("MATERIALIZED");
+        if is_materialized && self.reading.language != Language::Postgres {
             return Err(refused(MATERIALIZED));
+        }
+        if is_materialized && (replaces || is_temporary) {
+            return Err(refused(
+                "a materialized view takes neither OR REPLACE nor TEMPORARY: DROP the older one first",
+            ));
         }
         if !self.take_any(&["VIEW", "SECURE VIEW"]) {
             self.parser()?.reset(start);
@@ -56,7 +65,12 @@ impl Cursor<'_> {
             GLOBAL.clone_into(&mut name.schema);
         }
         let definition = self.text.trim().trim_end_matches(';').to_owned();
-        let mut clauses = ViewClauses { definition, name_span: name_start..self.offset()?, ..ViewClauses::default() };
+        let mut clauses = ViewClauses {
+            definition,
+            name_span: name_start..self.offset()?,
+            is_materialized,
+            ..ViewClauses::default()
+        };
         let otherwise = unless(stays || self.take("IF NOT EXISTS"));
         let otherwise = if replaces { Otherwise::Replace } else { otherwise };
         let columns_start = self.parser()?.mark();
@@ -73,7 +87,7 @@ impl Cursor<'_> {
         } else {
             self.view_clauses(&mut clauses)?;
             clauses.query_start = self.offset()?;
-            self.query()?
+            if is_materialized { self.materialized_query(&mut clauses)? } else { self.query()? }
         };
         Ok(Some(Asked::NewView { name, query, clauses: Box::new(clauses), otherwise, is_temporary }))
     }

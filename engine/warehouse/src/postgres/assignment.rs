@@ -83,6 +83,15 @@ pub(crate) fn typed(tree: &mut Tree, value: ExprId, column: &Field) -> ExprId {
     }
 }
 
+/// A value of the type `from` in that of its column. The writer fits structs and maps.
+pub(crate) fn cast_to_column(tree: &mut Tree, value: ExprId, from: &DataType, column: &Field) -> ExprId {
+    let is_stored = from == column.data_type() && column.metadata().is_empty();
+    match column_type(column).filter(|_| !is_stored && !has_fields(column.data_type())) {
+        Some(data_type) => tree.new_expr(Expr::Cast { value, data_type, is_try: false }),
+        None => value,
+    }
+}
+
 /// What DEFAULT stands for.
 ///
 /// # Errors

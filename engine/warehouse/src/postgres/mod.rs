@@ -1,13 +1,16 @@
 //! What statements in PostgreSQL's language need beyond the resolver. Edge.
 //!
 //! `search_path` finds tables without a schema, `parameters` describes and binds `$1` and so on, `assignment` gives values the types
-//! of their columns, and `columns` keeps the types that Delta tables lack.
+//! of their columns, and `columns` keeps the types that Delta tables lack. `relations` runs DROP, ANALYZE and REFRESH, and `like`
+//! copies columns.
 //!
 //! Never here: the grammar, and the meaning of expressions.
 
 pub(crate) mod assignment;
 pub(crate) mod columns;
+mod like;
 pub(crate) mod parameters;
+mod relations;
 pub(crate) mod search_path;
 
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use lake_job::TableName;
 use lake_syntax::{self as ast, Plan, PlanId, Tree};
 
 use crate::query::Query;
-use crate::session::Session;
+use crate::session::{Session, in_names};
 use crate::statement::{Asked, PUBLIC};
 use crate::transaction::Sight;
 
@@ -29,6 +29,13 @@ impl Session {
             // Only a name that was written without a schema changes.
             asked = self.parse(text, &schema)?;
         }
+        if let Asked::Relations(command) = &mut asked {
+            for target in command.targets.iter_mut().filter(|target| !target.has_schema) {
+                if let Some(schema) = self.find_schema(&target.name.table, path).await? {
+                    target.name.schema = in_names(&schema).to_owned();
+                }
+            }
+        }
         let tables = asked.outline().map(|query| unqualified(&query)).unwrap_or_default();
         let mut found = BTreeMap::new();
         for (_, table) in &tables {
@@ -41,6 +48,12 @@ impl Session {
             && let Some(tree) = asked.tree_mut()
         {
             set_schemas(tree, &tables, &schemas);
+        }
+        if let Asked::NewTable { clauses, .. } = &mut asked
+            && let Some(model) = &mut clauses.like
+            && let Some(schema) = schemas.get(&model.table)
+        {
+            in_names(schema).clone_into(&mut model.schema);
         }
         if let Asked::NewView { clauses, .. } = &mut asked {
             clauses.table_schemas = schemas;

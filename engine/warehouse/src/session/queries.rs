@@ -29,7 +29,7 @@ impl Session {
     pub(crate) async fn plan_statement(&self, asked: &Asked, query: &Query) -> Result<Planned> {
         if let (Asked::MoreRows { insert, .. }, Query::Tree(query)) = (asked, query)
             && (self.language == Language::Postgres || depends_on_table(query))
-            && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &insert.table).await?
+            && let Some(table) = self.sight().await?.target(&self.warehouse.tables, &insert.table).await?
         {
             Box::pin(self.permit(asked)).await?;
             let fitted = match self.language {

@@ -1,0 +1,40 @@
+//! `CREATE TABLE t (LIKE model INCLUDING …)`. Edge: it opens the model.
+
+use lake_engine_base::Result;
+use lake_engine_delta::char_type::CHAR_TYPE;
+use lake_engine_delta::constraints::CONSTRAINT;
+use lake_engine_delta::definition::{COMMENT, DEFAULT, GENERATED, TableDefinition};
+
+use crate::altering::not_null_key;
+use crate::grammar::TableClauses;
+use crate::session::Session;
+use crate::transaction::Sight;
+
+impl Session {
+    /// Gives the columns of a new table what those of its model have besides their types. A view has nothing more.
+    pub(crate) async fn copy_columns(
+        &self,
+        sight: &Sight,
+        clauses: &TableClauses,
+        definition: &mut TableDefinition,
+    ) -> Result<()> {
+        let (Some(name), Some(included)) = (&clauses.like, &clauses.included) else { return Ok(()) };
+        let Some(model) = sight.target(&self.warehouse.tables, name).await? else { return Ok(()) };
+        let optional = [("COMMENTS", COMMENT), ("DEFAULTS", DEFAULT), ("GENERATED", GENERATED)];
+        let keys = optional.into_iter().filter(|(option, _)| included.contains(option)).map(|(_, key)| key);
+        let keys: Vec<&str> = keys.chain([CHAR_TYPE]).collect();
+        for field in sight.objects.described(name, &model.definition()?.schema()?.into()).fields() {
+            let path = std::slice::from_ref(field.name());
+            let is_required = !field.is_nullable() || model.properties().contains_key(&not_null_key(path));
+            definition.set_nullable(path, !is_required)?;
+            for key in &keys {
+                definition.set_column_metadata(path, key, field.metadata().get(*key).map(String::as_str))?;
+            }
+        }
+        if included.contains("CONSTRAINTS") {
+            let constraints = model.properties().iter().filter(|(key, _)| key.starts_with(CONSTRAINT));
+            definition.properties.extend(constraints.map(|(key, condition)| (key.clone(), condition.clone())));
+        }
+        Ok(())
+    }
+}

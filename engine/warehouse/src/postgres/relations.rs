@@ -1,0 +1,162 @@
+//! DROP of several tables or views and of those that depend on them, ANALYZE and REFRESH. Edge.
+
+use std::collections::BTreeMap;
+
+use lake_engine_base::Result;
+use lake_engine_tables::catalog::{Edit, Otherwise, Right, Scope};
+use lake_job::TableName;
+
+use crate::commands::done;
+use crate::file_tables::FileStorage;
+use crate::grammar::{RelationCommand, RelationKind, Target, Verb};
+use crate::session::Session;
+use crate::statement::refused;
+use crate::transaction::Sight;
+use crate::{Answer, dependents, materialized};
+
+/// What a name means.
+#[derive(Debug, Clone, Copy)]
+struct Relation {
+    kind: RelationKind,
+    is_temporary: bool,
+}
+
+/// What one statement drops. A temporary view may have the name of a table.
+type Dropped = BTreeMap<(TableName, bool), RelationKind>;
+
+impl Session {
+    pub(crate) async fn run_relation_command(&self, command: &RelationCommand) -> Result<Answer> {
+        let RelationCommand { verb, targets } = command;
+        let sight = self.sight().await?;
+        match (*verb, targets.as_slice()) {
+            (Verb::Refresh { has_data }, [target]) => Box::pin(self.refresh_materialized(&target.name, has_data)).await,
+            // Each commit has the statistics of its files.
+            (Verb::Analyze | Verb::Refresh { .. }, _) => {
+                for Target { name, .. } in targets {
+                    if self.find_relation(&sight, name).await?.is_none() {
+                        return Err(self.no_table(name).await);
+                    }
+                }
+                Ok(done("ANALYZE"))
+            }
+            (Verb::Drop { kind, otherwise, is_cascade }, _) => {
+                let mut dropped = Box::pin(self.find_dropped(&sight, targets, kind, otherwise)).await?;
+                let cascaded = if is_cascade { self.add_dependents(&sight, &mut dropped) } else { Vec::new() };
+                Box::pin(self.drop_all(&sight, &dropped)).await?;
+                if !cascaded.is_empty() {
+                    *self.warning.lock() = Some(format!("drop cascades to {}", dependents::listed(cascaded)));
+                }
+                Ok(done(&format!("DROP {}", kind.keyword())))
+            }
+        }
+    }
+
+    async fn find_relation(&self, sight: &Sight, name: &TableName) -> Result<Option<Relation>> {
+        let (own, objects) = (self.own(), &sight.objects);
+        let (kind, is_temporary) = if own.tables.contains_key(name) {
+            (RelationKind::Table, true)
+        } else if own.views.contains_key(name) {
+            (RelationKind::View, true)
+        } else if objects.location(name).is_some() || sight.open(&self.warehouse.tables, name).await?.is_some() {
+            let is_materialized = materialized::find(objects, name).is_some();
+            (if is_materialized { RelationKind::MaterializedView } else { RelationKind::Table }, false)
+        } else if FileStorage::find(objects, name).is_some() {
+            (RelationKind::Table, false)
+        } else if objects.views.contains_key(name) {
+            (RelationKind::View, false)
+        } else {
+            return Ok(None);
+        };
+        Ok(Some(Relation { kind, is_temporary }))
+    }
+
+    async fn find_dropped(
+        &self,
+        sight: &Sight,
+        targets: &[Target],
+        wanted: RelationKind,
+        otherwise: Otherwise,
+    ) -> Result<Dropped> {
+        let mut dropped = Dropped::new();
+        for Target { name, .. } in targets {
+            // A table that a job has made may hide a view.
+            let has_view = sight.objects.views.contains_key(name) && FileStorage::find(&sight.objects, name).is_none();
+            match self.find_relation(sight, name).await? {
+                Some(Relation { kind, is_temporary }) if kind == wanted => {
+                    dropped.insert((name.clone(), is_temporary), kind)
+                }
+                Some(_) if wanted == RelationKind::View && has_view => dropped.insert((name.clone(), false), wanted),
+                // Scripts drop both a view and a table of a name, not knowing which it is.
+                Some(_) if wanted == RelationKind::View && otherwise == Otherwise::Leave => None,
+                Some(Relation { kind, .. }) => {
+                    let keyword = kind.keyword();
+                    return Err(refused(&format!(
+                        "{name} is a {}: write DROP {keyword} [42809]",
+                        keyword.to_lowercase()
+                    )));
+                }
+                None if otherwise == Otherwise::Leave => None,
+                None => return Err(self.no_table(name).await),
+            };
+        }
+        Ok(dropped)
+    }
+
+    /// Adds the views that read what is dropped, and those that read them. Gives their names.
+    fn add_dependents(&self, sight: &Sight, dropped: &mut Dropped) -> Vec<String> {
+        let (own, objects) = (self.own(), &sight.objects);
+        let materialized: Vec<_> = materialized::all(objects).collect();
+        let stored = objects.views.iter().map(|(name, view)| (name, view, RelationKind::View, false));
+        let views: Vec<_> = stored
+            .chain(materialized.iter().map(|(name, view)| (*name, view, RelationKind::MaterializedView, false)))
+            .chain(own.views.iter().map(|(name, view)| (name, view, RelationKind::View, true)))
+            .collect();
+        let (mut pending, mut added): (Vec<_>, _) = (dropped.keys().cloned().collect(), Vec::new());
+        while let Some((read, is_read_temporary)) = pending.pop() {
+            for (name, view, kind, is_temporary) in &views {
+                let key = ((*name).clone(), *is_temporary);
+                if (*is_temporary || !is_read_temporary)
+                    && !dropped.contains_key(&key)
+                    && dependents::reads(view, &read)
+                {
+                    added.push(format!("{} {name}", kind.keyword().to_lowercase()));
+                    dropped.insert(key.clone(), *kind);
+                    pending.push(key);
+                }
+            }
+        }
+        added
+    }
+
+    /// Takes all names in one change of the catalogue, or none.
+    async fn drop_all(&self, sight: &Sight, dropped: &Dropped) -> Result<()> {
+        let (mut edits, mut folders, objects) = (Vec::new(), Vec::new(), &sight.objects);
+        for ((name, _), kind) in dropped.iter().filter(|((_, is_temporary), _)| !is_temporary) {
+            objects.grants.check(&self.user, Right::Own, &Scope::Table(name.clone()))?;
+            let (edit, folder) = if *kind == RelationKind::View || FileStorage::find(objects, name).is_some() {
+                (Edit::DropView { name: name.clone(), otherwise: Otherwise::Leave }, self.folder_of_files(sight, name)?)
+            } else {
+                self.dropped(sight, name).await?
+            };
+            edits.push(edit);
+            folders.extend(folder);
+        }
+        if !edits.is_empty() {
+            // In a transaction a mistake is found now, and not at its end.
+            let left = objects.after_all(&edits)?;
+            let has_tables = edits.iter().any(|edit| matches!(edit, Edit::DropTable { .. }));
+            Box::pin(self.edit_all(edits)).await?;
+            let mut stored = dropped.keys().filter(|(_, is_temporary)| !is_temporary);
+            *self.warning.lock() = stored.find_map(|(name, _)| dependents::readers_warning(&left, name));
+            self.warehouse.forget_names().await;
+            Box::pin(self.remove_folders(&folders)).await?;
+            if has_tables && !self.is_in_transaction() {
+                Box::pin(self.remove_dropped()).await;
+            }
+        }
+        let stays = |name: &TableName, kind| dropped.get(&(name.clone(), true)) != Some(&kind);
+        self.tables.lock().retain(|name, _| stays(name, RelationKind::Table));
+        self.views.lock().retain(|name, _| stays(name, RelationKind::View));
+        Ok(())
+    }
+}
