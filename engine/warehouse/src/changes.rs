@@ -11,7 +11,7 @@ mod version1;
 
 use std::collections::BTreeSet;
 
-use arrow::datatypes::{DataType, Fields};
+use arrow::datatypes::{DataType, Field, Fields};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
@@ -177,7 +177,8 @@ impl RowChange {
         for field in table_fields(table).iter().filter(|_| self.has_values()) {
             let mut values: Vec<ExprId> = rows.iter_mut().filter_map(Iterator::next).collect();
             if self.language == Language::Postgres {
-                values = values.into_iter().map(|value| typed(&mut tree, value, field)).collect();
+                items.extend(assigned_alone(&mut tree, &conditions, values, field));
+                continue;
             }
             if self.value_count(field.data_type(), mode) > 1 {
                 for (index, value) in values.into_iter().enumerate() {
@@ -304,6 +305,19 @@ fn chosen(tree: &mut Tree, conditions: &[ExprId], values: Vec<ExprId>, name: &st
     let branches = conditions.iter().copied().zip(values).collect();
     let value = tree.new_expr(Expr::Case { operand: None, branches, otherwise: None });
     tree.aliased(value, name)
+}
+
+/// An item for each clause in PostgreSQL's language, which has its value where that clause applies, and else NULL.
+fn assigned_alone(tree: &mut Tree, conditions: &[ExprId], values: Vec<ExprId>, column: &Field) -> Vec<ExprId> {
+    let (null, mut items) = (tree.constant(Literal::Null), Vec::with_capacity(values.len()));
+    for (index, value) in values.into_iter().enumerate() {
+        let (is_null, name) =
+            (tree[value] == Expr::Literal(Literal::Null), format!("{} of clause {index}", column.name()));
+        let value = typed(tree, value, column);
+        let alone = std::iter::repeat_n(null, index).chain([value]).collect();
+        items.push(if is_null { tree.aliased(value, &name) } else { chosen(tree, conditions, alone, &name) });
+    }
+    items
 }
 
 fn outcome(action: &RowAction) -> Outcome {

@@ -29,6 +29,7 @@ use lake_proto::v1::RowChanges;
 use super::byte_texts::stored;
 use super::changes::{NUMBERED, RowChange, Upsert, When};
 use super::char_types::fit_lengths;
+use super::mistakes;
 use super::names::Names;
 use super::postgres::assignment;
 use super::postgres::columns::table_fields;
@@ -106,8 +107,7 @@ impl Found {
         let planned = match planned {
             // A name may also be a unit of time, or a column that only the other side has, which is NULL.
             Err(error) if qualified.is_some() => Box::pin(plan(context, &names, &query)).await.map_err(|_| error)?,
-            // The place of a row is the first column outside the aggregate.
-            Err(error) if [FILE, "GROUP BY"].iter().all(|part| error.to_string().contains(part)) => {
+            Err(error) if is_ungrouped(&error.to_string()) => {
                 return Err(refused("a statement changes each row by itself: put the aggregate into a subquery"));
             }
             planned => planned?,
@@ -227,6 +227,11 @@ fn decisions(plan: LogicalPlan, fields: &Fields, change: &RowChange, language: L
         decided = decided.window([number])?.filter(file.clone().is_null().or(ident(MATCH_NUMBER).eq(lit(1_u64))))?;
     }
     Ok(decided.project(columns)?.build()?)
+}
+
+/// Whether a message is about a column outside an aggregate that the client has not written: the place of a row, or a value that stays.
+fn is_ungrouped(message: &str) -> bool {
+    message.contains("' must be in GROUP BY") && (message.contains(FILE) || mistakes::place(message).is_none())
 }
 
 /// The conditions of the clauses are computed for each column anew, so they must give the same answer each time.

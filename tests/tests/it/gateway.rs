@@ -179,7 +179,7 @@ fn psql_lists_describes_and_reads_the_tables() -> Result<()> {
     for query in
         ["select pg_get_viewdef('gold.few'::regclass)", "select definition from pg_views where viewname = 'few'"]
     {
-        assert!(rows(&[query])?.contains("FROM gold.buckets WHERE bucket < 3"), "{query}");
+        assert!(rows(&[query])?.contains("select bucket from gold.buckets where bucket < 3"), "{query}");
     }
 
     let schema = rows(&["set search_path to gold", "select current_schema()"])?;

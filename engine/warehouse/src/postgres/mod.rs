@@ -69,9 +69,9 @@ impl Session {
     ) -> Result<Prepared> {
         let ParsedStatement { asked, text } = statement;
         let mut asked = Box::pin(self.find_tables(asked, &text, search_path)).await?;
-        let count = parameters::declare(&mut asked, declared)?;
+        let written = parameters::declare(&mut asked, declared)?;
         let mut prepared = Box::pin(self.prepare_asked(asked, &text)).await?;
-        prepared.parameters = parameters::with_declared(&prepared.parameters, count, declared);
+        prepared.parameters = parameters::with_declared(&prepared.parameters, &written, declared);
         Ok(prepared)
     }
 }

@@ -27,18 +27,19 @@ use crate::statement::{Asked, refused};
 /// What PostgreSQL calls a column that is a parameter.
 const UNNAMED: &str = "?column?";
 
-/// Casts each parameter to the type that its client has declared; the number of parameters.
+/// Casts each parameter to the type that its client has declared. Gives for each the type that the statement casts it to.
 ///
 /// # Errors
 /// `invalid-job` for a parameter that has a name, and for one in a view.
-pub(super) fn declare(asked: &mut Asked, declared: &[Option<Type>]) -> Result<usize> {
+pub(super) fn declare(asked: &mut Asked, declared: &[Option<Type>]) -> Result<Vec<Option<Type>>> {
     let found = find(asked)?;
-    let Some(last) = found.iter().map(|(_, at)| *at).max() else { return Ok(0) };
+    let Some(last) = found.iter().map(|(_, at)| *at).max() else { return Ok(Vec::new()) };
     if matches!(asked, Asked::NewView { .. }) {
         return Err(refused("a view has no parameters: write their values into its query"));
     }
+    let written = written_types(asked, last + 1);
     keep_names(asked);
-    let Some(tree) = asked.tree_mut() else { return Ok(0) };
+    let Some(tree) = asked.tree_mut() else { return Ok(Vec::new()) };
     for (id, at) in found {
         if let Some(Some(declared)) = declared.get(at)
             && !is_untyped(declared)
@@ -46,7 +47,7 @@ pub(super) fn declare(asked: &mut Asked, declared: &[Option<Type>]) -> Result<us
             cast_in_place(tree, id, type_syntax(declared));
         }
     }
-    Ok(last + 1)
+    Ok(written)
 }
 
 /// The types of the placeholders of a plan, in their order. The first use of one decides.
@@ -70,17 +71,18 @@ pub(crate) fn inferred(plan: &LogicalPlan) -> Result<Vec<Option<DataType>>> {
     Ok(types)
 }
 
-/// The types of all `count` parameters. One that is declared as a string has none.
+/// The types of all parameters. One that is declared as a string has none. `written` has those of their casts, which count where the
+/// plan has lost a parameter.
 pub(super) fn with_declared(
     inferred: &[Option<DataType>],
-    count: usize,
+    written: &[Option<Type>],
     declared: &[Option<Type>],
 ) -> Vec<Option<DataType>> {
     let type_at = |at: usize| match declared.get(at).and_then(Option::as_ref).filter(|kind| **kind != Type::Unknown) {
         Some(declared) => (!is_untyped(declared)).then(|| arrow_type(declared)),
-        None => inferred.get(at).cloned().flatten(),
+        None => inferred.get(at).cloned().flatten().or_else(|| written.get(at)?.as_ref().map(arrow_type)),
     };
-    (0..count).map(type_at).collect()
+    (0..written.len()).map(type_at).collect()
 }
 
 /// The statement with these values in the place of its parameters, which have these `types`.
@@ -165,6 +167,21 @@ fn find(asked: &Asked) -> Result<Vec<(ExprId, usize)>> {
     Ok(found)
 }
 
+fn written_types(asked: &Asked, count: usize) -> Vec<Option<Type>> {
+    let mut types = vec![None; count];
+    let Some(query) = asked.outline() else { return types };
+    for node in query.tree.descendants(query.root) {
+        if let NodeId::Expr(id) = node
+            && let ast::Expr::Cast { value, data_type: ast::DataType::Named(named), .. } = &query.tree[id]
+            && let ast::Expr::Parameter(name) = &query.tree[*value]
+            && let Some(slot @ None) = position(name).and_then(|at| types.get_mut(at))
+        {
+            *slot = Type::from_name(&named.name);
+        }
+    }
+    types
+}
+
 /// Names each column that is a bare parameter, because a cast around it would give it the name of its type.
 fn keep_names(asked: &mut Asked) {
     let Some(query) = asked.outline() else { return };
@@ -208,6 +225,8 @@ fn holds(before: &DataType, after: &DataType) -> bool {
         (DataType::Decimal128(precision, scale), DataType::Decimal128(digits, places)) => {
             scale == places && precision >= digits
         }
+        // A parameter that nothing gives a type is a string.
+        (DataType::Null, _) if after.is_string() => true,
         _ => before == after || pg_type(before).is_some_and(|kind| Some(kind) == pg_type(after)),
     }
 }

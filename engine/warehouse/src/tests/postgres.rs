@@ -49,6 +49,22 @@ async fn each_clause_of_a_change_assigns_its_own_values() {
 }
 
 #[tokio::test]
+async fn a_merge_leaves_out_timestamps_with_and_without_a_zone() {
+    let client = client(Language::Postgres).await;
+    client.run("CREATE TABLE t (id int, local timestamp, instant timestamptz)").await;
+    let merge = "MERGE INTO t USING (SELECT 1 AS k) AS s ON id = k WHEN NOT MATCHED THEN INSERT (id) VALUES (k)";
+    assert_eq!(client.run(merge).await, ["MERGE 1"]);
+}
+
+#[tokio::test]
+async fn a_parameter_without_a_type_is_a_string_and_one_that_is_not_used_has_that_of_its_cast() {
+    let client = client(Language::Postgres).await;
+    let query = client.prepare_with("WITH w AS (SELECT $2::int) SELECT $1", &[], &[]).await;
+    assert_eq!(query.parameters().last(), Some(&Some(DataType::Int32)));
+    assert_eq!(client.run_with(&query, &["a", "1"]).await.unwrap(), ["a"]);
+}
+
+#[tokio::test]
 async fn a_string_that_is_too_long_for_its_column_is_refused() {
     let client = client(Language::Postgres).await;
     client.run("CREATE TABLE t (a varchar(2), b char(3))").await;
