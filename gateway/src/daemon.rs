@@ -140,7 +140,7 @@ impl Gateway {
         let catalog = Catalog { warehouse: warehouse.clone(), users: config.users.clone().map(Users::of) };
         let shared = Arc::new(Shared {
             warehouse: warehouse.clone(),
-            fixed: Fixed::load()?,
+            fixed: Fixed::load(address.port())?,
             users,
             cancels: Arc::new(Cancels::default()),
             places,
@@ -251,18 +251,17 @@ fn log_end(ended: Result<io::Result<()>, JoinError>) {
     }
 }
 
-/// Serves one client until it leaves or the gateway stops.
+/// Serves one client until it leaves, another one ends it, or the gateway stops.
 async fn serve(socket: TcpStream, slot: Slot, tls: Option<TlsAcceptor>, shared: Arc<Shared>) -> io::Result<()> {
     let Some(arrived) = shared.stopping.run_until_cancelled(first_byte(&socket)).await else { return Ok(()) };
     arrived?;
     let watched = again(&socket)?;
-    let stopping = shared.stopping.clone();
     let door = Arc::new(Door::new(shared, move || slot.handle().set_logged_in()));
     let mut client = Box::pin(serve_socket(socket, tls, door.clone()));
     let has_left = tokio::select! {
         ended = &mut client => return ended,
         () = left(&watched) => true,
-        () = stopping.cancelled() => false,
+        () = door.interrupts.ended() => false,
     };
     // Nobody waits for a statement any more. The protocol would notice only when it sends the answer.
     door.interrupts.end();

@@ -115,6 +115,11 @@ impl Value {
         self.write(settings, &mut out).map(|()| out)
     }
 
+    /// Appends the form that a date or time has in JSON, without quotes.
+    pub fn write_iso(&self, zone: datetime::Zone, out: &mut String) {
+        datetime::write_iso(self, zone, out);
+    }
+
     /// Appends the text form.
     pub fn write(&self, settings: &Settings, out: &mut String) -> Result<()> {
         match self {

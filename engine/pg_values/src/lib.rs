@@ -19,6 +19,7 @@ mod sql_forms;
 mod strings;
 mod types;
 mod value;
+mod zone_names;
 
 pub use self::cast::{Coercion, cast, coercion};
 pub use self::datetime::{Interval, Zone};
@@ -30,3 +31,4 @@ pub use self::registry::{all_functions, functions_named};
 pub use self::signature::{Parameter, Signature};
 pub use self::types::{Modifier, ObjectKind, Type};
 pub use self::value::Value;
+pub use self::zone_names::{ZoneOffset, zone_name, zone_offsets};

@@ -54,9 +54,12 @@ pub(super) fn reads(view: &View, name: &TableName) -> bool {
     if !view.definition.to_lowercase().contains(&name.table.to_lowercase()) {
         return false;
     }
-    let Ok((query, _)) = stored_query(view) else {
-        return false;
-    };
+    read_names(view).is_some_and(|names| names.contains(name))
+}
+
+/// What the query of a view names; `None` when it cannot be read.
+pub(super) fn read_names(view: &View) -> Option<Vec<TableName>> {
+    let (query, _) = stored_query(view).ok()?;
     let reading = Reading { language: view.language, schema: default_schema(view) };
-    query.tables().iter().any(|table| reading.table(&table.name).is_ok_and(|read| read == *name))
+    Some(query.tables().iter().filter_map(|table| reading.table(&table.name).ok()).collect())
 }

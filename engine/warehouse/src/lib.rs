@@ -102,6 +102,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 pub use lake_engine_functions::{show_intervals, with_calendar_intervals};
 pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::overflow::ADDEND;
+use lake_engine_tables::catalog::View;
 pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User, table_url};
 use lake_job::{Language, StorageProfile, TableName};
 use lake_proto::Fault;
@@ -208,15 +209,25 @@ impl Entry {
     /// The query of a view or a materialized view; `None` for a table.
     pub fn query(&self) -> Option<String> {
         let text = self.columns.metadata().get(DEFINITION)?;
-        // Its language is not known otherwise. What only one of two can read has the same parts in the other.
-        let languages: &[Language] = match self.columns.metadata().contains_key(view::TABLE_SCHEMAS) {
-            true => &[Language::Postgres],
-            false => &[Language::DataFusion, Language::Spark],
-        };
-        match languages.iter().find_map(|language| view::parse(*language, text).ok()) {
+        match self.languages().iter().find_map(|language| view::parse(*language, text).ok()) {
             Some((Query::Version1(query), _)) => Some(query.to_string()),
             Some((Query::Tree(_), clauses)) => text.get(clauses.query_start..).map(str::to_owned),
             None => Some(text.clone()),
+        }
+    }
+
+    /// The tables and views that the query of a view names; none for a table.
+    pub fn reads(&self) -> Vec<TableName> {
+        let Some(text) = self.columns.metadata().get(DEFINITION) else { return Vec::new() };
+        let view = |language| View { definition: text.clone(), language, columns: self.columns.clone(), comment: None };
+        self.languages().iter().find_map(|language| dependents::read_names(&view(*language))).unwrap_or_default()
+    }
+
+    /// Those that a view may be in. What only one of two can read has the same parts in the other.
+    fn languages(&self) -> &'static [Language] {
+        match self.columns.metadata().contains_key(view::TABLE_SCHEMAS) {
+            true => &[Language::Postgres],
+            false => &[Language::DataFusion, Language::Spark],
         }
     }
 

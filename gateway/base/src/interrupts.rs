@@ -64,6 +64,11 @@ impl Interrupts {
         self.ending.cancel();
     }
 
+    /// Waits until the connection is to end.
+    pub async fn ended(&self) {
+        self.ending.cancelled().await;
+    }
+
     pub fn is_running(&self) -> bool {
         self.running.lock().is_some()
     }

@@ -3,12 +3,14 @@
 //! A variable that means something here has rules. Others that clients set as a matter of course, and that could mean nothing
 //! over tables of files, keep any value. So do those of applications, whose names have a dot. Other names are refused.
 
+mod zone;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use arrow::array::timezone::Tz;
 use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::problem::Problem;
+use lake_pg_values::Zone;
 
 /// The version that clients are shown: they choose their statements by it.
 pub(crate) const VERSION: &str = concat!("15.0 (Lake ", env!("CARGO_PKG_VERSION"), ")");
@@ -33,6 +35,8 @@ enum Rule {
     Zone,
     Names,
     DateStyle,
+    /// The name of a locale that writes numbers and dates as these languages do.
+    Locale(&'static [&'static str]),
 }
 
 struct Variable {
@@ -43,6 +47,10 @@ struct Variable {
     is_reported: bool,
 }
 
+const ON: &[&str] = &["on", "true", "1", "yes"];
+const OFF: &[&str] = &["off", "false", "0", "no"];
+/// The words of `DateStyle` that mean its default.
+const MONTH_FIRST: [&str; 5] = ["iso", "mdy", "us", "noneuro", "noneuropean"];
 const LEVELS: &[&str] = &["serializable", "repeatable read", "read committed", "read uncommitted"];
 const MESSAGES: &[&str] =
     &["debug5", "debug4", "debug3", "debug2", "debug1", "debug", "log", "info", "notice", "warning", "error"];
@@ -57,6 +65,7 @@ const fn reported(name: &'static str, default: &'static str, rule: Rule) -> Vari
 
 static VARIABLES: &[Variable] = &[
     reported("application_name", "", Rule::Free),
+    variable("array_nulls", "on", Rule::Only(ON)),
     variable("backslash_quote", "safe_encoding", Rule::Free),
     variable("bytea_output", "hex", Rule::Only(&["hex"])),
     variable("check_function_bodies", "on", Rule::Switch),
@@ -74,7 +83,8 @@ static VARIABLES: &[Variable] = &[
     variable("enable_nestloop", "on", Rule::Switch),
     variable("enable_seqscan", "on", Rule::Switch),
     variable("escape_string_warning", "on", Rule::Switch),
-    variable("extra_float_digits", "1", Rule::Whole(-15, 3)),
+    // Each of these means the fewest digits that give the number back.
+    variable("extra_float_digits", "1", Rule::Whole(1, 3)),
     variable("from_collapse_limit", "8", Rule::Whole(1, 2_147_483_647)),
     variable("geqo", "on", Rule::Switch),
     variable("idle_in_transaction_session_timeout", "0", Rule::Milliseconds),
@@ -88,15 +98,15 @@ static VARIABLES: &[Variable] = &[
     variable("lc_collate", "C", Rule::Fixed),
     variable("lc_ctype", "C", Rule::Fixed),
     variable("lc_messages", "C", Rule::Free),
-    variable("lc_monetary", "C", Rule::Free),
-    variable("lc_numeric", "C", Rule::Free),
-    variable("lc_time", "C", Rule::Free),
+    variable("lc_monetary", "C", Rule::Locale(&["c", "posix"])),
+    variable("lc_numeric", "C", Rule::Locale(&["c", "posix", "en_us"])),
+    variable("lc_time", "C", Rule::Locale(&["c", "posix", "en_us"])),
     variable("lock_timeout", "0", Rule::Milliseconds),
     variable("max_identifier_length", "63", Rule::Fixed),
     variable("max_index_keys", "32", Rule::Fixed),
     variable("max_parallel_workers_per_gather", "2", Rule::Whole(0, 1024)),
     variable("plan_cache_mode", "auto", Rule::Free),
-    variable("quote_all_identifiers", "off", Rule::Switch),
+    variable("quote_all_identifiers", "off", Rule::Only(OFF)),
     variable("random_page_cost", "4", Rule::Free),
     variable("role", "none", Rule::Only(&["none"])),
     variable("row_security", "on", Rule::Switch),
@@ -105,13 +115,15 @@ static VARIABLES: &[Variable] = &[
     reported("server_version", VERSION, Rule::Fixed),
     variable("server_version_num", "150000", Rule::Fixed),
     reported("session_authorization", "", Rule::Fixed),
-    reported("standard_conforming_strings", "on", Rule::Only(&["on", "true", "1", "yes"])),
+    reported("standard_conforming_strings", "on", Rule::Only(ON)),
     variable("statement_timeout", "0", Rule::Milliseconds),
+    variable("synchronize_seqscans", "on", Rule::Switch),
     variable("synchronous_commit", "on", Rule::Free),
     reported("TimeZone", "UTC", Rule::Zone),
     variable("transaction_deferrable", "off", Rule::Switch),
     variable("transaction_isolation", "read committed", Rule::OneOf(LEVELS)),
     variable("transaction_read_only", "off", Rule::Switch),
+    variable("transform_null_equals", "off", Rule::Only(OFF)),
     variable("work_mem", "4MB", Rule::Free),
     variable("xmloption", "content", Rule::Free),
 ];
@@ -222,9 +234,10 @@ impl Variables {
     ///
     /// # Errors
     /// Never: the value was checked when it was set.
-    pub fn time_zone(&self) -> Result<(String, Tz), Problem> {
+    pub fn time_zone(&self) -> Result<(String, Zone), Problem> {
         let (name, value) = self.show("timezone")?;
-        zone(&value).map(|zone| (zone.name, zone.zone)).ok_or_else(|| invalid(name, &value))
+        let zone = zone::parse(&value).and_then(|zone| Some((zone.name.clone(), Zone::from_setting(&zone.name).ok()?)));
+        zone.ok_or_else(|| invalid(name, &value))
     }
 
     /// The schemas in which names without one are looked up.
@@ -311,24 +324,19 @@ fn checked(variable: &Variable, values: &[String]) -> Result<String, Problem> {
             let millis = milliseconds(&lower);
             millis.map(shown_time).ok_or_else(|| invalid().with_hint("expected a time such as 1500, 30s or 5min"))
         }
-        Rule::Zone => match zone(&value) {
+        Rule::Zone => match zone::parse(&value) {
             Some(zone) => Ok(zone.shown),
-            None => Err(invalid().with_hint("write the name of a zone, such as Europe/Vienna")),
+            None => Err(invalid().with_hint("write the name of a zone, such as Europe/Vienna, or hours east of UTC")),
         },
         Rule::Names => Ok(values.iter().map(|name| quoted(name)).collect::<Vec<_>>().join(", ")),
-        Rule::DateStyle => {
-            let mut order = "MDY";
-            for part in lower.split(',').map(str::trim) {
-                match part {
-                    "iso" => {}
-                    "mdy" | "us" => order = "MDY",
-                    "dmy" | "european" => order = "DMY",
-                    "ymd" => order = "YMD",
-                    _ => return Err(invalid().with_hint("this gateway writes dates in the style ISO only")),
-                }
-            }
-            Ok(format!("ISO, {order}"))
+        Rule::DateStyle if lower.split(',').all(|part| MONTH_FIRST.contains(&part.trim())) => {
+            Ok(variable.default.to_owned())
         }
+        Rule::DateStyle => {
+            Err(invalid().with_hint("this gateway has ISO, MDY only: use to_char and to_date for others"))
+        }
+        Rule::Locale(known) if known.iter().any(|known| lower.split('.').next() == Some(known)) => Ok(value),
+        Rule::Locale(_) => Err(invalid().with_hint("this gateway has the locale C only")),
     }
 }
 
@@ -351,60 +359,6 @@ fn shown_time(millis: u64) -> String {
         Some((unit, factor)) if millis > 0 => format!("{}{unit}", millis / factor),
         _ => "0".to_owned(),
     }
-}
-
-/// A time zone.
-struct Zone {
-    /// As SHOW has it.
-    shown: String,
-    /// As the engine knows it.
-    name: String,
-    zone: Tz,
-}
-
-/// The zone of a name. Offsets count to the east when they are numbers of hours, and to the west behind `GMT`, as in POSIX.
-fn zone(name: &str) -> Option<Zone> {
-    let upper = name.to_ascii_uppercase();
-    let behind = upper.strip_prefix("GMT").or_else(|| upper.strip_prefix("UTC"));
-    if behind == Some("") || ["Z", "ZULU", "ETC/UTC"].contains(&upper.as_str()) {
-        return Some(Zone { shown: "UTC".to_owned(), name: "UTC".to_owned(), zone: "UTC".parse().ok()? });
-    }
-    if let Some(west) = behind.and_then(minutes) {
-        return offset(-west);
-    }
-    // As it is shown once it is set.
-    if let Some((east, _)) = name.strip_prefix('<').and_then(|rest| rest.split_once('>')) {
-        return offset(minutes(east)?);
-    }
-    if !name.contains(':')
-        && let Some(east) = minutes(name)
-    {
-        return offset(east);
-    }
-    let zone = name.parse().ok().filter(|_| name.starts_with(|c: char| c.is_ascii_alphabetic()))?;
-    Some(Zone { shown: name.to_owned(), name: name.to_owned(), zone })
-}
-
-/// Minutes in `+5`, `-5.5` or `05:30`.
-fn minutes(hours: &str) -> Option<i32> {
-    let (direction, hours) = hours.strip_prefix('-').map_or((1, hours), |rest| (-1, rest));
-    let hours = hours.strip_prefix('+').unwrap_or(hours);
-    let (whole, rest) = match (hours.split_once(':'), hours.split_once('.')) {
-        (Some((whole, minutes)), _) => (whole, minutes.parse::<i32>().ok()?),
-        (None, Some((whole, tenths))) => (whole, tenths.parse::<i32>().ok().filter(|tenths| *tenths < 10)? * 6),
-        (None, None) => (hours, 0),
-    };
-    let whole = whole.parse::<i32>().ok().filter(|whole| (0..24).contains(whole))?;
-    (0..60).contains(&rest).then_some(direction * (whole * 60 + rest))
-}
-
-/// The zone that is so many minutes east of Greenwich.
-fn offset(minutes: i32) -> Option<Zone> {
-    let (east, west) = if minutes < 0 { ('-', '+') } else { ('+', '-') };
-    let (hours, rest) = (minutes.abs() / 60, minutes.abs() % 60);
-    let short = if rest == 0 { format!("{hours:02}") } else { format!("{hours:02}:{rest:02}") };
-    let name = format!("{east}{hours:02}:{rest:02}");
-    Some(Zone { shown: format!("<{east}{short}>{west}{short}"), zone: name.parse().ok()?, name })
 }
 
 fn quoted(name: &str) -> String {
@@ -452,13 +406,11 @@ mod tests {
             ("role", "none", "none"),
             ("random_page_cost", "1.1", "1.1"),
             ("enable_seqscan", "false", "off"),
-            ("datestyle", "ISO, DMY", "ISO, DMY"),
+            ("datestyle", "iso", "ISO, MDY"),
+            ("lc_time", "en_US.UTF-8", "en_US.UTF-8"),
             ("extra_float_digits", "3", "3"),
             ("search_path", "a,b", "\"a,b\""),
-            ("timezone", "Europe/Vienna", "Europe/Vienna"),
-            ("timezone", "gmt", "UTC"),
             ("timezone", "-5", "<-05>+05"),
-            ("timezone", "GMT-05:30", "<+05:30>-05:30"),
         ] {
             assert_eq!(set(name, value).unwrap(), shown, "{name} = {value}");
         }
@@ -476,7 +428,9 @@ mod tests {
             ("datestyle", "German", "22023"),
             ("extra_float_digits", "9", "22023"),
             ("timezone", "Mars/X", "22023"),
-            ("timezone", "+02:00", "22023"),
+            ("datestyle", "ISO, DMY", "22023"),
+            ("extra_float_digits", "0", "22023"),
+            ("lc_numeric", "de_AT.UTF-8", "22023"),
             ("server_version", "16", "55P02"),
         ] {
             assert_eq!(set(name, value).unwrap_err().state, state, "{name} = {value}");

@@ -13,7 +13,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use arrow::array::timezone::Tz;
 use axum::extract::{self, Query, Request, State};
 use axum::http::{HeaderValue, StatusCode, Uri, header};
 use axum::middleware::{Next, from_fn_with_state};
@@ -21,7 +20,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use chrono::Utc;
-use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, Prepared, Session, User, Warehouse};
 use lake_gateway_base::config::Config;
 use lake_gateway_base::credentials::Credentials;
@@ -29,6 +27,7 @@ use lake_gateway_base::held::Held;
 use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::login::Users;
 use lake_gateway_base::{apart, compute};
+use lake_gateway_postgres::types::Zone;
 use lake_http::{prefix, status_of};
 use lake_job::{Endpoint, LoadOptions, PathPart};
 use lake_proto::{ErrorClass, Fault};
@@ -152,7 +151,8 @@ impl Endpoints {
         let Answer::Rows(rows) = apart::run(&session, &query, asked.values.clone()).await? else {
             return Err(Fault::internal("an endpoint has no query"));
         };
-        let zone = endpoint.time_zone.as_deref().unwrap_or("UTC").parse::<Tz>().map_err(EngineError::from)?;
+        let zone = Zone::from_setting(endpoint.time_zone.as_deref().unwrap_or("UTC"));
+        let zone = zone.map_err(|error| Fault::internal(error.message))?;
         let (offset, limit) = (asked.offset, asked.limit);
         let page = compute::run(Box::pin(async move { Page::read(rows, offset, limit, &zone).await })).await?;
         let next = page.is_cut.then(|| asked.next(endpoint, &caller.root, page.rows));

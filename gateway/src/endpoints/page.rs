@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use arrow::array::timezone::Tz;
 use arrow::array::{ArrayRef, RecordBatch, StructArray};
 use bytes::{BufMut as _, BytesMut};
 use datafusion::physical_plan::SendableRecordBatchStream;
@@ -11,6 +10,7 @@ use futures::StreamExt as _;
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::with_calendar_intervals;
 use lake_gateway_base::problem::Problem;
+use lake_gateway_postgres::types::Zone;
 use lake_gateway_postgres::types::cells::Cells;
 use lake_gateway_postgres::types::json;
 use lake_proto::Fault;
@@ -39,7 +39,7 @@ impl Page {
         mut stream: SendableRecordBatchStream,
         mut offset: usize,
         limit: usize,
-        zone: &Tz,
+        zone: &Zone,
     ) -> Result<Self, Fault> {
         let mut page = Self { rows: 0, is_cut: false, text: BytesMut::new() };
         // An answer that was read to its end can be remembered.
@@ -58,7 +58,7 @@ impl Page {
         Ok(page)
     }
 
-    fn add(&mut self, batch: &RecordBatch, limit: usize, zone: &Tz) -> Result<(), Problem> {
+    fn add(&mut self, batch: &RecordBatch, limit: usize, zone: &Zone) -> Result<(), Problem> {
         if batch.num_rows() == 0 {
             return Ok(());
         }
@@ -106,7 +106,7 @@ mod tests {
     async fn a_full_page_reads_the_end_of_a_small_answer_and_does_not_wait_for_a_slow_one() {
         let ids: ArrayRef = Arc::new(Int64Array::from(vec![1, 2, 3]));
         let batch = RecordBatch::try_from_iter([("id", ids)]).unwrap();
-        let zone: Tz = "+00:00".parse().unwrap();
+        let zone = Zone::default();
         for is_slow in [false, true] {
             let is_asked = Arc::new(AtomicBool::new(false));
             let noted = is_asked.clone();

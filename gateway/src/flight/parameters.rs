@@ -9,7 +9,6 @@ use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, Tokenizer};
 use lake_engine_base::EngineError;
-use lake_gateway_postgres::types::parameters::is_cut;
 use lake_proto::{ErrorClass, Fault};
 
 /// The statement with `$1`, `$2` and so on for the question marks that JDBC has. A text without tokens stays as it is: the
@@ -71,6 +70,16 @@ pub(super) fn fitted(values: &[ScalarValue], wanted: &[Option<DataType>]) -> Res
         _ => Ok(value.clone()),
     };
     values.iter().enumerate().map(fit).collect()
+}
+
+/// Whether the cast has taken digits from a number, or the time of day from a timestamp.
+fn is_cut(value: &ScalarValue, cast: &ScalarValue) -> bool {
+    let (found, wanted) = (value.data_type(), cast.data_type());
+    let is_coarser = match wanted {
+        DataType::Date32 => matches!(found, DataType::Timestamp(..)),
+        _ => found.is_numeric() && wanted.is_numeric() && !wanted.is_floating(),
+    };
+    is_coarser && !cast.cast_to(&found).is_ok_and(|back| back == *value)
 }
 
 #[cfg(test)]

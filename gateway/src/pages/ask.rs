@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arrow::array::RecordBatch;
-use arrow::array::timezone::Tz;
 use arrow::datatypes::{FieldRef, Schema};
 use bytes::BytesMut;
 use futures::{FutureExt as _, StreamExt as _};
@@ -17,6 +16,7 @@ use lake_gateway_postgres::catalog::Listing;
 use lake_gateway_postgres::connection::Connection;
 use lake_gateway_postgres::connection::answer::{Answer, Batches};
 use lake_gateway_postgres::statement::pieces::pieces;
+use lake_gateway_postgres::types::Zone;
 use lake_gateway_postgres::types::cells::Cells;
 use lake_gateway_postgres::wire::Shared;
 use lake_job::TableName;
@@ -152,7 +152,7 @@ fn columns(schema: &Schema) -> Vec<Column> {
     schema.fields().iter().map(column).collect()
 }
 
-fn lines(batch: &RecordBatch, zone: &Tz) -> Result<Vec<Vec<Option<String>>>, Problem> {
+fn lines(batch: &RecordBatch, zone: &Zone) -> Result<Vec<Vec<Option<String>>>, Problem> {
     let columns = batch.columns().iter().map(Cells::of).collect::<Result<Vec<_>, _>>()?;
     let mut buffer = BytesMut::new();
     let mut lines = Vec::with_capacity(batch.num_rows());

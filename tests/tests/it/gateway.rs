@@ -1,6 +1,7 @@
 //! Clients of PostgreSQL, Arrow Flight SQL and Spark Connect read the tables that a job has written: psql, a driver, a client
 //! of columns, what PySpark sends, and people with a browser.
 
+mod catalog;
 mod copying;
 mod limits;
 mod transactions;

@@ -3,27 +3,22 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use lake_engine_base::Result;
-use lake_engine_warehouse::{Grants, Right, Scope, Session, User, Warehouse};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_warehouse::{EntryKind, Grants, Right, Scope, Session, User, Warehouse};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::{Held, Weakly};
+use lake_gateway_base::problem::Problem;
 use lake_gateway_base::schemas::PUBLIC;
 use parking_lot::Mutex;
 
-use super::listing::Listing;
+use super::backends::{Backend, Backends, Identity};
+use super::listing::{Listing, Relation};
 use crate::variables::Variables;
-
-/// Who is connected.
-#[derive(Debug, Clone)]
-pub struct Identity {
-    pub user: String,
-    /// Every name means the one warehouse.
-    pub(crate) database: String,
-    pub(crate) process: i32,
-}
 
 pub struct Facts {
     pub(crate) identity: Identity,
+    pub(crate) backend: Arc<Backend>,
+    pub(super) backends: Arc<Backends>,
     warehouse: Held<Arc<Warehouse>>,
     /// Sees more than others: its own tables, and what its transaction has changed.
     session: OnceLock<Weakly<Session>>,
@@ -33,9 +28,18 @@ pub struct Facts {
 }
 
 impl Facts {
-    pub fn new(identity: Identity, warehouse: Held<Arc<Warehouse>>, variables: Variables) -> Self {
+    pub(crate) fn new(
+        backend: Backend,
+        backends: Arc<Backends>,
+        warehouse: Held<Arc<Warehouse>>,
+        variables: Variables,
+    ) -> Self {
+        let (identity, backend) = (backend.identity.clone(), Arc::new(backend));
         let (session, listing, grants) = (OnceLock::new(), Mutex::default(), Mutex::default());
-        Self { identity, warehouse, session, listing, grants, variables: Mutex::new(variables) }
+        let facts =
+            Self { identity, backend, backends, warehouse, session, listing, grants, variables: Mutex::default() };
+        facts.set_variables(variables);
+        facts
     }
 
     /// Lists from now on what this session sees, which has the facts in its catalogue.
@@ -68,6 +72,25 @@ impl Facts {
         self.listing.lock().clone()
     }
 
+    /// The bytes of the data files of a relation; `None` for a temporary table, and for one that the client cannot read.
+    ///
+    /// # Errors
+    /// Why the statement was interrupted, and passing faults of the store.
+    pub(super) async fn bytes(&self, relation: &Relation<'_>) -> std::result::Result<Option<u64>, Problem> {
+        if relation.entry.kind == EntryKind::View || relation.is_temporary() {
+            return Ok((!relation.is_temporary()).then_some(0));
+        }
+        let read = async {
+            let found = apart::table(&self.warehouse, relation.entry.name.clone(), self.backend.user.clone()).await?;
+            let Some(table) = found else { return Ok::<_, EngineError>(None) };
+            Ok(Some(apart::files(&table).await?.iter().fold(0_u64, |bytes, file| bytes.saturating_add(file.size))))
+        };
+        match self.backend.interrupts.unless(read).await? {
+            Err(error) if error.is_transient() => Err(error.into()),
+            bytes => Ok(bytes.ok().flatten()),
+        }
+    }
+
     /// Who may do what, as of the same time.
     pub(crate) fn grants(&self) -> Arc<Grants> {
         self.grants.lock().clone()
@@ -75,10 +98,9 @@ impl Facts {
 
     /// Whether the client may do this, or the user of another name.
     pub fn allows(&self, name: Option<&str>, right: Right, scope: &Scope) -> bool {
-        let user = match (name, self.session.get().and_then(Weakly::upgrade)) {
-            (Some(name), _) if name != self.identity.user => User::Named(name.to_owned()),
-            (_, Some(session)) => session.user().clone(),
-            (_, None) => User::Unknown,
+        let user = match name {
+            Some(name) if name != self.identity.user => User::Named(name.to_owned()),
+            _ => self.backend.user.clone(),
         };
         self.grants().allows(&user, right, scope)
     }
@@ -88,6 +110,7 @@ impl Facts {
     }
 
     pub(crate) fn set_variables(&self, variables: Variables) {
+        self.backend.set_application(variables.show("application_name").map(|(_, name)| name).unwrap_or_default());
         *self.variables.lock() = variables;
     }
 

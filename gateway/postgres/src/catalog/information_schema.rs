@@ -3,25 +3,25 @@
 use std::sync::Arc;
 
 use arrow::array::ArrayRef;
-use arrow::datatypes::{DataType, Field};
+use arrow::datatypes::Field;
 use async_trait::async_trait;
 use datafusion::catalog::SchemaProvider;
 use datafusion::datasource::TableProvider;
 use datafusion::error::Result;
-use lake_engine_warehouse::{EntryKind, Grants, Right, Scope};
+use lake_engine_warehouse::{EntryKind, Right, Scope};
 use pgwire::api::Type;
 
-use super::columns::{maybe_numbers, maybe_texts, numbers, relation, same, texts};
-use super::facts::{Facts, Identity};
+use super::columns::{maybe_numbers, maybe_texts, numbers, provider, same, texts, view};
+use super::facts::Facts;
 use super::listing::{Listing, Relation};
-use super::pg_catalog::OWNER;
+use super::roles::{default_owner, owner};
 use crate::types::kinds;
 
 const PRIVILEGES: &str = "grantor:name grantee:name table_catalog:name table_schema:name table_name:name \
     privilege_type:varchar is_grantable:varchar=NO with_hierarchy:varchar=NO";
 
 /// All relations with their columns. Those without a function below are always empty here.
-const RELATIONS: [(&str, &str); 14] = [
+const RELATIONS: [(&str, &str); 24] = [
     (
         "tables",
         "table_catalog:name table_schema:name table_name:name table_type:varchar self_referencing_column_name:name \
@@ -100,6 +100,54 @@ const RELATIONS: [(&str, &str); 14] = [
          event_object_schema:name event_object_table:name action_order:int4 action_condition:varchar \
          action_statement:varchar action_orientation:varchar action_timing:varchar created:timestamptz",
     ),
+    ("check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar"),
+    ("collations", "collation_catalog:name collation_schema:name collation_name:name pad_attribute:varchar"),
+    (
+        "constraint_table_usage",
+        "table_catalog:name table_schema:name table_name:name constraint_catalog:name constraint_schema:name \
+         constraint_name:name",
+    ),
+    (
+        "domains",
+        "domain_catalog:name domain_schema:name domain_name:name data_type:varchar character_maximum_length:int4 \
+         character_octet_length:int4 character_set_catalog:name character_set_schema:name character_set_name:name \
+         collation_catalog:name collation_schema:name collation_name:name numeric_precision:int4 \
+         numeric_precision_radix:int4 numeric_scale:int4 datetime_precision:int4 interval_type:varchar \
+         interval_precision:int4 domain_default:varchar udt_catalog:name udt_schema:name udt_name:name scope_catalog:name \
+         scope_schema:name scope_name:name maximum_cardinality:int4 dtd_identifier:name",
+    ),
+    ("enabled_roles", "role_name:name"),
+    (
+        "foreign_tables",
+        "foreign_table_catalog:name foreign_table_schema:name foreign_table_name:name foreign_server_catalog:name \
+         foreign_server_name:name",
+    ),
+    ("information_schema_catalog_name", "catalog_name:name"),
+    (
+        "parameters",
+        "specific_catalog:name specific_schema:name specific_name:name ordinal_position:int4 parameter_mode:varchar \
+         is_result:varchar as_locator:varchar parameter_name:name data_type:varchar character_maximum_length:int4 \
+         character_octet_length:int4 character_set_catalog:name character_set_schema:name character_set_name:name \
+         collation_catalog:name collation_schema:name collation_name:name numeric_precision:int4 \
+         numeric_precision_radix:int4 numeric_scale:int4 datetime_precision:int4 interval_type:varchar \
+         interval_precision:int4 udt_catalog:name udt_schema:name udt_name:name scope_catalog:name scope_schema:name \
+         scope_name:name maximum_cardinality:int4 dtd_identifier:name parameter_default:varchar",
+    ),
+    (
+        "user_defined_types",
+        "user_defined_type_catalog:name user_defined_type_schema:name user_defined_type_name:name \
+         user_defined_type_category:varchar is_instantiable:varchar is_final:varchar ordering_form:varchar \
+         ordering_category:varchar ordering_routine_catalog:name ordering_routine_schema:name ordering_routine_name:name \
+         reference_type:varchar data_type:varchar character_maximum_length:int4 character_octet_length:int4 \
+         character_set_catalog:name character_set_schema:name character_set_name:name collation_catalog:name \
+         collation_schema:name collation_name:name numeric_precision:int4 numeric_precision_radix:int4 numeric_scale:int4 \
+         datetime_precision:int4 interval_type:varchar interval_precision:int4 source_dtd_identifier:name \
+         ref_dtd_identifier:name",
+    ),
+    (
+        "view_table_usage",
+        "view_catalog:name view_schema:name view_name:name table_catalog:name table_schema:name table_name:name",
+    ),
 ];
 
 #[derive(Debug)]
@@ -120,11 +168,12 @@ impl SchemaProvider for InformationSchema {
     async fn table(&self, name: &str) -> Result<Option<Arc<dyn TableProvider>>> {
         let Some((_, definition)) = RELATIONS.iter().find(|(known, _)| *known == name) else { return Ok(None) };
         let listing = self.0.listing().await?;
-        let given = match *definition {
-            PRIVILEGES => privileges(&listing, &self.0.grants(), &self.0.identity),
-            _ => given(name, &listing, &self.0.identity.database),
+        let given = match (name, *definition) {
+            (_, PRIVILEGES) => privileges(&listing, &self.0),
+            ("enabled_roles", _) => vec![("role_name", texts([&self.0.identity.user]))],
+            _ => given(name, &listing, &self.0.identity.database, default_owner(&self.0)),
         };
-        relation(definition, false, given).map(Some)
+        provider(view(definition, &given)?).map(Some)
     }
 
     fn table_exist(&self, name: &str) -> bool {
@@ -134,11 +183,12 @@ impl SchemaProvider for InformationSchema {
 
 type Given = Vec<(&'static str, ArrayRef)>;
 
-fn given(name: &str, listing: &Listing, database: &str) -> Given {
+fn given(name: &str, listing: &Listing, database: &str, owner: &str) -> Given {
     match name {
         "tables" => {
-            let all: Vec<Relation<'_>> = listing.relations().collect();
+            let all: Vec<Relation<'_>> = standard(listing).collect();
             let kinds = all.iter().map(|relation| match relation.entry.kind {
+                EntryKind::Table if relation.is_temporary() => "LOCAL TEMPORARY",
                 EntryKind::Table => "BASE TABLE",
                 EntryKind::View => "VIEW",
             });
@@ -149,7 +199,7 @@ fn given(name: &str, listing: &Listing, database: &str) -> Given {
         "columns" => columns(listing, database),
         "schemata" => {
             let all: Vec<&str> = listing.schemas().map(|(name, _)| name).collect();
-            let (database, owner) = (same(database, all.len()), same(OWNER, all.len()));
+            let (database, owner) = (same(database, all.len()), same(owner, all.len()));
             vec![("catalog_name", database), ("schema_name", texts(&all)), ("schema_owner", owner)]
         }
         "views" => {
@@ -160,8 +210,26 @@ fn given(name: &str, listing: &Listing, database: &str) -> Given {
             given
         }
         "character_sets" => vec![("default_collate_catalog", texts([database]))],
+        "collations" => vec![
+            ("collation_catalog", same(database, 3)),
+            ("collation_schema", same("pg_catalog", 3)),
+            ("collation_name", texts(["default", "C", "POSIX"])),
+            ("pad_attribute", same("NO PAD", 3)),
+        ],
+        "information_schema_catalog_name" => vec![("catalog_name", texts([database]))],
+        "view_table_usage" => {
+            let pairs = listing.relations().flat_map(|view| listing.read_by(&view).map(move |read| (view, read)));
+            let (views, read): (Vec<Relation<'_>>, Vec<Relation<'_>>) = pairs.unzip();
+            let of_views = ["view_catalog", "view_schema", "view_name"].into_iter().zip(names(&views, database));
+            of_views.map(|(name, (_, values))| (name, values)).chain(names(&read, database)).collect()
+        }
         _ => Vec::new(),
     }
+}
+
+/// The standard has no materialized views, and tools that add them from `pg_class` would list them twice.
+fn standard(listing: &Listing) -> impl Iterator<Item = Relation<'_>> {
+    listing.relations().filter(|relation| !relation.entry.is_materialized_view())
 }
 
 fn names(relations: &[Relation<'_>], database: &str) -> Given {
@@ -173,10 +241,16 @@ fn names(relations: &[Relation<'_>], database: &str) -> Given {
 }
 
 /// Who may do what with each table. Who asks counts as the one who granted it: dbt looks for what it has granted itself.
-fn privileges(listing: &Listing, grants: &Grants, client: &Identity) -> Given {
+fn privileges(listing: &Listing, facts: &Facts) -> Given {
+    let (grants, client) = (facts.grants(), &facts.identity);
     let (mut relations, mut rights): (Vec<Relation<'_>>, Vec<(&str, &str)>) = (Vec::new(), Vec::new());
     for relation in listing.relations() {
-        for (grantee, held) in grants.of(&Scope::Table(relation.entry.name.clone())) {
+        let mut all = grants.of(&Scope::Table(relation.entry.name.clone()));
+        // Not those of another owner, which dbt would try to revoke.
+        if owner(facts, &relation) == client.user {
+            all.insert(Some(&client.user), Right::ALL.into());
+        }
+        for (grantee, held) in all {
             for right in held.into_iter().filter(|right| *right != Right::Own && *right != Right::Create) {
                 relations.push(relation);
                 rights.push((grantee.unwrap_or("PUBLIC"), right.name()));
@@ -194,10 +268,10 @@ fn privileges(listing: &Listing, grants: &Grants, client: &Identity) -> Given {
 
 fn columns(listing: &Listing, database: &str) -> Given {
     let (mut relations, mut all): (Vec<Relation<'_>>, Vec<(i32, &Field, Type)>) = (Vec::new(), Vec::new());
-    for relation in listing.relations() {
+    for relation in standard(listing) {
         for (number, field) in (1..).zip(relation.entry.columns.fields()) {
             relations.push(relation);
-            all.push((number, field, kinds::of(field.data_type()).wire));
+            all.push((number, field, kinds::of_field(field).wire));
         }
     }
     let each = |of: fn(&Field, &Type) -> Option<i32>| maybe_numbers(all.iter().map(|(_, field, wire)| of(field, wire)));
@@ -208,8 +282,8 @@ fn columns(listing: &Listing, database: &str) -> Given {
         ("ordinal_position", numbers(all.iter().map(|(number, ..)| *number))),
         ("is_nullable", texts(nullable)),
         ("data_type", texts(all.iter().map(|(_, _, wire)| kinds::sql_name(wire)))),
-        ("character_octet_length", each(|_, wire| (*wire == Type::TEXT).then_some(1 << 30))),
-        ("numeric_precision", each(|field, wire| numeric(field, wire).map(|(precision, _, _)| precision))),
+        ("character_octet_length", each(|_, wire| matches!(*wire, Type::TEXT | Type::BPCHAR).then_some(1 << 30))),
+        ("numeric_precision", each(|field, wire| numeric(field, wire).and_then(|(precision, _, _)| precision))),
         ("numeric_precision_radix", each(|field, wire| numeric(field, wire).map(|(_, radix, _)| radix))),
         ("numeric_scale", each(|field, wire| numeric(field, wire).and_then(|(_, _, scale)| scale))),
         ("datetime_precision", each(|_, wire| seconds(wire))),
@@ -221,19 +295,17 @@ fn columns(listing: &Listing, database: &str) -> Given {
 }
 
 /// Precision, its radix and the scale.
-fn numeric(field: &Field, wire: &Type) -> Option<(i32, i32, Option<i32>)> {
+fn numeric(field: &Field, wire: &Type) -> Option<(Option<i32>, i32, Option<i32>)> {
     match *wire {
-        Type::INT2 => Some((16, 2, Some(0))),
-        Type::INT4 => Some((32, 2, Some(0))),
-        Type::INT8 => Some((64, 2, Some(0))),
-        Type::FLOAT4 => Some((24, 2, None)),
-        Type::FLOAT8 => Some((53, 2, None)),
-        Type::NUMERIC => match kinds::of(field.data_type()).arrow {
-            DataType::Decimal128(precision, scale) | DataType::Decimal256(precision, scale) => {
-                Some((precision.into(), 10, Some(scale.into())))
-            }
-            _ => None,
-        },
+        Type::INT2 => Some((Some(16), 2, Some(0))),
+        Type::INT4 => Some((Some(32), 2, Some(0))),
+        Type::INT8 => Some((Some(64), 2, Some(0))),
+        Type::FLOAT4 => Some((Some(24), 2, None)),
+        Type::FLOAT8 => Some((Some(53), 2, None)),
+        Type::NUMERIC => {
+            let (precision, scale) = kinds::precision_and_scale(kinds::of_field(field).modifier).unzip();
+            Some((precision, 10, scale))
+        }
         _ => None,
     }
 }
@@ -258,7 +330,7 @@ mod tests {
     fn every_column_that_is_given_is_defined() {
         let listing = Listing::of(entries());
         for (name, definition) in RELATIONS {
-            let given = given(name, &listing, "lake");
+            let given = given(name, &listing, "lake", "ann");
             for (column, values) in &given {
                 assert!(
                     definition.split_whitespace().any(|known| known.starts_with(&format!("{column}:"))),
@@ -266,7 +338,7 @@ mod tests {
                 );
                 assert_eq!(values.len(), given[0].1.len(), "{name}.{column}");
             }
-            relation(definition, false, given).unwrap();
+            view(definition, &given).unwrap();
         }
     }
 

@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use lake_engine_warehouse::{Entry, Scope};
+use arrow::datatypes::Field;
+use lake_engine_warehouse::{Entry, EntryKind, Scope};
 use lake_gateway_base::schemas::PUBLIC;
 
 /// Schemas that PostgreSQL always has, with their ids there.
@@ -29,6 +30,21 @@ pub struct Relation<'a> {
     pub schema: &'a str,
     pub(crate) schema_id: i32,
     pub entry: &'a Entry,
+}
+
+impl Relation<'_> {
+    /// Its letter in `pg_class`.
+    pub(super) fn kind(&self) -> &'static str {
+        match self.entry.kind {
+            EntryKind::Table if self.entry.is_materialized_view() => "m",
+            EntryKind::Table => "r",
+            EntryKind::View => "v",
+        }
+    }
+
+    pub(super) fn is_temporary(&self) -> bool {
+        self.entry.kind == EntryKind::Table && self.entry.location.is_empty()
+    }
 }
 
 impl Listing {
@@ -84,6 +100,43 @@ impl Listing {
         };
         schemas.iter().find_map(find)
     }
+
+    /// The relations that the query of a view names.
+    pub(super) fn read_by<'a>(&'a self, view: &Relation<'_>) -> impl Iterator<Item = Relation<'a>> + use<'a> {
+        let names = view.entry.reads();
+        let count = names.len();
+        self.relations().filter(move |relation| names.contains(&relation.entry.name)).take(count)
+    }
+
+    /// A relation by its id, or by its name as SQL writes it.
+    pub(super) fn find(&self, object: &str, path: &[String]) -> Option<Relation<'_>> {
+        if let Ok(id) = object.parse() {
+            return self.by_id(id);
+        }
+        let (schema, table) = split(object);
+        self.by_name(schema.as_deref(), &table, path)
+    }
+}
+
+/// Schema and name, in lower case where they have no quotes.
+pub(super) fn split(name: &str) -> (Option<String>, String) {
+    let (mut parts, mut part, mut is_quoted) = (Vec::new(), String::new(), false);
+    let mut letters = name.trim().chars().peekable();
+    while let Some(letter) = letters.next() {
+        match letter {
+            '"' if is_quoted && letters.next_if_eq(&'"').is_some() => part.push('"'),
+            '"' => is_quoted = !is_quoted,
+            '.' if !is_quoted => parts.push(std::mem::take(&mut part)),
+            _ if is_quoted => part.push(letter),
+            _ => part.extend(letter.to_lowercase()),
+        }
+    }
+    (parts.pop(), part)
+}
+
+/// The comment of a column, where Delta tables keep it.
+pub(super) fn comment(field: &Field) -> Option<&str> {
+    field.metadata().get("comment").map(String::as_str)
 }
 
 /// What rights to a schema are to.
@@ -95,14 +148,18 @@ fn schema(entry: &Entry) -> &str {
     if entry.name.schema.is_empty() { PUBLIC } else { &entry.name.schema }
 }
 
-/// A number of the name, or the next one that is free.
-fn id(name: &str, taken: &mut BTreeSet<i32>) -> i32 {
+pub(super) fn hashed_id(name: &str) -> i32 {
     // FNV-1a: the same on every host and in every release.
     let hash = name
         .bytes()
         .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3));
     let span = u64::from(i32::MAX.abs_diff(FIRST));
-    let mut id = i32::try_from(hash % span).unwrap_or_default() + FIRST;
+    i32::try_from(hash % span).unwrap_or_default() + FIRST
+}
+
+/// A number of the name, or the next one that is free.
+fn id(name: &str, taken: &mut BTreeSet<i32>) -> i32 {
+    let mut id = hashed_id(name);
     while !taken.insert(id) {
         id = if id == i32::MAX { FIRST } else { id + 1 };
     }
@@ -111,8 +168,7 @@ fn id(name: &str, taken: &mut BTreeSet<i32>) -> i32 {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use arrow::datatypes::{DataType, Field, Schema};
-    use lake_engine_warehouse::EntryKind;
+    use arrow::datatypes::{DataType, Schema};
     use lake_job::TableName;
 
     use super::*;
@@ -148,6 +204,12 @@ pub(super) mod tests {
         assert_eq!((all.schema_id("pg_catalog"), all.schema_id(PUBLIC)), (Some(11), Some(2_200)));
         let ids: BTreeSet<i32> = all.relations().map(|relation| relation.id).collect();
         assert_eq!(ids.len(), 3);
+    }
+
+    #[test]
+    fn names_are_split_at_dots_outside_of_quotes() {
+        assert_eq!(split("Gold.Sales"), (Some("gold".to_owned()), "sales".to_owned()));
+        assert_eq!(split("\"A.\"\"b\""), (None, "A.\"b".to_owned()));
     }
 
     #[test]

@@ -1,148 +1,100 @@
-//! Functions that find ids by names, names by ids, comments and rights. Pure, but for what [`Facts`] holds.
+//! Functions that find ids by names, names by ids, and comments. Pure, but for what [`Facts`] holds.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::array::{AsArray, BooleanArray, Int32Array, StringArray};
-use arrow::compute::cast;
-use arrow::datatypes::{DataType, Int32Type};
-use datafusion::common::exec_err;
+use arrow::array::{Int32Array, StringArray};
+use arrow::datatypes::DataType;
 use datafusion::logical_expr::ScalarUDF;
-use datafusion_pg_catalog::pg_catalog::{ArrowTable, PgCatalogStaticTables};
-use lake_engine_warehouse::{Right, Scope};
-use lake_gateway_base::schemas::PUBLIC;
-use pgwire::api::Type;
+use lake_pg_values::{Settings, Value, functions_named};
 
-use super::columns::same;
+use super::builtin::Builtin;
+use super::definitions::system_tables;
 use super::facts::Facts;
-use super::functions::{function, number, text};
-use super::listing::{Listing, Relation, schema_scope};
-use super::pg_catalog::{PG_CLASS_ID, comment};
-use crate::types::kinds;
+use super::listing::{Listing, comment, split};
+use super::roles::{role_id, role_names, roles};
+use super::type_names;
+use super::udf::{function, number, text};
 
-/// Relations of the catalogue that statements name by their id.
-const CATALOG: [(&str, i32); 12] = [
-    ("pg_attrdef", 2_604),
-    ("pg_attribute", 1_249),
-    ("pg_authid", 1_260),
-    ("pg_class", PG_CLASS_ID),
-    ("pg_constraint", 2_606),
-    ("pg_database", 1_262),
-    ("pg_namespace", 2_615),
-    ("pg_proc", 1_255),
-    ("pg_rewrite", 2_618),
-    ("pg_tablespace", 1_213),
-    ("pg_trigger", 2_620),
-    ("pg_type", 1_247),
-];
-
-/// Functions that say whether a user has a right, with the number of their last arguments, which begin with what the right is to.
-/// Before these there may be a user.
-const PRIVILEGES: [(&str, usize); 5] = [
-    ("has_any_column_privilege", 2),
-    ("has_column_privilege", 3),
-    ("has_database_privilege", 2),
-    ("has_schema_privilege", 2),
-    ("has_table_privilege", 2),
-];
-
-/// Types and functions of PostgreSQL by name.
-#[derive(Debug)]
-pub(super) struct Known {
-    types: BTreeMap<String, i32>,
-    functions: BTreeMap<String, i32>,
+pub(super) fn functions(builtin: &Arc<Builtin>, facts: &Arc<Facts>) -> Vec<ScalarUDF> {
+    let mut functions = ids(builtin, facts);
+    functions.extend(names(builtin, facts));
+    functions.extend(descriptions(facts));
+    functions
 }
 
-impl Known {
-    pub(super) fn of(tables: &PgCatalogStaticTables) -> Self {
-        let mut types = ids(&tables.pg_type, "typname");
-        let names = types.values().filter_map(|id| {
-            let wire = Type::from_oid(u32::try_from(*id).ok()?)?;
-            // Those that are written as something else, such as `bigint`.
-            let name = sql_name(&wire);
-            (name != wire.name()).then_some((name, *id))
-        });
-        let names: Vec<(String, i32)> = names.collect();
-        types.extend(names);
-        Self { types, functions: ids(&tables.pg_proc, "proname") }
-    }
-}
-
-/// Ids by the names in a column. Functions of one name have the first one's.
-fn ids(table: &ArrowTable, column: &str) -> BTreeMap<String, i32> {
-    let mut found = BTreeMap::new();
-    for batch in table.data() {
-        let (Some(ids), Some(names)) = (batch.column_by_name("oid"), batch.column_by_name(column)) else { continue };
-        let (Ok(ids), Ok(names)) = (cast(ids, &DataType::Int32), cast(names, &DataType::Utf8)) else { continue };
-        for (id, name) in ids.as_primitive::<Int32Type>().iter().zip(names.as_string::<i32>()) {
-            if let (Some(id), Some(name)) = (id, name) {
-                found.entry(name.to_owned()).or_insert(id);
-            }
-        }
-    }
-    found
-}
-
-/// As `format_type` writes it.
-fn sql_name(wire: &Type) -> String {
-    match kinds::element_of(wire) {
-        Some(element) => format!("{}[]", sql_name(&element)),
-        None if *wire == Type::TEXT || kinds::sql_name(wire) != "text" => kinds::sql_name(wire).to_owned(),
-        None => wire.name().to_owned(),
-    }
-}
-
-/// All functions of this file.
-pub(super) fn all(known: &Arc<Known>, facts: &Arc<Facts>) -> Vec<ScalarUDF> {
-    // From names to ids. Digits are the id itself, as in `'1259'::regclass`.
-    let finds = |name: &'static str, id: fn(&Known, &Facts, &str) -> Option<i32>| {
-        let (known, facts) = (known.clone(), facts.clone());
+/// From names to ids. Digits are the id itself, as in `'1259'::regclass`.
+fn ids(builtin: &Arc<Builtin>, facts: &Arc<Facts>) -> Vec<ScalarUDF> {
+    let finds = |name: &'static str, id: fn(&Builtin, &Facts, &str) -> Option<i32>| {
+        let (builtin, facts) = (builtin.clone(), facts.clone());
         function(name, DataType::Int32, move |arguments, rows| {
             let names = text(arguments, 0, rows)?;
-            let find = |name: &str| name.parse().ok().or_else(|| id(&known, &facts, name));
+            let find = |name: &str| match name {
+                "-" => Some(0),
+                _ => name.parse().ok().or_else(|| id(&builtin, &facts, name)),
+            };
             Ok(Arc::new(names.iter().map(|name| name.and_then(find)).collect::<Int32Array>()))
         })
     };
-    // From ids to names. What has no name is shown as its id.
-    let writes = |name: &'static str, text: fn(&Known, &Facts, i32) -> Option<String>| {
-        let (known, facts) = (known.clone(), facts.clone());
+    vec![
+        finds("to_regclass", |_, facts, name| {
+            let relation = facts.last_listing().find(name, &facts.path()).map(|relation| relation.id);
+            let (schema, table) = split(name);
+            let is_system = |known: &str| known == table && schema.as_ref().is_none_or(|schema| schema == "pg_catalog");
+            relation.or_else(|| system_tables().find(|(known, _)| is_system(known)).map(|(_, id)| id))
+        }),
+        finds("to_regnamespace", |_, facts, name| facts.last_listing().schema_id(&split(name).1)),
+        finds("to_regtype", |builtin, _, name| type_names::parse(&builtin.types, name)),
+        finds("to_regproc", |builtin, _, name| builtin.functions.id(&split(name).1)),
+        finds("to_regrole", |_, facts, name| roles(facts).get_key_value(&split(name).1).map(|(name, _)| role_id(name))),
+    ]
+}
+
+/// From ids to names. What has no name is shown as its id.
+fn names(builtin: &Arc<Builtin>, facts: &Arc<Facts>) -> Vec<ScalarUDF> {
+    let shown =
+        |id: i32, name: Option<String>| if id == 0 { "-".to_owned() } else { name.unwrap_or_else(|| id.to_string()) };
+    let writes = |name: &'static str, text: fn(&Builtin, &Facts, i32) -> Option<String>| {
+        let (builtin, facts) = (builtin.clone(), facts.clone());
         function(name, DataType::Utf8, move |arguments, rows| {
-            let write = |id: i32| text(&known, &facts, id).unwrap_or_else(|| id.to_string());
+            let write = |id: i32| shown(id, text(&builtin, &facts, id));
             Ok(Arc::new(number(arguments, 0, rows)?.iter().map(|id| id.map(write)).collect::<StringArray>()))
         })
     };
-    let (of_objects, of_columns, of_views) = (facts.clone(), facts.clone(), facts.clone());
-    let mut functions = vec![
-        finds("to_regclass", |_, facts, name| {
-            let (schema, table) = split(name);
-            let listing = facts.last_listing();
-            let relation = listing.by_name(schema.as_deref(), &table, &facts.path()).map(|relation| relation.id);
-            relation.or_else(|| CATALOG.iter().find(|(known, _)| *known == table).map(|(_, id)| *id))
-        }),
-        finds("to_regnamespace", |_, facts, name| facts.last_listing().schema_id(&split(name).1)),
-        finds("to_regtype", |known, _, name| known.types.get(&split(name).1).copied()),
-        finds("to_regproc", |known, _, name| known.functions.get(&split(name).1).copied()),
+    let writes_role = |name: &'static str, text: fn(i32, Option<&String>) -> Option<String>| {
+        let facts = facts.clone();
+        function(name, DataType::Utf8, move |arguments, rows| {
+            let names = role_names(&facts);
+            let write = |id: i32| shown(id, text(id, names.get(&id)));
+            Ok(Arc::new(number(arguments, 0, rows)?.iter().map(|id| id.map(write)).collect::<StringArray>()))
+        })
+    };
+    let of_types = builtin.clone();
+    vec![
         writes("regclass_text", |_, facts, id| {
-            let listing = facts.last_listing();
-            let relation = listing.by_id(id).map(|relation| qualified(&relation));
-            relation.or_else(|| CATALOG.iter().find(|(_, known)| *known == id).map(|(name, _)| (*name).to_owned()))
+            let system = || system_tables().find(|(_, known)| *known == id).map(|(name, _)| name.to_owned());
+            relation_name(&facts.last_listing(), id, &facts.path()).or_else(system)
         }),
         writes("regnamespace_text", |_, facts, id| {
             let listing = facts.last_listing();
-            listing.schemas().find(|(_, known)| *known == id).map(|(name, _)| name.to_owned())
+            listing.schemas().find(|(_, known)| *known == id).and_then(|(name, _)| quoted(name))
         }),
-        writes("regtype_text", |_, _, id| Type::from_oid(u32::try_from(id).ok()?).map(|wire| sql_name(&wire))),
-        writes("regproc_text", |known, _, id| {
-            known.functions.iter().find(|(_, known)| **known == id).map(|(name, _)| name.clone())
+        writes("regtype_text", |builtin, _, id| type_names::format(&builtin.types, id, None)),
+        writes("regproc_text", |builtin, _, id| builtin.functions.name(id).map(str::to_owned)),
+        writes_role("regrole_text", |_, name| quoted(name?)),
+        writes_role("pg_get_userbyid", |id, name| name.cloned().or_else(|| Some(format!("unknown (OID={id})")))),
+        function("format_type", DataType::Utf8, move |arguments, rows| {
+            let (ids, modifiers) = (number(arguments, 0, rows)?, number(arguments, 1, rows)?);
+            let names = ids.iter().zip(&modifiers).map(|(id, modifier)| {
+                Some(shown(id?, type_names::format(&of_types.types, id?, modifier).or_else(|| Some("???".to_owned()))))
+            });
+            Ok(Arc::new(names.collect::<StringArray>()))
         }),
-        // The name and not the id, because a client shows the one and we have no column of the type `regtype`.
-        function("pg_typeof", DataType::Utf8, |arguments, rows| {
-            let [value] = arguments else { return exec_err!("pg_typeof takes one value") };
-            Ok(match value.data_type() {
-                DataType::Null => same("unknown", rows),
-                kind => same(&sql_name(&kinds::of(kind).wire), rows),
-            })
-        }),
+    ]
+}
+
+fn descriptions(facts: &Arc<Facts>) -> Vec<ScalarUDF> {
+    let (of_objects, of_columns, of_views) = (facts.clone(), facts.clone(), facts.clone());
+    vec![
         function("obj_description", DataType::Utf8, move |arguments, rows| {
             let listing = of_objects.last_listing();
             let (ids, catalogs) = (number(arguments, 0, rows)?, text(arguments, 1, rows)?);
@@ -162,85 +114,28 @@ pub(super) fn all(known: &Arc<Known>, facts: &Arc<Facts>) -> Vec<ScalarUDF> {
             Ok(Arc::new(comments.collect::<StringArray>()))
         }),
         function("pg_get_viewdef", DataType::Utf8, move |arguments, rows| {
-            let listing = of_views.last_listing();
-            let query = |view: &str| found(&listing, &of_views, view)?.entry.query();
+            let (listing, path) = (of_views.last_listing(), of_views.path());
+            let query = |view: &str| listing.find(view, &path)?.entry.query();
             Ok(Arc::new(text(arguments, 0, rows)?.iter().map(|view| view.and_then(query)).collect::<StringArray>()))
         }),
-    ];
-    functions.extend(PRIVILEGES.map(|(name, last)| privilege(name, last, facts.clone())));
-    functions
+    ]
 }
 
-fn privilege(name: &'static str, last: usize, facts: Arc<Facts>) -> ScalarUDF {
-    function(name, DataType::Boolean, move |arguments, rows| {
-        let first = arguments.len().saturating_sub(last);
-        let (users, objects) = (text(arguments, 0, rows)?, text(arguments, first, rows)?);
-        let rights = text(arguments, first + last - 1, rows)?;
-        let listing = facts.last_listing();
-        let is_allowed = |((user, object), rights): ((Option<&str>, Option<&str>), Option<&str>)| {
-            let (object, rights) = (object?, rights?);
-            let scope = match name {
-                "has_database_privilege" => Scope::Warehouse,
-                "has_schema_privilege" => schema_of(&listing, object),
-                _ => match found(&listing, &facts, object) {
-                    Some(relation) => Scope::Table(relation.entry.name.clone()),
-                    // What is no table of the warehouse belongs to the catalogue, which all may read.
-                    None => return Some(true),
-                },
-            };
-            // An id stands for the client.
-            let user = user.filter(|user| first > 0 && user.parse::<i32>().is_err());
-            Some(rights.split(',').any(|right| wanted(right).is_none_or(|right| facts.allows(user, right, &scope))))
-        };
-        let allowed = users.iter().zip(&objects).zip(&rights).map(is_allowed);
-        Ok(Arc::new(allowed.collect::<BooleanArray>()))
-    })
-}
-
-/// The right that a word stands for; `None` for those that all have.
-fn wanted(word: &str) -> Option<Right> {
-    let word = word.trim().to_uppercase();
-    let word = word.strip_suffix(" WITH GRANT OPTION").unwrap_or(&word);
-    match word {
-        "TRUNCATE" => Some(Right::Delete),
-        word => Right::ALL.into_iter().find(|right| right.name() == word),
-    }
-}
-
-/// A relation by its name or id.
-fn found<'a>(listing: &'a Listing, facts: &Facts, object: &str) -> Option<Relation<'a>> {
-    if let Ok(id) = object.parse() {
-        return listing.by_id(id);
-    }
-    let (schema, table) = split(object);
-    listing.by_name(schema.as_deref(), &table, &facts.path())
-}
-
-fn schema_of(listing: &Listing, object: &str) -> Scope {
-    let by_id = |id: i32| listing.schemas().find(|(_, known)| *known == id).map(|(name, _)| name);
-    match object.parse().ok().and_then(by_id) {
-        Some(name) => schema_scope(name),
-        None => schema_scope(&split(object).1),
-    }
-}
-
-/// Schema and name, in lower case where they have no quotes.
-fn split(name: &str) -> (Option<String>, String) {
-    let (mut parts, mut part, mut is_quoted) = (Vec::new(), String::new(), false);
-    for letter in name.trim().chars() {
-        match letter {
-            '"' => is_quoted = !is_quoted,
-            '.' if !is_quoted => parts.push(std::mem::take(&mut part)),
-            _ if is_quoted => part.push(letter),
-            _ => part.extend(letter.to_lowercase()),
-        }
-    }
-    (parts.pop(), part)
-}
-
-fn qualified(relation: &Relation<'_>) -> String {
+/// The name of a relation, with its schema where the search path would not find it.
+fn relation_name(listing: &Listing, id: i32, path: &[String]) -> Option<String> {
+    let relation = listing.by_id(id)?;
     let name = &relation.entry.name.table;
-    if relation.schema == PUBLIC { name.clone() } else { format!("{}.{name}", relation.schema) }
+    if listing.by_name(None, name, path).is_some_and(|found| found.id == id) {
+        return quoted(name);
+    }
+    Some(format!("{}.{}", quoted(relation.schema)?, quoted(name)?))
+}
+
+fn quoted(name: &str) -> Option<String> {
+    match functions_named("quote_ident").first()?.call(&[name.into()], &Settings::default()) {
+        Ok(Value::Text(quoted)) => Some(quoted),
+        _ => None,
+    }
 }
 
 /// The comment of a relation, or of one of its columns, which are counted from 1.
@@ -259,32 +154,11 @@ mod tests {
     use crate::catalog::listing::tests::entries;
 
     #[test]
-    fn types_are_found_by_both_of_their_names() {
-        let known = Known::of(&PgCatalogStaticTables::try_new().unwrap());
-        for (name, id) in
-            [("int8", 20), ("bigint", 20), ("text", 25), ("timestamp with time zone", 1184), ("_text", 1009)]
-        {
-            assert_eq!(known.types.get(name), Some(&id), "{name}");
-        }
-        assert!(known.functions.contains_key("array_in"));
-    }
-
-    #[test]
-    fn rights_are_known_by_their_words() {
-        for (word, right) in [
-            ("select", Some(Right::Select)),
-            (" INSERT WITH GRANT OPTION", Some(Right::Insert)),
-            ("truncate", Some(Right::Delete)),
-            ("usage", None),
-        ] {
-            assert_eq!(wanted(word), right, "{word}");
-        }
-    }
-
-    #[test]
-    fn names_are_split_at_dots_outside_of_quotes() {
-        assert_eq!(split("Gold.Sales"), (Some("gold".to_owned()), "sales".to_owned()));
-        assert_eq!(split("\"A.b\""), (None, "A.b".to_owned()));
+    fn a_relation_has_its_schema_unless_that_is_on_the_path() {
+        let listing = Listing::of(entries());
+        let id = listing.by_name(Some("gold"), "sales", &[]).unwrap().id;
+        assert_eq!(relation_name(&listing, id, &[]).as_deref(), Some("gold.sales"));
+        assert_eq!(relation_name(&listing, id, &["gold".to_owned()]).as_deref(), Some("sales"));
     }
 
     #[test]

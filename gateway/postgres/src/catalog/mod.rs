@@ -1,55 +1,60 @@
 //! The warehouse as PostgreSQL's catalogue: `pg_catalog`, `information_schema` and their functions. Edge: asks the warehouse.
 //!
-//! Rooms: [`listing`] (tables and views with their ids), [`facts`] (what a connection knows of itself and of the warehouse),
-//! [`columns`] (relations out of columns), [`pg_catalog`] and [`information_schema`] (the relations), [`functions`],
-//! [`mod@format`] and [`lookups`] (the functions).
+//! Rooms: [`listing`] (tables and views with their ids), [`backends`] (who is connected), [`facts`] (what a connection knows of
+//! itself and of the warehouse), [`roles`] (users and owners), [`builtin`] and [`type_names`] (PostgreSQL's own objects),
+//! [`columns`] and [`definitions`] (relations out of columns), [`pg_catalog`], [`relations`], [`activity`] and
+//! [`information_schema`] (the relations), [`udf`], [`functions`], [`lookups`], [`privileges`] and [`sizes`] (the functions).
 
+mod activity;
+mod backends;
+mod builtin;
 mod columns;
+mod definitions;
 mod facts;
-mod format;
 mod functions;
 mod information_schema;
 mod listing;
 mod lookups;
 mod pg_catalog;
+mod privileges;
+mod relations;
+mod roles;
+mod sizes;
+mod type_names;
+mod udf;
 
 use std::sync::Arc;
 
-use datafusion::catalog::{CatalogProviderList, MemoryCatalogProviderList, SchemaProvider};
+use datafusion::catalog::SchemaProvider;
 use datafusion::error::DataFusionError;
-use datafusion::execution::session_state::SessionStateBuilder;
 use datafusion::prelude::SessionContext;
-use datafusion_pg_catalog::pg_catalog::context::EmptyContextProvider;
-use datafusion_pg_catalog::pg_catalog::generate_series_arg_coercion::CoerceIntArgsToBigInt;
-use datafusion_pg_catalog::pg_catalog::oid_type_planner::PgOidTypePlanner;
-use datafusion_pg_catalog::pg_catalog::{PgCatalogSchemaProvider, PgCatalogStaticTables};
 use lake_engine_base::EngineError;
 
-pub(crate) use self::facts::{Facts, Identity};
+use self::backends::Backends;
+pub(crate) use self::backends::{Backend, Identity};
+use self::builtin::Builtin;
+pub(crate) use self::facts::Facts;
 use self::information_schema::InformationSchema;
 pub use self::listing::{Listing, Relation};
-use self::lookups::Known;
-use self::pg_catalog::{Others, PgCatalog};
+use self::pg_catalog::PgCatalog;
 
-/// What is the same for all connections: relations without a table of the warehouse, types and functions by name.
+/// What is the same for all connections.
 #[derive(Debug)]
 pub struct Fixed {
-    tables: Arc<PgCatalogStaticTables>,
-    others: Arc<Others>,
-    known: Arc<Known>,
+    pub(crate) backends: Arc<Backends>,
+    builtin: Arc<Builtin>,
+    /// In microseconds since 1970.
+    started: i64,
+    port: u16,
 }
 
 impl Fixed {
-    /// Takes some milliseconds.
+    /// For a gateway that listens on this port. Takes some milliseconds.
     ///
     /// # Errors
     /// `internal` when the tables that were compiled in cannot be read.
-    pub fn load() -> Result<Self, EngineError> {
-        let tables = Arc::new(PgCatalogStaticTables::try_new()?);
-        let known = Arc::new(Known::of(&tables));
-        let nothing: Arc<dyn CatalogProviderList> = Arc::new(MemoryCatalogProviderList::new());
-        let others = Arc::new(PgCatalogSchemaProvider::try_new(nothing, tables.clone(), EmptyContextProvider)?);
-        Ok(Self { tables, others, known })
+    pub fn load(port: u16) -> Result<Self, EngineError> {
+        Ok(Self { backends: Arc::default(), builtin: Arc::new(Builtin::load()?), started: backends::now(), port })
     }
 }
 
@@ -62,22 +67,19 @@ pub(crate) fn register(context: &SessionContext, fixed: &Fixed, facts: &Arc<Fact
     let missing = || DataFusionError::Internal(format!("the session has no catalog '{name}'"));
     let catalog = context.catalog(&name).ok_or_else(missing)?;
     let schemas: [(&str, Arc<dyn SchemaProvider>); 2] = [
-        ("pg_catalog", Arc::new(PgCatalog { facts: facts.clone(), others: fixed.others.clone() })),
+        ("pg_catalog", Arc::new(PgCatalog { facts: facts.clone(), builtin: fixed.builtin.clone() })),
         ("information_schema", Arc::new(InformationSchema::new(facts))),
     ];
     for (name, schema) in schemas {
         catalog.register_schema(name, schema)?;
     }
 
-    for function in functions::all(facts).into_iter().chain(lookups::all(&fixed.known, facts)) {
-        context.register_udf(function);
-    }
-    context.register_udf(format::format_function(facts));
-    context.register_udtf("pg_get_keywords", fixed.tables.pg_get_keywords.clone());
-    let state = context.state_ref();
-    let typed =
-        SessionStateBuilder::new_from_existing(state.read().clone()).with_type_planner(Arc::new(PgOidTypePlanner));
-    *state.write() = typed.build();
-    CoerceIntArgsToBigInt::widen(context);
+    let mut all = functions::all(facts, fixed.started, fixed.port);
+    all.extend(lookups::functions(&fixed.builtin, facts));
+    all.extend(privileges::functions(facts));
+    all.extend(sizes::functions(facts));
+    all.extend(activity::functions(facts));
+    all.into_iter().for_each(|function| context.register_udf(function));
+    context.register_udtf("pg_get_keywords", fixed.builtin.keywords.clone());
     Ok(())
 }

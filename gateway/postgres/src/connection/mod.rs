@@ -28,7 +28,7 @@ use tokio::sync::watch;
 use self::answer::{Answer, Rows, batches};
 use self::cursors::Cursor;
 use self::prepared::{Action, Query, Statement};
-use crate::catalog::{self, Facts, Identity};
+use crate::catalog::{self, Backend, Facts, Identity};
 use crate::parsing::offload;
 use crate::statement::excerpt::Excerpt;
 use crate::statement::settings::settings;
@@ -67,7 +67,8 @@ impl Connection {
     ) -> Result<Self, Problem> {
         let session = Held::new(warehouse.session_of(user, Language::Postgres)?);
         session.share_place();
-        let facts = Arc::new(Facts::new(identity, warehouse.clone(), variables));
+        let backend = Backend::new(identity, session.user().clone(), interrupts.clone());
+        let facts = Arc::new(Facts::new(backend, fixed.backends.clone(), warehouse.clone(), variables));
         facts.follow(&session);
         catalog::register(session.context(), fixed, &facts)?;
         let connection = Self { facts, interrupts, copied: Arc::default(), session, state: Mutex::default() };

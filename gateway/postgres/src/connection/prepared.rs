@@ -15,7 +15,11 @@ use crate::types::kinds;
 
 /// A statement, cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Statement(Arc<Action>);
+pub struct Statement {
+    action: Arc<Action>,
+    /// Of one that a client has prepared, for `pg_stat_activity`.
+    pub(crate) text: Arc<str>,
+}
 
 #[derive(Debug)]
 pub(crate) enum Action {
@@ -39,11 +43,11 @@ pub(crate) struct Query {
 
 impl Statement {
     pub(super) fn new(action: Action) -> Self {
-        Self(Arc::new(action))
+        Self { action: Arc::new(action), text: Arc::default() }
     }
 
     pub(crate) fn action(&self) -> &Action {
-        &self.0
+        &self.action
     }
 
     /// The columns of its rows; `None` when it gives none.
@@ -95,10 +99,5 @@ impl Query {
     /// The types in which clients send its parameters.
     pub(crate) fn parameters(&self) -> &[Type] {
         &self.parameters
-    }
-
-    /// The types that it takes them as, where it says.
-    pub(crate) fn wanted(&self) -> &[Option<arrow::datatypes::DataType>] {
-        self.prepared.parameters()
     }
 }

@@ -155,6 +155,12 @@ fn set(words: &mut Words<'_>) -> Result<Command, Problem> {
     if words.take("default") || (name == "timezone" && words.take("local")) {
         return Ok(Command::Reset(Some(name)));
     }
+    if name == "timezone" && words.take("interval") {
+        let text = words.value()?;
+        let is_in_hours = words.take("hour") && !words.take_all(&["to", "minute"]) && !text.contains(':');
+        let value = format!("INTERVAL '{text}{}'", if is_in_hours { " hours" } else { "" });
+        return Ok(Command::Set { variables: vec![(name, vec![value])], is_local });
+    }
     let mut values = vec![words.value()?];
     while words.take_mark(&Token::Comma) {
         values.push(words.value()?);

@@ -3,29 +3,25 @@
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use arrow::array::timezone::Tz;
 use arrow::array::{
     Array, ArrayRef, AsArray, BinaryViewArray, BooleanArray, Date32Array, Decimal128Array, Decimal256Array,
     Float32Array, Float64Array, Int16Array, Int32Array, Int64Array, IntervalMonthDayNanoArray, ListArray, MapArray,
-    StringViewArray, Time64MicrosecondArray, TimestampMicrosecondArray,
+    StringViewArray, StructArray, Time64MicrosecondArray, TimestampMicrosecondArray,
 };
 use arrow::buffer::NullBuffer;
 use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalUnit, TimeUnit};
-use arrow::error::ArrowError;
 use bytes::{BufMut, BytesMut};
 use lake_engine_base::EngineError;
+use lake_engine_pg_functions::{UNCONSTRAINED_NUMERIC, is_wrapped};
 use lake_gateway_base::problem::Problem;
+use lake_pg_values::{Interval, Value, Zone};
 use pgwire::api::Type;
 
+use super::scalars::{DAYS_TO_2000, JSONB_VERSION, MICROS_TO_2000};
 use super::{json, kinds, numeric, scalars};
 
-/// PostgreSQL counts from 2000.
-const DAYS_TO_2000: i32 = 10_957;
-const MICROS_TO_2000: i64 = 946_684_800 * scalars::MICROS_PER_SECOND;
 const NANOS_PER_MICRO: i64 = 1_000;
-/// The only version of `jsonb` in binary.
-const JSONB_VERSION: u8 = 1;
 /// What stands in place of a value's length when there is none.
 pub(super) const NULL_LENGTH: i32 = -1;
 /// Arrays begin at 1.
@@ -48,8 +44,20 @@ pub(super) enum Values {
     Float4(Float32Array),
     Float8(Float64Array),
     Numeric(Decimal128Array),
+    /// Shown without zeros at the end.
+    UnconstrainedNumeric(Decimal128Array),
     WideNumeric(Decimal256Array),
     Text(StringViewArray),
+    /// Values of a type that Arrow lacks.
+    TextForm {
+        texts: StringViewArray,
+        wire: Type,
+    },
+    /// Of `regclass` and the like. An id without a name is shown as it is.
+    Object {
+        ids: Int32Array,
+        names: Option<StringViewArray>,
+    },
     Bytes(BinaryViewArray),
     Date(Date32Array),
     Time(Time64MicrosecondArray),
@@ -64,9 +72,11 @@ pub(super) enum Values {
         items: Box<Cells>,
         element: Option<Type>,
     },
+    /// `record` has the types of the fields, unless the struct is JSON.
     Struct {
         names: Vec<String>,
         fields: Vec<Cells>,
+        record: Option<Vec<Type>>,
     },
     Map {
         map: MapArray,
@@ -80,8 +90,7 @@ impl Cells {
     /// When a value does not fit the type that clients know, and for types that they cannot have.
     pub fn of(column: &ArrayRef) -> Result<Self, Problem> {
         let kind = kinds::of(column.data_type());
-        let options = CastOptions { safe: false, ..CastOptions::default() };
-        let column = cast_with_options(column, &kind.arrow, &options).map_err(failed)?;
+        let column = converted(column, &kind.arrow)?;
         let values = match column.data_type() {
             DataType::Null => Values::Nothing,
             DataType::Boolean => Values::Boolean(column.as_boolean().clone()),
@@ -90,6 +99,7 @@ impl Cells {
             DataType::Int64 => Values::Int8(column.as_primitive().clone()),
             DataType::Float32 => Values::Float4(column.as_primitive().clone()),
             DataType::Float64 => Values::Float8(column.as_primitive().clone()),
+            decimal if *decimal == UNCONSTRAINED_NUMERIC => Values::UnconstrainedNumeric(column.as_primitive().clone()),
             DataType::Decimal128(..) => Values::Numeric(column.as_primitive().clone()),
             DataType::Decimal256(..) => Values::WideNumeric(column.as_primitive().clone()),
             DataType::Utf8View => Values::Text(column.as_string_view().clone()),
@@ -105,9 +115,14 @@ impl Cells {
                 let element = (kind.wire != Type::JSONB).then(|| kinds::of(item.data_type()).wire);
                 Values::List { list, items, element }
             }
+            wrapped if is_wrapped(wrapped) => {
+                return Self::from_wrapped(column.as_struct(), kind.wire);
+            }
             DataType::Struct(fields) => Values::Struct {
                 names: fields.iter().map(|field| field.name().clone()).collect(),
                 fields: column.as_struct().columns().iter().map(Self::of).collect::<Result<_, _>>()?,
+                record: (kind.wire == Type::RECORD)
+                    .then(|| fields.iter().map(|field| kinds::of(field.data_type()).wire).collect()),
             },
             DataType::Map(..) => {
                 let map = column.as_map().clone();
@@ -121,6 +136,30 @@ impl Cells {
         Ok(Self { nulls: column.logical_nulls(), values })
     }
 
+    fn from_wrapped(column: &StructArray, wire: Type) -> Result<Self, Problem> {
+        let texts =
+            |texts: &ArrayRef| converted(texts, &DataType::Utf8View).map(|texts| texts.as_string_view().clone());
+        let (inner, names) =
+            column.columns().split_first().ok_or_else(|| Problem::new("XX000", "a struct is empty"))?;
+        let values = match inner.as_primitive_opt() {
+            Some(ids) => Values::Object { ids: Int32Array::clone(ids), names: names.first().map(texts).transpose()? },
+            None => Values::TextForm { texts: texts(inner)?, wire },
+        };
+        Ok(Self { nulls: NullBuffer::union(column.nulls(), inner.nulls()), values })
+    }
+
+    /// Strings as values of the type that their column declares.
+    pub(super) fn declared(self, wire: Type) -> Self {
+        let values = match (self.values, kinds::element_of(&wire)) {
+            (Values::Text(texts), None) if wire != Type::TEXT => Values::TextForm { texts, wire },
+            (Values::List { list, items, .. }, Some(element)) => {
+                Values::List { list, items: Box::new(items.declared(element.clone())), element: Some(element) }
+            }
+            (values, _) => values,
+        };
+        Self { values, ..self }
+    }
+
     pub fn is_null(&self, row: usize) -> bool {
         matches!(self.values, Values::Nothing) || self.nulls.as_ref().is_some_and(|nulls| nulls.is_null(row))
     }
@@ -129,42 +168,73 @@ impl Cells {
     ///
     /// # Errors
     /// When the value is too long.
-    pub fn text(&self, row: usize, zone: &Tz, out: &mut BytesMut) -> Result<(), Problem> {
+    pub fn text(&self, row: usize, zone: &Zone, out: &mut BytesMut) -> Result<(), Problem> {
         match &self.values {
-            Values::Nothing => {}
-            Values::Boolean(values) => out.put_u8(if values.value(row) { b't' } else { b'f' }),
             Values::Int2(values) => write!(out, "{}", values.value(row))?,
             Values::Int4(values) => write!(out, "{}", values.value(row))?,
             Values::Int8(values) => write!(out, "{}", values.value(row))?,
-            Values::Float4(values) => scalars::float4(values.value(row), out)?,
-            Values::Float8(values) => scalars::float8(values.value(row), out)?,
             Values::Numeric(values) => out.write_str(&values.value_as_string(row))?,
+            Values::UnconstrainedNumeric(values) => out.write_str(trimmed(&values.value_as_string(row)))?,
             Values::WideNumeric(values) => out.write_str(&values.value_as_string(row))?,
-            Values::Text(values) => out.write_str(values.value(row))?,
-            Values::Bytes(values) => scalars::bytes(values.value(row), out)?,
-            Values::Date(values) => scalars::date(i64::from(values.value(row)), out)?,
-            Values::Time(values) => scalars::time(values.value(row), out)?,
-            Values::Timestamp(values) => scalars::timestamp(values.value(row), ' ', out)?,
-            Values::Instant(values) => scalars::instant(values.value(row), zone, ' ', out)?,
-            Values::Interval(values) => {
-                let IntervalMonthDayNano { months, days, nanoseconds } = values.value(row);
-                scalars::interval(months, days, nanoseconds / NANOS_PER_MICRO, out)?;
-            }
-            Values::List { list, items, element: Some(_) } => {
-                array(items, range(list.value_offsets(), row), zone, out)?
-            }
-            Values::List { element: None, .. } | Values::Struct { .. } | Values::Map { .. } => {
+            Values::Text(texts) | Values::TextForm { texts, .. } => out.write_str(texts.value(row))?,
+            Values::Object { names: Some(names), .. } if names.is_valid(row) => out.write_str(names.value(row))?,
+            Values::Object { ids, .. } => write!(out, "{}", ids.value(row))?,
+            Values::List { element: None, .. } | Values::Struct { record: None, .. } | Values::Map { .. } => {
                 json::write(self, row, zone, out)?;
             }
+            Values::Nothing
+            | Values::Boolean(_)
+            | Values::Float4(_)
+            | Values::Float8(_)
+            | Values::Bytes(_)
+            | Values::Date(_)
+            | Values::Time(_)
+            | Values::Timestamp(_)
+            | Values::Instant(_)
+            | Values::Interval(_)
+            | Values::List { .. }
+            | Values::Struct { .. } => scalars::write(&self.value(row, zone)?, *zone, out)?,
         }
         Ok(())
+    }
+
+    /// A value with the same text form. It is a string where [`Self::text`] needs no value.
+    pub(super) fn value(&self, row: usize, zone: &Zone) -> Result<Value, Problem> {
+        Ok(match &self.values {
+            _ if self.is_null(row) => Value::Null,
+            Values::Boolean(values) => Value::Bool(values.value(row)),
+            Values::Float4(values) => Value::Float4(values.value(row)),
+            Values::Float8(values) => Value::Float8(values.value(row)),
+            Values::Bytes(values) => Value::Bytea(values.value(row).to_vec()),
+            Values::Date(values) => Value::Date(values.value(row)),
+            Values::Time(values) => Value::Time(values.value(row)),
+            Values::Timestamp(values) => Value::Timestamp(values.value(row)),
+            Values::Instant(values) => Value::TimestampTz(values.value(row)),
+            Values::Interval(values) => {
+                let IntervalMonthDayNano { months, days, nanoseconds } = values.value(row);
+                Value::Interval(Interval { months, days, micros: nanoseconds / NANOS_PER_MICRO })
+            }
+            Values::List { list, items, element: Some(_) } => {
+                let items = range(list.value_offsets(), row).map(|item| items.value(item, zone));
+                Value::Array(items.collect::<Result<_, _>>()?)
+            }
+            Values::Struct { fields, record: Some(_), .. } => {
+                let fields = fields.iter().map(|field| Ok((String::new(), field.value(row, zone)?)));
+                Value::Record(fields.collect::<Result<_, Problem>>()?)
+            }
+            _ => {
+                let mut text = BytesMut::new();
+                self.text(row, zone, &mut text)?;
+                Value::Text(String::from_utf8_lossy(&text).into_owned())
+            }
+        })
     }
 
     /// Writes a value that is not null in binary.
     ///
     /// # Errors
     /// When the format cannot say the value.
-    pub(crate) fn binary(&self, row: usize, zone: &Tz, out: &mut BytesMut) -> Result<(), Problem> {
+    pub(crate) fn binary(&self, row: usize, zone: &Zone, out: &mut BytesMut) -> Result<(), Problem> {
         let early = || Problem::new("22008", "a date or time is out of the range that can be sent in binary");
         match &self.values {
             Values::Nothing => {}
@@ -175,14 +245,21 @@ impl Cells {
             Values::Float4(values) => out.put_f32(values.value(row)),
             Values::Float8(values) => out.put_f64(values.value(row)),
             Values::Numeric(values) => numeric::binary(&values.value_as_string(row), out)?,
+            Values::UnconstrainedNumeric(values) => numeric::binary(trimmed(&values.value_as_string(row)), out)?,
+            Values::TextForm { texts, wire } => binary_of_text(texts.value(row), wire, out)?,
+            Values::Object { ids, .. } => out.put_i32(ids.value(row)),
             Values::WideNumeric(values) => numeric::binary(&values.value_as_string(row), out)?,
             Values::Text(values) => out.put_slice(values.value(row).as_bytes()),
             Values::Bytes(values) => out.put_slice(values.value(row)),
-            Values::Date(values) => out.put_i32(values.value(row).checked_sub(DAYS_TO_2000).ok_or_else(early)?),
+            Values::Date(values) => out.put_i32(match values.value(row) {
+                infinity @ (i32::MIN | i32::MAX) => infinity,
+                days => days.checked_sub(DAYS_TO_2000).ok_or_else(early)?,
+            }),
             Values::Time(values) => out.put_i64(values.value(row)),
-            Values::Timestamp(values) | Values::Instant(values) => {
-                out.put_i64(values.value(row).checked_sub(MICROS_TO_2000).ok_or_else(early)?);
-            }
+            Values::Timestamp(values) | Values::Instant(values) => out.put_i64(match values.value(row) {
+                infinity @ (i64::MIN | i64::MAX) => infinity,
+                micros => micros.checked_sub(MICROS_TO_2000).ok_or_else(early)?,
+            }),
             Values::Interval(values) => {
                 let IntervalMonthDayNano { months, days, nanoseconds } = values.value(row);
                 out.put_i64(nanoseconds / NANOS_PER_MICRO);
@@ -192,12 +269,28 @@ impl Cells {
             Values::List { list, items, element: Some(element) } => {
                 binary_array(items, range(list.value_offsets(), row), element, zone, out)?;
             }
-            Values::List { element: None, .. } | Values::Struct { .. } | Values::Map { .. } => {
+            Values::Struct { fields, record: Some(types), .. } => {
+                out.put_i32(i32::try_from(fields.len()).map_err(|_| too_large())?);
+                for (field, wire) in fields.iter().zip(types) {
+                    out.put_u32(wire.oid());
+                    field.sized_binary(row, zone, out)?;
+                }
+            }
+            Values::List { element: None, .. } | Values::Struct { record: None, .. } | Values::Map { .. } => {
                 out.put_u8(JSONB_VERSION);
                 json::write(self, row, zone, out)?;
             }
         }
         Ok(())
+    }
+
+    /// Writes a value in binary behind its length, also when there is none.
+    pub(super) fn sized_binary(&self, row: usize, zone: &Zone, out: &mut BytesMut) -> Result<(), Problem> {
+        if self.is_null(row) {
+            out.put_i32(NULL_LENGTH);
+            return Ok(());
+        }
+        sized(out, |out| self.binary(row, zone, out))
     }
 }
 
@@ -207,51 +300,32 @@ pub(super) fn range(offsets: &[i32], row: usize) -> Range<usize> {
     at(row)..at(row + 1)
 }
 
-/// `{1,NULL,"a b"}`
-fn array(items: &Cells, range: Range<usize>, zone: &Tz, out: &mut BytesMut) -> Result<(), Problem> {
-    let mut item = BytesMut::new();
-    out.put_u8(b'{');
-    for (place, row) in range.enumerate() {
-        if place > 0 {
-            out.put_u8(b',');
+/// A decimal that has a point, without the zeros at its end.
+fn trimmed(decimal: &str) -> &str {
+    decimal.trim_end_matches('0').trim_end_matches('.')
+}
+
+fn binary_of_text(text: &str, wire: &Type, out: &mut BytesMut) -> Result<(), Problem> {
+    match *wire {
+        Type::NUMERIC => numeric::binary(text, out)?,
+        Type::UUID => {
+            let wrong = |_| Problem::new("22P02", format!("invalid input syntax for type uuid: \"{text}\""));
+            out.put_slice(uuid::Uuid::try_parse(text).map_err(wrong)?.as_bytes());
         }
-        if items.is_null(row) {
-            out.put_slice(b"NULL");
-            continue;
+        Type::JSONB => {
+            out.put_u8(JSONB_VERSION);
+            out.put_slice(text.as_bytes());
         }
-        item.clear();
-        items.text(row, zone, &mut item)?;
-        if needs_quotes(&item) {
-            quote(&item, out);
-        } else {
-            out.put_slice(&item);
-        }
+        _ => out.put_slice(text.as_bytes()),
     }
-    out.put_u8(b'}');
     Ok(())
-}
-
-fn needs_quotes(item: &[u8]) -> bool {
-    let is_special = |byte: &u8| matches!(byte, b'"' | b'\\' | b'{' | b'}' | b',' | b' ' | b'\t'..=b'\r');
-    item.is_empty() || item.eq_ignore_ascii_case(b"null") || item.iter().any(is_special)
-}
-
-fn quote(item: &[u8], out: &mut BytesMut) {
-    out.put_u8(b'"');
-    for byte in item {
-        if matches!(byte, b'"' | b'\\') {
-            out.put_u8(b'\\');
-        }
-        out.put_u8(*byte);
-    }
-    out.put_u8(b'"');
 }
 
 fn binary_array(
     items: &Cells,
     range: Range<usize>,
     element: &Type,
-    zone: &Tz,
+    zone: &Zone,
     out: &mut BytesMut,
 ) -> Result<(), Problem> {
     let length = i32::try_from(range.len()).map_err(|_| too_large())?;
@@ -262,14 +336,7 @@ fn binary_array(
         out.put_i32(length);
         out.put_i32(FIRST_INDEX);
     }
-    for row in range {
-        if items.is_null(row) {
-            out.put_i32(NULL_LENGTH);
-        } else {
-            sized(out, |out| items.binary(row, zone, out))?;
-        }
-    }
-    Ok(())
+    range.into_iter().try_for_each(|row| items.sized_binary(row, zone, out))
 }
 
 /// Writes a value behind its length.
@@ -292,8 +359,9 @@ fn too_large() -> Problem {
     Problem::new("54000", "a value is larger than 2 GiB, which clients cannot take")
 }
 
-fn failed(error: ArrowError) -> Problem {
-    EngineError::from(error).into()
+fn converted(column: &ArrayRef, to: &DataType) -> Result<ArrayRef, Problem> {
+    let options = CastOptions { safe: false, ..CastOptions::default() };
+    cast_with_options(column, to, &options).map_err(|error| EngineError::from(error).into())
 }
 
 #[cfg(test)]

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, IntervalUnit, TimeUnit};
+use arrow::datatypes::{DataType, Field, Fields, IntervalUnit, TimeUnit};
 use datafusion_pg_catalog::pg_catalog::oid_field::OID_ALIAS_KEY;
+use lake_engine_pg_functions::{PG_TYPE, UNCONSTRAINED_NUMERIC, is_wrapped, pg_type};
+use lake_pg_values::Type as ValueType;
 use pgwire::api::Type;
 
 /// The modifier of a type without one.
 const NO_MODIFIER: i32 = -1;
 /// Modifiers count from the size of a header that PostgreSQL's values once had.
-const MODIFIER_BEGIN: i32 = 4;
+pub(crate) const MODIFIER_BEGIN: i32 = 4;
 
 /// A column's type.
 #[derive(Debug, Clone, PartialEq)]
@@ -39,7 +41,24 @@ pub(crate) fn of_field(field: &Field) -> Kind {
     if kind.wire == Type::INT4 && field.metadata().contains_key(OID_ALIAS_KEY) {
         return Kind { wire: Type::OID, ..kind };
     }
-    kind
+    let declared = field.metadata().get(PG_TYPE).and_then(|name| named(name));
+    let wire = match kind.wire {
+        Type::TEXT => declared,
+        Type::TEXT_ARRAY => declared.as_ref().and_then(array_of),
+        _ => None,
+    };
+    Kind { wire: wire.unwrap_or(kind.wire), ..kind }
+}
+
+/// The scalar type of this name in the catalogue, or that of the items of such an array.
+fn named(name: &str) -> Option<Type> {
+    let name = ValueType::from_name(name)?.name();
+    SCALARS.iter().map(|(scalar, ..)| scalar).find(|scalar| scalar.name() == name).cloned()
+}
+
+/// Whether the fields are those of `ROW(…)`. Other structs are JSON, which keeps their names.
+fn is_record(fields: &Fields) -> bool {
+    !fields.is_empty() && fields.iter().zip(1_usize..).all(|(field, number)| *field.name() == format!("f{number}"))
 }
 
 /// The type of values of Arrow's.
@@ -53,6 +72,7 @@ pub(crate) fn of(data_type: &DataType) -> Kind {
         DataType::UInt64 => plain(Type::NUMERIC, DataType::Decimal128(20, 0)),
         DataType::Float16 | DataType::Float32 => plain(Type::FLOAT4, DataType::Float32),
         DataType::Float64 => plain(Type::FLOAT8, DataType::Float64),
+        _ if *data_type == UNCONSTRAINED_NUMERIC => plain(Type::NUMERIC, UNCONSTRAINED_NUMERIC),
         DataType::Decimal32(precision, scale)
         | DataType::Decimal64(precision, scale)
         | DataType::Decimal128(precision, scale)
@@ -76,6 +96,11 @@ pub(crate) fn of(data_type: &DataType) -> Kind {
         | DataType::ListView(item)
         | DataType::LargeListView(item)
         | DataType::FixedSizeList(item, _) => list(item),
+        DataType::Struct(_) if is_wrapped(data_type) => {
+            let wire = pg_type(data_type).and_then(|of_values| named(of_values.name()));
+            plain(wire.unwrap_or(Type::TEXT), data_type.clone())
+        }
+        DataType::Struct(fields) if is_record(fields) => plain(Type::RECORD, data_type.clone()),
         DataType::Struct(_) | DataType::Map(..) | DataType::Union(..) => plain(Type::JSONB, data_type.clone()),
         // Not a column of any table: `SELECT NULL`.
         DataType::Null => plain(Type::TEXT, DataType::Null),
@@ -96,16 +121,23 @@ fn numeric(data_type: &DataType, precision: u8, scale: i8) -> Kind {
     Kind { wire: Type::NUMERIC, modifier, arrow }
 }
 
+/// What the modifier of a `numeric` says.
+pub(crate) fn precision_and_scale(modifier: i32) -> Option<(i32, i32)> {
+    let both = modifier.checked_sub(MODIFIER_BEGIN).filter(|both| *both >= 0)?;
+    Some((both >> 16, both & 0xffff))
+}
+
 /// Lists of scalars are arrays. PostgreSQL's nested arrays have rows of one length each, ours need not: those are JSON.
 fn list(item: &Field) -> Kind {
-    let item = of(item.data_type());
-    let arrow = DataType::List(Arc::new(Field::new_list_field(item.arrow, true)));
-    let wire = array_of(&item.wire).unwrap_or(Type::JSONB);
+    let kind = of(item.data_type());
+    let wire =
+        array_of(&kind.wire).filter(|_| is_wrapped(&kind.arrow) || kind.wire != Type::JSONB).unwrap_or(Type::JSONB);
+    let arrow = DataType::List(Arc::new(Field::new_list_field(kind.arrow, true)));
     Kind { wire, modifier: NO_MODIFIER, arrow }
 }
 
 /// Scalar types that we give out, with their arrays, their names in SQL and how their values lie in memory.
-static SCALARS: [(Type, Type, &str, Layout); 14] = [
+static SCALARS: [(Type, Type, &str, Layout); 25] = [
     (Type::BOOL, Type::BOOL_ARRAY, "boolean", fixed(1, "c")),
     (Type::INT2, Type::INT2_ARRAY, "smallint", fixed(2, "s")),
     (Type::INT4, Type::INT4_ARRAY, "integer", fixed(4, "i")),
@@ -120,6 +152,17 @@ static SCALARS: [(Type, Type, &str, Layout); 14] = [
     (Type::TIMESTAMP, Type::TIMESTAMP_ARRAY, "timestamp without time zone", fixed(8, "d")),
     (Type::TIMESTAMPTZ, Type::TIMESTAMPTZ_ARRAY, "timestamp with time zone", fixed(8, "d")),
     (Type::INTERVAL, Type::INTERVAL_ARRAY, "interval", fixed(16, "d")),
+    (Type::BPCHAR, Type::BPCHAR_ARRAY, "character", varying("x")),
+    (Type::JSON, Type::JSON_ARRAY, "json", varying("x")),
+    (Type::JSONB, Type::JSONB_ARRAY, "jsonb", varying("x")),
+    (Type::UUID, Type::UUID_ARRAY, "uuid", fixed(16, "c")),
+    (Type::RECORD, Type::RECORD_ARRAY, "record", varying("x")),
+    (Type::OID, Type::OID_ARRAY, "oid", fixed(4, "i")),
+    (Type::REGCLASS, Type::REGCLASS_ARRAY, "regclass", fixed(4, "i")),
+    (Type::REGNAMESPACE, Type::REGNAMESPACE_ARRAY, "regnamespace", fixed(4, "i")),
+    (Type::REGPROC, Type::REGPROC_ARRAY, "regproc", fixed(4, "i")),
+    (Type::REGROLE, Type::REGROLE_ARRAY, "regrole", fixed(4, "i")),
+    (Type::REGTYPE, Type::REGTYPE_ARRAY, "regtype", fixed(4, "i")),
 ];
 
 const fn fixed(size: i16, alignment: &'static str) -> Layout {
@@ -137,9 +180,7 @@ fn array_of(item: &Type) -> Option<Type> {
 /// What the items of an array are; `None` for other types.
 pub(crate) fn element_of(array: &Type) -> Option<Type> {
     match *array {
-        Type::VARCHAR_ARRAY | Type::BPCHAR_ARRAY | Type::NAME_ARRAY => Some(Type::TEXT),
-        Type::OID_ARRAY => Some(Type::OID),
-        Type::UUID_ARRAY => Some(Type::UUID),
+        Type::VARCHAR_ARRAY | Type::NAME_ARRAY | Type::CHAR_ARRAY => Some(Type::TEXT),
         _ => SCALARS.iter().find(|(_, known, ..)| known == array).map(|(scalar, ..)| scalar.clone()),
     }
 }
@@ -148,7 +189,6 @@ pub(crate) fn element_of(array: &Type) -> Option<Type> {
 pub(crate) fn layout(wire: &Type) -> Layout {
     match SCALARS.iter().find(|(scalar, ..)| scalar == wire) {
         Some((.., layout)) => *layout,
-        None if *wire == Type::OID => fixed(4, "i"),
         None => varying("x"),
     }
 }
@@ -158,8 +198,6 @@ pub(crate) fn sql_name(wire: &Type) -> &'static str {
     match SCALARS.iter().find(|(scalar, array, ..)| scalar == wire || array == wire) {
         Some((scalar, _, name, _)) if scalar == wire => name,
         Some(_) => "ARRAY",
-        None if *wire == Type::JSONB => "jsonb",
-        None if *wire == Type::OID => "oid",
         None => "text",
     }
 }
@@ -188,5 +226,21 @@ mod tests {
         // pg_attribute.atttypmod of numeric(12,2).
         assert_eq!(of(&DataType::Decimal128(12, 2)).modifier, 786_438);
         assert_eq!(of(&DataType::Decimal128(12, -2)).modifier, NO_MODIFIER);
+        assert_eq!(of(&UNCONSTRAINED_NUMERIC).modifier, NO_MODIFIER);
+    }
+
+    #[test]
+    fn wrapped_and_declared_columns_have_their_own_types() {
+        for (of_values, expected) in [
+            (ValueType::Json, Type::JSON),
+            (ValueType::Char, Type::BPCHAR),
+            (ValueType::Numeric, Type::NUMERIC),
+            (ValueType::Jsonb.array(), Type::JSONB_ARRAY),
+            (ValueType::Object(lake_pg_values::ObjectKind::Class), Type::REGCLASS),
+        ] {
+            assert_eq!(wire(lake_engine_pg_functions::arrow_type(&of_values)), expected);
+        }
+        let stored = Field::new("id", DataType::Utf8, true).with_metadata([(PG_TYPE.into(), "uuid".into())].into());
+        assert_eq!(of_field(&stored).wire, Type::UUID);
     }
 }

@@ -3,11 +3,15 @@
 //! Rooms: [`kinds`] (the type of a column), [`cells`] (a column whose values can be written), [`scalars`] (single values as
 //! text), [`numeric`] (decimals in binary), [`json`] (structs, maps and nested lists), [`rows`] (batches to rows),
 //! [`parameters`] (values that clients send).
+//!
+//! Never here: the text form of a type, which `lake-pg-values` has.
 
 pub mod cells;
 pub mod json;
 pub(crate) mod kinds;
 pub(crate) mod numeric;
-pub mod parameters;
+pub(crate) mod parameters;
 pub(crate) mod rows;
 pub(crate) mod scalars;
+
+pub use lake_pg_values::Zone;

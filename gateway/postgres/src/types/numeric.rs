@@ -4,6 +4,8 @@ use bytes::{BufMut, BytesMut};
 use lake_gateway_base::problem::Problem;
 
 const NEGATIVE: u16 = 0x4000;
+/// The signs that stand for values without digits.
+const SPECIAL: [(&str, u16); 3] = [("NaN", 0xc000), ("Infinity", 0xd000), ("-Infinity", 0xf000)];
 const DIGITS: usize = 4;
 
 /// Writes a decimal that is given as text, such as `-1.50`.
@@ -11,6 +13,10 @@ const DIGITS: usize = 4;
 /// # Errors
 /// When it is none, or has more digits than the format can say.
 pub(crate) fn binary(text: &str, out: &mut BytesMut) -> Result<(), Problem> {
+    if let Some((_, sign)) = SPECIAL.iter().find(|(name, _)| *name == text) {
+        [0, 0, *sign, 0].into_iter().for_each(|part| out.put_u16(part));
+        return Ok(());
+    }
     let wrong = || Problem::new("22003", format!("the number {text} cannot be sent in binary"));
     let (sign, digits) = text.strip_prefix('-').map_or((0, text), |rest| (NEGATIVE, rest));
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
@@ -41,9 +47,9 @@ pub(crate) fn binary(text: &str, out: &mut BytesMut) -> Result<(), Problem> {
 /// The text of a decimal in binary.
 ///
 /// # Errors
-/// When it is none, or not a number.
+/// When it is none.
 pub(crate) fn text(mut value: &[u8]) -> Result<String, Problem> {
-    let wrong = || Problem::new("22P03", "a parameter of type numeric is not valid in binary");
+    let wrong = || Problem::new("22P03", "a value of type numeric is not valid in binary");
     let mut next = || {
         let (two, rest) = value.split_first_chunk::<2>()?;
         value = rest;
@@ -53,7 +59,7 @@ pub(crate) fn text(mut value: &[u8]) -> Result<String, Problem> {
         return Err(wrong());
     };
     if sign != 0 && sign != NEGATIVE {
-        return Err(Problem::unsupported("a decimal that is no number, such as NaN, cannot be a parameter"));
+        return SPECIAL.iter().find(|(_, known)| *known == sign).map(|(name, _)| (*name).to_owned()).ok_or_else(wrong);
     }
     let weight = i64::from(weight.cast_signed());
     let mut groups = Vec::with_capacity(usize::from(count));
@@ -88,7 +94,8 @@ mod tests {
     use super::*;
 
     /// What `numeric_send` of PostgreSQL 15 gives.
-    const SENT: [(&str, &str); 13] = [
+    const SENT: [(&str, &str); 14] = [
+        ("NaN", "00000000c0000000"),
         ("0", "0000000000000000"),
         ("0.00", "0000000000000002"),
         ("1", "00010000000000000001"),
@@ -122,7 +129,6 @@ mod tests {
     fn what_is_no_decimal_is_refused() {
         assert!(binary("1e5", &mut BytesMut::new()).is_err());
         assert!(text(&[0, 1]).is_err());
-        // NaN.
-        assert_eq!(text(&[0, 0, 0, 0, 0xc0, 0, 0, 0]).unwrap_err().state, "0A000");
+        assert_eq!(text(&[0, 0, 0, 0, 0x80, 0, 0, 0]).unwrap_err().state, "22P03");
     }
 }

@@ -1,12 +1,12 @@
 //! Batches as rows on the wire. Pure.
 
-use arrow::array::timezone::Tz;
 use arrow::array::{Array as _, ArrayRef, RecordBatch};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Schema};
+use arrow::datatypes::{DataType, Field, Schema};
 use bytes::{BufMut, BytesMut};
 use lake_engine_base::EngineError;
 use lake_gateway_base::problem::Problem;
+use lake_pg_values::Zone;
 use pgwire::api::portal::Format;
 use pgwire::api::results::{FieldFormat, FieldInfo};
 use pgwire::messages::data::DataRow;
@@ -52,7 +52,7 @@ pub(crate) struct Rows {
     columns: Vec<(Cells, FieldFormat)>,
     next: usize,
     end: usize,
-    zone: Tz,
+    zone: Zone,
     buffer: BytesMut,
 }
 
@@ -65,10 +65,10 @@ impl Rows {
         batch: &RecordBatch,
         announced: &Schema,
         formats: &[FieldFormat],
-        zone: Tz,
+        zone: Zone,
     ) -> Result<Self, Problem> {
         let columns = batch.columns().iter().zip(announced.fields()).zip(formats);
-        let columns = columns.map(|((column, field), format)| Ok((cells(column, field.data_type())?, *format)));
+        let columns = columns.map(|((column, field), format)| Ok((cells(column, field)?, *format)));
         let columns = columns.collect::<Result<_, Problem>>()?;
         Ok(Self { columns, next: 0, end: batch.num_rows(), zone, buffer: BytesMut::with_capacity(BUFFER_BYTES) })
     }
@@ -95,19 +95,16 @@ impl Rows {
 ///
 /// # Errors
 /// As [`Cells::binary`].
-pub(crate) fn binary(cells: &Cells, row: usize, zone: &Tz, out: &mut BytesMut) -> Result<(), Problem> {
-    if cells.is_null(row) {
-        out.put_i32(NULL_LENGTH);
-        return Ok(());
-    }
-    sized(out, |out| cells.binary(row, zone, out))
+pub(crate) fn binary(cells: &Cells, row: usize, zone: &Zone, out: &mut BytesMut) -> Result<(), Problem> {
+    cells.sized_binary(row, zone, out)
 }
 
 /// A column with the type that clients know. It can have another one where a parameter decides it.
-fn cells(column: &ArrayRef, announced: &DataType) -> Result<Cells, Problem> {
+fn cells(column: &ArrayRef, field: &Field) -> Result<Cells, Problem> {
+    let announced = field.data_type();
     let wanted = kinds::of(announced);
     if kinds::of(column.data_type()).wire == wanted.wire {
-        return Cells::of(column);
+        return Ok(Cells::of(column)?.declared(kinds::of_field(field).wire));
     }
     let arrow = if *announced == DataType::Null { &DataType::Utf8 } else { &wanted.arrow };
     let shown = cast(column, arrow).map_err(|error| Problem::from(EngineError::from(error)))?;
@@ -147,7 +144,7 @@ mod tests {
     #[test]
     fn each_value_stands_behind_its_length() {
         let formats = [FieldFormat::Binary, FieldFormat::Text];
-        let rows = Rows::of(&batch(), &batch().schema(), &formats, "UTC".parse().unwrap()).unwrap();
+        let rows = Rows::of(&batch(), &batch().schema(), &formats, Zone::default()).unwrap();
         let rows: Vec<_> = rows.map(Result::unwrap).collect();
         let data: Vec<&[u8]> = rows.iter().map(|row| &row.data[..]).collect();
         assert_eq!(
@@ -160,7 +157,7 @@ mod tests {
     #[test]
     fn a_column_has_the_type_that_was_announced() {
         let announced = Schema::new(vec![Field::new("id", DataType::Null, true)]);
-        let (batch, zone) = (batch().project(&[0]).unwrap(), "UTC".parse().unwrap());
+        let (batch, zone) = (batch().project(&[0]).unwrap(), Zone::default());
         let mut rows = Rows::of(&batch, &announced, &[FieldFormat::Binary], zone).unwrap();
         assert_eq!(&rows.next().unwrap().unwrap().data[..], b"\0\0\0\x011");
     }
@@ -183,7 +180,8 @@ mod tests {
     #[test]
     fn a_fraction_is_not_cut_off_for_a_column_of_integers() {
         let column = |value: f64| -> ArrayRef { Arc::new(Float64Array::from(vec![Some(value), None])) };
-        assert!(cells(&column(3.0), &DataType::Int64).is_ok());
-        assert_eq!(cells(&column(4.5), &DataType::Int64).unwrap_err().state, "22003");
+        let field = Field::new("id", DataType::Int64, true);
+        assert!(cells(&column(3.0), &field).is_ok());
+        assert_eq!(cells(&column(4.5), &field).unwrap_err().state, "22003");
     }
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arrow::array::RecordBatch;
-use arrow::array::timezone::Tz;
 use bytes::{BufMut, Bytes, BytesMut};
 use futures::stream::{BoxStream, try_unfold};
 use futures::{Stream, StreamExt as _};
@@ -18,7 +17,7 @@ use super::encoding;
 use crate::connection::answer::Rows;
 use crate::statement::copy::Format;
 use crate::types::cells::Cells;
-use crate::types::rows;
+use crate::types::{Zone, rows};
 
 /// What a file in binary begins with: a signature, no flags, nothing more.
 const BINARY_BEGIN: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
@@ -33,7 +32,7 @@ pub(super) fn code(format: &Format) -> i8 {
 pub(super) fn lines(
     rows: Rows,
     format: Format,
-    zone: Tz,
+    zone: Zone,
     interrupts: Arc<Interrupts>,
     copied: Arc<AtomicUsize>,
 ) -> impl Stream<Item = PgWireResult<CopyData>> + Send + 'static {
@@ -93,7 +92,7 @@ impl Lines {
     }
 
     /// Writes the next row; `false` when there is none.
-    fn write(&mut self, format: &Format, zone: &Tz, out: &mut BytesMut) -> Result<bool, Problem> {
+    fn write(&mut self, format: &Format, zone: &Zone, out: &mut BytesMut) -> Result<bool, Problem> {
         if self.next == self.end {
             return Ok(false);
         }

@@ -28,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cancels::Cancels;
 use super::greeting;
-use crate::catalog::Fixed;
+use crate::catalog::{Fixed, Identity};
 use crate::connection::Connection;
 
 /// What all sockets share.
@@ -183,8 +183,10 @@ impl Door {
             _ if users.is_none() => User::Unknown,
             _ => return Err(Problem::fatal("28000", "the user was added during the login: connect again").into()),
         };
-        let interrupts = self.interrupts.clone();
+        let (identity, interrupts) =
+            (Identity { address: Some(client.socket_addr()), ..identity }, self.interrupts.clone());
         let connection = Box::pin(Connection::open(warehouse, user, fixed, identity, variables, interrupts)).await?;
+        self.hold(fixed.backends.add(&connection.facts.backend));
         if self.client.connection.set(connection).is_err() {
             return Err(Problem::fatal("08P01", "a second login on one connection").into());
         }

@@ -27,7 +27,6 @@ use pgwire::messages::response::{ReadyForQuery, TransactionStatus};
 
 use super::door::Client;
 use super::replies;
-use crate::connection::Connection;
 use crate::connection::prepared::{Query, Statement};
 use crate::parsing::split;
 use crate::types::{parameters, rows};
@@ -42,6 +41,7 @@ impl QueryParser for Client {
     {
         let connection = self.confirmed().await?;
         let _running = connection.interrupts.begin(connection.facts.variables().statement_timeout());
+        connection.facts.backend.begin(text);
         let pieces = split(&connection.interrupts, text).await?;
         if pieces.is_empty() {
             return Ok(None);
@@ -49,7 +49,9 @@ impl QueryParser for Client {
         if pieces.len() > 1 {
             return Err(Problem::new("42601", "cannot insert multiple commands into a prepared statement").into());
         }
-        Ok(Some(Box::pin(connection.prepare(text, types)).await?))
+        let mut statement = Box::pin(connection.prepare(text, types)).await?;
+        statement.text = text.into();
+        Ok(Some(statement))
     }
 
     fn get_parameter_types(&self, statement: &Statement) -> PgWireResult<Vec<Type>> {
@@ -142,6 +144,7 @@ impl ExtendedQueryHandler for Client {
         client.set_state(PgWireConnectionState::QueryInProgress);
         let connection = self.confirmed().await?;
         let _running = connection.interrupts.begin(connection.facts.variables().statement_timeout());
+        connection.facts.backend.begin(&portal.statement.statement.text);
         let most = usize::try_from(message.max_rows).unwrap_or_default();
         let shared = portal.state();
         let mut state = shared.lock().await;
@@ -185,6 +188,7 @@ impl ExtendedQueryHandler for Client {
         } else {
             client.portal_store().rm_portal(DEFAULT_NAME);
         }
+        self.connection()?.facts.backend.wait(status);
         client.send(PgWireBackendMessage::ReadyForQuery(ReadyForQuery::new(status))).await?;
         Ok(())
     }
@@ -219,15 +223,15 @@ impl ExtendedQueryHandler for Client {
         let connection = self.connection()?;
         let statement = &portal.statement.statement;
         let parameters = match statement.query() {
-            Some(query) => values(connection, query, portal)?,
+            Some(query) => values(query, portal)?,
             None => Vec::new(),
         };
         replies::run(client, connection, statement, parameters, &portal.result_column_format).await
     }
 }
 
-/// The values that the client has bound, as the statement wants them.
-fn values(connection: &Connection, query: &Query, portal: &Portal<Statement>) -> Result<Vec<ScalarValue>, Problem> {
+/// The values that the client has bound.
+fn values(query: &Query, portal: &Portal<Statement>) -> Result<Vec<ScalarValue>, Problem> {
     let (wires, bound) = (query.parameters(), &portal.parameters);
     // A client may declare more of them than its statement has.
     let required = wires.len().max(portal.statement.parameter_types.len());
@@ -236,12 +240,7 @@ fn values(connection: &Connection, query: &Query, portal: &Portal<Statement>) ->
             format!("bind message supplies {} parameters, but the statement requires {required}", bound.len());
         return Err(Problem::new("08P01", message));
     }
-    let (zone, _) = connection.facts.variables().time_zone()?;
     let formats = rows::formats(&portal.parameter_format, required)?;
-    let each = wires.iter().zip(bound).zip(formats).zip(query.wanted());
-    let value = each.map(|(((wire, bytes), format), wanted)| {
-        let value = parameters::value(bytes.as_deref(), format, wire, &zone)?;
-        parameters::fit(value, wanted.as_ref(), &zone)
-    });
-    value.collect()
+    let each = wires.iter().zip(bound).zip(formats);
+    each.map(|((wire, bytes), format)| parameters::value(bytes.as_deref(), format, wire)).collect()
 }

@@ -43,7 +43,7 @@ pub(super) fn read(
         begin_with(name, value)?;
     }
     let database = given("database").unwrap_or(DATABASE).to_owned();
-    Ok((Identity { user: user.to_owned(), database, process }, variables))
+    Ok((Identity { user: user.to_owned(), database, process, address: None }, variables))
 }
 
 /// Variables in `-c statement_timeout=5s --search_path=gold`, as `PGOPTIONS` has them.

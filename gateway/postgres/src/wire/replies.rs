@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use arrow::array::RecordBatch;
-use arrow::array::timezone::Tz;
 use datafusion::common::ScalarValue;
 use futures::{Sink, SinkExt as _, StreamExt as _, TryStreamExt as _};
 use lake_gateway_base::interrupts::Interrupts;
@@ -29,7 +28,7 @@ use crate::connection::Connection;
 use crate::connection::answer::{Answer, Rows};
 use crate::connection::prepared::{Action, Statement};
 use crate::statement::commands::Command;
-use crate::types::rows;
+use crate::types::{Zone, rows};
 use crate::variables::Variables;
 
 pub(super) type Socket = Framed<MaybeTls, PgWireMessageServerCodec<Statement>>;
@@ -184,7 +183,7 @@ fn response(connection: &Connection, answer: Answer, format: &Format) -> Result<
 fn query_response(
     rows: Rows,
     format: &Format,
-    zone: Tz,
+    zone: Zone,
     interrupts: Arc<Interrupts>,
 ) -> Result<QueryResponse, Problem> {
     let Rows { tag, columns, batches } = rows;

@@ -19,6 +19,7 @@ use crate::parsing::split;
 pub(super) async fn answer(socket: &mut Socket, client: &Client, message: &str) -> PgWireResult<()> {
     let connection = client.connection()?;
     let mut first = Some(connection.interrupts.begin(connection.facts.variables().statement_timeout()));
+    connection.facts.backend.begin(message);
     let mut pieces = split(&connection.interrupts, message).await?.into_iter().peekable();
     if pieces.peek().is_none() {
         replies::commit_implicit(socket, connection).await?;
@@ -44,6 +45,7 @@ pub(super) async fn answer(socket: &mut Socket, client: &Client, message: &str) 
         }
     }
     let status = socket.transaction_status();
+    connection.facts.backend.wait(status);
     send_ready_for_query(socket, status).await
 }
 

@@ -103,6 +103,7 @@ impl Conversation {
             && let Some(copy) = copy_in::requested(&portal.statement.statement)
         {
             client.confirmed().await?;
+            connection.facts.backend.begin(&portal.statement.statement.text);
             connection.begin_implicit();
             let _running = connection.interrupts.begin(connection.facts.variables().statement_timeout());
             let response = Box::pin(copy_in::receive(&mut self.socket, connection, copy)).await?;
@@ -149,10 +150,10 @@ impl Conversation {
             "XX000" => tracing::error!(%address, "a statement failed: {error}"),
             code => tracing::debug!(%address, code, "refused: {error}"),
         }
-        if let Ok(connection) = self.client.connection()
-            && let Err(error) = replies::roll_back_implicit(&mut self.socket, connection).await
-        {
+        let Ok(connection) = self.client.connection() else { return };
+        if let Err(error) = replies::roll_back_implicit(&mut self.socket, connection).await {
             tracing::debug!(%address, "a rollback could not be reported: {error}");
         }
+        connection.facts.backend.wait(self.socket.transaction_status().to_error_state());
     }
 }

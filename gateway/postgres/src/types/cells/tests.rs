@@ -5,11 +5,13 @@ use arrow::array::{
     StructArray, TimestampNanosecondArray, UInt64Array,
 };
 use arrow::datatypes::Field;
+use lake_engine_pg_functions::{arrow_type, build_array};
+use lake_pg_values::{Settings, Type as ValueType};
 
 use super::*;
 
-fn zone() -> Tz {
-    "UTC".parse().unwrap()
+fn zone() -> Zone {
+    Zone::default()
 }
 
 fn text(column: ArrayRef, row: usize) -> String {
@@ -111,8 +113,35 @@ fn structs_maps_and_nested_lists_are_json() {
 }
 
 #[test]
+fn types_that_arrow_lacks_and_infinities_are_sent_as_postgresql_sends_them() {
+    let id = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
+    let pair = ValueType::Record(vec![("f1".into(), ValueType::Int4), ("f2".into(), ValueType::Text)]);
+    for (of, written, sent) in [
+        (ValueType::Uuid, id, id.replace('-', "").as_str()),
+        (ValueType::Json, "[ ]", "5b205d"),
+        (ValueType::Jsonb, "[]", "015b5d"),
+        (ValueType::Jsonb.array(), "{1}", "000000010000000000000eda0000000100000001000000020131"),
+        (ValueType::Numeric, "NaN", "00000000c0000000"),
+        (ValueType::Date, "infinity", "7fffffff"),
+        (ValueType::Timestamp, "-infinity", "8000000000000000"),
+        (pair, "(1,)", "0000000200000017000000040000000100000019ffffffff"),
+    ] {
+        let value = Value::parse(written, &of, &Settings::default()).unwrap();
+        let column = build_array(vec![value], &arrow_type(&of)).unwrap();
+        assert_eq!((text(column.clone(), 0).as_str(), binary(column, 0).as_str()), (written, sent));
+    }
+}
+
+#[test]
+fn a_numeric_without_a_scale_has_no_zeros_at_its_end() {
+    let column = Decimal128Array::from(vec![0, 15 * 10_i128.pow(17), 10_i128.pow(20)]);
+    let column: ArrayRef = Arc::new(column.with_data_type(UNCONSTRAINED_NUMERIC));
+    assert_eq!([0, 1, 2].map(|row| text(column.clone(), row)), ["0", "1.5", "100"]);
+}
+
+#[test]
 fn a_date_that_the_format_cannot_say_is_refused() {
-    let column: ArrayRef = Arc::new(Date32Array::from(vec![i32::MIN]));
+    let column: ArrayRef = Arc::new(Date32Array::from(vec![i32::MIN + 1]));
     let problem = Cells::of(&column).unwrap().binary(0, &zone(), &mut BytesMut::new()).unwrap_err();
     assert_eq!(problem.state, "22008");
 }

@@ -13,6 +13,8 @@ use super::lines::{Lines, Quoting, malformed, take_field};
 use super::tuples::Tuples;
 use crate::statement::copy::{CopyFrom, Format};
 use crate::types::kinds;
+use crate::types::parameters::binary_value;
+use crate::types::scalars::problem;
 
 const MAX_BATCH_ROWS: usize = 8192;
 /// Of the client's bytes, and of the values' own size.
@@ -286,12 +288,4 @@ impl Column {
             (value, _) => Ok(value),
         }
     }
-}
-
-fn problem(error: lake_pg_values::Error) -> Problem {
-    Problem::new(error.state, error.message)
-}
-
-fn binary_value(_bytes: &[u8], wire: &pgwire::api::Type) -> Result<Value, Problem> {
-    Err(Problem::unsupported(format!("COPY cannot read {wire} in binary")).with_hint("send text or CSV"))
 }
