@@ -21,7 +21,7 @@ use lake_pg_values::{Function, Modifier, Settings, Type, Value, Zone, all_functi
 use crate::build::build_array;
 use crate::error::engine_error;
 use crate::read::{read_scalar, read_value};
-use crate::types::pg_type;
+use crate::types::{PG_TYPE, pg_type};
 use crate::vectorized;
 
 const CAST: &str = "cast";
@@ -84,9 +84,19 @@ pub fn may_fail(call: &ScalarFunction, type_of: &dyn Fn(&Expr) -> Option<DataTyp
     }
 }
 
+/// DataFusion takes two timestamp constants for equal if only one has a zone, and would compute the expressions around them once.
+pub fn mark_zone(value: Expr) -> Expr {
+    match value {
+        Expr::Literal(scalar, None) if matches!(scalar.data_type(), DataType::Timestamp(_, Some(_))) => {
+            Expr::Literal(scalar, Some(BTreeMap::from([(PG_TYPE.to_owned(), "timestamptz".to_owned())]).into()))
+        }
+        other => other,
+    }
+}
+
 fn kernel_call(id: &str, mut arguments: Vec<Expr>, result: &DataType, zone: &str) -> Result<Expr> {
     let kernel = KERNELS.get(id).ok_or_else(|| internal_datafusion_err!("there is no function {id}"))?;
-    arguments.extend([lit(ScalarValue::try_from(result)?), lit(zone)]);
+    arguments.extend([mark_zone(lit(ScalarValue::try_from(result)?)), lit(zone)]);
     Ok(Expr::ScalarFunction(ScalarFunction::new_udf(Arc::clone(kernel), arguments)))
 }
 

@@ -11,6 +11,6 @@ mod vectorized;
 
 pub use self::build::{build_array, to_scalar};
 pub use self::error::{engine_error, sql_state};
-pub use self::kernels::{Conversion, call, cast, functions, may_fail};
+pub use self::kernels::{Conversion, call, cast, functions, mark_zone, may_fail};
 pub use self::read::{read_scalar, read_value};
 pub use self::types::{PG_TYPE, UNCONSTRAINED_NUMERIC, arrow_type, is_wrapped, pg_type};

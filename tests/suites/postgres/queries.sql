@@ -87,3 +87,10 @@ SELECT * FROM c ORDER BY id
 INSERT INTO c (j) VALUES ('{')
 CREATE VIEW v AS SELECT id, n / 3 AS third, j -> 'a' AS a, tz - ts AS gap FROM t WHERE id <> 2
 SELECT * FROM v WHERE third > 0.1 OR gap > '0' ORDER BY id
+
+-- Expressions that differ only in a zone, and a recursion for each outer row.
+SET timezone = 'Europe/Vienna'
+SELECT x::timestamp AS a, x::timestamptz AS b FROM (VALUES ('2020-01-01 10:00'), (NULL)) v(x) ORDER BY x
+SELECT CASE WHEN id = 1 THEN timestamp '2020-01-01' END AS a, CASE WHEN id = 1 THEN timestamptz '2020-01-01 00:00Z' END AS b FROM t ORDER BY id
+SELECT id, (WITH RECURSIVE r(x) AS (SELECT t.id UNION ALL SELECT x + t.id FROM r WHERE x < 6) SELECT sum(x) FROM r) FROM t ORDER BY id
+SELECT id, (WITH RECURSIVE r(x, n) AS (SELECT s.id, 0 FROM s WHERE s.id = t.id UNION SELECT s.id, n + 1 FROM s, r WHERE s.id = x + 1) SELECT x FROM r ORDER BY n DESC LIMIT 1) FROM t ORDER BY id

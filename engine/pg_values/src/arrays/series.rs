@@ -45,7 +45,19 @@ fn numerics(call: &Call<'_>) -> Result<Value> {
 }
 
 fn timestamps(call: &Call<'_>, of: &Type) -> Result<Value> {
-    add_repeatedly(call, operator("+", [of, &Type::Interval])?, &Interval::default().into())
+    let plus = operator("+", [of, &Type::Interval])?;
+    let micros = |value: &Value| match value {
+        Value::Timestamp(micros) | Value::TimestampTz(micros) => i128::from(*micros),
+        _ => 0,
+    };
+    // A series up to infinity is refused before it is computed. No later step is twice as long as the first.
+    if let Ok(second) = plus.call(&[call.value(0).clone(), call.value(2).clone()], call.settings) {
+        let start = micros(call.value(0));
+        let steps = (micros(call.value(1)) - start).checked_div(2 * (micros(&second) - start)).unwrap_or(0);
+        let is_endless = steps > 0 && [i64::MIN, i64::MAX].map(i128::from).contains(&micros(call.value(1)));
+        check_length(if is_endless { usize::MAX } else { usize::try_from(steps.max(0)).unwrap_or(usize::MAX) })?;
+    }
+    add_repeatedly(call, plus, &Interval::default().into())
 }
 
 /// Each value is the sum of the last one and the step, so months from January 31 stay on the 28th after February.

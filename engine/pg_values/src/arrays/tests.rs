@@ -14,6 +14,7 @@ fn what_postgres_has_beyond_our_arrays_is_refused() {
          array_fill | int4 1 | int4[] {2,2} => error 0A000\n\
          array_fill | int4 1 | int4[] {2} | int4[] {0} => error 0A000\n\
          array_fill | int4 1 | int4[] {100000000} => error 54000\n\
+         generate_series | timestamp 2020-01-01 | timestamp infinity | interval 1 month => error 54000\n\
          generate_series | int8 -9223372036854775808 | int8 9223372036854775807 => error 54000",
     );
 }

@@ -90,7 +90,7 @@ impl Resolver<'_> {
     }
 
     pub(in crate::resolver) fn unnest_subqueries(&mut self, plan: LogicalPlan) -> Result<LogicalPlan> {
-        unnest(plan, self.session.udf("raise_error")?.call(vec![lit(TOO_MANY_ROWS)]))
+        unnest(plan, self.session.udf("raise_error")?.call(vec![lit(TOO_MANY_ROWS)]), self.is_postgres())
     }
 
     pub(super) fn scalar_subquery(&mut self, at: ExprId, rows: Relation) -> Result<Expr> {

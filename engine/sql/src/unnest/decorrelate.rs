@@ -11,8 +11,8 @@ use datafusion::common::{Column, DFSchema, JoinType, not_impl_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::{conjunction, disjunction, split_binary, split_conjunction};
 use datafusion::logical_expr::{
-    Aggregate, BinaryExpr, Distinct, DistinctOn, Expr, ExprSchemable, Join, LogicalPlan, Operator, Union, Window,
-    binary_expr, lit, when,
+    Aggregate, BinaryExpr, Distinct, DistinctOn, Expr, ExprSchemable, Join, LogicalPlan, Operator, TableScan, Union,
+    Window, binary_expr, lit, when,
 };
 
 use super::aggregates::join_groups;
@@ -41,7 +41,7 @@ impl Decorrelated {
     }
 
     /// The two sides of each condition. With a domain, they are its columns and the references.
-    fn sides(&self) -> impl Iterator<Item = (&Expr, &Expr)> {
+    pub(super) fn sides(&self) -> impl Iterator<Item = (&Expr, &Expr)> {
         self.conditions.iter().filter_map(|condition| match condition {
             Expr::BinaryExpr(BinaryExpr { left, right, .. }) => Some((left.as_ref(), right.as_ref())),
             _ => None,
@@ -61,11 +61,14 @@ impl Decorrelated {
 }
 
 /// Removes the references to one outer plan. Those to queries further out are constants to it.
+#[derive(Clone)]
 pub(super) struct Decorrelator<'a> {
     outer: &'a LogicalPlan,
     shared: &'a OnceCell<SharedId>,
     references: Vec<Expr>,
-    names: &'a NameGenerator,
+    pub(super) names: &'a NameGenerator,
+    /// The work tables of the recursions around the plan, which have the columns of the domain after their own.
+    pub(super) work_tables: Vec<TableScan>,
 }
 
 impl<'a> Decorrelator<'a> {
@@ -77,7 +80,7 @@ impl<'a> Decorrelator<'a> {
     ) -> Self {
         let mut references = outer_references(subquery);
         references.retain(|reference| refers_to(reference, outer.schema()));
-        Self { outer, shared, references, names }
+        Self { outer, shared, references, names, work_tables: Vec::new() }
     }
 
     pub(super) fn decorrelate(&self, plan: &LogicalPlan) -> Result<Decorrelated> {
@@ -111,7 +114,11 @@ impl<'a> Decorrelator<'a> {
                 Ok(Decorrelated { plan: with_input(plan.clone(), &rows.plan)?, ..rows })
             }
             LogicalPlan::Union(node) => self.union(node),
-            _ => not_impl_err!("a recursive query or a table function that uses the query around it: write a JOIN"),
+            LogicalPlan::RecursiveQuery(node) => self.recursion(node),
+            LogicalPlan::TableScan(scan) if let Some(wider) = self.work_table(scan) => {
+                self.scan_work_table(scan, wider)
+            }
+            _ => not_impl_err!("a table function that uses the query around it: write a JOIN"),
         }
     }
 
@@ -179,7 +186,7 @@ impl<'a> Decorrelator<'a> {
             .then(|| (Expr::clone(inner), *op, Expr::clone(outer)))
     }
 
-    fn join_domain(&self, rows: Decorrelated) -> Result<Decorrelated> {
+    pub(super) fn join_domain(&self, rows: Decorrelated) -> Result<Decorrelated> {
         if rows.has_domain {
             return Ok(rows);
         }
@@ -203,7 +210,7 @@ impl<'a> Decorrelator<'a> {
         Ok(self.with_domain(columns(&plan), plan))
     }
 
-    fn with_domain(&self, keys: Vec<Expr>, plan: LogicalPlan) -> Decorrelated {
+    pub(super) fn with_domain(&self, keys: Vec<Expr>, plan: LogicalPlan) -> Decorrelated {
         let conditions =
             keys.into_iter().zip(&self.references).map(|(key, reference)| null_safe_eq(key, reference.clone()));
         Decorrelated { plan, conditions: conditions.collect(), has_domain: true }
@@ -307,7 +314,9 @@ impl<'a> Decorrelator<'a> {
 
     fn is_correlated_plan(&self, plan: &LogicalPlan) -> Result<bool> {
         let mut is_reference = |part: &Expr| self.references.iter().any(|reference| is_same_reference(reference, part));
-        plan.exists(|node| Ok(node_contains(node, &mut is_reference)))
+        let is_work_table =
+            |node: &LogicalPlan| matches!(node, LogicalPlan::TableScan(scan) if self.work_table(scan).is_some());
+        plan.exists(|node| Ok(is_work_table(node) || node_contains(node, &mut is_reference)))
     }
 }
 

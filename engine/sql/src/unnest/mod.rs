@@ -18,6 +18,7 @@ mod dependent_join;
 mod domain;
 mod limits;
 mod predicates;
+mod recursion;
 mod references;
 mod rewrite;
 

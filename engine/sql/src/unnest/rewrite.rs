@@ -23,14 +23,16 @@ use super::references::{
 };
 
 /// The plan with joins in the place of its subqueries. A lateral join has a `Subquery` node as its right side, and IN compares
-/// several columns with the arguments of a `struct`. `too_many_rows` raises the error of a scalar subquery.
-pub(crate) fn unnest(plan: LogicalPlan, too_many_rows: Expr) -> Result<LogicalPlan> {
-    Unnester { names: NameGenerator::default(), too_many_rows, scalars: RefCell::default() }.plan(plan)
+/// several columns with the arguments of a `struct`. `too_many_rows` raises the error of a scalar subquery. With
+/// `in_gives_null`, IN as a value has the three values of the standard, and not Spark's two.
+pub(crate) fn unnest(plan: LogicalPlan, too_many_rows: Expr, in_gives_null: bool) -> Result<LogicalPlan> {
+    Unnester { names: NameGenerator::default(), too_many_rows, in_gives_null, scalars: RefCell::default() }.plan(plan)
 }
 
 struct Unnester {
     names: NameGenerator,
     too_many_rows: Expr,
+    in_gives_null: bool,
     /// Scalar subqueries before and after. Equal ones stay equal, so that they are computed once.
     scalars: RefCell<Vec<(Arc<LogicalPlan>, Subquery)>>,
 }
@@ -76,7 +78,8 @@ impl Unnester {
                 let (mut rows, mut joined) = (OuterRows::new(input, &self.names), Vec::new());
                 let node = node.map_expressions(|expr| {
                     let name = names.save(&expr);
-                    Ok(Transformed::yes(name.restore(rows.lower(as_value(expr)?, &mut joined)?)))
+                    let value = if self.in_gives_null { expr } else { as_value(expr)? };
+                    Ok(Transformed::yes(name.restore(rows.lower(value, &mut joined)?)))
                 })?;
                 with_input(node.data, &rows.finish()?)
             }

@@ -147,7 +147,8 @@ impl Resolver<'_> {
         results.extend(otherwise);
         let results = self.unify_keeping_strings(at, results)?;
         let metadata = results.first().map(|result| self.type_metadata(result)).transpose()?.flatten();
-        let mut results = results.into_iter().map(Box::new);
+        let mark = |result| if self.is_postgres() { lake_engine_pg_functions::mark_zone(result) } else { result };
+        let mut results = results.into_iter().map(mark).map(Box::new).collect::<Vec<_>>().into_iter();
         let mut when_then_expr = Vec::with_capacity(conditions.len());
         for (condition, result) in conditions.into_iter().zip(results.by_ref()) {
             when_then_expr.push((Box::new(self.cast(at, condition, &DataType::Boolean)?), result));

@@ -130,6 +130,17 @@ impl Resolver<'_> {
         }
     }
 
+    /// Programs for DataFusion call the column of `generate_series` in FROM `value`.
+    pub(in crate::resolver) fn series_value(&self, parts: &[String], scope: &Scope) -> Option<NamedExpr> {
+        let (name, table) = parts.split_last().filter(|(name, _)| *name == "value")?;
+        let is_series = |own: &&Attribute| {
+            (*own.name == *"generate_series" || self.postgres.scalar_relations.contains(&own.column.name))
+                && own.qualifier.ends_with(table)
+        };
+        let mut series = scope.input().iter().filter(is_series);
+        series.next().filter(|_| series.next().is_none()).map(|only| NamedExpr::new(only.expr(), name))
+    }
+
     /// Several only for `unnest` of several arrays.
     fn row_arrays(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Vec<Typed>> {
         let (name, (arguments, names)) = (call.name.as_str(), self.call_values(call, scope)?);

@@ -37,7 +37,12 @@ fn name(tree: &Tree, id: ExprId) -> Name<'_> {
         ast::Expr::Case { otherwise, .. } => or_else(*otherwise, Name::Weak("case")),
         ast::Expr::Collate { value, .. } => name(tree, *value),
         ast::Expr::Extract { value, key } => match &tree[*key] {
-            ast::Expr::Literal(ast::Literal::String(field)) => Name::Strong(field),
+            // A subscript has its bracket after the key.
+            ast::Expr::Literal(ast::Literal::String(field))
+                if tree.span(*key).map(|span| span.end) == tree.span(id).map(|span| span.end) =>
+            {
+                Name::Strong(field)
+            }
             _ => name(tree, *value),
         },
         ast::Expr::Row(_) => Name::Strong("row"),
