@@ -28,11 +28,18 @@ impl Session {
     }
 
     fn new_transaction(&self) -> Transaction {
-        Transaction::new(
-            Utc::now(),
-            Isolation::new(self.warehouse.tables.clone(), self.warehouse.commits.clone()),
-            self.temporaries(),
-        )
+        Transaction::new(Utc::now(), self.new_isolation(), self.temporaries())
+    }
+
+    fn new_isolation(&self) -> Isolation {
+        Isolation::new(self.warehouse.tables.clone(), self.warehouse.commits.clone())
+    }
+
+    /// Has a transaction without changes forget its snapshot and what it has read, so that it can get another level.
+    pub fn reset_isolation(&self) {
+        if let Some(transaction) = self.transaction().as_mut().filter(|transaction| !transaction.has_changes()) {
+            transaction.isolation = Arc::new(self.new_isolation());
+        }
     }
 
     /// Sets the level of the transaction, if there is one. `false` when one of its statements has begun at another level.
@@ -114,6 +121,16 @@ impl Session {
             return Ok(());
         }
         Box::pin(self.commit_changes(transaction)).await.inspect_err(|_| self.restore_temporaries(temporaries))
+    }
+
+    /// As [`Self::commit`] for a transaction that has nothing to write; `false` for another one, which stays open.
+    pub fn commit_unchanged(&self) -> bool {
+        if self.has_changes() {
+            return false;
+        }
+        drop(self.transaction().take());
+        self.drop_at_commit();
+        true
     }
 
     async fn commit_changes(&self, mut transaction: Transaction) -> Result<()> {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
-use datafusion::catalog::TableProvider as _;
 use datafusion::catalog::streaming::StreamingTable;
 use datafusion::common::TableReference;
 use datafusion::error::DataFusionError;
@@ -57,15 +56,12 @@ impl Session {
             None => self.find_schema(table, Some((&sight, path))).await?.unwrap_or_else(|| self.schema()),
         };
         let name = TableName { schema: if schema == PUBLIC { String::new() } else { schema }, table: table.to_owned() };
-        let temporary = self.tables.lock().get(&name).map(|rows| rows.provider().schema());
-        let (all, fits_transaction) = match temporary {
-            Some(all) => (all, true),
-            None => {
-                let table = writes::open(&self.warehouse, &sight, &name).await?;
-                self.warehouse.tables.check_right(&sight.objects.grants, &self.user, Right::Insert, &name)?;
-                (Arc::new(Schema::new(table_fields(&table))), self.can_change(&table))
-            }
-        };
+        let table = writes::open(&self.warehouse, &sight, &name).await?;
+        let is_temporary = sight.temporary_at(&table).is_some();
+        if !is_temporary {
+            self.warehouse.tables.check_right(&sight.objects.grants, &self.user, Right::Insert, &name)?;
+        }
+        let (all, fits_transaction) = (Schema::new(table_fields(&table)), is_temporary || self.can_change(&table));
         let columns = if columns.is_empty() { all.fields().to_vec() } else { select(&all, columns, &name)? };
         Ok(CopyTarget { name, columns: Arc::new(Schema::new(columns)), fits_transaction })
     }

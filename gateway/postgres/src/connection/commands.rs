@@ -206,7 +206,7 @@ impl Connection {
                 if level == IsolationLevel::ReadCommitted { Block::Adopted } else { Block::Explicit }
             }
             None | Some(Block::Implicit) => {
-                self.session.roll_back();
+                self.session.reset_isolation();
                 Block::Explicit
             }
             // A second BEGIN in one block changes nothing but its modes.

@@ -175,6 +175,8 @@ impl Connection {
 
     fn remember(&self, statement: &Statement, parameters: Vec<ScalarValue>, answer: &Answer) {
         let rows = match (statement.action(), answer) {
+            // A lost race brings temporary tables back.
+            (Action::Command(Command::Discard(_)), _) => return self.forget_writes(),
             (Action::Command(_), _) if !self.session.has_changes() => return,
             (Action::Query(query), Answer::Done { rows, .. }) if self.session.changes_only_rows(&query.prepared) => {
                 *rows
@@ -228,8 +230,7 @@ impl Connection {
     }
 
     async fn commit_once(&self) -> Result<(), Problem> {
-        if !self.session.has_changes() {
-            self.session.roll_back();
+        if self.session.commit_unchanged() {
             return Ok(());
         }
         let committed = self.interrupts.unless_committing(apart::commit(&self.session)).await;

@@ -111,6 +111,10 @@ fn statements_of_one_text_are_one_transaction() -> Result<()> {
         (0, "select * from s.c", "42P01"),
         (0, "insert into s.a values (2, 20); commit; delete from s.a; select 1 / 0", "22012"),
         (0, "delete from s.a; begin; delete from s.a; rollback; select count(*) from s.a", "2"),
+        (0, "create temp table m as select 1 as id; begin; insert into m values (2); commit", ""),
+        (0, "insert into m values (3); select 1 / 0", "22012"),
+        (0, "insert into m values (4); select 1", "1"),
+        (0, "select id from m order by id", "1 2 4"),
         (0, "create table s.c as select now() as at; select at = now() from s.c", "t"),
     ])
 }
