@@ -93,7 +93,7 @@ fn select(all: &Schema, names: &[String], table: &TableName) -> Result<Vec<Field
     let mut fields: Vec<FieldRef> = Vec::with_capacity(names.len());
     for name in names {
         let problem = match find(all.fields(), name) {
-            Some(field) if fields.contains(field) => format!("column '{name}' is named twice"),
+            Some(field) if fields.contains(field) => format!("column '{name}' is named twice [42701]"),
             Some(field) => {
                 fields.push(field.clone());
                 continue;

@@ -70,6 +70,8 @@ fn a_copy_that_fails_or_is_given_up_leaves_no_row() -> Result<()> {
         ] {
             assert_eq!(copy(&client, "copy s.t from stdin csv", rows).await, expected, "{rows}");
         }
+        say(&client, "create table s.days (day date)").await;
+        assert_eq!(copy(&client, "copy s.days from stdin", "infinity\n").await, "22008 COPY days, line 1, column day");
         say(&client, "begin").await;
         assert_eq!(copy(&client, "copy s.t (id) from stdin", "1\n").await, "1");
         assert_eq!(say(&client, "select count(*) from s.t; rollback; select count(*) from s.t").await, "1 0");

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, FieldRef, SchemaRef};
+use chrono::DateTime;
 use lake_engine_base::EngineError;
 use lake_engine_pg_functions::build_array;
 use lake_gateway_base::problem::Problem;
@@ -19,6 +20,11 @@ use crate::types::scalars::problem;
 const MAX_BATCH_ROWS: usize = 8192;
 /// Of the client's bytes, and of the values' own size.
 const MAX_BATCH_BYTES: usize = 4 << 20;
+const SECONDS_PER_DAY: i64 = 86_400;
+
+fn too_far() -> Problem {
+    Problem::new("22008", "a table cannot hold infinity, or a year beyond 262142").with_hint("use NULL, or 9999-12-31")
+}
 
 /// Why a row is refused, and where.
 #[derive(Debug)]
@@ -279,6 +285,14 @@ impl Column {
             (value @ Value::Numeric(_), DataType::Decimal128(precision, scale)) => {
                 let modifier = Modifier::Numeric { precision: (*precision).into(), scale: (*scale).into() };
                 cast(&value, &Type::Numeric, Some(modifier), settings).map_err(problem)
+            }
+            (Value::Date(days), _) if DateTime::from_timestamp(i64::from(days) * SECONDS_PER_DAY, 0).is_none() => {
+                Err(too_far())
+            }
+            (Value::Timestamp(micros) | Value::TimestampTz(micros), _)
+                if DateTime::from_timestamp_micros(micros).is_none() =>
+            {
+                Err(too_far())
             }
             (Value::Int(number), DataType::Int8) if i8::try_from(number).is_err() => {
                 Err(Problem::new("22003", "tinyint out of range"))
