@@ -4,6 +4,7 @@ use crate::error::{Error, Result};
 use crate::function::Settings;
 use crate::types::{Modifier, Type};
 use crate::value::Value;
+use crate::zone::Zone;
 use crate::{arrays, datetime, json, numbers, strings};
 
 /// Where a cast is applied. Each place also applies those before it.
@@ -116,7 +117,7 @@ impl Value {
     }
 
     /// Appends the form that a date or time has in JSON, without quotes.
-    pub fn write_iso(&self, zone: datetime::Zone, out: &mut String) {
+    pub fn write_iso(&self, zone: Zone, out: &mut String) {
         datetime::write_iso(self, zone, out);
     }
 

@@ -1,10 +1,11 @@
 //! A function or operator, and one call of it. Pure.
 
-use crate::datetime::{Interval, Zone};
 use crate::error::{Error, Result};
-use crate::numbers::Numeric;
+use crate::interval::Interval;
+use crate::numeric::Numeric;
 use crate::signature::Signature;
 use crate::value::Value;
+use crate::zone::Zone;
 
 /// What values mean in a session.
 #[derive(Debug, Clone, Copy, Default)]

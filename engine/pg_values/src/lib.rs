@@ -5,12 +5,19 @@
 //! Never here: Arrow, plans, SQL's grammar, the catalogue of a warehouse.
 
 mod arrays;
+mod calendar;
+#[cfg(test)]
+mod cases;
 mod cast;
 mod datetime;
+mod digits;
 mod error;
+mod format;
 mod function;
+mod interval;
 mod json;
 mod numbers;
+mod numeric;
 mod overloads;
 mod registry;
 mod signature;
@@ -19,16 +26,18 @@ mod sql_forms;
 mod strings;
 mod types;
 mod value;
+mod zone;
 mod zone_names;
 
 pub use self::cast::{Coercion, cast, coercion};
-pub use self::datetime::{Interval, Zone};
 pub use self::error::{Error, Result};
 pub use self::function::{Call, Function, Settings};
-pub use self::numbers::Numeric;
+pub use self::interval::Interval;
+pub use self::numeric::Numeric;
 pub use self::overloads::{Choice, choose, common_type};
 pub use self::registry::{all_functions, functions_named};
 pub use self::signature::{Parameter, Signature};
 pub use self::types::{Modifier, ObjectKind, Type};
 pub use self::value::Value;
+pub use self::zone::Zone;
 pub use self::zone_names::{ZoneOffset, zone_name, zone_offsets};

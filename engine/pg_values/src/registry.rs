@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use crate::function::Function;
-use crate::{arrays, datetime, json, numbers, sql_forms, strings};
+use crate::{arrays, datetime, format, json, numbers, sql_forms, strings};
 
 static FUNCTIONS: LazyLock<BTreeMap<&'static str, Vec<Function>>> = LazyLock::new(|| {
     let families = [
         numbers::functions(),
         strings::functions(),
+        format::functions(),
         datetime::functions(),
         json::functions(),
         arrays::functions(),

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
-use crate::numbers::Numeric;
+use crate::numeric::Numeric;
 use crate::strings;
 use crate::types::Type;
 use crate::value::Value;

@@ -1,7 +1,7 @@
 //! One value of any type. Pure.
 
-use crate::datetime::Interval;
-use crate::numbers::Numeric;
+use crate::interval::Interval;
+use crate::numeric::Numeric;
 
 /// `==` compares representations. SQL's order and equality are those of [`Value::sort_key`].
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -4,8 +4,6 @@
 
 mod aggregates;
 mod arithmetic;
-#[cfg(test)]
-pub(crate) mod cases;
 mod elements;
 mod series;
 mod shape;

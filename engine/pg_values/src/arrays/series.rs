@@ -4,10 +4,10 @@ use std::cmp::Ordering;
 
 use super::arithmetic::operator;
 use super::shape::check_length;
-use crate::datetime::Interval;
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
-use crate::numbers::Numeric;
+use crate::interval::Interval;
+use crate::numeric::Numeric;
 use crate::types::Type;
 use crate::value::Value;
 

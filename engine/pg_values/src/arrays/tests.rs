@@ -1,4 +1,4 @@
-use super::cases::{call, check, record};
+use crate::cases::{call, check, record};
 use crate::{Settings, Type, Value};
 
 #[test]

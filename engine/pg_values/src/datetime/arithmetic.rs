@@ -2,13 +2,13 @@
 
 use std::cmp::Ordering;
 
-use super::calendar::{DAY, SECOND, checked_date, checked_timestamp, days_in_month, is_infinite, is_infinite_date};
 use super::casts::{from_local, midnight, to_local};
-use super::interval::Interval;
-use super::zone::Zone;
+use crate::calendar::{DAY, SECOND, checked_date, checked_timestamp, days_in_month, is_infinite, is_infinite_date};
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::interval::Interval;
 use crate::value::Value;
+use crate::zone::Zone;
 
 pub(super) fn operators() -> Vec<Function> {
     let plus = |call: &Call<'_>| add(call.value(0), call.interval(1)?, call.settings.zone);

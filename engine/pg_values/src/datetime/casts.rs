@@ -1,14 +1,14 @@
 //! Casts among dates, times, timestamps and intervals, and their precisions. Pure.
 
-use super::calendar::{
+use crate::calendar::{
     Civil, DAY, HOUR, MINUTE, YEAR_2000, checked_date, checked_timestamp, is_infinite, out_of_range,
 };
-use super::interval::Interval;
-use super::zone::Zone;
 use crate::error::{Error, Result};
 use crate::function::Settings;
+use crate::interval::Interval;
 use crate::types::{Modifier, Type};
 use crate::value::Value;
+use crate::zone::Zone;
 
 /// Casts among the types of this module, also from a type to itself.
 pub(crate) fn convert(value: &Value, to: &Type, settings: &Settings) -> Result<Value> {

@@ -1,14 +1,14 @@
 //! Functions that build dates, times, timestamps and intervals from numbers. Pure.
 
-use super::calendar::{
+use super::input::parse_offset;
+use crate::calendar::{
     Civil, HOUR, MINUTE, SECOND, YEAR_2000, checked_date, checked_timestamp, float, out_of_range, time_of_day, whole,
 };
-use super::input::parse_offset;
-use super::interval::Interval;
-use super::zone::Zone;
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::interval::Interval;
 use crate::value::Value;
+use crate::zone::Zone;
 
 pub(super) fn functions() -> Vec<Function> {
     vec![

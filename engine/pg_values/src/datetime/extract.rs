@@ -1,18 +1,18 @@
 //! `extract`, which gives a field as a `numeric`, and `date_part`, which gives it as a floating-point number. Pure.
 
-use super::calendar::{
+use super::casts::midnight;
+use super::units::{Unit, unsupported_unit};
+use crate::calendar::{
     Civil, DAY, HOUR, JULIAN_1970, MINUTE, SECOND, float, is_infinite, is_infinite_date, iso_weekday, period,
     signed_year,
 };
-use super::casts::midnight;
-use super::interval::Interval;
-use super::units::{Unit, unsupported_unit};
-use super::zone::Zone;
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
-use crate::numbers::Numeric;
+use crate::interval::Interval;
+use crate::numeric::Numeric;
 use crate::types::Type;
 use crate::value::Value;
+use crate::zone::Zone;
 
 pub(super) fn functions() -> Vec<Function> {
     vec![

@@ -1,25 +1,20 @@
 //! Dates, times, timestamps, intervals and time zones, with `DateStyle` ISO, MDY and `IntervalStyle` postgres. Pure.
 
 mod arithmetic;
-mod calendar;
 mod casts;
 mod constructors;
 mod extract;
 mod input;
-mod interval;
 mod output;
 mod patterns;
 #[cfg(test)]
 mod tests;
 mod truncate;
 mod units;
-mod zone;
 
 pub(crate) use self::casts::{convert, fit};
 pub(crate) use self::input::{parse, parse_interval};
-pub use self::interval::Interval;
 pub(crate) use self::output::{write, write_iso};
-pub use self::zone::Zone;
 use crate::function::Function;
 
 pub(crate) fn functions() -> Vec<Function> {

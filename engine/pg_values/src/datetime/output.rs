@@ -2,10 +2,11 @@
 //!
 //! Every value that a client gets as text passes here, so digits are written without `std::fmt`.
 
-use super::calendar::{Civil, signed_year};
-use super::interval::Interval;
-use super::zone::Zone;
+use crate::calendar::{Civil, signed_year};
+use crate::digits::{write_digits, write_offset, write_pair};
+use crate::interval::Interval;
 use crate::value::Value;
+use crate::zone::Zone;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Style {
@@ -20,33 +21,6 @@ pub(crate) fn write(value: &Value, zone: Zone, out: &mut String) {
 /// The form in JSON, without quotes: `2025-01-01T10:00:00+01:00`.
 pub(crate) fn write_iso(value: &Value, zone: Zone, out: &mut String) {
     write_in(Style::Json, value, zone, out);
-}
-
-/// `+01`, with minutes and seconds only if it has them.
-pub(super) fn write_offset(offset: i32, out: &mut String) {
-    let seconds = u64::from(offset.unsigned_abs());
-    out.push(if offset < 0 { '-' } else { '+' });
-    write_digits(seconds / 3600, 2, out);
-    if !seconds.is_multiple_of(3600) {
-        write_pair(':', seconds / 60 % 60, out);
-    }
-    if !seconds.is_multiple_of(60) {
-        write_pair(':', seconds % 60, out);
-    }
-}
-
-/// With zeros before it up to `width`.
-pub(super) fn write_digits(mut number: u64, width: usize, out: &mut String) {
-    let mut digits = [b'0'; 20];
-    let mut count = 0;
-    for digit in digits.iter_mut().rev() {
-        *digit = last_digit(number);
-        (number, count) = (number / 10, count + 1);
-        if number == 0 {
-            break;
-        }
-    }
-    out.extend(digits.iter().skip(digits.len().saturating_sub(width.max(count))).map(|digit| char::from(*digit)));
 }
 
 fn write_in(style: Style, value: &Value, zone: Zone, out: &mut String) {
@@ -124,14 +98,4 @@ fn write_interval(interval: Interval, out: &mut String) {
         begin_part(interval.micros, out);
         write_time(interval.micros.unsigned_abs(), out);
     }
-}
-
-fn write_pair(separator: char, number: u64, out: &mut String) {
-    out.push(separator);
-    out.push(last_digit(number / 10).into());
-    out.push(last_digit(number).into());
-}
-
-fn last_digit(number: u64) -> u8 {
-    b'0' + u8::try_from(number % 10).unwrap_or_default()
 }

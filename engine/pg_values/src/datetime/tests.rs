@@ -1,6 +1,7 @@
 //! Each line of a table is a function, its arguments, and the result or the SQLSTATE that PostgreSQL 15 gives.
 
-use super::{Zone, write_iso};
+use super::write_iso;
+use crate::zone::Zone;
 use crate::{Function, Modifier, Result, Settings, Type, Value, cast, functions_named};
 
 #[test]
@@ -185,7 +186,7 @@ fn today_needs_the_start_of_the_transaction() {
 #[test]
 fn extreme_arguments_give_a_result_or_an_error() {
     let settings = Settings { zone: Zone::from_setting("Pacific/Apia").unwrap(), now: None };
-    let interval = |months, micros| Value::Interval(super::Interval { months, days: months, micros });
+    let interval = |months, micros| Value::Interval(crate::Interval { months, days: months, micros });
     let extremes = |of: &Type| match of {
         Type::Date => [i32::MIN + 1, i32::MAX - 1].map(Value::Date).to_vec(),
         Type::Time => [0, 86_400_000_000].map(Value::Time).to_vec(),

@@ -1,13 +1,13 @@
 //! `date_trunc` and `date_bin`. Pure.
 
-use super::calendar::{Civil, HOUR, MINUTE, SECOND, checked_timestamp, is_infinite, iso_weekday, out_of_range};
-use super::interval::Interval;
 use super::units::{Unit, unknown_unit, unsupported_unit};
-use super::zone::Zone;
+use crate::calendar::{Civil, HOUR, MINUTE, SECOND, checked_timestamp, is_infinite, iso_weekday, out_of_range};
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::interval::Interval;
 use crate::types::Type;
 use crate::value::Value;
+use crate::zone::Zone;
 
 pub(super) fn functions() -> Vec<Function> {
     vec![

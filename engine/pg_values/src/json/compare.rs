@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::parser::{Node, as_string};
 use crate::error::Result;
 use crate::function::{Call, Function};
-use crate::numbers::Numeric;
+use crate::numeric::Numeric;
 use crate::value::Value;
 
 pub(super) fn functions() -> Vec<Function> {

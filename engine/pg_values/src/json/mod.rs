@@ -13,7 +13,8 @@ pub(crate) use self::compare::write_key;
 use self::parser::Node;
 use crate::error::{Error, Result};
 use crate::function::Function;
-use crate::numbers::{self, Numeric};
+use crate::numbers;
+use crate::numeric::Numeric;
 use crate::types::Type;
 use crate::value::Value;
 

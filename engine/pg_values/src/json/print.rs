@@ -2,7 +2,7 @@
 
 use super::parser::{Member, Node};
 use crate::error::{Error, Result};
-use crate::numbers::Numeric;
+use crate::numeric::Numeric;
 
 /// The form that `jsonb` has.
 pub(super) fn normalize(text: &str) -> Result<String> {

@@ -1,4 +1,4 @@
-use crate::arrays::cases::{call, check, record};
+use crate::cases::{call, check, record};
 use crate::{Settings, Type, Value};
 
 fn jsonb(text: &str) -> crate::Result<Value> {

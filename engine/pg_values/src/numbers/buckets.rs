@@ -3,9 +3,9 @@
 use std::cmp::Ordering;
 
 use super::float_text::to_integer;
-use super::numeric::Numeric;
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::numeric::Numeric;
 use crate::types::Type;
 use crate::value::Value;
 

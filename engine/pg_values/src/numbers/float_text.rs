@@ -3,10 +3,10 @@
 use std::fmt::LowerExp;
 use std::str::FromStr;
 
-use super::numeric::Numeric;
-use super::syntax::{Digits, split_sign, trim};
-use super::whole::Whole;
 use crate::error::{Error, Result};
+use crate::numeric::Numeric;
+use crate::numeric::syntax::{Digits, split_sign, trim};
+use crate::numeric::whole::Whole;
 use crate::types::Type;
 
 pub(super) trait Float: Copy + PartialEq + LowerExp + FromStr + Into<f64> {

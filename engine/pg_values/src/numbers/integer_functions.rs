@@ -1,8 +1,8 @@
 //! Operators and functions of integers. They compute with 64 bits, and their caller checks narrower results. Pure.
 
-use super::whole::Whole;
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::numeric::whole::Whole;
 use crate::types::Type;
 use crate::value::Value;
 

@@ -1,26 +1,22 @@
 //! Booleans, integers, floating-point numbers and `numeric`. Pure.
 
 mod buckets;
-mod decimal;
 mod float_functions;
 mod float_text;
 mod integer_functions;
-mod numeric;
 mod numeric_functions;
 mod powers;
 mod sizes;
-mod syntax;
 mod template;
 #[cfg(test)]
 pub(crate) mod tests;
 mod to_char;
 mod to_number;
 mod trigonometry;
-mod whole;
 
-pub use self::numeric::Numeric;
 use crate::error::{Error, Result};
 use crate::function::Function;
+use crate::numeric::{Numeric, syntax};
 use crate::types::Type;
 use crate::value::Value;
 

@@ -3,14 +3,14 @@
 use std::cmp::Ordering;
 use std::convert::identity;
 
-use super::decimal::{Decimal, MAX_SCALE, MAX_WHOLE_DIGITS, overflow};
 use super::float_functions::{check_logarithm, check_power, check_root};
 use super::integer_functions::lcm;
-use super::numeric::Numeric;
 use super::powers;
-use super::whole::Whole;
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::numeric::Numeric;
+use crate::numeric::decimal::{Decimal, MAX_SCALE, MAX_WHOLE_DIGITS, overflow};
+use crate::numeric::whole::Whole;
 use crate::value::Value;
 
 /// The factorial of the next number has too many digits.

@@ -2,10 +2,10 @@
 
 use std::f64::consts::{LN_10, LOG10_E};
 
-use super::decimal::{Decimal, MAX_RESULT_SCALE, MAX_WHOLE_DIGITS, overflow, result_scale};
 use super::float_text::to_integer;
-use super::whole::Whole;
 use crate::error::Result;
+use crate::numeric::decimal::{Decimal, MAX_RESULT_SCALE, MAX_WHOLE_DIGITS, overflow, result_scale};
+use crate::numeric::whole::Whole;
 
 /// Computed beyond the digits that are kept, against the errors of the steps.
 const GUARD_DIGITS: i32 = 24;

@@ -1,10 +1,10 @@
 //! Numbers of bytes from and to texts such as `12 MB`. Pure.
 
-use super::decimal::Decimal;
-use super::numeric::Numeric;
-use super::syntax::{Digits, trim};
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::numeric::Numeric;
+use crate::numeric::decimal::Decimal;
+use crate::numeric::syntax::{Digits, trim};
 use crate::types::Type;
 use crate::value::Value;
 

@@ -1,13 +1,13 @@
 //! `to_char` of numbers. Pure.
 
-use super::decimal::{Decimal, overflow};
 use super::float_text::{self, Float, with_long_exponent};
-use super::numeric::Numeric;
-use super::syntax::split_sign;
 use super::template::{Part, Template};
-use super::whole::Whole;
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::numeric::Numeric;
+use crate::numeric::decimal::{Decimal, overflow};
+use crate::numeric::syntax::split_sign;
+use crate::numeric::whole::Whole;
 use crate::types::Type;
 use crate::value::Value;
 

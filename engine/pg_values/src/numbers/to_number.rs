@@ -1,11 +1,11 @@
 //! `to_number`. Pure.
 
-use super::decimal::{Decimal, overflow};
-use super::numeric::Numeric;
 use super::powers;
 use super::template::{Part, Template};
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::numeric::Numeric;
+use crate::numeric::decimal::{Decimal, overflow};
 use crate::value::Value;
 
 pub(super) fn functions() -> Vec<Function> {

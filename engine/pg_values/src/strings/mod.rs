@@ -3,7 +3,6 @@
 mod bytes;
 mod case;
 mod encodings;
-mod format;
 mod like;
 mod positions;
 mod quoting;
@@ -14,6 +13,8 @@ mod text;
 mod uuid;
 
 pub(crate) use self::encodings::{parse_bytea, write_bytea};
+pub(crate) use self::positions::{from_count, to_count};
+pub(crate) use self::quoting::{quote_identifier, quote_literal};
 pub(crate) use self::uuid::{parse_uuid, write_uuid};
 use crate::function::Function;
 
@@ -23,7 +24,6 @@ pub(crate) fn functions() -> Vec<Function> {
         case::functions(),
         bytes::functions(),
         encodings::functions(),
-        format::functions(),
         quoting::functions(),
         like::functions(),
         regex::functions(),

@@ -8,11 +8,11 @@ use crate::types::Type;
 use crate::value::Value;
 
 /// Zero for a negative number.
-pub(super) fn to_count(number: i64) -> usize {
+pub(crate) fn to_count(number: i64) -> usize {
     usize::try_from(number.max(0)).unwrap_or(usize::MAX)
 }
 
-pub(super) fn from_count(count: usize) -> Value {
+pub(crate) fn from_count(count: usize) -> Value {
     i64::try_from(count).ok().into()
 }
 

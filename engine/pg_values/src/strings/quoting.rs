@@ -27,14 +27,14 @@ pub(super) fn functions() -> Vec<Function> {
     ]
 }
 
-pub(super) fn quote_identifier(name: &str) -> String {
+pub(crate) fn quote_identifier(name: &str) -> String {
     let is_plain = name.starts_with(|first| matches!(first, 'a'..='z' | '_'))
         && name.chars().all(|own| matches!(own, 'a'..='z' | '0'..='9' | '_'))
         && !KEY_WORDS.split(' ').any(|word| word == name);
     if is_plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
-pub(super) fn quote_literal(text: &str) -> String {
+pub(crate) fn quote_literal(text: &str) -> String {
     let prefix = if text.contains('\\') { "E" } else { "" };
     format!("{prefix}'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }

@@ -1,9 +1,9 @@
 //! Reads an interval: numbers with units, the forms of the SQL standard, and those of ISO 8601. Pure.
 
 use super::tokens::{self, Fault, Pair, Read, Token, require};
-use crate::datetime::calendar::{DAY, HOUR, MINUTE, SECOND, float, whole};
-use crate::datetime::interval::Interval;
+use crate::calendar::{DAY, HOUR, MINUTE, SECOND, float, whole};
 use crate::datetime::units::Unit;
+use crate::interval::Interval;
 use crate::types::Modifier;
 
 /// In the order of [`Modifier::Fields`].

@@ -2,7 +2,7 @@
 
 use super::tokens::{self, Clock, Fault, Read, require};
 use super::words::Word;
-use crate::datetime::calendar::{Civil, JULIAN_1970, SECOND, days_from_date};
+use crate::calendar::{Civil, JULIAN_1970, SECOND, days_from_date};
 
 /// Each field can be given once.
 #[derive(Debug, Default)]

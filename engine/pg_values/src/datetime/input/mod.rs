@@ -7,9 +7,9 @@ mod tokens;
 mod words;
 
 use self::tokens::Fault;
-use super::interval::Interval;
 use crate::error::{Error, Result};
 use crate::function::Settings;
+use crate::interval::Interval;
 use crate::types::{Modifier, Type};
 use crate::value::Value;
 

@@ -3,12 +3,12 @@
 use super::fields::{Fields, set};
 use super::tokens::{self, Fault, Pair, Read, Token, require};
 use super::words::{Label, Special, Word};
-use crate::datetime::calendar::{Civil, DAY, HOUR, MINUTE, SECOND, checked_date, float, time_of_day, whole};
-use crate::datetime::zone::{Zone, unknown_zone};
+use crate::calendar::{Civil, DAY, HOUR, MINUTE, SECOND, checked_date, float, time_of_day, whole};
 use crate::error::Error;
 use crate::function::Settings;
 use crate::types::Type;
 use crate::value::Value;
+use crate::zone::{Zone, unknown_zone};
 
 /// Hours with a label may exceed a day. This many still fit in the microseconds of a time.
 const MAX_HOURS: i64 = 1 << 30;

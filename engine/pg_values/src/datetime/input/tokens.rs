@@ -1,7 +1,7 @@
 //! Splits the text of a date, time or interval into tokens, and reads those that mean the same in all of them. Pure.
 
 use super::words::Word;
-use crate::datetime::calendar::whole;
+use crate::calendar::whole;
 use crate::error::Error;
 use crate::types::Type;
 

@@ -1,6 +1,6 @@
 //! The keywords in the text of a date or time. Pure.
 
-use crate::datetime::calendar::{MONTHS, WEEKDAYS};
+use crate::calendar::{MONTHS, WEEKDAYS};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Word {

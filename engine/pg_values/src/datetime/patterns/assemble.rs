@@ -1,9 +1,9 @@
 //! The local time that the fields of a pattern describe. Pure.
 
 use super::scan::Fields;
-use crate::datetime::calendar::{Civil, JULIAN_1970, SECOND, days_from_date, iso_year_start, time_of_day};
-use crate::datetime::zone::Zone;
+use crate::calendar::{Civil, JULIAN_1970, SECOND, days_from_date, iso_year_start, time_of_day};
 use crate::error::{Error, Result};
+use crate::zone::Zone;
 
 #[derive(Debug)]
 pub(super) struct Timestamp {

@@ -1,13 +1,11 @@
 //! Writes a timestamp or an interval by a pattern. Pure.
 
 use super::pattern::{Case, Field, Item, Key, ROMAN_MONTHS};
-use crate::datetime::calendar::{
-    Civil, HOUR, JULIAN_1970, MINUTE, MONTHS, SECOND, WEEKDAYS, iso_weekday, period, signed_year,
-};
-use crate::datetime::interval::Interval;
-use crate::datetime::output::write_digits;
-use crate::datetime::zone::Zone;
+use crate::calendar::{Civil, HOUR, JULIAN_1970, MINUTE, MONTHS, SECOND, WEEKDAYS, iso_weekday, period, signed_year};
+use crate::digits::write_digits;
 use crate::error::{Error, Result};
+use crate::interval::Interval;
+use crate::zone::Zone;
 
 /// What is written. The fields of an interval may be negative, and its hours have no limit.
 #[derive(Debug)]

@@ -6,8 +6,8 @@ mod pattern;
 mod scan;
 
 use self::format::Subject;
-use super::calendar::{checked_date, is_infinite};
 use super::casts::round_timestamp;
+use crate::calendar::{checked_date, is_infinite};
 use crate::error::Result;
 use crate::function::{Call, Function};
 use crate::value::Value;

@@ -1,7 +1,7 @@
 //! Reads the fields of a text by a pattern. Pure.
 
 use super::pattern::{Field, Item, Key, ROMAN_MONTHS, is_separator, is_space};
-use crate::datetime::calendar::{MONTHS, WEEKDAYS};
+use crate::calendar::{MONTHS, WEEKDAYS};
 use crate::error::{Error, Result};
 
 /// The numbers as they were written. As in PostgreSQL, 0 counts as a field that is not given.

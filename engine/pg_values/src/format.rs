@@ -1,14 +1,13 @@
 //! Strings that are put together from values of any type. Pure.
 
-use super::positions::{from_count, to_count};
-use super::quoting::{quote_identifier, quote_literal};
 use crate::cast::cast;
 use crate::error::{Error, Result};
 use crate::function::{Call, Function};
+use crate::strings::{from_count, quote_identifier, quote_literal, to_count};
 use crate::types::Type;
 use crate::value::Value;
 
-pub(super) fn functions() -> Vec<Function> {
+pub(crate) fn functions() -> Vec<Function> {
     vec![
         Function::new("||(text, text) -> text", |call| join(call.text(0)?, call.text(1)?)),
         Function::new("||(text, any) -> text", |call| join(call.text(0)?, &cast_to_text(call, 1)?)),

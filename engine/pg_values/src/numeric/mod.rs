@@ -1,11 +1,15 @@
 //! `numeric`: its text form, its limits, and arithmetic with NaN and the infinities. Pure.
 
+pub(crate) mod decimal;
+pub(crate) mod syntax;
+pub(crate) mod whole;
+
 use std::cmp::Ordering;
 use std::fmt;
 
-use super::decimal::{Decimal, MAX_SCALE, MAX_WHOLE_DIGITS, overflow};
-use super::syntax::{Digits, trim};
-use super::whole::Whole;
+use self::decimal::{Decimal, MAX_SCALE, MAX_WHOLE_DIGITS, overflow};
+use self::syntax::{Digits, trim};
+use self::whole::Whole;
 use crate::error::{Error, Result};
 use crate::types::Type;
 
@@ -120,7 +124,7 @@ impl Numeric {
     }
 
     /// Rounds what has too many digits after the point, and refuses too many before it.
-    pub(super) fn new(number: Decimal) -> Result<Self> {
+    pub(crate) fn new(number: Decimal) -> Result<Self> {
         let number = if number.scale > MAX_SCALE { number.rounded(MAX_SCALE) } else { number };
         if number.digits.least_length() >= MAX_WHOLE_DIGITS && number.exponent() >= MAX_WHOLE_DIGITS {
             return Err(overflow());
@@ -128,7 +132,7 @@ impl Numeric {
         Ok(Self(Kind::Finite(number)))
     }
 
-    pub(super) fn from_digits(written: &Digits<'_>) -> Result<Self> {
+    pub(crate) fn from_digits(written: &Digits<'_>) -> Result<Self> {
         let count = |digits: &str| i32::try_from(digits.len()).map_err(|_| overflow());
         let scale = count(written.fraction)?.saturating_sub(written.exponent);
         let high = written.whole.trim_start_matches('0');
@@ -147,12 +151,12 @@ impl Numeric {
         Self::new(Decimal::new(if written.is_negative { -&digits } else { digits }, scale))
     }
 
-    pub(super) fn finite(&self) -> Option<&Decimal> {
+    pub(crate) fn finite(&self) -> Option<&Decimal> {
         if let Kind::Finite(own) = &self.0 { Some(own) } else { None }
     }
 
     /// A float that behaves as it does beside NaN or an infinity: -1, 0 or 1 for a finite number.
-    pub(super) fn stand_in(&self) -> f64 {
+    pub(crate) fn stand_in(&self) -> f64 {
         match &self.0 {
             Kind::Finite(own) => f64::from(own.sign() as i8),
             Kind::Infinite { is_negative: true } => f64::NEG_INFINITY,
@@ -161,7 +165,7 @@ impl Numeric {
         }
     }
 
-    pub(super) fn from_stand_in(value: f64) -> Self {
+    pub(crate) fn from_stand_in(value: f64) -> Self {
         match value.partial_cmp(&0.0) {
             None => Self::NAN,
             Some(sign) if value.is_infinite() => Self::infinity(sign == Ordering::Less),
@@ -170,7 +174,7 @@ impl Numeric {
     }
 
     /// `special` gets the stand-in of what is not finite.
-    pub(super) fn map(&self, finite: impl Fn(&Decimal) -> Result<Decimal>, special: fn(f64) -> f64) -> Result<Self> {
+    pub(crate) fn map(&self, finite: impl Fn(&Decimal) -> Result<Decimal>, special: fn(f64) -> f64) -> Result<Self> {
         match self.finite() {
             Some(own) => Self::new(finite(own)?),
             None => Ok(Self::from_stand_in(special(self.stand_in()))),
@@ -178,7 +182,7 @@ impl Numeric {
     }
 
     /// `special` gets the stand-ins unless both are finite.
-    pub(super) fn combine(
+    pub(crate) fn combine(
         &self,
         other: &Self,
         finite: impl Fn(&Decimal, &Decimal) -> Result<Decimal>,
@@ -190,7 +194,7 @@ impl Numeric {
         }
     }
 
-    pub(super) fn divide(&self, divisor: &Self, finite: fn(&Decimal, &Decimal) -> Result<Decimal>) -> Result<Self> {
+    pub(crate) fn divide(&self, divisor: &Self, finite: fn(&Decimal, &Decimal) -> Result<Decimal>) -> Result<Self> {
         if divisor.stand_in() == 0.0 && *self != Self::NAN {
             return Err(Error::division_by_zero());
         }

@@ -1,6 +1,6 @@
 //! Intervals, and arithmetic among them. Pure.
 
-use super::calendar::{DAY, float, out_of_range, whole};
+use crate::calendar::{DAY, float, out_of_range, whole};
 use crate::error::Result;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -16,33 +16,33 @@ impl Interval {
         (i128::from(self.months) * 30 + i128::from(self.days)) * 86_400_000_000 + i128::from(self.micros)
     }
 
-    pub(super) fn from_parts(months: i64, days: i64, micros: i128) -> Result<Self> {
+    pub(crate) fn from_parts(months: i64, days: i64, micros: i128) -> Result<Self> {
         match (months.try_into(), days.try_into(), micros.try_into()) {
             (Ok(months), Ok(days), Ok(micros)) => Ok(Self { months, days, micros }),
             _ => Err(out_of_range("interval")),
         }
     }
 
-    pub(super) fn parts(self) -> (i64, i64, i128) {
+    pub(crate) fn parts(self) -> (i64, i64, i128) {
         (self.months.into(), self.days.into(), self.micros.into())
     }
 
-    pub(super) fn plus(self, other: Self) -> Result<Self> {
+    pub(crate) fn plus(self, other: Self) -> Result<Self> {
         let (own, other) = (self.parts(), other.parts());
         Self::from_parts(own.0 + other.0, own.1 + other.1, own.2 + other.2)
     }
 
-    pub(super) fn minus(self, other: Self) -> Result<Self> {
+    pub(crate) fn minus(self, other: Self) -> Result<Self> {
         let (own, other) = (self.parts(), other.parts());
         Self::from_parts(own.0 - other.0, own.1 - other.1, own.2 - other.2)
     }
 
-    pub(super) fn negated(self) -> Result<Self> {
+    pub(crate) fn negated(self) -> Result<Self> {
         Self::default().minus(self)
     }
 
     /// Multiplies or divides each part. The fraction of a month becomes days, and that of a day becomes time.
-    pub(super) fn scaled(self, scale: impl Fn(f64) -> f64) -> Result<Self> {
+    pub(crate) fn scaled(self, scale: impl Fn(f64) -> f64) -> Result<Self> {
         let integer = |value: f64| whole(value).ok_or_else(|| out_of_range("interval"));
         // Rounding to millionths keeps a third of a month from being 9 days and 24 hours.
         let rounded = |value: f64| (value * 1e6).round_ties_even() / 1e6;
@@ -56,19 +56,19 @@ impl Interval {
     }
 
     /// With 24 hours as a day.
-    pub(super) fn justify_hours(self) -> Result<Self> {
+    pub(crate) fn justify_hours(self) -> Result<Self> {
         let (days, micros) = carry(self.days.into(), self.micros, DAY);
         Self::from_parts(self.months.into(), days, micros.into())
     }
 
     /// With 30 days as a month.
-    pub(super) fn justify_days(self) -> Result<Self> {
+    pub(crate) fn justify_days(self) -> Result<Self> {
         let (months, days) = carry(self.months.into(), self.days.into(), 30);
         Self::from_parts(months, days, self.micros.into())
     }
 
     /// With both, and with one sign for all parts.
-    pub(super) fn justify(self) -> Result<Self> {
+    pub(crate) fn justify(self) -> Result<Self> {
         let (days, micros) = carry(i64::from(self.months) * 30 + i64::from(self.days), self.micros, DAY);
         Self::from_parts(days / 30, days % 30, micros.into())
     }

@@ -1,16 +1,16 @@
 //! The parts of a written number. Pure.
 
-pub(super) struct Digits<'a> {
-    pub(super) is_negative: bool,
-    pub(super) whole: &'a str,
-    pub(super) fraction: &'a str,
+pub(crate) struct Digits<'a> {
+    pub(crate) is_negative: bool,
+    pub(crate) whole: &'a str,
+    pub(crate) fraction: &'a str,
     /// The least or the greatest number, if it is beyond them.
-    pub(super) exponent: i32,
+    pub(crate) exponent: i32,
 }
 
 impl<'a> Digits<'a> {
     /// The number at the start of a text, and what follows it.
-    pub(super) fn read(text: &'a str) -> Option<(Self, &'a str)> {
+    pub(crate) fn read(text: &'a str) -> Option<(Self, &'a str)> {
         let (is_negative, rest) = split_sign(text);
         let (whole, rest) = split_digits(rest);
         let (fraction, rest) = rest.strip_prefix('.').map_or(("", rest), split_digits);
@@ -18,22 +18,22 @@ impl<'a> Digits<'a> {
         (!whole.is_empty() || !fraction.is_empty()).then_some((Self { is_negative, whole, fraction, exponent }, rest))
     }
 
-    pub(super) fn is_zero(&self) -> bool {
+    pub(crate) fn is_zero(&self) -> bool {
         self.whole.bytes().chain(self.fraction.bytes()).all(|digit| digit == b'0')
     }
 }
 
 /// Without the white space of ASCII around it.
-pub(super) fn trim(text: &str) -> &str {
+pub(crate) fn trim(text: &str) -> &str {
     text.trim_matches(is_space)
 }
 
 /// Whether the sign is a minus, and what follows it.
-pub(super) fn split_sign(text: &str) -> (bool, &str) {
+pub(crate) fn split_sign(text: &str) -> (bool, &str) {
     (text.starts_with('-'), text.strip_prefix(['+', '-']).unwrap_or(text))
 }
 
-pub(super) fn split_digits(text: &str) -> (&str, &str) {
+pub(crate) fn split_digits(text: &str) -> (&str, &str) {
     text.split_at(text.bytes().take_while(u8::is_ascii_digit).count())
 }
 

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 use chrono::{DateTime, Offset, TimeZone};
 use chrono_tz::{OffsetComponents, OffsetName, TZ_VARIANTS, Tz, TzOffset};
 
-use super::calendar::{Civil, DAY, SECOND, days_from_date, days_in_month, iso_weekday};
-use super::output::write_offset;
+use crate::calendar::{Civil, DAY, SECOND, days_from_date, days_in_month, iso_weekday};
+use crate::digits::write_offset;
 use crate::error::{Error, Result};
 
 const DAY_SECONDS: i64 = DAY / SECOND;
@@ -125,23 +125,23 @@ impl Zone {
         self.offset_at_second(micros.div_euclid(SECOND))
     }
 
-    pub(super) fn fixed(offset: i32) -> Self {
+    pub(crate) fn fixed(offset: i32) -> Self {
         Self(Rule::Fixed(offset))
     }
 
     /// The argument of a function: an abbreviation, or what [`Self::from_name`] takes.
-    pub(super) fn parse(name: &str) -> Result<Self> {
+    pub(crate) fn parse(name: &str) -> Result<Self> {
         let found = Self::from_abbreviation(&name.to_ascii_lowercase()).or_else(|| Self::from_name(name));
         found.ok_or_else(|| unknown_zone(name))
     }
 
     /// `name` is in lower case.
-    pub(super) fn from_abbreviation(name: &str) -> Option<Self> {
+    pub(crate) fn from_abbreviation(name: &str) -> Option<Self> {
         RULES_BY_ABBREVIATION.get(name).copied().map(Self)
     }
 
     /// A name of the IANA database, or a zone of POSIX, where `UTC+3` is three hours west.
-    pub(super) fn from_name(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         Self::from_iana_name(name).or_else(|| posix_rule(name).map(Self))
     }
 
@@ -150,23 +150,23 @@ impl Zone {
     }
 
     /// The offset, if it has always been the same.
-    pub(super) fn constant_offset(self) -> Option<i32> {
+    pub(crate) fn constant_offset(self) -> Option<i32> {
         let first = self.offset_at_second(START_OF_TABLE);
         let later = [END_OF_TABLE - 1, END_OF_TABLE - 180 * DAY_SECONDS];
         later.into_iter().all(|second| self.offset_at_second(second) == first).then_some(first)
     }
 
     /// The whole zone, for an abbreviation that follows its standard time.
-    pub(super) fn with_daylight(self) -> Self {
+    pub(crate) fn with_daylight(self) -> Self {
         if let Rule::Standard(zone) = self.0 { Self(Rule::Named(zone)) } else { self }
     }
 
-    pub(super) fn to_civil(self, micros: i64) -> Civil {
+    pub(crate) fn to_civil(self, micros: i64) -> Civil {
         Civil::from_micros(micros, self.offset(micros))
     }
 
     /// A local time that was skipped has the offset from before the change, and one that was repeated has the one after it.
-    pub(super) fn to_timestamp(self, local: Civil) -> Result<i64> {
+    pub(crate) fn to_timestamp(self, local: Civil) -> Result<i64> {
         if let Rule::Standard(_) = self.0 {
             return local.at_offset(self.offset(self.with_daylight().to_timestamp(local)?));
         }
@@ -178,7 +178,7 @@ impl Zone {
     }
 
     /// Such as `CEST`, or `+04` where the zone has no letters.
-    pub(super) fn abbreviation(self, micros: i64) -> String {
+    pub(crate) fn abbreviation(self, micros: i64) -> String {
         let period = match self.0 {
             Rule::Utc => return "UTC".to_owned(),
             Rule::Named(zone) => period_at(zone, micros.div_euclid(SECOND)),
@@ -214,7 +214,7 @@ impl Zone {
     }
 }
 
-pub(super) fn unknown_zone(name: &str) -> Error {
+pub(crate) fn unknown_zone(name: &str) -> Error {
     Error::invalid_parameter(format!("time zone \"{name}\" not recognized"))
 }
 
