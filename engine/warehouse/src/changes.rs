@@ -27,8 +27,8 @@ use lake_syntax::{
 pub use self::statement::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 pub(crate) use self::upsert::Upsert;
 use self::version1::Leaves;
-use super::postgres::assignment::typed;
-use super::postgres::columns::table_fields;
+use super::assignment::typed;
+use super::column_types::table_fields;
 use super::query::Query;
 use super::statement::{PUBLIC, Reading, refused};
 use super::trees::{Ctes, add_cast, add_formula};

@@ -26,13 +26,13 @@ use lake_job::{Language, TableName};
 use lake_proto::quantity::counted;
 use lake_proto::v1::RowChanges;
 
+use super::assignment;
 use super::byte_texts::stored;
 use super::changes::{NUMBERED, RowChange, Upsert, When};
 use super::char_types::fit_lengths;
+use super::column_types::table_fields;
 use super::mistakes;
 use super::names::Names;
-use super::postgres::assignment;
-use super::postgres::columns::table_fields;
 use super::rounding::rounded;
 use super::schema_merge::{MergedSchema, Widening, find};
 use super::session::Session;

@@ -21,7 +21,7 @@ use lake_job::TableName;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 
-use super::postgres::columns::table_fields;
+use super::column_types::table_fields;
 use super::schema_merge::find;
 use super::session::Session;
 use super::statement::PUBLIC;

@@ -21,12 +21,14 @@
 //! `creating` makes tables, `locations` finds their places, and `altering` changes their metadata.
 //! `file_tables` has the tables that are no Delta tables, and `input_files` lists what a query reads.
 //! `routines` has variables, scripts and functions written in SQL, and `conditions` Spark's names for errors.
-//! `postgres` has the search path, the parameters and the assignments of PostgreSQL's language.
+//! `postgres` has the search path and the parameters of PostgreSQL's language, `assignment` gives its values the types of their
+//! columns, and `column_types` reads the types that Delta tables lack.
 //! `isolation` says which versions a transaction sees, and `copying` takes rows that a client streams.
 //! `temporary` has the tables of one session, and `materialized` the tables that keep their query.
 //! Never here: protocols of clients, how an answer is printed.
 
 mod altering;
+mod assignment;
 mod beside;
 mod block;
 mod byte_texts;
@@ -36,6 +38,7 @@ mod changing;
 mod char_types;
 mod cluster;
 mod column_metadata;
+mod column_types;
 mod commands;
 pub mod conditions;
 mod copying;

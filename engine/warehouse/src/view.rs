@@ -42,6 +42,7 @@ use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
 
 use super::byte_texts::with_bytes;
+use super::column_types::typed_scan;
 use super::delta_lake::with_feeds;
 use super::doubles::beside_doubles;
 use super::file_tables::FileStorage;
@@ -51,7 +52,6 @@ use super::local_times::in_zone;
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
 use super::partition_order::{is_serial, serial};
-use super::postgres::columns::typed_scan;
 use super::postgres::search_path;
 use super::query::Query;
 use super::rounding::rounded;

@@ -30,11 +30,11 @@ use url::Url;
 
 use super::beside::Beside;
 use super::cluster::Cluster;
+use super::column_types::with_types;
 use super::delta_lake::scan_with_file;
 use super::file_tables::FileStorage;
 use super::isolation::Commits;
 use super::journal::Journal;
-use super::postgres::columns::with_types;
 use super::program::ProgramState;
 use super::queue::Queue;
 use super::remembered::Answers;

@@ -14,9 +14,9 @@ use lake_job::TableName;
 use lake_syntax::{self as ast, DataType, Expr, ExprId, Literal, Plan, Select, Tree};
 
 use super::{apply, not_null_key};
+use crate::assignment::typed;
+use crate::column_types::table_fields;
 use crate::grammar::{Alteration, ColumnClauses, ColumnType};
-use crate::postgres::assignment::typed;
-use crate::postgres::columns::table_fields;
 use crate::query::Query;
 use crate::schema_merge::find;
 use crate::session::Session;
@@ -25,7 +25,7 @@ use crate::transaction::Sight;
 use crate::{SaveMode, TableWrite};
 
 impl Session {
-    /// Replaces the rows of `table`, which has its new definition, by its rows of before the `alteration`.
+    /// Replaces the rows of `table`, which has its new definition, by the rows that it had before the `alteration`.
     pub(super) async fn rewrite(
         &self,
         sight: &Sight,

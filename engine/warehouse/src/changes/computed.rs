@@ -11,7 +11,7 @@ use lake_syntax::{Expr, ExprId, Literal, Tree};
 
 use super::sides::free_columns;
 use super::{RowAction, RowChange, TARGET, assigned, last_name};
-use crate::postgres::assignment::default_value;
+use crate::assignment::default_value;
 use crate::schema_merge::find;
 use crate::trees::{add_cast, add_formula, is_default};
 

@@ -17,8 +17,8 @@ use lake_syntax::{
 };
 
 use super::{Predicate, RowAction, RowChange, SOURCE, TARGET, When, check_columns};
-use crate::postgres::assignment::{self, default_value};
-use crate::postgres::columns::table_fields;
+use crate::assignment::{self, default_value};
+use crate::column_types::table_fields;
 use crate::query::Query;
 use crate::schema_merge::find;
 

@@ -30,7 +30,7 @@ pub(super) use self::create::{ColumnClauses, TableClauses};
 pub(super) use self::cursor::ColumnType;
 use self::cursor::{Cursor, syntax};
 pub(super) use self::relations::{RelationCommand, RelationKind, Target, Verb};
-pub(super) use self::views::{SCHEMA_EVOLUTION, ViewClauses};
+pub(super) use self::views::{SCHEMA_EVOLUTION, TableSchemas, ViewClauses};
 use super::statement::{Asked, Reading, refused, unless};
 
 const VERBS: [&str; 8] = ["CREATE", "REPLACE", "ALTER", "DROP", "REFRESH", "ANALYZE", "MSCK", "REPAIR"];

@@ -10,8 +10,10 @@ use lake_job::{Language, TableName};
 use super::alter::Alteration;
 use super::create::without_rows;
 use super::cursor::Cursor;
-use crate::postgres::search_path::TableSchemas;
 use crate::statement::{Asked, MATERIALIZED, refused, unless};
+
+/// The schemas of tables, by the names that a query has for them.
+pub(crate) type TableSchemas = BTreeMap<String, String>;
 
 /// The schema of global temporary views.
 const GLOBAL: &str = "global_temp";

@@ -1,13 +1,11 @@
 //! What statements in PostgreSQL's language need beyond the resolver. Edge.
 //!
-//! `search_path` finds tables without a schema, `parameters` describes and binds `$1` and so on, `assignment` gives values the types
-//! of their columns, and `columns` keeps the types that Delta tables lack. `relations` runs DROP, ANALYZE and REFRESH, and `like`
-//! copies columns.
+//! `search_path` finds tables without a schema, `parameters` describes and binds `$1` and so on, and `columns` declares the
+//! types that Delta tables lack. `relations` runs DROP, ANALYZE and REFRESH, and `like` copies columns.
 //!
 //! Never here: the grammar, and the meaning of expressions.
 
-pub(crate) mod assignment;
-pub(crate) mod columns;
+mod columns;
 mod like;
 pub(crate) mod parameters;
 mod relations;

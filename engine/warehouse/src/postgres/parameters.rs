@@ -18,8 +18,9 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_pg_functions::{arrow_type, build_array, pg_type, read_value};
 use lake_engine_sql::postgres::type_syntax;
 use lake_pg_values::{Settings, Type};
-use lake_syntax::{self as ast, ExprId, Literal, NodeId, Plan, Tree};
+use lake_syntax::{self as ast, ExprId, Literal, NodeId, Plan};
 
+use crate::assignment::cast_in_place;
 use crate::parameters::position;
 use crate::rows::columns_changed;
 use crate::statement::{Asked, refused};
@@ -136,14 +137,6 @@ pub(crate) fn as_prepared(rows: SendableRecordBatchStream, prepared: &Schema) ->
         Ok(RecordBatch::try_new(Arc::clone(&columns), converted.collect::<datafusion::error::Result<_>>()?)?)
     });
     Box::pin(RecordBatchStreamAdapter::new(schema, batches))
-}
-
-/// Puts a cast around a node, which keeps its id.
-pub(super) fn cast_in_place(tree: &mut Tree, id: ExprId, data_type: Option<ast::DataType>) {
-    if let Some(data_type) = data_type {
-        let value = tree.add_expr(tree[id].clone(), tree.origin(id).clone());
-        tree[id] = ast::Expr::Cast { value, data_type, is_try: false };
-    }
 }
 
 /// Drivers declare a string wherever a program gives them one, so such a parameter takes its type from its place.

@@ -8,15 +8,13 @@ use lake_engine_tables::catalog::Edit;
 use lake_job::TableName;
 use lake_syntax::{self as ast, Plan, PlanId, Tree};
 
+use crate::grammar::TableSchemas;
 use crate::query::Query;
 use crate::session::{Session, in_names};
 use crate::statement::{Asked, PUBLIC};
 use crate::transaction::Sight;
 
 const PG_CATALOG: &str = "pg_catalog";
-
-/// The schemas of tables, by the names that a query has for them.
-pub(crate) type TableSchemas = BTreeMap<String, String>;
 
 impl Session {
     /// The statement with a schema for each table that is not in that of the session.

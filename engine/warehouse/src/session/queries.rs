@@ -14,9 +14,9 @@ use lake_job::{Language, MAKE_ROWS};
 use lake_syntax::{Expr, Plan};
 
 use super::Session;
+use crate::assignment;
 use crate::inserts::depends_on_table;
 use crate::parameters;
-use crate::postgres::assignment;
 use crate::query::Query;
 use crate::statement::Asked;
 use crate::view::{JobNaming, Planned, plan};

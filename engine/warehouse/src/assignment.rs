@@ -14,8 +14,7 @@ use lake_engine_pg_functions::is_wrapped;
 use lake_engine_sql::postgres::{assign, type_name};
 use lake_syntax::{self as ast, Expr, ExprId, Literal, Plan, PlanId, Tree};
 
-use super::columns::table_fields;
-use super::parameters::cast_in_place;
+use crate::column_types::table_fields;
 use crate::query::Query;
 use crate::schema_merge::find;
 use crate::trees::is_default;
@@ -151,5 +150,13 @@ fn has_fields(data_type: &DataType) -> bool {
     match data_type {
         DataType::List(item) | DataType::LargeList(item) => has_fields(item.data_type()),
         other => matches!(other, DataType::Struct(_) | DataType::Map(..)) && !is_wrapped(other),
+    }
+}
+
+/// Puts a cast around a node, which keeps its id.
+pub(crate) fn cast_in_place(tree: &mut Tree, id: ExprId, data_type: Option<ast::DataType>) {
+    if let Some(data_type) = data_type {
+        let value = tree.add_expr(tree[id].clone(), tree.origin(id).clone());
+        tree[id] = Expr::Cast { value, data_type, is_try: false };
     }
 }
