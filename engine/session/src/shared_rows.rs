@@ -21,7 +21,7 @@ use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use lake_engine_base::batches::shaped;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, properties};
-use lake_engine_sql::shared_rows::SharedId;
+use lake_engine_unnest::shared_rows::SharedId;
 
 const NAME: &str = "SharedRowsExec";
 /// Rows up to this size stay in memory, where no pool counts them.

@@ -19,12 +19,9 @@ pub mod postgres;
 pub mod recursion;
 pub mod repeated_plans;
 pub mod resolver;
-pub mod shared_rows;
 pub mod spark;
 pub mod spark_sql;
 pub mod token_cursor;
-mod unnest;
 pub mod version1;
 
-pub use self::unnest::{is_domain, view_type};
 pub use lake_engine_functions::{interval_units, variant_type};

@@ -36,9 +36,9 @@ use lake_engine_session::{planning, shared_rows};
 use lake_engine_sql::limits::PlanSize;
 use lake_engine_sql::postgres::stored_columns;
 use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
-use lake_engine_sql::shared_rows::RandomSources;
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::View;
+use lake_engine_unnest::shared_rows::RandomSources;
 use lake_job::{Language, TableName};
 
 use super::byte_texts::with_bytes;
@@ -385,7 +385,7 @@ impl TableProvider for Behind {
     }
 
     fn table_type(&self) -> TableType {
-        lake_engine_sql::view_type(&self.plan)
+        lake_engine_unnest::view_type(&self.plan)
     }
 
     /// Those that mean the same in every language are evaluated here, too, so that tables leave out files.

@@ -11,7 +11,7 @@ use datafusion::common::{Column, DFSchema, JoinType};
 use datafusion::logical_expr::expr::InSubquery;
 use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan};
 use lake_engine_base::new_rows::plain_name;
-use lake_engine_sql::shared_rows::as_shared;
+use lake_engine_unnest::shared_rows::as_shared;
 use lake_telemetry::lineage::Transformation;
 
 /// A column of something that is read.

@@ -15,7 +15,7 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::prelude::SessionContext;
-use lake_engine_sql::shared_rows::{SharedId, as_shared};
+use lake_engine_unnest::shared_rows::{SharedId, as_shared};
 
 use super::{columns, physical_plan};
 use crate::shared_rows::SharedRowsExec;

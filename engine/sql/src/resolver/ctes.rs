@@ -4,9 +4,8 @@ use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 
 use datafusion::logical_expr::LogicalPlan;
+use lake_engine_unnest::shared_rows::SharedId;
 use lake_syntax as ast;
-
-use crate::shared_rows::SharedId;
 
 /// A list that starts with the innermost CTE.
 pub(super) type CteScope = Option<Rc<CteBinding>>;

@@ -8,6 +8,7 @@ use datafusion::functions::core::expr_fn::r#struct;
 use datafusion::logical_expr::expr::{Exists, InSubquery, SetComparison, SetQuantifier};
 use datafusion::logical_expr::registry::FunctionRegistry;
 use datafusion::logical_expr::{Expr, Join, LogicalPlan, Operator, Projection, Subquery, lit};
+use lake_engine_unnest::{mentions, subquery, unnest};
 use lake_syntax as ast;
 use lake_syntax::{ExprId, PlanId};
 
@@ -15,7 +16,6 @@ use super::relation::{Attribute, Relation};
 use super::scope::{Layer, Scope};
 use super::state::Resolver;
 use crate::repeated_plans::is_equivalent;
-use crate::unnest::{mentions, subquery, unnest};
 
 const TOO_MANY_ROWS: &str = "a subquery that stands for one value has several rows [SCALAR_SUBQUERY_TOO_MANY_ROWS]";
 

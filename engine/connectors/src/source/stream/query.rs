@@ -16,8 +16,8 @@ use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::{Expr, LogicalPlan, Window};
 use lake_engine_base::new_rows::plain_name;
 use lake_engine_base::{EngineError, Result, places};
-use lake_engine_sql::is_domain;
-use lake_engine_sql::shared_rows::as_shared;
+use lake_engine_unnest::is_domain;
+use lake_engine_unnest::shared_rows::as_shared;
 use lake_job::{Keyed, OnChange, Table, change};
 
 pub use self::groups::Whole;

@@ -10,11 +10,11 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Expr, ScalarUDF, cast, lit};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_functions::{map_sides, with_map_sides};
+use lake_engine_unnest::shared_rows::RandomSources;
 use lake_syntax::{BinaryOp, NodeId};
 
 use super::coercion::sql_name;
 use crate::resolver::state::Resolver;
-use crate::shared_rows::RandomSources;
 use crate::spark::guard::may_fail;
 
 impl Resolver<'_> {

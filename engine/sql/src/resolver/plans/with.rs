@@ -13,6 +13,8 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, RecursiveQuery};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_functions::BY_SEED;
+use lake_engine_unnest::shared_rows::{RandomSources, SharedId};
+use lake_engine_unnest::{node_contains, outer_references};
 use lake_syntax::{self as ast, PlanId};
 
 use crate::recursion::{reads_work_table, work_table_name};
@@ -20,8 +22,6 @@ use crate::resolver::ctes::{CteBinding, CteKind, WorkTable};
 use crate::resolver::relation::Relation;
 use crate::resolver::scope::Scope;
 use crate::resolver::state::{Resolver, same_name};
-use crate::shared_rows::{RandomSources, SharedId};
-use crate::unnest::{node_contains, outer_references};
 
 /// PostgreSQL has no limit. Each level is planned anew, so more would take hours.
 const MAX_POSTGRES_LEVELS: u32 = 1_000_000;

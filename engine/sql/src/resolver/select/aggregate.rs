@@ -283,7 +283,7 @@ impl Resolver<'_> {
                 .map_expressions(|expr| expr.transform_down(&mut rewrite))
                 .map(|mapped| Transformed::yes(mapped.data))
         })?;
-        *subquery = crate::unnest::subquery(plan.data);
+        *subquery = lake_engine_unnest::subquery(plan.data);
         Ok(Transformed::yes(node))
     }
 

@@ -34,13 +34,13 @@ pub struct RandomSources {
 pub struct SharedId(pub u64);
 
 impl SharedId {
-    pub(crate) fn allocate() -> Self {
+    pub fn allocate() -> Self {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         Self(NEXT.fetch_add(1, Ordering::Relaxed))
     }
 
     /// `input` must have no outer references.
-    pub(crate) fn mark(self, input: LogicalPlan) -> LogicalPlan {
+    pub fn mark(self, input: LogicalPlan) -> LogicalPlan {
         LogicalPlan::Extension(Extension { node: Arc::new(SharedRows { id: self, input }) })
     }
 }

@@ -11,12 +11,12 @@ use datafusion::logical_expr::{Expr, LogicalPlan, Subquery};
 use super::builders::replace;
 
 /// A plan as a subquery. Its outer references include those with which its own subqueries reach beyond it.
-pub(crate) fn subquery(plan: LogicalPlan) -> Subquery {
+pub fn subquery(plan: LogicalPlan) -> Subquery {
     Subquery { outer_ref_columns: outer_references(&plan), subquery: Arc::new(plan), spans: Spans::new() }
 }
 
 /// The references to columns that are not in the plan, each once.
-pub(crate) fn outer_references(plan: &LogicalPlan) -> Vec<Expr> {
+pub fn outer_references(plan: &LogicalPlan) -> Vec<Expr> {
     let (mut found, mut nodes) = (Vec::new(), vec![plan]);
     while let Some(node) = nodes.pop() {
         let mut inputs = node.inputs();
@@ -80,7 +80,7 @@ pub(super) fn has_subquery(expr: &Expr) -> bool {
 }
 
 /// Whether `wanted` is a part of the expression, or of the plans of its subqueries.
-pub(crate) fn mentions(expr: &Expr, wanted: &Expr) -> bool {
+pub fn mentions(expr: &Expr, wanted: &Expr) -> bool {
     let is_in_node = |node: &LogicalPlan| Ok(node.expressions().iter().any(|expr| mentions(expr, wanted)));
     contains(expr, &mut |part| {
         part == wanted || as_subquery(part).is_some_and(|inner| inner.subquery.exists(is_in_node).unwrap_or(true))
@@ -92,7 +92,7 @@ pub(super) fn contains(expr: &Expr, is_wanted: &mut dyn FnMut(&Expr) -> bool) ->
 }
 
 /// Searches the expressions of one node, without its inputs and the plans of its subqueries.
-pub(crate) fn node_contains(node: &LogicalPlan, is_wanted: &mut dyn FnMut(&Expr) -> bool) -> bool {
+pub fn node_contains(node: &LogicalPlan, is_wanted: &mut dyn FnMut(&Expr) -> bool) -> bool {
     let search = node.apply_expressions(|expr| {
         Ok(if contains(expr, is_wanted) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
     });

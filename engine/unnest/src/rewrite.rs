@@ -25,7 +25,7 @@ use super::references::{
 /// The plan with joins in the place of its subqueries. A lateral join has a `Subquery` node as its right side, and IN compares
 /// several columns with the arguments of a `struct`. `too_many_rows` raises the error of a scalar subquery. With
 /// `in_gives_null`, IN as a value has the three values of the standard, and not Spark's two.
-pub(crate) fn unnest(plan: LogicalPlan, too_many_rows: Expr, in_gives_null: bool) -> Result<LogicalPlan> {
+pub fn unnest(plan: LogicalPlan, too_many_rows: Expr, in_gives_null: bool) -> Result<LogicalPlan> {
     Unnester { names: NameGenerator::default(), too_many_rows, in_gives_null, scalars: RefCell::default() }.plan(plan)
 }
 

@@ -9,6 +9,8 @@
 //! Column names must be unique in the whole query. What remains for DataFusion are scalar subqueries without outer references
 //! that have exactly one row, in filters and projections.
 //!
+//! `shared_rows` marks the parts of a plan that are read several times and must have the same rows each time.
+//!
 //! Never here: names that users wrote, coercion of types.
 
 mod aggregates;
@@ -21,7 +23,8 @@ mod predicates;
 mod recursion;
 mod references;
 mod rewrite;
+pub mod shared_rows;
 
 pub use self::domain::{is_domain, view_type};
-pub(crate) use self::references::{mentions, node_contains, outer_references, subquery};
-pub(crate) use self::rewrite::unnest;
+pub use self::references::{mentions, node_contains, outer_references, subquery};
+pub use self::rewrite::unnest;
