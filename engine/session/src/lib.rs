@@ -13,10 +13,13 @@ pub mod effects;
 pub mod functions;
 mod join_order;
 pub mod operators;
+pub mod partition_order;
 pub mod partition_settings;
 pub mod planning;
+pub mod program_lineage;
 pub mod repeatable;
 pub mod runner;
+pub mod scan_location;
 pub mod session;
 pub mod shared_rows;
 #[cfg(test)]

@@ -11,7 +11,9 @@
 
 mod balance;
 pub mod collapse;
+pub mod conditions;
 pub mod join_hints;
+pub mod legacy_times;
 pub mod limits;
 pub mod long_chains;
 pub mod overflow;
@@ -19,6 +21,7 @@ pub mod postgres;
 pub mod recursion;
 pub mod repeated_plans;
 pub mod resolver;
+pub mod rounding;
 pub mod spark;
 pub mod spark_sql;
 pub mod token_cursor;

@@ -13,14 +13,12 @@
 //! does so by itself after commits.
 //!
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
-//! In the SQL of version 1, `local_times` has expressions count in the time zone of the session, and `rounding` has casts to integers round.
-//! `doubles` makes doubles of decimal constants that meet one, and `byte_texts` bytes of texts.
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! `program` is what only the warehouse of one PySpark program has, and `placement` has its queries and writes run on workers.
-//! `cache` keeps the rows of queries for a session, and `legacy_times` follows Spark's legacy policy for patterns of times.
+//! `cache` keeps the rows of queries for a session.
 //! `creating` makes tables, `locations` finds their places, and `altering` changes their metadata.
 //! `file_tables` has the tables that are no Delta tables, and `input_files` lists what a query reads.
-//! `routines` has variables, scripts and functions written in SQL, and `conditions` Spark's names for errors.
+//! `routines` has variables, scripts and functions written in SQL.
 //! `postgres` has the search path and the parameters of PostgreSQL's language, `assignment` gives its values the types of their
 //! columns, and `column_types` reads the types that Delta tables lack.
 //! `isolation` says which versions a transaction sees, and `copying` takes rows that a client streams.
@@ -31,7 +29,6 @@ mod altering;
 mod assignment;
 mod beside;
 mod block;
-mod byte_texts;
 mod cache;
 mod changes;
 mod changing;
@@ -40,13 +37,11 @@ mod cluster;
 mod column_metadata;
 mod column_types;
 mod commands;
-pub mod conditions;
 mod copying;
 mod creating;
 mod delta_lake;
 mod dependents;
 mod describing;
-mod doubles;
 mod dropping;
 mod eval_mode;
 mod file_tables;
@@ -56,9 +51,6 @@ mod input_files;
 mod inserts;
 mod isolation;
 mod journal;
-mod legacy_times;
-mod lineage;
-mod local_times;
 mod locations;
 mod materialized;
 mod mistakes;
@@ -67,7 +59,6 @@ mod older;
 mod own_reads;
 mod parameters;
 mod partition_columns;
-mod partition_order;
 mod parts;
 mod placement;
 mod postgres;
@@ -76,7 +67,6 @@ mod properties;
 mod query;
 mod queue;
 mod remembered;
-mod rounding;
 mod routines;
 mod rows;
 mod schema_merge;
@@ -103,7 +93,9 @@ use std::time::Duration;
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::physical_plan::SendableRecordBatchStream;
 pub use lake_engine_functions::{show_intervals, with_calendar_intervals};
+pub use lake_engine_session::program_lineage::ProgramLineage;
 pub use lake_engine_session::runner::{Masters, ProgramOptions};
+pub use lake_engine_sql::conditions;
 pub use lake_engine_sql::overflow::ADDEND;
 use lake_engine_tables::catalog::View;
 pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User, table_url};
@@ -118,7 +110,6 @@ pub use self::copying::CopyTarget;
 pub use self::file_tables::{FileStorage, ResolveOptions};
 pub use self::isolation::IsolationLevel;
 pub use self::journal::{Journal, Recorded};
-pub use self::lineage::ProgramLineage;
 pub use self::mistakes::place;
 pub use self::parts::Part;
 pub use self::postgres::ParsedStatement;

@@ -20,9 +20,11 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaWriteExec, Written};
 use lake_engine_operators::python::{Need, need, opened};
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
+use lake_engine_session::program_lineage::Reads;
 use lake_engine_session::runner::cluster::ClusterRunner;
 use lake_engine_session::runner::local::LocalRunner;
 use lake_engine_session::runner::{Query, QueryRunner, fresh_query_id};
+use lake_engine_session::scan_location::scan_location;
 use lake_engine_session::session::{for_cluster, for_workers};
 use lake_engine_stores::{Stores, if_there};
 use lake_proto::ErrorClass;
@@ -32,8 +34,7 @@ use tokio::sync::watch;
 use url::Url;
 
 use super::cluster::{can_travel, label};
-use super::lineage::Reads;
-use super::program::{ProgramState, scan_location};
+use super::program::ProgramState;
 use super::warehouse::Warehouse;
 
 /// A cluster that was unavailable is left alone for so long, because each try waits for it.

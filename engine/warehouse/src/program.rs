@@ -7,8 +7,9 @@ use std::sync::{Arc, OnceLock};
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaFilesScanExec, Written};
-use lake_engine_files::FilesScanExec;
+use lake_engine_session::program_lineage::{ProgramLineage, Reads};
 use lake_engine_session::runner::ProgramOptions;
+use lake_engine_session::scan_location::scan_location;
 use lake_job::StorageProfile;
 use lake_proto::Fault;
 use lake_proto::host::now_ms;
@@ -16,7 +17,6 @@ use parking_lot::Mutex;
 use url::Url;
 
 use super::cluster::Cluster;
-use super::lineage::{ProgramLineage, Reads};
 use super::placement::Fallback;
 use super::warehouse::Warehouse;
 use super::{ClusterOptions, WarehouseOptions};
@@ -155,10 +155,4 @@ impl ProgramState {
 
 fn query_key(text: &str) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(text)
-}
-
-/// What a node reads, if it is a scan of a table or of files.
-pub(super) fn scan_location(node: &Arc<dyn ExecutionPlan>) -> Option<&Url> {
-    let table = node.downcast_ref::<DeltaFilesScanExec>().map(DeltaFilesScanExec::location);
-    table.or_else(|| node.downcast_ref::<FilesScanExec>().map(FilesScanExec::location))
 }

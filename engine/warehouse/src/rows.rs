@@ -18,6 +18,9 @@ use datafusion::prelude::SessionContext;
 use futures::{StreamExt as _, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_session::operators;
+use lake_engine_session::partition_order::{
+    coalesce_in_order, execute_in_order, is_serial, is_small, mixes_rows, serial,
+};
 use lake_engine_session::planning::{self, physical_plan};
 use lake_proto::pools::Pool;
 use lake_proto::{ErrorClass, quantity};
@@ -25,7 +28,6 @@ use parking_lot::Mutex;
 
 use super::grammar::without_leading_comments;
 use super::journal::Watch;
-use super::partition_order::{coalesce_in_order, execute_in_order, is_serial, is_small, mixes_rows, serial};
 use super::queue::{Place, Size, needs_place};
 use super::remembered::Question;
 use super::session::{Session, fingerprint};

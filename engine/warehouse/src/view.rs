@@ -31,30 +31,30 @@ use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_operators::python::Called;
+use lake_engine_session::partition_order::{is_serial, serial};
 use lake_engine_session::session::{for_workers, is_for_cluster};
 use lake_engine_session::{planning, shared_rows};
+use lake_engine_sql::legacy_times::mark_patterns;
 use lake_engine_sql::limits::PlanSize;
 use lake_engine_sql::postgres::stored_columns;
 use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
+use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
+use lake_engine_sql::version1::byte_texts::with_bytes;
+use lake_engine_sql::version1::doubles::beside_doubles;
+use lake_engine_sql::version1::local_times::in_zone;
 use lake_engine_tables::catalog::View;
 use lake_engine_unnest::shared_rows::RandomSources;
 use lake_job::{Language, TableName};
 
-use super::byte_texts::with_bytes;
 use super::column_types::typed_scan;
 use super::delta_lake::with_feeds;
-use super::doubles::beside_doubles;
 use super::file_tables::FileStorage;
 use super::grammar::{SCHEMA_EVOLUTION, ViewClauses};
-use super::legacy_times::mark_patterns;
-use super::local_times::in_zone;
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
-use super::partition_order::{is_serial, serial};
 use super::postgres::search_path;
 use super::query::Query;
-use super::rounding::rounded;
 use super::statement::{Asked, PUBLIC, Reading, unsupported};
 
 /// The key among the metadata of a view's columns that has its mode. Older releases keep it when they write the catalogue.

@@ -8,7 +8,7 @@ use lake_engine_pg_functions::sql_state;
 use lake_proto::{ErrorClass, Fault};
 
 /// How the message of a row begins that would be written in the place of others, and is none of their kind.
-pub(crate) const MISMATCH: &str = "a new row does not fulfil the condition of those that it replaces";
+pub const MISMATCH: &str = "a new row does not fulfil the condition of those that it replaces";
 
 pub const ANALYSIS: &str = "org.apache.spark.sql.AnalysisException";
 const ARGUMENT: &str = "java.lang.IllegalArgumentException";

@@ -13,12 +13,12 @@ use datafusion::optimizer::AnalyzerRule as _;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use lake_engine_functions::legacy_pattern_prefix;
 
-pub(super) const POLICY: &str = "spark.sql.legacy.timeParserPolicy";
+pub const POLICY: &str = "spark.sql.legacy.timeParserPolicy";
 const UNIX_TIMESTAMP: &str = "unix_timestamp";
 /// Their second argument is a pattern. The variants that give NULL for an error have these within their names.
 const FUNCTIONS: [&str; 5] = ["to_date", "to_timestamp", UNIX_TIMESTAMP, "date_format", "from_unixtime"];
 
-pub(super) fn mark_patterns(plan: LogicalPlan, today: NaiveDate, options: &ConfigOptions) -> Result<LogicalPlan> {
+pub fn mark_patterns(plan: LogicalPlan, today: NaiveDate, options: &ConfigOptions) -> Result<LogicalPlan> {
     ApplyFunctionRewrites::new(vec![Arc::new(LegacyPatterns(today))]).analyze(plan, options)
 }
 

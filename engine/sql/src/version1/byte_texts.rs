@@ -17,12 +17,12 @@ use super::doubles::{each_part, of_one_type};
 ///
 /// # Errors
 /// For such a text that stands for no bytes.
-pub(super) fn with_bytes(plan: LogicalPlan) -> Result<LogicalPlan> {
+pub fn with_bytes(plan: LogicalPlan) -> Result<LogicalPlan> {
     each_part(plan, &decode_operands)
 }
 
 /// A value as a column of this type takes it. For bytes it has a function that workers do not know; statements write without them.
-pub(super) fn stored(value: Expr, kind: &DataType, language: Language) -> Expr {
+pub fn stored(value: Expr, kind: &DataType, language: Language) -> Expr {
     if language != Language::DataFusion || !kind.is_binary() {
         return cast(value, kind.clone());
     }

@@ -25,7 +25,7 @@ const OF_CLOCKS: [&str; 5] = ["date_part", "date_trunc", "to_char", "to_date", "
 ///
 /// # Errors
 /// Never in practice: what has no type is left alone.
-pub(super) fn in_zone(plan: LogicalPlan, zone: Option<&str>) -> Result<LogicalPlan> {
+pub fn in_zone(plan: LogicalPlan, zone: Option<&str>) -> Result<LogicalPlan> {
     let Some(zone) = zone.filter(|zone| *zone != UTC) else { return Ok(plan) };
     let asks_for_utc = asks_for_utc(&plan)?;
     let rewritten = plan.transform_up_with_subqueries(|node| {

@@ -22,9 +22,9 @@ use datafusion::physical_plan::{
 use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use lake_engine_base::switches::Switches;
-use lake_engine_session::planning::{estimated_join_pairs, estimated_scan_bytes};
 
-use super::program::scan_location;
+use crate::planning::{estimated_join_pairs, estimated_scan_bytes};
+use crate::scan_location::scan_location;
 
 /// Of the batches that wait, which no pool counts. From then on, rows come as they are computed.
 const MAX_WAITING_BYTES: usize = 128 << 20;
@@ -37,7 +37,7 @@ const MAX_SORT_RUN_BYTES: usize = 64 << 20;
 struct Serial;
 
 /// Whether one core is enough for the plan.
-pub(super) fn is_small(plan: &Arc<dyn ExecutionPlan>) -> bool {
+pub fn is_small(plan: &Arc<dyn ExecutionPlan>) -> bool {
     input_bytes(plan) <= MAX_SERIAL_BYTES && estimated_join_pairs(plan) == 0
 }
 
@@ -62,7 +62,7 @@ fn range_bytes(plan: &Arc<dyn ExecutionPlan>) -> Option<u64> {
 /// Whether its rows have a repeatable order only in a [`serial`] session.
 ///
 /// A window, as that of `randomSplit`, sorts its partitions, and so has a repeatable order on any number of cores.
-pub(super) fn mixes_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
+pub fn mixes_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
     let is_shuffled = |input: &Arc<dyn ExecutionPlan>| matches!(input.output_partitioning(), Partitioning::Hash(..));
     plan.name().contains("Join")
         || (plan.name().contains("Aggregate") && plan.children().into_iter().any(is_shuffled))
@@ -70,7 +70,7 @@ pub(super) fn mixes_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
 }
 
 /// The session with one partition, and without the choices of joins and aggregations that depend on the selected columns.
-pub(super) fn serial(context: &SessionContext) -> SessionContext {
+pub fn serial(context: &SessionContext) -> SessionContext {
     let mut state = context.state();
     state.config_mut().set_extension(Arc::new(Serial));
     let options = state.config_mut().options_mut();
@@ -84,12 +84,12 @@ pub(super) fn serial(context: &SessionContext) -> SessionContext {
     context
 }
 
-pub(super) fn is_serial(config: &SessionConfig) -> bool {
+pub fn is_serial(config: &SessionConfig) -> bool {
     config.get_extension::<Serial>().is_some()
 }
 
 /// A union has several partitions even in a [`serial`] plan. This has the nodes above it get them in order.
-pub(super) fn coalesce_in_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
+pub fn coalesce_in_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let replace = |node: Arc<dyn ExecutionPlan>| {
         let Some(coalesce) = node.downcast_ref::<CoalescePartitionsExec>() else { return Ok(Transformed::no(node)) };
         let rows: Arc<dyn PartitionStream> =
@@ -118,10 +118,7 @@ impl PartitionStream for OrderedPartitions {
     }
 }
 
-pub(super) fn execute_in_order(
-    plan: Arc<dyn ExecutionPlan>,
-    context: Arc<TaskContext>,
-) -> Result<SendableRecordBatchStream> {
+pub fn execute_in_order(plan: Arc<dyn ExecutionPlan>, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
     let count = plan.output_partitioning().partition_count();
     if count < 2 {
         return execute_stream(plan, context);

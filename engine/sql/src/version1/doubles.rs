@@ -21,7 +21,7 @@ const WHOLE_DIGITS: usize = 15;
 ///
 /// # Errors
 /// Never in practice: what has no type is left alone.
-pub(super) fn beside_doubles(plan: LogicalPlan) -> Result<LogicalPlan> {
+pub fn beside_doubles(plan: LogicalPlan) -> Result<LogicalPlan> {
     each_part(plan, &|part: &mut Expr, schema: &DFSchema| Ok(agree(of_one_type(part), schema)))
 }
 

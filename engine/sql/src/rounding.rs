@@ -13,14 +13,15 @@ use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::{Cast, Expr, ExprSchemable, LogicalPlan, TryCast};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
-use lake_engine_sql::spark_sql;
 use lake_job::Language;
+
+use crate::spark_sql;
 
 /// The plan with casts that round, halves away from zero; in Spark's SQL it is the same. A repeat changes nothing.
 ///
 /// # Errors
 /// Never in practice: what has no type is left alone.
-pub(super) fn rounded(plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
+pub fn rounded(plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
     if spark_sql::language(state) != Language::DataFusion {
         return Ok(plan);
     }

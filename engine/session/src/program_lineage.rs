@@ -12,7 +12,7 @@ const MAX_READS: usize = 100;
 const MAX_TARGETS: usize = 10_000;
 
 /// URLs, each with whether it is a Delta table.
-pub(super) type Reads = BTreeMap<String, bool>;
+pub type Reads = BTreeMap<String, bool>;
 
 /// The URLs of the tables and files that a program has used.
 #[derive(Debug, Clone, Default)]
@@ -39,7 +39,7 @@ impl ProgramLineage {
     }
 
     /// Notes a scan, and adds it to the `reads` of its statement. Temporary rows stand for what they were made of.
-    pub(super) fn add_input(&mut self, url: &str, is_table: bool, reads: &mut Reads) {
+    pub fn add_input(&mut self, url: &str, is_table: bool, reads: &mut Reads) {
         let url = normalize(url);
         if is_internal(&url) {
             reads.extend(self.reads.get(&url).cloned().unwrap_or_default());
@@ -52,7 +52,7 @@ impl ProgramLineage {
     }
 
     /// Notes what the rows at `target` are made of.
-    pub(super) fn add_edges(&mut self, target: &str, reads: &Reads) {
+    pub fn add_edges(&mut self, target: &str, reads: &Reads) {
         let target = normalize(target);
         if self.reads.len() >= MAX_TARGETS && !self.reads.contains_key(&target) {
             return;
@@ -66,7 +66,7 @@ impl ProgramLineage {
     }
 
     /// Notes a finished write, and gives the figures of its location unless that is not recorded.
-    pub(super) fn add_output(&mut self, url: &str, now_ms: u64) -> Option<&mut v1::StepRecord> {
+    pub fn add_output(&mut self, url: &str, now_ms: u64) -> Option<&mut v1::StepRecord> {
         let url = normalize(url);
         if is_internal(&url) || (self.outputs.len() >= MAX_LOCATIONS && !self.outputs.contains_key(&url)) {
             return None;
@@ -77,7 +77,7 @@ impl ProgramLineage {
     }
 
     /// Each output as a step, for the pages of the masters. `root` is the URL of the warehouse.
-    pub(super) fn steps(&self, root: &str) -> Vec<v1::StepProgress> {
+    pub fn steps(&self, root: &str) -> Vec<v1::StepProgress> {
         let root = format!("{}/", normalize(root));
         // Names of steps must differ, and the last parts of paths may not.
         let name = |url: &str| url.strip_prefix(root.as_str()).unwrap_or(url).to_owned();

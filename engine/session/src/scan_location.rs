@@ -1,0 +1,14 @@
+//! Finds the table or the files that a node of a plan reads. Pure.
+
+use std::sync::Arc;
+
+use datafusion::physical_plan::ExecutionPlan;
+use lake_engine_delta::DeltaFilesScanExec;
+use lake_engine_files::FilesScanExec;
+use url::Url;
+
+/// What a node reads, if it is a scan of a table or of files.
+pub fn scan_location(node: &Arc<dyn ExecutionPlan>) -> Option<&Url> {
+    let table = node.downcast_ref::<DeltaFilesScanExec>().map(DeltaFilesScanExec::location);
+    table.or_else(|| node.downcast_ref::<FilesScanExec>().map(FilesScanExec::location))
+}
