@@ -111,6 +111,16 @@ impl fmt::Debug for Names {
     }
 }
 
+impl Drop for Names {
+    /// A view that was opened has a session whose names share `opened`. That circle would keep them all, and temporary tables.
+    fn drop(&mut self) {
+        if self.above.is_empty() {
+            let opened = std::mem::take(&mut *self.opened.lock());
+            drop(opened);
+        }
+    }
+}
+
 impl Names {
     pub(super) fn new(
         warehouse: Arc<Warehouse>,

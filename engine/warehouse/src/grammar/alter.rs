@@ -7,7 +7,7 @@ use lake_engine_delta::definition::{COMMENT, ColumnPosition};
 use lake_engine_tables::catalog::{Edit, User};
 use lake_job::TableName;
 
-use super::create::{ColumnClauses, without_rows};
+use super::create::{ColumnClauses, NO_KEYS, without_rows};
 use super::cursor::Cursor;
 use crate::grants::only;
 use crate::statement::{Asked, refused, unless};
@@ -126,6 +126,9 @@ impl Cursor<'_> {
     fn alteration(&mut self) -> Result<Alteration> {
         if self.is_postgres() && self.is_at_column_action() {
             return self.column_actions();
+        }
+        if self.is_postgres() && (self.is_next("ADD PRIMARY KEY") || self.is_next("ADD UNIQUE")) {
+            return Err(refused(NO_KEYS));
         }
         let others = ["ADD PARTITION", "ADD IF NOT", "ADD PRIMARY KEY", "ADD FOREIGN KEY", "ADD UNIQUE", "ADD CHECK"];
         if others.iter().any(|words| self.is_next(words)) {

@@ -17,7 +17,7 @@ use crate::trees::{expression, named, template};
 
 const USAGE: &str = "CREATE TABLE takes columns, USING delta, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
                      OPTIONS and AS SELECT";
-const NO_KEYS: &str =
+pub(super) const NO_KEYS: &str =
     "a Delta table has no keys: leave this one out, and write its rows with INSERT … ON CONFLICT (columns)";
 const CLAUSES: [&str; 10] = [
     "USING",

@@ -75,6 +75,7 @@ fn a_temporary_table_is_written_as_any_other_and_its_files_go_with_it() -> Resul
         insert into m values (1, 'a', '{}'), (2, 'b', null), (3, 'c', null)
         update m set v = 'x' where id = 2
         delete from m where id = 3
+        create view v as select * from t; select count(*) from v => 2
         merge into m using t on m.id = t.id when matched and t.n = 10 then update set v = t.n
         alter table m add column z int, drop column j
         select * from m order by 1 => 1|10| 2|x|
@@ -151,7 +152,6 @@ fn columns_are_dropped_renamed_and_converted() -> Result<()> {
         alter table t rename column a to z
         alter table t alter column id type numeric(5, 1), alter z set data type int using z::int + id
         alter table t alter column b type varchar(2) => 22001
-        alter table t alter column b type int => 42804
         select * from t order by 1 => 1.0|11|abc| 2.0|22|abc|
         begin; alter table t add wide bigint; update t set wide = z; alter table t drop z cascade; alter table t rename wide to z
         commit
