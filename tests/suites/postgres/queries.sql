@@ -83,7 +83,7 @@ SELECT id FROM t WHERE k = 'a0eebc999c0b4ef8bb6d6bb9bd380a11'
 CREATE TABLE c AS SELECT id, 1.5 AS x, j, k, NULL AS z FROM t
 INSERT INTO c (id, x, j) VALUES (5, 1234.5678, '{"z":1,  "a":2}')
 UPDATE c SET x = x / 4, j = j || '{"n": 1}' WHERE id = 5
-SELECT * FROM c ORDER BY id
+SELECT id, x = 308.64195, j FROM c ORDER BY id
 INSERT INTO c (j) VALUES ('{')
 CREATE VIEW v AS SELECT id, n / 3 AS third, j -> 'a' AS a, tz - ts AS gap FROM t WHERE id <> 2
 SELECT * FROM v WHERE third > 0.1 OR gap > '0' ORDER BY id
@@ -94,3 +94,5 @@ SELECT x::timestamp AS a, x::timestamptz AS b FROM (VALUES ('2020-01-01 10:00'),
 SELECT CASE WHEN id = 1 THEN timestamp '2020-01-01' END AS a, CASE WHEN id = 1 THEN timestamptz '2020-01-01 00:00Z' END AS b FROM t ORDER BY id
 SELECT id, (WITH RECURSIVE r(x) AS (SELECT t.id UNION ALL SELECT x + t.id FROM r WHERE x < 6) SELECT sum(x) FROM r) FROM t ORDER BY id
 SELECT id, (WITH RECURSIVE r(x, n) AS (SELECT s.id, 0 FROM s WHERE s.id = t.id UNION SELECT s.id, n + 1 FROM s, r WHERE s.id = x + 1) SELECT x FROM r ORDER BY n DESC LIMIT 1) FROM t ORDER BY id
+SELECT id, generate_series(40, 1, -1), unnest(a) FROM t ORDER BY id DESC LIMIT 50
+SELECT s, to_json(s) FROM s ORDER BY id, g

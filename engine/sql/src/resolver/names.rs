@@ -37,6 +37,7 @@ impl Resolver<'_> {
         }
         if self.is_postgres() {
             let row = self.whole_row(at.into(), parts, scope)?.or_else(|| self.series_value(parts, scope));
+            self.postgres.row_names.insert(at);
             return row.ok_or_else(|| self.unresolved_column(at.into(), parts, scope.input()));
         }
         if let Some(found) = self.find_former_column(at, parts, frame, scope)? {

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use arrow::datatypes::DataType;
 use datafusion::common::Column;
+use lake_syntax::ExprId;
 
 /// Columns are named by their ids.
 #[derive(Debug, Default)]
@@ -21,6 +22,9 @@ pub(super) struct PostgresNotes {
     pub(super) scalar_relations: HashSet<String>,
     /// Whether the query may name a whole row.
     pub(super) has_whole_rows: bool,
+    /// The names that mean a whole row, and the columns that are such a name.
+    pub(super) row_names: HashSet<ExprId>,
+    pub(super) row_columns: HashSet<String>,
     /// For the columns of the optional side of a join, a column that is NULL only where that side has no row.
     pub(super) row_markers: HashMap<String, Column>,
 }

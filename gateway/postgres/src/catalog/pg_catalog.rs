@@ -27,8 +27,8 @@ const FURTHER: [&str; 4] = ["pg_stat_activity", "pg_statio_user_tables", "pg_tim
 // In these definitions 10 is the system's role, 6 the encoding UTF8, 11 the schema pg_catalog and 1663 the tablespace pg_default.
 const PG_NAMESPACE: &str = "oid:oid nspname:name nspowner:oid nspacl:_aclitem";
 const PG_DATABASE: &str = "oid:oid=5 datname:name datdba:oid encoding:int4=6 datlocprovider:char=c datistemplate:bool \
-    datallowconn:bool=true datconnlimit:int4=-1 datfrozenxid:xid datminmxid:xid dattablespace:oid=1663 datcollate:text=C \
-    datctype:text=C daticulocale:text datcollversion:text datacl:_aclitem";
+    datallowconn:bool=true datconnlimit:int4=-1 datfrozenxid:xid datminmxid:xid dattablespace:oid=1663 datcollate:text=C.UTF-8 \
+    datctype:text=C.UTF-8 daticulocale:text datcollversion:text datacl:_aclitem";
 const PG_COLLATION: &str = "oid:oid collname:name collnamespace:oid=11 collowner:oid=10 collprovider:char=c \
     collisdeterministic:bool=true collencoding:int4=-1 collcollate:text=C collctype:text=C colliculocale:text colllocale:text \
     collicurules:text collversion:text";

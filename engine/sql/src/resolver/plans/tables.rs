@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
 use datafusion::catalog::TableFunctionArgs;
-use datafusion::common::{Column, DFSchema, ExprSchema, ScalarValue, TableReference, internal_err};
+use datafusion::common::{Column, DFSchema, ExprSchema, ScalarValue, TableReference, internal_err, not_impl_err};
 use datafusion::datasource::provider_as_source;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Projection, lit};
@@ -97,6 +97,9 @@ impl Resolver<'_> {
             let name: &str = names.get(position).map_or(field.name().as_str(), |name| name);
             let (mut column, own) = (self.columns.add(name, field), Column::from((table, field)));
             if field.metadata().contains_key(COLLATION) {
+                if self.is_postgres() {
+                    return not_impl_err!("the column '{name}' has a collation: read its table in Spark's SQL");
+                }
                 let collation = (self.columns.collation(&column.name), Strength::Implicit);
                 items.push(self.marked(Expr::Column(own), collation)?.alias(&column.name));
             } else if column.name == own.name {

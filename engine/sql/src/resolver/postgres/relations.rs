@@ -4,7 +4,7 @@ use arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::named_struct;
 use datafusion::logical_expr::{Expr, lit, when};
-use lake_engine_pg_functions::{arrow_type, pg_type};
+use lake_engine_pg_functions::{self as kernels, Conversion, arrow_type, pg_type};
 use lake_pg_values::{Type, common_type};
 use lake_syntax::{self as ast, ExprId, NodeId, PlanId};
 
@@ -31,6 +31,13 @@ impl Resolver<'_> {
             match value.data_type() {
                 Type::Numeric if resolver.postgres.unconstrained.contains(&attribute.column.name) => {
                     resolver.with_layout(value, &arrow_type(&Type::Numeric)).map(Some)
+                }
+                // Clients get a struct with other names of fields as `jsonb`.
+                Type::Record(fields) if resolver.postgres.row_columns.contains(&attribute.column.name) => {
+                    let fields = fields.into_iter().zip(1..).map(|((_, own), number)| (format!("f{number}"), own));
+                    let record = arrow_type(&Type::Record(fields.collect()));
+                    let row = kernels::cast(value.expr, &record, Conversion::default(), &resolver.dialect.time_zone)?;
+                    Ok(Some(Typed::new(row, record)))
                 }
                 object @ Type::Object(_) => {
                     let (id, name) =
@@ -82,6 +89,9 @@ impl Resolver<'_> {
         let tree = self.tree;
         while let ast::Expr::Alias { value, .. } = tree[item] {
             item = value;
+        }
+        if self.postgres.row_names.contains(&item) {
+            self.postgres.row_columns.insert(column.to_owned());
         }
         let is_unconstrained = match &tree[item] {
             ast::Expr::Literal(ast::Literal::String(_)) => {

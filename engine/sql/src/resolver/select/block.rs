@@ -25,7 +25,7 @@ pub(in crate::resolver) struct Block {
     /// Calls that were taken out of expressions, with their columns.
     pub(super) hoisted: Vec<(Expr, Column)>,
     /// The generator of DataFusion's `unnest`, all calls of which go side by side.
-    zipped: Option<usize>,
+    pub(super) zipped: Option<usize>,
 }
 
 /// The keys of a window, and for each whether it partitions.

@@ -236,6 +236,9 @@ impl Resolver<'_> {
         if let Some(condition) = clauses.having.take() {
             self.filter_block(&mut block, condition)?;
         }
+        if self.is_postgres() && select.distinct.is_none() && !clauses.order.is_empty() {
+            clauses.order.extend(self.element_position(&mut block)?.map(|position| position.sort(true, false)));
+        }
         self.compute_windows(&mut block, &columns, clauses.expressions())?;
         if let Some(condition) = clauses.qualify.take() {
             self.filter_block(&mut block, condition)?;

@@ -3,7 +3,7 @@
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
-use datafusion::functions::core::expr_fn::get_field;
+use datafusion::functions::core::expr_fn::{get_field, greatest};
 use datafusion::functions_nested::expr_fn::{array_length, map_keys, map_values, range};
 use datafusion::logical_expr::expr::Unnest;
 use datafusion::logical_expr::{Expr, cast, lit};
@@ -203,6 +203,24 @@ impl<'a> Resolver<'a> {
         }
         block.generators.push(generator);
         Ok(elements)
+    }
+
+    /// The position of the elements that functions of the list give. As the last key of a sort it keeps them in their order.
+    pub(super) fn element_position(&mut self, block: &mut Block) -> Result<Option<Expr>> {
+        let Some(index) = block.zipped else { return Ok(None) };
+        let mut lengths = Vec::new();
+        for column in block.generators.get(index).cloned().unwrap_or_default() {
+            let Some(Expr::Unnest(call)) = block.pending.get(&column.name).cloned() else { return Ok(None) };
+            let array = Expr::Column(self.define_once(block, *call.expr)?);
+            lengths.push(cast(array_length(array.clone()), DataType::Int64));
+            block.pending.insert(column.name, Expr::Unnest(Unnest { expr: Box::new(array), outer: call.outer }));
+        }
+        let positions = Box::new(range(lit(0_i64), greatest(lengths), lit(1_i64)));
+        let position = self.define(block, "position", Expr::Unnest(Unnest { expr: positions, outer: false }))?;
+        if let Some(generator) = block.generators.get_mut(index) {
+            generator.push(position.clone());
+        }
+        Ok(Some(Expr::Column(position)))
     }
 
     fn generator_arguments(&mut self, at: NodeId, call: &ast::Call, scope: &Scope) -> Result<Vec<Expr>> {
