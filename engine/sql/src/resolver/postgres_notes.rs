@@ -22,7 +22,7 @@ pub(super) struct PostgresNotes {
     pub(super) scalar_relations: HashSet<String>,
     /// Whether the query may name a whole row.
     pub(super) has_whole_rows: bool,
-    /// The names that mean a whole row, and the columns that are such a name.
+    /// The names and calls that give a record, and the columns that are one of them.
     pub(super) row_names: HashSet<ExprId>,
     pub(super) row_columns: HashSet<String>,
     /// For the columns of the optional side of a join, a column that is NULL only where that side has no row.

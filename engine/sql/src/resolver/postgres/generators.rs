@@ -40,7 +40,12 @@ impl Resolver<'_> {
             Type::Record(fields) if call.name != "unnest" && fields.len() == 1 => {
                 self.typed(get_field(row.expr, fields.first().map_or("", |(name, _)| name.as_str())))
             }
-            _ => Ok(row),
+            _ => {
+                if let (NodeId::Expr(id), true) = (at, call.name != "unnest") {
+                    self.postgres.row_names.insert(id);
+                }
+                Ok(row)
+            }
         }
     }
 

@@ -38,6 +38,8 @@ struct Groups<'s> {
     keys: Vec<PlannedKey>,
     /// Different aggregates, with their fingerprints and their columns.
     calls: Vec<(u64, Expr, Column)>,
+    /// The key of a grouping set that the query lacks, whose row is dropped.
+    filler: Option<Expr>,
 }
 
 struct PlannedKey {
@@ -63,8 +65,14 @@ impl Resolver<'_> {
             (true, false) => "MISSING_GROUP_BY",
             (false, _) => "MISSING_AGGREGATION",
         };
-        let mut groups =
-            Groups { source, condition, input_ids: column_ids(&block.plan), keys: Vec::new(), calls: Vec::new() };
+        let mut groups = Groups {
+            source,
+            condition,
+            input_ids: column_ids(&block.plan),
+            keys: Vec::new(),
+            calls: Vec::new(),
+            filler: None,
+        };
         let mut rows = Block::new(take(&mut block.plan));
         let group_expr = self.plan_keys(&mut groups, &mut rows, &mut group_by)?;
         let mut rewritten = Vec::new();
@@ -101,6 +109,9 @@ impl Resolver<'_> {
             let kept = kept.map(Expr::from).collect();
             block.plan = self.projection(take(&mut block.plan), kept)?;
         }
+        if let Some(filler) = groups.filler {
+            self.filter_block(block, filler.is_null())?;
+        }
         match row_count.filter(|_| has_totals) {
             Some(row_count) => self.filter_block(block, row_count.gt(lit(0_i64))),
             None => Ok(()),
@@ -126,7 +137,7 @@ impl Resolver<'_> {
             });
         }
         let (condition, input_ids) = ("UNRESOLVED_COLUMN.WITH_SUGGESTION", column_ids(&aggregate.input));
-        let mut groups = Groups { source, condition, input_ids, keys, calls: Vec::new() };
+        let mut groups = Groups { source, condition, input_ids, keys, calls: Vec::new(), filler: None };
         *clause = self.over_groups(&mut groups, &Block::default(), take(clause))?;
         let mut aggr_expr = aggregate.aggr_expr;
         aggr_expr.extend(groups.calls.into_iter().map(|(_, call, column)| call.alias(column.name)));
@@ -185,7 +196,14 @@ impl Resolver<'_> {
             .collect();
         // Without any key DataFusion would make one row for all sets.
         if sets.iter().all(Vec::is_empty) {
-            sets.fill(vec![Expr::Column(self.define_once(rows, lit(true))?)]);
+            let filler = Expr::Column(self.define_once(rows, lit(true))?);
+            if self.is_postgres() {
+                // Only a set without keys has a row for no rows.
+                sets.push(vec![filler.clone()]);
+                groups.filler = Some(filler);
+            } else {
+                sets.fill(vec![filler]);
+            }
         }
         Ok(vec![grouping_set(sets)])
     }
