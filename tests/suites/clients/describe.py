@@ -41,7 +41,7 @@ WITH_ROWS = {
 }
 # Commands for what a warehouse does not have. They must not fail.
 OTHERS = r"""\di \di+ \ds \ds+ \dm \dm+ \dE \dE+ \dP \dT \dT+ \dD \dD+ \df \df+ \da \do \dx \dc \dc+ \dC+ \dO \dO+ \dy \dy+ \dFd \dFp \dFt
-             \drds \ddp \dL \dl \des \det \deu \dew \dRp \dRs""".split()
+             \drds \ddp \dL \dl \des \det \deu \dew \dRp \dRs \dd \dX \dAc \dAf \dAp \des+ \det+ \deu+ \dew+ \dL+""".split()
 
 
 def main() -> None:

@@ -12,6 +12,9 @@ use pgwire::api::Type;
 const NO_MODIFIER: i32 = -1;
 /// Modifiers count from the size of a header that PostgreSQL's values once had.
 pub(crate) const MODIFIER_BEGIN: i32 = 4;
+/// A column of the query by which asyncpg looks up types. An aggregate loses the mark of `oid`, and asyncpg would look up
+/// `integer[]` with the same query, without end.
+const ASYNCPG_TYPE_IDS: &str = "attrtypoids";
 
 /// A column's type.
 #[derive(Debug, Clone, PartialEq)]
@@ -43,6 +46,7 @@ pub(crate) fn of_field(field: &Field) -> Kind {
     }
     let declared = field.metadata().get(PG_TYPE).and_then(|name| named(name));
     let wire = match kind.wire {
+        Type::INT4_ARRAY if field.name() == ASYNCPG_TYPE_IDS => Some(Type::OID_ARRAY),
         Type::TEXT => declared,
         Type::TEXT_ARRAY => declared.as_ref().and_then(array_of),
         _ => None,
