@@ -100,3 +100,4 @@ SELECT count(*), sum(id) FROM t WHERE id > 9 GROUP BY GROUPING SETS ((), ())
 SELECT count(*), sum(id) FROM t GROUP BY GROUPING SETS ((), ())
 SELECT id, var_pop(f), stddev_samp(f) FROM t GROUP BY id, f ORDER BY id
 SELECT json_each_text('{"a": 1, "b": null}')
+SELECT variance(DISTINCT x), stddev_pop(DISTINCT x * 1.5) FROM (VALUES (1), (1), (-1), (4), (NULL)) v(x)

@@ -177,24 +177,36 @@ impl Resolver<'_> {
     /// A variance or a standard deviation. That of exact numbers is exact.
     fn spread(&mut self, at: NodeId, name: &str, value: Typed, clauses: &Clauses) -> Result<Typed> {
         let is_exact = value.data_type().is_integer() || value.data_type() == Type::Numeric;
-        if !is_exact || clauses.is_distinct {
+        if !is_exact {
             let value = self.convert(at, value, &Type::Float8)?;
             let greatest = self.aggregate(at, "max", vec![value.clone()], clauses)?.expr;
             let spread =
                 self.aggregate(at, if name == "variance" { "var_samp" } else { name }, vec![value], clauses)?;
             // DataFusion gives 0 for any single value. The difference is NaN for one that is not finite.
-            let spread = Typed::new(spread.expr + (greatest.clone() - greatest), spread.arrow);
-            return if is_exact { self.convert(at, spread, &Type::Numeric) } else { Ok(spread) };
+            return Ok(Typed::new(spread.expr + (greatest.clone() - greatest), spread.arrow));
         }
         let value = self.convert(at, value, &Type::Numeric)?;
-        let factors = vec![self.copy(&value)?, self.copy(&value)?];
-        let square = self.operator(at, "*", factors)?;
-        let mut parts = vec![
-            self.aggregate(at, "count", vec![value.clone()], clauses)?,
-            self.sum(at, value, clauses)?,
-            self.sum(at, square, clauses)?,
-        ];
+        let squares = self.sum_of_squares(at, &value, clauses)?;
+        let mut parts =
+            vec![self.aggregate(at, "count", vec![value.clone()], clauses)?, self.sum(at, value, clauses)?, squares];
         parts.extend([Typed::constant(!name.ends_with("_pop")), Typed::constant(name.starts_with("stddev"))]);
         self.builtin(at, "_variance", parts)
+    }
+
+    fn sum_of_squares(&mut self, at: NodeId, value: &Typed, clauses: &Clauses) -> Result<Typed> {
+        let factors = vec![self.copy(value)?, self.copy(value)?];
+        let square = self.operator(at, "*", factors)?;
+        if !clauses.is_distinct {
+            return self.sum(at, square, clauses);
+        }
+        // Two distinct values have one square, so each sign is summed by itself.
+        let mut sums = Vec::new();
+        for symbol in [">=", "<"] {
+            let operands = vec![self.copy(value)?, Typed::constant(0_i32)];
+            let branch = (self.operator(at, symbol, operands)?.expr, self.copy(&square)?.expr);
+            let part = self.case(at, vec![branch], Some(Typed::constant(0_i32).expr))?;
+            sums.push(self.sum(at, self.typed(part)?, clauses)?);
+        }
+        self.operator(at, "+", sums)
     }
 }
