@@ -95,7 +95,7 @@ SELECT CASE WHEN id = 1 THEN timestamp '2020-01-01' END AS a, CASE WHEN id = 1 T
 SELECT id, (WITH RECURSIVE r(x) AS (SELECT t.id UNION ALL SELECT x + t.id FROM r WHERE x < 6) SELECT sum(x) FROM r) FROM t ORDER BY id
 SELECT id, (WITH RECURSIVE r(x, n) AS (SELECT s.id, 0 FROM s WHERE s.id = t.id UNION SELECT s.id, n + 1 FROM s, r WHERE s.id = x + 1) SELECT x FROM r ORDER BY n DESC LIMIT 1) FROM t ORDER BY id
 SELECT id, generate_series(40, 1, -1), unnest(a) FROM t ORDER BY id DESC LIMIT 50
-SELECT s, to_json(s) FROM s ORDER BY id, g
+SELECT v, to_json(v) FROM (SELECT * FROM s) v ORDER BY id, g
 SELECT count(*), sum(id) FROM t WHERE id > 9 GROUP BY GROUPING SETS ((), ())
 SELECT count(*), sum(id) FROM t GROUP BY GROUPING SETS ((), ())
 SELECT id, var_pop(f), stddev_samp(f) FROM t GROUP BY id, f ORDER BY id
