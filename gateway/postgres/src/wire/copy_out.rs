@@ -217,7 +217,7 @@ mod tests {
         let names: Vec<String> = batch.schema().fields().iter().map(|field| field.name().clone()).collect();
         let mut out = begin(format, &names);
         let mut lines = Lines::of(batch).unwrap();
-        while lines.write(format, &"UTC".parse().unwrap(), &mut out).unwrap() {}
+        while lines.write(format, &lake_pg_values::Zone::from_setting("UTC").unwrap(), &mut out).unwrap() {}
         String::from_utf8(out.to_vec()).unwrap()
     }
 
