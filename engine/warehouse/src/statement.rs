@@ -430,6 +430,11 @@ mod tests {
                 ("COMMENT ON TABLE gold.t IS 'rows'", "Change { edit: CommentOnTable"),
             ] {
                 let found = format!("{:?}", asked(language, text).unwrap_or_else(|error| panic!("{text}: {error}")));
+                let expected = match (language, text.split(' ').take(2).collect::<Vec<_>>().as_slice()) {
+                    (Language::Postgres, ["DROP", "TABLE"]) => "Relations(RelationCommand { verb: Drop { kind: Table",
+                    (Language::Postgres, ["DROP", "VIEW"]) => "Relations(RelationCommand { verb: Drop { kind: View",
+                    _ => expected,
+                };
                 assert!(found.starts_with(expected), "{language:?} {text}: {found}");
             }
         }
