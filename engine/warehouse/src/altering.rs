@@ -20,6 +20,8 @@ use lake_engine_delta::definition::{CLUSTER_BY, COMMENT, DEFAULT, MAPPING_MODE, 
 use lake_engine_delta::{CONFLICT, Change, Reads, Snapshot, Written, clustered, table_schema};
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside};
+use lake_engine_tables::properties;
+use lake_engine_tables::schema_merge::find;
 use lake_engine_tables::write::Uncommitted;
 use lake_job::{Language, TableName, property_spelling};
 use lake_proto::ErrorClass;
@@ -31,11 +33,10 @@ use super::char_types::check_lengths;
 use super::commands::done;
 use super::describing::quoted;
 use super::grammar::{Alteration, ColumnClauses};
-use super::schema_merge::find;
 use super::session::Session;
 use super::statement::refused;
 use super::transaction::Sight;
-use super::{Answer, materialized, properties, writes};
+use super::{Answer, materialized, writes};
 
 impl Session {
     /// Changes the metadata of a table. `added` has the types of new columns. When others have changed the table meanwhile, it is

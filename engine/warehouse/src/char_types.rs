@@ -9,11 +9,11 @@ use lake_engine_delta::Snapshot;
 use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
 use lake_engine_delta::definition::TableDefinition;
 use lake_engine_functions::fit_blanks;
+use lake_engine_tables::schema_merge::find;
 use lake_job::Language;
 use lake_syntax::DataType;
 
 use super::grammar::{Alteration, ColumnClauses, ColumnType};
-use super::schema_merge::find;
 use super::session::Session;
 use super::statement::refused;
 

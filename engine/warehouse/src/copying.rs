@@ -17,12 +17,12 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::catalog::Right;
+use lake_engine_tables::schema_merge::find;
 use lake_job::TableName;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 
 use super::column_types::table_fields;
-use super::schema_merge::find;
 use super::session::Session;
 use super::statement::PUBLIC;
 use super::{Answer, writes};

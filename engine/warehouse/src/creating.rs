@@ -11,6 +11,8 @@ use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_session::planning;
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
+use lake_engine_tables::properties;
+use lake_engine_tables::schema_merge::find;
 use lake_job::{SENSITIVE, TableName};
 
 use super::altering::{set_clustering, set_properties};
@@ -20,11 +22,10 @@ use super::commands::{done, made};
 use super::file_tables::FileStorage;
 use super::grammar::TableClauses;
 use super::locations::{Placement, not_empty};
-use super::schema_merge::find;
 use super::session::Session;
 use super::statement::refused;
 use super::view::Planned;
-use super::{Answer, materialized, partition_columns, properties, writes};
+use super::{Answer, materialized, partition_columns, writes};
 
 impl Session {
     /// Makes a table of the rows of a query. Its first commit has all that the statement says.

@@ -10,6 +10,7 @@ use lake_engine_delta::columns::Mapping;
 use lake_engine_delta::definition::{MAPPING_MODE, TableDefinition};
 use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_pg_functions::PG_TYPE;
+use lake_engine_tables::schema_merge::find;
 use lake_job::TableName;
 use lake_syntax::{self as ast, DataType, Expr, ExprId, Literal, Plan, Select, Tree};
 
@@ -18,7 +19,6 @@ use crate::assignment::typed;
 use crate::column_types::table_fields;
 use crate::grammar::{Alteration, ColumnClauses, ColumnType};
 use crate::query::Query;
-use crate::schema_merge::find;
 use crate::session::Session;
 use crate::statement::{PUBLIC, refused};
 use crate::transaction::Sight;

@@ -2,10 +2,10 @@
 
 use arrow::datatypes::{DataType, FieldRef, Fields};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_tables::schema_merge::find;
 use lake_syntax::{BinaryOp, Call, Expr, ExprId, Literal, Tree, UnaryOp};
 
 use super::{RowAction, RowChange, SOURCE, TARGET, wrong_columns};
-use crate::schema_merge::find;
 
 impl RowChange {
     /// The columns of the source that the table gets by schema evolution: all for a star, else those that are assigned by name.

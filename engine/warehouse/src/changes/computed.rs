@@ -6,13 +6,13 @@ use arrow::datatypes::{DataType, Fields};
 use lake_engine_base::Result;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
+use lake_engine_tables::schema_merge::find;
 use lake_job::Language;
 use lake_syntax::{Expr, ExprId, Literal, Tree};
 
 use super::sides::free_columns;
 use super::{RowAction, RowChange, TARGET, assigned, last_name};
 use crate::assignment::default_value;
-use crate::schema_merge::find;
 use crate::trees::{add_cast, add_formula, is_default};
 
 impl RowChange {

@@ -12,6 +12,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf, ident};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{FILE, Snapshot};
+use lake_engine_tables::schema_merge::find;
 use lake_syntax::{
     self as ast, BinaryOp, Call, Expr, ExprId, Literal, Plan, PlanId, Select, SortKey, Tree, UnaryOp, Window,
 };
@@ -20,7 +21,6 @@ use super::{Predicate, RowAction, RowChange, SOURCE, TARGET, When, check_columns
 use crate::assignment::{self, default_value};
 use crate::column_types::table_fields;
 use crate::query::Query;
-use crate::schema_merge::find;
 
 const EXCLUDED: &str = "excluded";
 /// The number of a new row among all of them.

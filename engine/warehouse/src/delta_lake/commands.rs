@@ -12,6 +12,7 @@ use lake_engine_delta::protocol::ProtocolChange;
 use lake_engine_delta::{Shape, Snapshot, Wanted, as_it_was};
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_engine_tables::maintain::{commit_operation, next_transaction};
+use lake_engine_tables::properties;
 use lake_job::TableName;
 
 use super::metrics;
@@ -20,7 +21,7 @@ use crate::commands::done;
 use crate::session::{Session, stream};
 use crate::statement::refused;
 use crate::transaction::Sight;
-use crate::{Answer, properties, writes};
+use crate::{Answer, writes};
 
 impl Session {
     /// Runs a statement that [`Session::permit`] has let through.

@@ -13,6 +13,7 @@ use lake_engine_files::spark::Format;
 use lake_engine_session::planning;
 use lake_engine_stores::parse_url;
 use lake_engine_tables::catalog::{Edit, Objects, Otherwise, View, name_taken};
+use lake_engine_tables::schema_merge::find;
 use lake_job::TableName;
 use url::Url;
 
@@ -23,7 +24,6 @@ use crate::creating::comment_edits;
 use crate::grammar::TableClauses;
 use crate::locations::not_empty;
 use crate::query::Query;
-use crate::schema_merge::find;
 use crate::session::Session;
 use crate::statement::refused;
 use crate::view::Planned;

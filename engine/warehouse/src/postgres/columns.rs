@@ -4,10 +4,10 @@ use arrow::datatypes::Field;
 use lake_engine_base::Result;
 use lake_engine_delta::definition::TableDefinition;
 use lake_engine_pg_functions::PG_TYPE;
+use lake_engine_tables::schema_merge::find;
 use lake_job::Language;
 use lake_pg_values::Type;
 
-use crate::schema_merge::find;
 use crate::session::Session;
 use crate::statement::refused;
 

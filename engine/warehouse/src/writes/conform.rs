@@ -12,6 +12,7 @@ use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot};
 use lake_engine_session::planning;
 use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
+use lake_engine_tables::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
 use lake_job::Language;
 
 use super::Writing;
@@ -22,7 +23,6 @@ use crate::changing::placed;
 use crate::char_types::{fit_lengths, forget_lengths, replace_collations};
 use crate::column_metadata::annotated;
 use crate::partition_columns::move_last;
-use crate::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
 use crate::view::with_columns;
 
 /// The rows that are written.

@@ -10,8 +10,7 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
 use lake_engine_base::batches::plain;
 use lake_engine_session::planning;
-
-use crate::schema_merge::find;
+use lake_engine_tables::schema_merge::find;
 
 /// How the fields of a struct find those of its column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,6 +9,8 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{TableDefinition, is_protocol_property};
 use lake_engine_delta::{CONFLICT, Change, LiveFile, Removes, Snapshot};
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, Right, Scope, name_taken};
+use lake_engine_tables::properties;
+use lake_engine_tables::schema_merge::find;
 use lake_engine_tables::write::Uncommitted;
 use lake_engine_tables::write::target::Target;
 use lake_job::{Evolution, Language, Table, TableName, WriteMode};
@@ -17,13 +19,12 @@ use lake_proto::ErrorClass;
 use super::conform::{Input, LOSSY_CAST, declare, spelled};
 use super::request::{Creation, Matching, SaveMode, TableWrite};
 use super::{ATTEMPTS, Writing, check_name, history, is_applied, open};
+use crate::Answer;
 use crate::conditions::MISMATCH;
 use crate::inserts::Partition;
 use crate::query::Query;
-use crate::schema_merge::find;
 use crate::session::Session;
 use crate::statement::{Asked, refused};
-use crate::{Answer, properties};
 
 /// The rows that make room for the new ones.
 #[derive(Debug, PartialEq, Eq)]

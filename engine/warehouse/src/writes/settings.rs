@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{Snapshot, WriteSpec};
+use lake_engine_tables::properties;
 
 use super::request::TableWrite;
-use crate::properties;
 use crate::session::Session;
 
 const AUTO_MERGE: &str = "spark.databricks.delta.schema.autoMerge.enabled";

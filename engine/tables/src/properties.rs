@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{MAPPING_MODE, is_protocol_property};
-use lake_engine_tables::maintain::AUTO_COMPACT;
 use lake_job::{check_property, property_spelling};
+
+use crate::maintain::AUTO_COMPACT;
 
 const BOOLEAN: &[&str] = &["true", "false"];
 const OFF: &[&str] = &["false"];
@@ -32,7 +33,7 @@ const CHOICES: [(&str, &[&str]); 12] = [
 ///
 /// # Errors
 /// `invalid-job` (code `delta-property`) for one that would not be honoured, and for a value that readers would ignore.
-pub(super) fn normalize(properties: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>> {
+pub fn normalize(properties: &BTreeMap<String, String>) -> Result<BTreeMap<String, String>> {
     let normal = |(key, value): (&String, &String)| {
         let key = property_spelling(key);
         Ok((
@@ -44,7 +45,7 @@ pub(super) fn normalize(properties: &BTreeMap<String, String>) -> Result<BTreeMa
 }
 
 /// Whether the files or the log of a table depend on a property, so that it stays when the others are replaced or unset.
-pub(super) fn is_structural(key: &str) -> bool {
+pub fn is_structural(key: &str) -> bool {
     let prefixes = [
         "lake.",
         "delta.columnMapping.",

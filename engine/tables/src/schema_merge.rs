@@ -13,34 +13,34 @@ use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot, table_schema};
 
 /// Which columns get the wider type of their new values.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Widening {
+pub struct Widening {
     /// From `tinyint` up to `int`, which Parquet stores alike.
-    pub(crate) small_integers: bool,
+    pub small_integers: bool,
     /// All that the protocol lists, in a table that has type widening enabled.
-    pub(crate) by_protocol: bool,
+    pub by_protocol: bool,
 }
 
 /// The result of a merge.
 #[derive(Debug, Default)]
-pub(crate) struct MergedSchema {
+pub struct MergedSchema {
     fields: Vec<FieldRef>,
     /// The paths of new columns and fields.
-    pub(crate) added: Vec<String>,
+    pub added: Vec<String>,
     /// Fields that keep their type although the new values have another.
-    pub(crate) mismatches: Vec<Mismatch>,
+    pub mismatches: Vec<Mismatch>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Mismatch {
-    pub(crate) path: String,
-    pub(crate) stored: DataType,
-    pub(crate) given: DataType,
+pub struct Mismatch {
+    pub path: String,
+    pub stored: DataType,
+    pub given: DataType,
 }
 
 impl MergedSchema {
     /// # Errors
     /// `invalid-job` (code `delta-type`) for a new column of a type that no table can have.
-    pub(crate) fn new(table: &Snapshot, given: &[FieldRef], mut widening: Widening) -> Result<Self> {
+    pub fn new(table: &Snapshot, given: &[FieldRef], mut widening: Widening) -> Result<Self> {
         widening.by_protocol &= is_true(table.properties(), widening::ENABLED);
         let mut merged = Self::default();
         let mut fields = table.schema().fields().to_vec();
@@ -53,7 +53,7 @@ impl MergedSchema {
     }
 
     /// The table with the merged columns, which its next commit writes if they are others.
-    pub(crate) fn apply(&self, table: Snapshot) -> Result<Snapshot> {
+    pub fn apply(&self, table: Snapshot) -> Result<Snapshot> {
         let schema = Arc::new(Schema::new(self.fields.clone()));
         if schema.fields() == table.schema().fields() {
             return Ok(table);
@@ -122,7 +122,7 @@ impl MergedSchema {
 }
 
 /// The column of a table for such values, with their metadata.
-pub(super) fn new_column(given: &Field) -> Result<FieldRef> {
+pub fn new_column(given: &Field) -> Result<FieldRef> {
     let mut column = table_schema(&Schema::new(vec![given.clone()]))?.field(0).clone();
     if let Some(json) = given.metadata().get(COLUMN_METADATA) {
         column.metadata_mut().insert(COLUMN_METADATA.to_owned(), json.clone());
@@ -131,6 +131,6 @@ pub(super) fn new_column(given: &Field) -> Result<FieldRef> {
 }
 
 /// The field of this name, in any case of letters.
-pub(crate) fn find<'a>(fields: &'a Fields, name: &str) -> Option<&'a FieldRef> {
+pub fn find<'a>(fields: &'a Fields, name: &str) -> Option<&'a FieldRef> {
     fields.iter().find(|field| field.name().eq_ignore_ascii_case(name))
 }
