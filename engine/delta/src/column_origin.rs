@@ -3,17 +3,37 @@
 use datafusion::common::Column;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 
-/// The scan whose values the column at `index` has unchanged, and its name there. Of a union, the first side counts.
-pub fn column_origin(mut plan: &LogicalPlan, mut index: usize) -> Option<(&LogicalPlan, &str)> {
+/// What gives a column its values.
+#[derive(Debug)]
+pub enum ColumnSource<'a> {
+    /// A scan, and the column's name there.
+    Scan(&'a LogicalPlan, &'a str),
+    /// An expression of a projection.
+    Computed(&'a Expr),
+}
+
+/// The scan whose values the column at `index` has unchanged, and its name there.
+pub fn column_origin(plan: &LogicalPlan, index: usize) -> Option<(&LogicalPlan, &str)> {
+    match column_source(plan, index)? {
+        ColumnSource::Scan(scan, name) => Some((scan, name)),
+        ColumnSource::Computed(_) => None,
+    }
+}
+
+/// Of a union, the first side counts. `None` for what an aggregate or another operator computes.
+pub fn column_source(mut plan: &LogicalPlan, mut index: usize) -> Option<ColumnSource<'_>> {
     loop {
         let (relation, field) = plan.schema().iter().nth(index)?;
         let column = match plan {
-            LogicalPlan::TableScan(_) => return Some((plan, field.name().as_str())),
+            LogicalPlan::TableScan(_) => return Some(ColumnSource::Scan(plan, field.name())),
             LogicalPlan::SubqueryAlias(_) | LogicalPlan::Union(_) => {
                 plan = plan.inputs().first().copied()?;
                 continue;
             }
-            LogicalPlan::Projection(projection) => plain_column(projection.expr.get(index)?)?.clone(),
+            LogicalPlan::Projection(projection) => match without_aliases(projection.expr.get(index)?) {
+                Expr::Column(column) => column.clone(),
+                other => return Some(ColumnSource::Computed(other)),
+            },
             LogicalPlan::Unnest(_) => return None,
             _ => Column::new(relation.cloned(), field.name()),
         };
@@ -22,10 +42,6 @@ pub fn column_origin(mut plan: &LogicalPlan, mut index: usize) -> Option<(&Logic
     }
 }
 
-fn plain_column(value: &Expr) -> Option<&Column> {
-    match value {
-        Expr::Alias(alias) => plain_column(&alias.expr),
-        Expr::Column(column) => Some(column),
-        _ => None,
-    }
+fn without_aliases(value: &Expr) -> &Expr {
+    if let Expr::Alias(alias) = value { without_aliases(&alias.expr) } else { value }
 }

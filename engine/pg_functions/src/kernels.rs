@@ -19,6 +19,7 @@ use lake_engine_base::memory::ensure_room;
 use lake_pg_values::{Function, Modifier, Settings, Type, Value, Zone, all_functions};
 
 use crate::build::build_array;
+use crate::conversion::Conversion;
 use crate::error::engine_error;
 use crate::read::{read_scalar, read_value};
 use crate::types::{PG_TYPE, pg_type};
@@ -42,14 +43,6 @@ static KERNELS: LazyLock<BTreeMap<&'static str, Arc<ScalarUDF>>> = LazyLock::new
     all.map(|(id, function)| (id, kernel(id, function))).collect()
 });
 
-/// What a cast does besides changing the type.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Conversion {
-    pub modifier: Option<Modifier>,
-    /// A value without a result becomes NULL.
-    pub is_try: bool,
-}
-
 /// Every process that decodes plans must know them.
 pub fn functions() -> impl Iterator<Item = Arc<ScalarUDF>> {
     KERNELS.values().cloned()
@@ -67,6 +60,13 @@ pub fn call(function: &Function, arguments: Vec<Expr>, result: &DataType, zone: 
 /// For a type that has no NULL.
 pub fn cast(value: Expr, to: &DataType, conversion: Conversion, zone: &str) -> Result<Expr> {
     kernel_call(CAST, vec![value, lit(conversion.encode())], to, zone)
+}
+
+/// The modifier of an expression that is a [`cast`].
+pub fn cast_modifier(value: &Expr) -> Option<Modifier> {
+    let Expr::ScalarFunction(call) = value else { return None };
+    let conversion = call.args.get(1).filter(|_| call.name().strip_prefix(PREFIX) == Some(CAST))?;
+    Conversion::decode(conversion.as_literal()?.try_as_str()??)?.modifier
 }
 
 /// Whether the call is one of these functions and fails for ordinary values. `type_of` gives the type of an argument.
@@ -98,39 +98,6 @@ fn kernel_call(id: &str, mut arguments: Vec<Expr>, result: &DataType, zone: &str
     let kernel = KERNELS.get(id).ok_or_else(|| internal_datafusion_err!("there is no function {id}"))?;
     arguments.extend([mark_zone(lit(ScalarValue::try_from(result)?)), lit(zone)]);
     Ok(Expr::ScalarFunction(ScalarFunction::new_udf(Arc::clone(kernel), arguments)))
-}
-
-impl Conversion {
-    fn encode(self) -> String {
-        let modifier = match self.modifier {
-            None => String::new(),
-            Some(Modifier::Length(length)) => format!("length {length}"),
-            Some(Modifier::Numeric { precision, scale }) => format!("numeric {precision} {scale}"),
-            Some(Modifier::Precision(digits)) => format!("precision {digits}"),
-            Some(Modifier::Fields { first, last, precision: None }) => format!("fields {first} {last}"),
-            Some(Modifier::Fields { first, last, precision: Some(digits) }) => {
-                format!("fields {first} {last} {digits}")
-            }
-        };
-        if self.is_try { format!("try {modifier}") } else { modifier }
-    }
-
-    fn decode(text: &str) -> Option<Self> {
-        let words: Vec<&str> = text.trim_start_matches("try").split_whitespace().collect();
-        let modifier = match words.as_slice() {
-            ["length", length] => Some(Modifier::Length(length.parse().ok()?)),
-            ["numeric", precision, scale] => {
-                Some(Modifier::Numeric { precision: precision.parse().ok()?, scale: scale.parse().ok()? })
-            }
-            ["precision", digits] => Some(Modifier::Precision(digits.parse().ok()?)),
-            ["fields", first, last, rest @ ..] => {
-                let precision = rest.first().and_then(|digits| digits.parse().ok());
-                Some(Modifier::Fields { first: first.parse().ok()?, last: last.parse().ok()?, precision })
-            }
-            _ => None,
-        };
-        Some(Self { modifier, is_try: text.starts_with("try") })
-    }
 }
 
 #[derive(Debug)]

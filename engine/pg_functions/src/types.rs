@@ -8,6 +8,10 @@ use lake_pg_values::Type;
 
 /// The key of a field's metadata that says which type a column of strings has: `json`, `jsonb` or `uuid`.
 pub const PG_TYPE: &str = "lake.postgres.type";
+/// The key of a column's metadata that says which [`Modifier`](lake_pg_values::Modifier) its new values get.
+pub const PG_MODIFIER: &str = "lake.postgres.modifier";
+/// The key of a field's metadata that marks nested lists as an array of several dimensions.
+pub const MULTIDIMENSIONAL: &str = "lake.postgres.multidimensional";
 /// How a column that is declared `numeric` is stored. Its values are read without zeros at their end.
 pub const UNCONSTRAINED_NUMERIC: DataType = DataType::Decimal128(38, 18);
 

@@ -47,11 +47,7 @@ pub fn cast(value: &Value, to: &Type, modifier: Option<Modifier>, settings: &Set
     let converted = match (value, to) {
         (Value::Null, _) => return Ok(Value::Null),
         (Value::Array(items), Type::Array(element)) => {
-            return items
-                .iter()
-                .map(|item| cast(item, element, modifier, settings))
-                .collect::<Result<_>>()
-                .map(Value::Array);
+            return Value::try_array(items.iter().map(|item| cast(item, element, modifier, settings)));
         }
         (Value::Record(values), Type::Record(fields)) => {
             let pairs = values.iter().zip(fields);
@@ -81,6 +77,13 @@ pub fn cast(value: &Value, to: &Type, modifier: Option<Modifier>, settings: &Set
     match (converted, modifier) {
         (Value::Numeric(number), Some(Modifier::Numeric { precision, scale })) => {
             number.fit(precision, scale).map(Value::from)
+        }
+        (Value::Numeric(number), Some(Modifier::MaxScale(scale))) if number.trimmed().scale() > Some(scale) => {
+            let message = format!(
+                "the column has {scale} places, like the values that its table was created with, and would round {number}: \
+                 round the value, or ALTER COLUMN … TYPE numeric"
+            );
+            Err(Error::new("22003", message))
         }
         (Value::Text(text), Some(Modifier::Length(length))) => Ok(Value::Text(text.chars().take(length).collect())),
         (Value::Char(text), Some(Modifier::Length(length))) => {

@@ -44,6 +44,9 @@ impl Error {
         if bytes <= MAX_VALUE_BYTES {
             return Ok(());
         }
-        Err(Self::new("54000", format!("a value would have {bytes} bytes: expected at most {MAX_VALUE_BYTES}")))
+        Err(Self::new(
+            "54000",
+            format!("a value would be larger than {} MiB: compute it in parts", MAX_VALUE_BYTES >> 20),
+        ))
     }
 }

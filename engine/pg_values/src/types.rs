@@ -56,6 +56,8 @@ pub enum Modifier {
         precision: i32,
         scale: i32,
     },
+    /// Of a column that declares no scale and is stored with this one. It refuses what it would have to round.
+    MaxScale(u32),
     /// The digits of a second's fraction.
     Precision(u8),
     /// The last field of an interval, from 0 for YEAR to 5 for SECOND, and the first.
@@ -95,9 +97,15 @@ const NAMES: [(&str, &str, Type); 25] = [
     ("anyelement", "anyelement", Type::AnyElement),
 ];
 
+/// As in PostgreSQL. It also bounds the nesting of arrays.
+const MAX_NAME_BYTES: usize = 63;
+
 impl Type {
     /// By its name in the catalogue, such as `int4`. Types that have no values of their own here give the one that holds them.
     pub fn from_name(name: &str) -> Option<Self> {
+        if name.len() > MAX_NAME_BYTES {
+            return None;
+        }
         if let Some(element) = name.strip_suffix("[]").or_else(|| name.strip_prefix('_')) {
             return Self::from_name(element).map(Self::array);
         }

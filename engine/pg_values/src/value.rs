@@ -1,5 +1,6 @@
 //! One value of any type. Pure.
 
+use crate::error::{Error, Result};
 use crate::interval::Interval;
 use crate::numeric::Numeric;
 
@@ -59,11 +60,24 @@ impl Value {
         matches!(self, Self::Null)
     }
 
+    /// An array of computed items, which is refused as soon as it is too large.
+    pub(crate) fn try_array(items: impl Iterator<Item = Result<Self>>) -> Result<Self> {
+        let (mut values, mut bytes) = (Vec::new(), 0);
+        for item in items {
+            let item = item?;
+            bytes += item.heap_bytes();
+            Error::check_size(bytes)?;
+            values.push(item);
+        }
+        Ok(Self::Array(values))
+    }
+
     /// About the memory that it holds besides itself.
     pub fn heap_bytes(&self) -> usize {
         match self {
             Self::Text(text) | Self::Char(text) | Self::Json(text) | Self::Jsonb(text) => text.len(),
             Self::Bytea(bytes) => bytes.len(),
+            Self::Numeric(number) => number.heap_bytes(),
             Self::Array(items) => items.iter().map(|item| size_of::<Self>() + item.heap_bytes()).sum(),
             Self::Record(fields) => fields.iter().map(|(_, value)| size_of::<Self>() + value.heap_bytes()).sum(),
             _ => 0,

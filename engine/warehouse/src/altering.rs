@@ -148,7 +148,16 @@ impl Session {
             } else {
                 apply(part, &mut definition, &own)?;
             }
-            self.declare_columns(part, &own, rewrites, &mut definition)?;
+            let columns = part.typed_columns();
+            let whole = columns.iter().zip(own.fields()).filter(|(column, _)| column.parent.is_empty());
+            let whole = whole.map(|(column, field)| (&column.name, field.as_ref()));
+            if matches!(part, Alteration::ChangeColumn(_)) && !rewrites {
+                self.keep_types(&mut definition, whole)?;
+            } else {
+                self.declare_types(&mut definition, whole)?;
+            }
+            self.declare_modifiers(&columns, &mut definition)?;
+            self.declare_lengths(&columns, &mut definition)?;
         }
         check_mapping(table.columns().mapping, definition.mapping()?)?;
         if rewrites {
@@ -161,25 +170,6 @@ impl Session {
             Some(edits) => Box::pin(self.edit_all(edits)).await,
             None => Ok(()),
         }
-    }
-
-    /// Notes the types and lengths of the columns of one part. `typed` has their fields.
-    fn declare_columns(
-        &self,
-        part: &Alteration,
-        typed: &Schema,
-        rewrites: bool,
-        definition: &mut TableDefinition,
-    ) -> Result<()> {
-        let columns = part.typed_columns();
-        let whole = columns.iter().zip(typed.fields()).filter(|(column, _)| column.parent.is_empty());
-        let whole = whole.map(|(column, field)| (&column.name, field.as_ref()));
-        if matches!(part, Alteration::ChangeColumn(_)) && !rewrites {
-            self.keep_types(definition, whole)?;
-        } else {
-            self.declare_types(definition, whole)?;
-        }
-        self.declare_lengths(&columns, definition)
     }
 
     async fn commit_metadata(

@@ -86,7 +86,7 @@ impl Session {
     }
 
     /// What `now()` gives in a statement that begins now.
-    pub(super) fn moment(&self) -> DateTime<Utc> {
+    pub(super) fn timestamp(&self) -> DateTime<Utc> {
         self.transaction().as_ref().map_or_else(Utc::now, |transaction| transaction.began)
     }
 

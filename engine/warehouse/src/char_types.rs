@@ -36,8 +36,13 @@ impl Session {
                         _ => continue,
                     }
                 }
-                // Arrays of PostgreSQL's strings take any length.
-                ColumnType::Tree(..) if self.language == Language::Postgres => continue,
+                ColumnType::Tree(_, text) if self.language == Language::Postgres => {
+                    if text.to_lowercase().contains("char") && text.contains('(') {
+                        let message = format!("the length in {name} {text} is not checked: write text[]");
+                        self.tolerate(refused(&message), "stores any string")?;
+                    }
+                    continue;
+                }
                 ColumnType::Tree(_, text) => text.to_lowercase().replace(" (", "(").replace("character(", "char("),
                 ColumnType::Version1(_) => continue,
             };

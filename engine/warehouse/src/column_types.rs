@@ -8,7 +8,7 @@ use arrow::datatypes::{Field, Fields, Schema};
 use datafusion::catalog::TableProvider;
 use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
 use lake_engine_delta::{DeltaTableProvider, Snapshot};
-use lake_engine_pg_functions::PG_TYPE;
+use lake_engine_pg_functions::{PG_MODIFIER, PG_TYPE};
 use lake_pg_values::Type;
 
 /// The columns with the types that the same columns of `declared` have.
@@ -24,7 +24,14 @@ pub(crate) fn with_types(columns: &Schema, declared: &Schema) -> Schema {
 
 /// The columns that values are assigned to.
 pub(crate) fn table_fields(table: &Snapshot) -> Fields {
-    with_types(table.schema(), &table.columns().logical).fields
+    let declared = &table.columns().logical;
+    let mut fields = with_types(table.schema(), declared).fields().to_vec();
+    for (field, declared) in fields.iter_mut().zip(declared.fields()) {
+        if let Some(modifier) = declared.metadata().get(PG_MODIFIER) {
+            Arc::make_mut(field).metadata_mut().insert(PG_MODIFIER.to_owned(), modifier.clone());
+        }
+    }
+    fields.into()
 }
 
 /// A scan of a table that gives its columns their types; `None` when all have them anyway.

@@ -22,6 +22,7 @@ use super::commands::{done, made};
 use super::file_tables::FileStorage;
 use super::grammar::TableClauses;
 use super::locations::{Placement, not_empty};
+use super::postgres::modifiers::with_modifiers;
 use super::session::Session;
 use super::statement::refused;
 use super::view::Planned;
@@ -61,6 +62,7 @@ impl Session {
         let clauses: &TableClauses = &arranged;
         let given: Vec<Option<String>> = clauses.columns.iter().map(|column| column.annotations.clone()).collect();
         let columns = annotated(planning::columns(&planned.context, &planned.plan)?.as_ref(), &planned.plan, &given);
+        let columns = with_modifiers(columns, &planned.plan, self.language);
         let (tables, has_query) = (&self.warehouse.tables, clauses.columns.is_empty());
         match &found {
             Some(table) if otherwise != Otherwise::Replace && has_query => {
@@ -230,6 +232,7 @@ impl Session {
             column.describe(&mut definition)?;
         }
         self.declare_types(&mut definition, given.fields().iter().map(|field| (field.name(), field.as_ref())))?;
+        self.declare_modifiers(&clauses.columns, &mut definition)?;
         self.declare_lengths(&clauses.columns, &mut definition)?;
         self.check_expressions(&columns, clauses)?;
         definition.partition_by = writes::spelled(&clauses.partition_by, definition.schema()?.fields());

@@ -432,7 +432,7 @@ impl Session {
     /// What names mean to a statement that begins now.
     pub(super) async fn names(&self) -> Result<Arc<Names>> {
         let (sight, user) = (self.sight().await?, self.user.clone());
-        Ok(Names::new(self.warehouse.clone(), sight, user, self.own(), self.moment()))
+        Ok(Names::new(self.warehouse.clone(), sight, user, self.own(), self.timestamp()))
     }
 
     pub(super) fn own(&self) -> Own {

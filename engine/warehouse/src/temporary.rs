@@ -18,6 +18,7 @@ use url::Url;
 use super::Answer;
 use super::commands::{done, made};
 use super::grammar::TableClauses;
+use super::postgres::modifiers::with_modifiers;
 use super::session::{Session, in_names};
 use super::view::Planned;
 
@@ -88,7 +89,7 @@ impl Session {
             self.tables.lock().insert(name.clone(), TemporaryTable::Fixed(Arc::new(rows)));
             return Ok(made(command, Some(count)));
         }
-        let columns = planning::columns(&planned.context, &planned.plan)?;
+        let columns = with_modifiers(planning::columns(&planned.context, &planned.plan)?, &planned.plan, self.language);
         let mut definition = self.define(&columns, clauses, None)?;
         Box::pin(self.copy_columns(&sight, clauses, &mut definition)).await?;
         let folder = Arc::new(self.new_temporary_folder()?);

@@ -36,7 +36,7 @@ use lake_engine_session::session::{for_workers, is_for_cluster};
 use lake_engine_session::{planning, shared_rows};
 use lake_engine_sql::legacy_times::mark_patterns;
 use lake_engine_sql::limits::PlanSize;
-use lake_engine_sql::postgres::stored_columns;
+use lake_engine_sql::postgres::{LiteralZone, stored_columns};
 use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
 use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
@@ -60,6 +60,8 @@ use super::statement::{Asked, PUBLIC, Reading, unsupported};
 /// The key among the metadata of a view's columns that has its mode. Older releases keep it when they write the catalogue.
 const ANSI: &str = "spark.sql.ansi.enabled";
 const TIME_ZONE: &str = "spark.sql.session.timeZone";
+/// The zone of the author of a view in PostgreSQL's language. All but its constants count in that of the reader.
+const LITERAL_ZONE: &str = "lake.view.literalZone";
 const SCHEMA: &str = "lake.view.schema";
 /// Whether a view was made without [`JobNaming`]. Views of releases that had no resolver lack the key.
 const SPARK_NAMES: &str = "lake.view.sparkNames";
@@ -185,6 +187,9 @@ pub(super) fn with_settings(columns: &Schema, context: &SessionContext, is_tempo
         let zone = options.execution.time_zone.clone().filter(|zone| is_temporary || zone != "UTC");
         metadata.extend(zone.map(|zone| (TIME_ZONE.to_owned(), zone)));
     }
+    if language == Language::Postgres {
+        metadata.extend(options.execution.time_zone.clone().map(|zone| (LITERAL_ZONE.to_owned(), zone)));
+    }
     if language != Language::DataFusion && options.catalog.default_schema != PUBLIC {
         metadata.insert(SCHEMA.to_owned(), options.catalog.default_schema.clone());
     }
@@ -309,6 +314,9 @@ pub(super) async fn planned(
         && view.columns.metadata().get(SPARK_NAMES).is_none_or(|value| value != "true")
     {
         context.state_ref().write().config_mut().set_extension(Arc::new(JobNaming));
+    }
+    if let Some(zone) = view.columns.metadata().get(LITERAL_ZONE) {
+        context.state_ref().write().config_mut().set_extension(Arc::new(LiteralZone(zone.clone())));
     }
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());

@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::{FieldRef, Schema};
+use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use bytes::BytesMut;
 use futures::{FutureExt as _, StreamExt as _};
-use lake_engine_base::sql_type::sql_type;
 use lake_engine_warehouse::{Right, Scope, User};
 use lake_gateway_base::compute;
 use lake_gateway_base::interrupts::{deadline, interruptible, timed_out};
@@ -16,8 +15,8 @@ use lake_gateway_postgres::catalog::Listing;
 use lake_gateway_postgres::connection::Connection;
 use lake_gateway_postgres::connection::answer::{Answer, Batches};
 use lake_gateway_postgres::statement::pieces::pieces;
-use lake_gateway_postgres::types::Zone;
 use lake_gateway_postgres::types::cells::Cells;
+use lake_gateway_postgres::types::{Zone, is_number, type_name};
 use lake_gateway_postgres::wire::Shared;
 use lake_job::TableName;
 use lake_web::pages::gateway::{Column, Failure, Grid};
@@ -40,6 +39,7 @@ pub(super) enum Reply {
 /// Rows as text. Dropping them ends the query.
 pub(super) struct Reading {
     pub(super) columns: Vec<Column>,
+    schema: SchemaRef,
     session: Session,
     /// They end at the time limit, also while nobody reads them.
     batches: Batches,
@@ -91,7 +91,7 @@ impl Session {
             Some(Answer::Rows(rows) | Answer::Copy { rows, .. }) => {
                 let columns = columns(&rows.columns);
                 let batches = interruptible(rows.batches, move || timed_out(end).boxed());
-                Ok(Reply::Rows(Reading { columns, session: self.clone(), batches }))
+                Ok(Reply::Rows(Reading { columns, schema: rows.columns, session: self.clone(), batches }))
             }
             // The session ends with this answer, and the transaction with it.
             Some(Answer::Done { .. }) if connection.is_in_block() => {
@@ -122,7 +122,8 @@ impl Reading {
         drop(running);
         let Some(batch) = next?.transpose()? else { return Ok(None) };
         let (_, zone) = connection.facts.variables().time_zone()?;
-        compute::run(Box::pin(async move { lines(&batch, &zone).map(Some) })).await
+        let schema = Arc::clone(&self.schema);
+        compute::run(Box::pin(async move { lines(&batch, &schema, &zone).map(Some) })).await
     }
 
     /// So many rows at most, and whether there are more.
@@ -146,14 +147,14 @@ impl Reading {
 fn columns(schema: &Schema) -> Vec<Column> {
     let column = |field: &FieldRef| Column {
         name: field.name().clone(),
-        data_type: sql_type(field.data_type()),
-        is_number: field.data_type().is_numeric(),
+        data_type: type_name(field),
+        is_number: is_number(field),
     };
     schema.fields().iter().map(column).collect()
 }
 
-fn lines(batch: &RecordBatch, zone: &Zone) -> Result<Vec<Vec<Option<String>>>, Problem> {
-    let columns = batch.columns().iter().map(Cells::of).collect::<Result<Vec<_>, _>>()?;
+fn lines(batch: &RecordBatch, schema: &Schema, zone: &Zone) -> Result<Vec<Vec<Option<String>>>, Problem> {
+    let columns = Cells::from_batch(batch, schema)?;
     let mut buffer = BytesMut::new();
     let mut lines = Vec::with_capacity(batch.num_rows());
     for row in 0..batch.num_rows() {

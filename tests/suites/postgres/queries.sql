@@ -101,3 +101,44 @@ SELECT count(*), sum(id) FROM t GROUP BY GROUPING SETS ((), ())
 SELECT id, var_pop(f), stddev_samp(f) FROM t GROUP BY id, f ORDER BY id
 SELECT json_each_text('{"a": 1, "b": null}')
 SELECT variance(DISTINCT x), stddev_pop(DISTINCT x * 1.5) FROM (VALUES (1), (1), (-1), (4), (NULL)) v(x)
+
+-- Distinct values keep their own order.
+SELECT array_agg(DISTINCT id ORDER BY id), array_agg(DISTINCT id ORDER BY id DESC), string_agg(DISTINCT g, ',' ORDER BY g DESC), string_agg(DISTINCT g, ',') FROM s
+SELECT id, array_agg(g ORDER BY g DESC), array_agg(DISTINCT g), json_agg(DISTINCT g ORDER BY g) FROM s GROUP BY id ORDER BY id
+SELECT array_agg(DISTINCT id ORDER BY id) FROM (SELECT id FROM s ORDER BY id DESC LIMIT 4) v
+
+-- Arrays of several dimensions, and a query that names a later one.
+SELECT ARRAY[[1, 2], [3, NULL]], '{{a,"b c"},{c,d}}'::text[], ARRAY[[[1.5]], [[2.5]]], array_agg(ARRAY[id, id] ORDER BY id) FROM t
+WITH RECURSIVE first(x) AS (SELECT id + 1 FROM s), s(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM s WHERE id < 3) SELECT * FROM first ORDER BY x
+
+-- The constants of a view are read in the zone of its author.
+CREATE VIEW zoned AS SELECT id, timestamptz '2025-01-01 00:30' AS since, tz >= '2025-01-01 00:30' AS is_late, tz::date AS day FROM t
+SET timezone = 'America/New_York'
+SELECT * FROM zoned ORDER BY id
+
+-- Columns that round times.
+CREATE TABLE rounding (id int, whole timestamp(0), milli timestamptz(3))
+INSERT INTO rounding VALUES (1, '2025-01-01 10:00:00.5', '2025-01-01 10:00:00.12345Z'), (2, NULL, NULL)
+INSERT INTO rounding SELECT id, ts, ts + interval '0.0005 s' FROM t WHERE id = 4
+UPDATE rounding SET whole = timestamp '2025-01-01 23:59:59.7' WHERE id = 2
+ALTER TABLE rounding ALTER COLUMN milli TYPE timestamptz(1)
+CREATE TABLE rounding_copy AS SELECT * FROM rounding
+INSERT INTO rounding_copy VALUES (5, '2025-01-01 10:00:00.4', '2025-01-01 10:00:00.46Z')
+SELECT * FROM rounding_copy ORDER BY id
+CREATE TABLE declared AS SELECT n, (n * 2)::numeric(8, 1) AS twice, n * 1.19 AS gross FROM t WHERE id = 1
+INSERT INTO declared VALUES (1.234, 1.26, 1.2345)
+SELECT * FROM declared ORDER BY n
+
+-- The keys of USING keep their places in their tables, and the case of quoted names counts.
+SELECT b.*, row_to_json(b) FROM s a JOIN (SELECT g AS a, id FROM t) b USING (id) ORDER BY a.id, a.g
+SELECT *, a.id, b.id, c.* FROM s a FULL JOIN (SELECT n, id FROM t) b USING (id) LEFT JOIN (SELECT u, id FROM t) c USING (id) ORDER BY 1, 2
+SELECT id FROM t "A" WHERE EXISTS (SELECT 1 FROM s a WHERE a.id = "A".id) ORDER BY id
+SELECT * FROM (SELECT 1 AS "ID") a NATURAL JOIN (SELECT 2 AS id) b
+
+-- A random value is drawn once, ties are those of the output column, and a `real` is compared as PostgreSQL does.
+SELECT count(CASE floor(random() * 3)::int WHEN 0 THEN 1 WHEN 1 THEN 2 WHEN 2 THEN 3 END), count(CASE floor(random() * 2) WHEN 0 THEN 1 WHEN 1 THEN 2 END) FROM generate_series(1, 500)
+SELECT variance((random() * 10)::int) > 4 FROM generate_series(1, 2000)
+SELECT x::int FROM (VALUES (1.1), (1.2), (2.0)) v(x) ORDER BY x FETCH FIRST 1 ROW WITH TIES
+SELECT r IN (0.1), r IN (0.1, 0.2), r = ANY (ARRAY[0.1, 0.2]), r <> ALL (ARRAY[0.1]) FROM (VALUES (0.1::real)) v(r)
+SELECT current_setting('app.none', true), current_setting('app.none', false)
+SELECT 1::numeric(5, -2147483648)

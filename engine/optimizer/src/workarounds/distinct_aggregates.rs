@@ -20,9 +20,11 @@ use datafusion::logical_expr::{
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
 use self::accumulator::{DistinctRows, OneGroup, state_item};
+use self::sorted::{SORTING, SortedDistinct};
 use super::summed_sums::SameTypes;
 
 mod accumulator;
+mod sorted;
 
 /// Begins the name of a [`function`] in plans. The result of such a function does not depend on the order of its input.
 pub const PREFIX: &str = "lake_distinct_";
@@ -66,7 +68,12 @@ const IGNORE_DUPLICATES: &[&str] = &[
 
 /// `inner` over distinct arguments. A process that decodes plans must know it for each of its aggregates.
 pub fn function(inner: &Arc<AggregateUDF>) -> Arc<AggregateUDF> {
-    Arc::new(AggregateUDF::from(Distinct { name: format!("{PREFIX}{}", inner.name()), inner: Arc::clone(inner) }))
+    let (name, inner) = (format!("{PREFIX}{}", inner.name()), Arc::clone(inner));
+    Arc::new(if SORTING.contains(&inner.name()) {
+        AggregateUDF::from(SortedDistinct { name, inner })
+    } else {
+        AggregateUDF::from(Distinct { name, inner })
+    })
 }
 
 /// Puts a [`function`] in the place of `DISTINCT`. It has to come before the rules that replace `sum`, `min` and `max`.
@@ -120,8 +127,12 @@ fn replace_calls(plan: LogicalPlan, replace: impl Fn(&mut Expr) -> Result<bool>)
 
 fn replace_in_aggregate(call: &mut AggregateFunction, aggregate: &Aggregate) -> Result<bool> {
     let AggregateFunction { func, params } = call;
-    if !params.distinct {
+    if !params.distinct || func.name().starts_with(PREFIX) {
         return Ok(false);
+    }
+    if SORTING.contains(&func.name()) && !params.order_by.is_empty() {
+        *func = function(func);
+        return Ok(true);
     }
     let stays = match (func.name(), params.args.as_slice()) {
         // DataFusion counts in groups compactly only for integers, and takes `0.0` and `-0.0` for two values.

@@ -33,7 +33,7 @@ fn percentiles(call: &Call<'_>, percentile: Percentile) -> Result<Value> {
     };
     match call.value(1) {
         Value::Array(_) if sorted.is_empty() => Ok(Value::Null),
-        Value::Array(fractions) => fractions.iter().map(at).collect::<Result<_>>().map(Value::Array),
+        Value::Array(fractions) => Value::try_array(fractions.iter().map(at)),
         fraction => at(fraction),
     }
 }

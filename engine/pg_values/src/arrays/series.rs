@@ -41,6 +41,12 @@ fn numerics(call: &Call<'_>) -> Result<Value> {
             return Err(Error::invalid_parameter(format!("{name} cannot be NaN or infinity")));
         }
     }
+    // Adding up to the limit would take minutes for numbers with thousands of digits.
+    if let Ok(steps) = call.numeric(1)?.minus(call.numeric(0)?).and_then(|distance| distance.over(call.numeric(2)?))
+        && steps.stand_in() > 0.0
+    {
+        check_length(steps.to_scaled(0).ok().and_then(|steps| usize::try_from(steps).ok()).unwrap_or(usize::MAX))?;
+    }
     add_repeatedly(call, operator("+", [&Type::Numeric, &Type::Numeric])?, &Numeric::from_scaled(0, 0).into())
 }
 
@@ -55,7 +61,10 @@ fn timestamps(call: &Call<'_>, of: &Type) -> Result<Value> {
         let start = micros(call.value(0));
         let steps = (micros(call.value(1)) - start).checked_div(2 * (micros(&second) - start)).unwrap_or(0);
         let is_endless = steps > 0 && [i64::MIN, i64::MAX].map(i128::from).contains(&micros(call.value(1)));
-        check_length(if is_endless { usize::MAX } else { usize::try_from(steps.max(0)).unwrap_or(usize::MAX) })?;
+        if is_endless {
+            return Err(Error::new("54000", "a series up to infinity is not supported: give it an end"));
+        }
+        check_length(usize::try_from(steps.max(0)).unwrap_or(usize::MAX))?;
     }
     add_repeatedly(call, plus, &Interval::default().into())
 }

@@ -46,7 +46,7 @@ pub(crate) fn fit(value: Value, modifier: Modifier) -> Result<Value> {
     let (last, precision) = match modifier {
         Modifier::Precision(digits) => (None, digits),
         Modifier::Fields { last, precision, .. } => (Some(last), precision.unwrap_or(6)),
-        Modifier::Length(_) | Modifier::Numeric { .. } => return Ok(value),
+        Modifier::Length(_) | Modifier::Numeric { .. } | Modifier::MaxScale(_) => return Ok(value),
     };
     Ok(match value {
         Value::Time(micros) => {

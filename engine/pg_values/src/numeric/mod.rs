@@ -108,6 +108,11 @@ impl Numeric {
         self.divide(divisor, Decimal::over)
     }
 
+    pub(crate) fn heap_bytes(&self) -> usize {
+        let large = self.finite().filter(|own| own.digits.small().is_none());
+        large.map_or(0, |own| own.digits.least_length().unsigned_abs() as usize / 2)
+    }
+
     /// Appends bytes that compare as numbers do. None is the beginning of another.
     pub(crate) fn write_key(&self, key: &mut Vec<u8>) {
         let own = match &self.0 {

@@ -23,6 +23,10 @@ static SPARK_FUNCTIONS: LazyLock<Functions> = LazyLock::new(lake_engine_function
 #[derive(Debug)]
 struct PostgresDialect;
 
+/// The zone of the string constants in a view, which PostgreSQL reads when the view is created.
+#[derive(Debug)]
+pub struct LiteralZone(pub String);
+
 pub fn is_postgres(state: &SessionState) -> bool {
     state.config().get_extension::<PostgresDialect>().is_some()
 }

@@ -10,9 +10,9 @@ use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, LogicalPlan, Projection, cast};
 use lake_engine_base::EngineError;
 use lake_engine_pg_functions::{
-    self as kernels, Conversion, PG_TYPE, UNCONSTRAINED_NUMERIC, arrow_type, is_wrapped, pg_type,
+    self as kernels, Conversion, PG_TYPE, UNCONSTRAINED_NUMERIC, arrow_type, column_modifier, is_wrapped, pg_type,
 };
-use lake_pg_values::{Type, coercion};
+use lake_pg_values::{Modifier, Type, coercion};
 use lake_syntax as ast;
 
 /// The plan with columns that a table can store. A column of `json`, `jsonb` or `uuid` says so in its metadata.
@@ -48,8 +48,12 @@ pub fn assign(value: Expr, from: &DataType, to: &Field, zone: &str) -> Result<Ex
     let convert = |value, to: &DataType| kernels::cast(value, to, Conversion::default(), zone);
     let (Some(given), Some(wanted)) = (pg_type(from), declared_type(to)) else { return Ok(value) };
     let is_marked = pg_type(to.data_type()).as_ref() != Some(&wanted);
+    let modifier = column_modifier(to).filter(|modifier| may_change(*modifier, from, to.data_type()));
     match (&given, wanted.innermost()) {
         (Type::Unknown, _) => Ok(cast(value, to.data_type().clone())),
+        _ if modifier.is_some() && coercion(&given, &wanted).is_some() => {
+            kernels::cast(value, to.data_type(), modifier.into(), zone)
+        }
         _ if from == to.data_type() && !is_marked => Ok(value),
         // The writer pairs the fields of structs by name.
         (_, Type::Record(_)) if !is_row(given.innermost()) => convert_wrapped(value, from, zone),
@@ -84,6 +88,13 @@ pub fn type_syntax(of: &Type) -> Option<ast::DataType> {
         Type::Array(element) => Some(ast::DataType::Array(Box::new(type_syntax(element)?))),
         _ => Some(ast::NamedType::new(of.name()).into()),
     }
+}
+
+/// Whether a column's modifier can round or refuse a value of the type `from`. Another dialect may have changed the column's type.
+fn may_change(modifier: Modifier, from: &DataType, column: &DataType) -> bool {
+    let (Modifier::MaxScale(limit), DataType::Decimal128(_, stored)) = (modifier, column) else { return true };
+    let fits = from.is_integer() || matches!(from, DataType::Decimal128(_, scale) if scale <= stored);
+    !fits && i64::from(limit) == i64::from(*stored)
 }
 
 /// Whether it is the type of `ROW(…)`, whose fields go by position.

@@ -14,6 +14,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, TableSource};
 use lake_engine_base::dialect::{COLLATION, COLUMN_METADATA};
 use lake_engine_base::moment::Moment;
 use lake_engine_functions::BY_SEED;
+use lake_engine_pg_functions::MULTIDIMENSIONAL;
 use lake_syntax as ast;
 
 use super::relation::{Attribute, Relation};
@@ -156,6 +157,9 @@ impl Resolver<'_> {
             let mut entries = BTreeMap::new();
             entries.extend(collation.map(|collation| (COLLATION.to_owned(), collation.to_string())));
             entries.extend(attribute.metadata.as_deref().map(|json| (COLUMN_METADATA.to_owned(), json.to_owned())));
+            if self.is_postgres() && self.is_multidimensional(attribute)? {
+                entries.insert(MULTIDIMENSIONAL.to_owned(), String::new());
+            }
             let metadata = (!entries.is_empty()).then(|| FieldMetadata::from(entries));
             items.push(if are_unique && metadata.is_none() && attribute.column.name == *attribute.name {
                 attribute.expr()

@@ -105,20 +105,33 @@ impl Resolver<'_> {
         parts: &[String],
         attributes: &[Attribute],
     ) -> Result<Option<Match>> {
-        for is_visible in [true, false] {
-            for (qualifiers, name) in parts.iter().enumerate().take(MAX_QUALIFIER_PARTS + 1).rev() {
-                let candidates = attributes.iter().filter(|attribute| {
-                    attribute.is_visible() == is_visible
-                        && self.is_same_name(&attribute.name, name)
-                        && (qualifiers > 0 || is_visible)
-                        && has_qualifier(&attribute.qualifier, &parts[..qualifiers])
-                });
-                if let Some(found) = self.only(at, &parts[..=qualifiers], candidates.map(NamedExpr::from).collect())? {
-                    return Ok(Some((found, qualifiers)));
-                }
+        let depths = (0..parts.len().min(MAX_QUALIFIER_PARTS + 1)).rev();
+        let mut tries: Vec<(bool, usize)> = [true, false]
+            .into_iter()
+            .flat_map(|is_visible| depths.clone().map(move |depth| (is_visible, depth)))
+            .collect();
+        // In PostgreSQL `t.key` is a key of USING before it is a field of a column `t`.
+        if self.is_postgres() {
+            tries.sort_by_key(|(_, depth)| std::cmp::Reverse(*depth));
+        }
+        for (is_visible, qualifiers) in tries {
+            let candidates = attributes.iter().filter(|attribute| {
+                attribute.is_visible() == is_visible
+                    && self.is_same_name(&attribute.name, &parts[qualifiers])
+                    && (qualifiers > 0 || is_visible)
+                    && self.is_qualified_by(&attribute.qualifier, &parts[..qualifiers])
+            });
+            if let Some(found) = self.only(at, &parts[..=qualifiers], candidates.map(NamedExpr::from).collect())? {
+                return Ok(Some((found, qualifiers)));
             }
         }
         Ok(None)
+    }
+
+    /// As [`has_qualifier`]. In PostgreSQL the case of an alias counts.
+    pub(super) fn is_qualified_by(&self, qualifier: &[String], written: &[String]) -> bool {
+        has_qualifier(qualifier, written)
+            && (!self.is_postgres() || qualifier.len() > 1 || written.is_empty() || qualifier == written)
     }
 
     /// Takes the fields out of a match that the rest of the name has.
@@ -295,7 +308,7 @@ impl Resolver<'_> {
     fn match_value(&self, at: NodeId, parts: &[String], values: &[NamedExpr]) -> Result<Option<Match>> {
         for (qualifiers, name) in parts.iter().enumerate().take(MAX_QUALIFIER_PARTS + 1).rev() {
             let is_meant = |value: &&NamedExpr| {
-                self.is_same_name(&value.name, name) && has_qualifier(&value.qualifier, &parts[..qualifiers])
+                self.is_same_name(&value.name, name) && self.is_qualified_by(&value.qualifier, &parts[..qualifiers])
             };
             if let Some(found) =
                 self.only(at, &parts[..=qualifiers], values.iter().filter(is_meant).cloned().collect())?

@@ -116,20 +116,20 @@ impl Resolver<'_> {
 
     /// The columns of a table, or the fields of a struct.
     fn qualified_star(&mut self, at: ExprId, star: &ast::Star, scope: &Scope) -> Result<Vec<NamedExpr>> {
-        let of_table = |attributes: &[Attribute]| -> Vec<NamedExpr> {
-            let is_meant = |attribute: &&Attribute| has_qualifier(&attribute.qualifier, &star.qualifier);
+        let of_table = |resolver: &Self, attributes: &[Attribute]| -> Vec<NamedExpr> {
+            let is_meant = |attribute: &&Attribute| resolver.is_qualified_by(&attribute.qualifier, &star.qualifier);
             attributes.iter().filter(is_meant).map(NamedExpr::from).collect()
         };
         let mut is_outer = false;
         for layer in scope.layers() {
             is_outer |= matches!(layer, Layer::Boundary);
             let Layer::Columns(attributes) = layer else { continue };
-            let mut items = of_table(attributes);
+            let mut items = of_table(self, attributes);
             if items.is_empty() && self.match_attribute(at.into(), &star.qualifier, attributes)?.is_some() {
                 break;
             }
             if items.is_empty() {
-                items = of_table(&self.with_former_qualifiers(attributes));
+                items = of_table(self, &self.with_former_qualifiers(attributes));
             }
             for item in items.iter_mut().filter(|_| is_outer) {
                 item.expr = self.as_outer_reference(std::mem::take(&mut item.expr))?;

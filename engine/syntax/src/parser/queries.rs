@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::cursor::{COMMANDS, Parser};
+use super::postgres::ctes::in_dependency_order;
 use super::select::QueryTerm;
 use crate::error::{ParseError, Result};
 use crate::lexer::{Kind, Token};
@@ -83,7 +84,10 @@ impl Parser<'_> {
                 if parser.is_postgres() { parser.postgres_cte_body()? } else { parser.parenthesized(Self::query)? };
             Ok(Cte { name, columns, plan, max_depth })
         })?;
-        Ok((ctes, is_recursive))
+        Ok((
+            if is_recursive && self.is_postgres() { in_dependency_order(&self.tree, ctes) } else { ctes },
+            is_recursive,
+        ))
     }
 
     /// Whether a query is next, perhaps in brackets.

@@ -9,7 +9,7 @@ use lake_engine_delta::char_type::CHAR_TYPE;
 use lake_engine_delta::columns::Mapping;
 use lake_engine_delta::definition::{MAPPING_MODE, TableDefinition};
 use lake_engine_delta::{Snapshot, table_schema};
-use lake_engine_pg_functions::PG_TYPE;
+use lake_engine_pg_functions::{PG_TYPE, column_modifier};
 use lake_engine_tables::schema_merge::find;
 use lake_job::TableName;
 use lake_syntax::{self as ast, DataType, Expr, ExprId, Literal, Plan, Select, Tree};
@@ -18,6 +18,7 @@ use super::{apply, not_null_key};
 use crate::assignment::typed;
 use crate::column_types::table_fields;
 use crate::grammar::{Alteration, ColumnClauses, ColumnType};
+use crate::postgres::modifiers::written_modifier;
 use crate::query::Query;
 use crate::session::Session;
 use crate::statement::{PUBLIC, refused};
@@ -127,6 +128,7 @@ fn keeps_values(table: &Snapshot, column: &ColumnClauses, typed: &Schema) -> boo
         (None, length) => length.is_none(),
     };
     fits && column.conversion.is_none()
+        && written_modifier(column).is_none_or(|new| column_modifier(old) == Some(new))
         && sql_type(old.data_type()) == sql_type(new.data_type())
         && declared.metadata().get(PG_TYPE).is_none_or(|kind| old.metadata().get(PG_TYPE) == Some(kind))
 }

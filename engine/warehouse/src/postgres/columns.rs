@@ -3,11 +3,13 @@
 use arrow::datatypes::Field;
 use lake_engine_base::Result;
 use lake_engine_delta::definition::TableDefinition;
-use lake_engine_pg_functions::PG_TYPE;
+use lake_engine_pg_functions::{Conversion, PG_MODIFIER, PG_TYPE};
 use lake_engine_tables::schema_merge::find;
 use lake_job::Language;
 use lake_pg_values::Type;
 
+use super::modifiers::written_modifier;
+use crate::grammar::ColumnClauses;
 use crate::session::Session;
 use crate::statement::refused;
 
@@ -19,8 +21,20 @@ impl Session {
         columns: impl Iterator<Item = (&'a String, &'a Field)>,
     ) -> Result<()> {
         for (name, field) in columns {
-            let kind = field.metadata().get(PG_TYPE).filter(|_| self.language == Language::Postgres);
-            definition.set_column_metadata(std::slice::from_ref(name), PG_TYPE, kind.map(String::as_str))?;
+            for key in [PG_TYPE, PG_MODIFIER] {
+                let value = field.metadata().get(key).filter(|_| self.language == Language::Postgres);
+                definition.set_column_metadata(std::slice::from_ref(name), key, value.map(String::as_str))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes the modifiers of columns whose types are written.
+    pub(crate) fn declare_modifiers(&self, columns: &[ColumnClauses], definition: &mut TableDefinition) -> Result<()> {
+        for column in columns.iter().filter(|column| column.parent.is_empty()) {
+            let modifier = written_modifier(column).filter(|_| self.language == Language::Postgres);
+            let encoded = modifier.map(|modifier| Conversion::from(Some(modifier)).encode());
+            definition.set_column_metadata(&column.path(), PG_MODIFIER, encoded.as_deref())?;
         }
         Ok(())
     }

@@ -1,12 +1,13 @@
 //! What statements in PostgreSQL's language need beyond the resolver. Edge.
 //!
-//! `search_path` finds tables without a schema, `parameters` describes and binds `$1` and so on, and `columns` declares the
-//! types that Delta tables lack. `relations` runs DROP, ANALYZE and REFRESH, and `like` copies columns.
+//! `search_path` finds tables without a schema, `parameters` describes and binds `$1` and so on, and `columns` and `modifiers`
+//! declare what the types of Delta tables lack. `relations` runs DROP, ANALYZE and REFRESH, and `like` copies columns.
 //!
 //! Never here: the grammar, and the meaning of expressions.
 
 mod columns;
 mod like;
+pub(crate) mod modifiers;
 pub(crate) mod parameters;
 mod relations;
 pub(crate) mod search_path;

@@ -123,3 +123,23 @@ async fn a_view_has_the_values_of_its_query_and_other_languages_read_it() {
         assert_eq!(rows, [r#"0.5|{"a": 1}|3"#], "{language:?}");
     }
 }
+
+#[tokio::test]
+async fn a_computed_numeric_column_refuses_what_it_would_round() {
+    let client = client(Language::Postgres).await;
+    client.run("CREATE TABLE prices (net numeric(10, 2))").await;
+    client.run("INSERT INTO prices VALUES (10.005)").await;
+    client.run("CREATE TABLE gross AS SELECT net * 1.2 AS gross FROM prices").await;
+    client.run("CREATE TABLE copied AS SELECT * FROM gross").await;
+    for text in [
+        "INSERT INTO gross SELECT net * 1.19 FROM prices",
+        "INSERT INTO copied VALUES (1), (1.2345)",
+        "UPDATE gross SET gross = gross / 13",
+    ] {
+        assert!(client.error(text).await.to_string().contains("would round"), "{text}");
+    }
+    client.run("INSERT INTO gross VALUES (1.23400)").await;
+    client.run("ALTER TABLE gross ALTER COLUMN gross TYPE numeric").await;
+    client.run("INSERT INTO gross VALUES (1.2345)").await;
+    assert_eq!(client.run("SELECT gross::text FROM gross ORDER BY gross.gross").await, ["1.234", "1.2345", "12.012"]);
+}

@@ -13,7 +13,7 @@ use lake_pg_values::Type;
 
 use super::columns::same;
 use super::facts::Facts;
-use super::udf::{constant, failure, function, text};
+use super::udf::{argument, constant, failure, function, text};
 use crate::variables::{VERSION, is_custom};
 
 /// Everything is visible, whatever its schema: the search path is for names in statements.
@@ -121,7 +121,7 @@ fn of_variables(facts: &Arc<Facts>) -> Vec<ScalarUDF> {
     let of = facts.clone();
     functions.push(function("current_setting", DataType::Utf8, move |arguments, rows| {
         let variables = of.variables();
-        let may_be_missing = arguments.len() > 1;
+        let may_be_missing = argument(arguments, 1, rows, &DataType::Boolean)?.as_boolean().true_count() > 0;
         let value = |name: Option<&str>| match name.map(|name| variables.show(name)) {
             None => Ok(None),
             Some(Ok((_, value))) => Ok(Some(value)),

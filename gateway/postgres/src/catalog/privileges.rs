@@ -1,5 +1,6 @@
 //! Rights as PostgreSQL writes them, and the functions that ask for them. Pure, but for what [`Facts`] holds.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray as _, BooleanArray, ListBuilder, StringBuilder};
@@ -132,6 +133,7 @@ fn privilege(name: &'static str, last: usize, facts: Arc<Facts>) -> ScalarUDF {
         let (users, objects) = (text(arguments, 0, rows)?, text(arguments, first, rows)?);
         let rights = text(arguments, first + last - 1, rows)?;
         let (listing, path) = (facts.last_listing(), facts.path());
+        let roles = if first > 0 { role_names(&facts) } else { BTreeMap::new() };
         let is_allowed = |((user, object), rights): ((Option<&str>, Option<&str>), Option<&str>)| {
             let (object, rights) = (object?, rights?);
             let scope = match name {
@@ -143,8 +145,8 @@ fn privilege(name: &'static str, last: usize, facts: Arc<Facts>) -> ScalarUDF {
                     None => return Some(true),
                 },
             };
-            // An id stands for the client.
-            let user = user.filter(|user| first > 0 && user.parse::<i32>().is_err());
+            let by_id = |user: &str| roles.get(&user.parse().ok()?).map(String::as_str);
+            let user = user.filter(|_| first > 0).map(|user| by_id(user).unwrap_or(user));
             Some(rights.split(',').any(|right| wanted(right).is_none_or(|right| facts.allows(user, right, &scope))))
         };
         let allowed = users.iter().zip(&objects).zip(&rights).map(is_allowed);

@@ -6,11 +6,11 @@ use std::ops::Range;
 use arrow::array::{
     Array, ArrayRef, AsArray, BinaryViewArray, BooleanArray, Date32Array, Decimal128Array, Decimal256Array,
     Float32Array, Float64Array, Int16Array, Int32Array, Int64Array, IntervalMonthDayNanoArray, ListArray, MapArray,
-    StringViewArray, StructArray, Time64MicrosecondArray, TimestampMicrosecondArray,
+    RecordBatch, StringViewArray, StructArray, Time64MicrosecondArray, TimestampMicrosecondArray,
 };
 use arrow::buffer::NullBuffer;
 use arrow::compute::{CastOptions, cast_with_options};
-use arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalUnit, TimeUnit};
+use arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalUnit, Schema, TimeUnit};
 use bytes::{BufMut, BytesMut};
 use lake_engine_base::EngineError;
 use lake_engine_pg_functions::{UNCONSTRAINED_NUMERIC, is_wrapped};
@@ -136,6 +136,15 @@ impl Cells {
         Ok(Self { nulls: column.logical_nulls(), values })
     }
 
+    /// The columns of a batch, with the types that the fields of `schema` declare.
+    ///
+    /// # Errors
+    /// As [`Self::of`].
+    pub fn from_batch(batch: &RecordBatch, schema: &Schema) -> Result<Vec<Self>, Problem> {
+        let columns = batch.columns().iter().zip(schema.fields());
+        columns.map(|(column, field)| Ok(Self::of(column)?.declared(kinds::of_field(field).wire))).collect()
+    }
+
     fn from_wrapped(column: &StructArray, wire: Type) -> Result<Self, Problem> {
         let texts =
             |texts: &ArrayRef| converted(texts, &DataType::Utf8View).map(|texts| texts.as_string_view().clone());
@@ -148,12 +157,13 @@ impl Cells {
         Ok(Self { nulls: NullBuffer::union(column.nulls(), inner.nulls()), values })
     }
 
-    /// Strings as values of the type that their column declares.
+    /// Strings and nested lists as values of the type that their column declares.
     pub(super) fn declared(self, wire: Type) -> Self {
         let values = match (self.values, kinds::element_of(&wire)) {
             (Values::Text(texts), None) if wire != Type::TEXT => Values::TextForm { texts, wire },
             (Values::List { list, items, .. }, Some(element)) => {
-                Values::List { list, items: Box::new(items.declared(element.clone())), element: Some(element) }
+                let inner = if matches!(items.values, Values::List { .. }) { wire } else { element.clone() };
+                Values::List { list, items: Box::new(items.declared(inner)), element: Some(element) }
             }
             (values, _) => values,
         };
@@ -285,7 +295,7 @@ impl Cells {
     }
 
     /// Writes a value in binary behind its length, also when there is none.
-    pub(super) fn sized_binary(&self, row: usize, zone: &Zone, out: &mut BytesMut) -> Result<(), Problem> {
+    pub(crate) fn sized_binary(&self, row: usize, zone: &Zone, out: &mut BytesMut) -> Result<(), Problem> {
         if self.is_null(row) {
             out.put_i32(NULL_LENGTH);
             return Ok(());
@@ -322,21 +332,33 @@ fn binary_of_text(text: &str, wire: &Type, out: &mut BytesMut) -> Result<(), Pro
 }
 
 fn binary_array(
-    items: &Cells,
-    range: Range<usize>,
+    mut items: &Cells,
+    mut rows: Range<usize>,
     element: &Type,
     zone: &Zone,
     out: &mut BytesMut,
 ) -> Result<(), Problem> {
-    let length = i32::try_from(range.len()).map_err(|_| too_large())?;
-    out.put_i32(i32::from(length > 0));
-    out.put_i32(i32::from(range.clone().any(|row| items.is_null(row))));
+    let mut lengths = vec![rows.len()];
+    while let Values::List { list, items: inner, .. } = &items.values {
+        let (offsets, first) = (list.value_offsets(), range(list.value_offsets(), rows.start));
+        if rows.clone().any(|row| items.is_null(row) || range(offsets, row).len() != first.len()) {
+            let message = "multidimensional arrays must have sub-arrays with matching dimensions";
+            return Err(Problem::new("2202E", message).with_hint("use to_jsonb"));
+        }
+        lengths.push(first.len());
+        (items, rows) = (inner.as_ref(), first.start..first.start + first.len() * rows.len());
+    }
+    if rows.is_empty() {
+        lengths.clear();
+    }
+    out.put_i32(i32::try_from(lengths.len()).map_err(|_| too_large())?);
+    out.put_i32(i32::from(rows.clone().any(|row| items.is_null(row))));
     out.put_u32(element.oid());
-    if length > 0 {
-        out.put_i32(length);
+    for length in lengths {
+        out.put_i32(i32::try_from(length).map_err(|_| too_large())?);
         out.put_i32(FIRST_INDEX);
     }
-    range.into_iter().try_for_each(|row| items.sized_binary(row, zone, out))
+    rows.try_for_each(|row| items.sized_binary(row, zone, out))
 }
 
 /// Writes a value behind its length.

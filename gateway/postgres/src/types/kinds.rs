@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Fields, IntervalUnit, TimeUnit};
 use datafusion_pg_catalog::pg_catalog::oid_field::OID_ALIAS_KEY;
-use lake_engine_pg_functions::{PG_TYPE, UNCONSTRAINED_NUMERIC, is_wrapped, pg_type};
+use lake_engine_base::sql_type::sql_type;
+use lake_engine_pg_functions::{MULTIDIMENSIONAL, PG_TYPE, UNCONSTRAINED_NUMERIC, is_wrapped, pg_type};
 use lake_pg_values::Type as ValueType;
 use pgwire::api::Type;
 
@@ -49,9 +50,31 @@ pub(crate) fn of_field(field: &Field) -> Kind {
         Type::INT4_ARRAY if field.name() == ASYNCPG_TYPE_IDS => Some(Type::OID_ARRAY),
         Type::TEXT => declared,
         Type::TEXT_ARRAY => declared.as_ref().and_then(array_of),
+        Type::JSONB if field.metadata().contains_key(MULTIDIMENSIONAL) => {
+            Some(list(&Field::new_list_field(innermost_item(field.data_type()).clone(), true)).wire)
+        }
         _ => None,
     };
     Kind { wire: wire.unwrap_or(kind.wire), ..kind }
+}
+
+/// Whether the text form of the column's values is a number.
+pub fn is_number(field: &Field) -> bool {
+    pg_type(field.data_type()).is_some_and(|of| of.is_number())
+}
+
+/// The type as pages show it: by its name in tables, or in PostgreSQL if Arrow lacks it.
+pub fn type_name(field: &Field) -> String {
+    let wrapped = pg_type(field.data_type()).filter(|_| is_wrapped(innermost_item(field.data_type())));
+    wrapped.map_or_else(|| sql_type(field.data_type()), |of| of.to_string())
+}
+
+/// The type itself, unless it is a list.
+fn innermost_item(mut of: &DataType) -> &DataType {
+    while let DataType::List(item) = of {
+        of = item.data_type();
+    }
+    of
 }
 
 /// The scalar type of this name in the catalogue, or that of the items of such an array.
@@ -131,7 +154,7 @@ pub(crate) fn precision_and_scale(modifier: i32) -> Option<(i32, i32)> {
     Some((both >> 16, both & 0xffff))
 }
 
-/// Lists of scalars are arrays. PostgreSQL's nested arrays have rows of one length each, ours need not: those are JSON.
+/// Lists of scalars are arrays. The rows of nested lists may differ in length, so these are JSON unless their field says otherwise.
 fn list(item: &Field) -> Kind {
     let kind = of(item.data_type());
     let wire =
@@ -246,5 +269,16 @@ mod tests {
         }
         let stored = Field::new("id", DataType::Utf8, true).with_metadata([(PG_TYPE.into(), "uuid".into())].into());
         assert_eq!(of_field(&stored).wire, Type::UUID);
+    }
+
+    #[test]
+    fn a_page_shows_a_wrapped_numeric_as_a_number() {
+        let shown = |of: DataType| {
+            let field = Field::new("x", of, true);
+            (type_name(&field), is_number(&field))
+        };
+        assert_eq!(shown(lake_engine_pg_functions::arrow_type(&ValueType::Numeric)), ("numeric".to_owned(), true));
+        assert_eq!(shown(lake_engine_pg_functions::arrow_type(&ValueType::Jsonb)), ("jsonb".to_owned(), false));
+        assert_eq!(shown(DataType::Decimal128(10, 2)), ("decimal(10,2)".to_owned(), true));
     }
 }

@@ -15,3 +15,5 @@ pub(crate) mod rows;
 pub(crate) mod scalars;
 
 pub use lake_pg_values::Zone;
+
+pub use self::kinds::{is_number, type_name};

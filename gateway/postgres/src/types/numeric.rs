@@ -24,7 +24,9 @@ pub(crate) fn binary(text: &str, out: &mut BytesMut) -> Result<(), Problem> {
 
     let padded_before = whole.len().div_ceil(DIGITS) * DIGITS;
     let padded_after = fraction.len().div_ceil(DIGITS) * DIGITS;
-    let padded = format!("{whole:0>padded_before$}{fraction:0<padded_after$}");
+    // A width in `format!` panics above 65,535.
+    let (before, after) = ("0".repeat(padded_before - whole.len()), "0".repeat(padded_after - fraction.len()));
+    let padded = format!("{before}{whole}{fraction}{after}");
     let mut groups = Vec::with_capacity(padded.len() / DIGITS);
     for group in padded.as_bytes().chunks(DIGITS) {
         let digit = |value: u16, byte: &u8| byte.is_ascii_digit().then(|| value * 10 + u16::from(byte - b'0'));

@@ -78,7 +78,7 @@ impl Rows {
             match format {
                 FieldFormat::Text if cells.is_null(row) => self.buffer.put_i32(NULL_LENGTH),
                 FieldFormat::Text => sized(&mut self.buffer, |out| cells.text(row, &self.zone, out))?,
-                FieldFormat::Binary => binary(cells, row, &self.zone, &mut self.buffer)?,
+                FieldFormat::Binary => cells.sized_binary(row, &self.zone, &mut self.buffer)?,
             }
         }
         let columns = i16::try_from(self.columns.len()).map_err(|_| {
@@ -89,14 +89,6 @@ impl Rows {
         })?;
         Ok(DataRow::new(self.buffer.split(), columns))
     }
-}
-
-/// Writes a value in binary behind its length, also when there is none.
-///
-/// # Errors
-/// As [`Cells::binary`].
-pub(crate) fn binary(cells: &Cells, row: usize, zone: &Zone, out: &mut BytesMut) -> Result<(), Problem> {
-    cells.sized_binary(row, zone, out)
 }
 
 /// A column with the type that clients know. It can have another one where a parameter decides it.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use arrow::array::RecordBatch;
+use arrow::datatypes::Schema;
 use bytes::{BufMut, Bytes, BytesMut};
 use futures::stream::{BoxStream, try_unfold};
 use futures::{Stream, StreamExt as _};
@@ -16,8 +17,8 @@ use pgwire::messages::copy::CopyData;
 use super::encoding;
 use crate::connection::answer::Rows;
 use crate::statement::copy::Format;
+use crate::types::Zone;
 use crate::types::cells::Cells;
-use crate::types::{Zone, rows};
 
 /// What a file in binary begins with: a signature, no flags, nothing more.
 const BINARY_BEGIN: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
@@ -39,8 +40,9 @@ pub(super) fn lines(
     copied.store(0, Ordering::Relaxed);
     let names: Vec<String> = rows.columns.fields().iter().map(|field| field.name().clone()).collect();
     let (begin, end) = (begin(&format, &names), if format == Format::Binary { BINARY_END } else { &[] });
+    let schema = Arc::clone(&rows.columns);
     let encode = move |batch: &RecordBatch| {
-        let (mut lines, format) = (Lines::of(batch)?, format.clone());
+        let (mut lines, format) = (Lines::of(batch, &schema)?, format.clone());
         Ok(iter::from_fn(move || {
             let mut out = BytesMut::new();
             lines.write(&format, &zone, &mut out).map(|is_row| is_row.then_some(out)).transpose()
@@ -86,9 +88,8 @@ struct Lines {
 }
 
 impl Lines {
-    fn of(batch: &RecordBatch) -> Result<Self, Problem> {
-        let columns = batch.columns().iter().map(Cells::of).collect::<Result<_, _>>()?;
-        Ok(Self { columns, next: 0, end: batch.num_rows() })
+    fn of(batch: &RecordBatch, schema: &Schema) -> Result<Self, Problem> {
+        Ok(Self { columns: Cells::from_batch(batch, schema)?, next: 0, end: batch.num_rows() })
     }
 
     /// Writes the next row; `false` when there is none.
@@ -103,7 +104,7 @@ impl Lines {
                 i16::try_from(self.columns.len()).map_err(|_| Problem::new("54011", "COPY has too many columns"))?;
             out.put_i16(columns);
             for cells in &self.columns {
-                rows::binary(cells, row, zone, out)?;
+                cells.sized_binary(row, zone, out)?;
             }
             return Ok(true);
         }
@@ -216,7 +217,7 @@ mod tests {
     fn written(format: &Format, batch: &RecordBatch) -> String {
         let names: Vec<String> = batch.schema().fields().iter().map(|field| field.name().clone()).collect();
         let mut out = begin(format, &names);
-        let mut lines = Lines::of(batch).unwrap();
+        let mut lines = Lines::of(batch, batch.schema_ref()).unwrap();
         while lines.write(format, &lake_pg_values::Zone::from_setting("UTC").unwrap(), &mut out).unwrap() {}
         String::from_utf8(out.to_vec()).unwrap()
     }

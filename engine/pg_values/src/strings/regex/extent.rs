@@ -13,7 +13,7 @@ use fancy_regex::RegexInput;
 use super::tree::{Fragment, Node, Preference, Quantifier, too_complex};
 use crate::error::Result;
 
-/// For one match.
+/// For all matches in one string.
 const MAX_STEPS: usize = 50_000_000;
 
 /// The bytes of the whole match, and then those of each group that took part.
@@ -31,8 +31,14 @@ enum Direction {
 }
 
 /// `first` is any match at the leftmost start. The tree has no back reference.
-pub(super) fn refine(tree: &Node, groups: usize, text: &str, first: Range<usize>) -> Result<Groups> {
-    let walker = Walker { text, steps: Cell::new(0) };
+pub(super) fn refine(
+    tree: &Node,
+    groups: usize,
+    text: &str,
+    first: Range<usize>,
+    steps: &Cell<usize>,
+) -> Result<Groups> {
+    let walker = Walker { text, steps };
     let preference = tree.preference();
     let limit = if preference == Some(Preference::Longest) { text.len() } else { first.end };
     let ends = walker.walk(tree, vec![first.start], Direction::Forward(limit))?;
@@ -44,7 +50,7 @@ pub(super) fn refine(tree: &Node, groups: usize, text: &str, first: Range<usize>
 
 struct Walker<'a> {
     text: &'a str,
-    steps: Cell<usize>,
+    steps: &'a Cell<usize>,
 }
 
 impl Walker<'_> {

@@ -1,6 +1,6 @@
 //! A compiled regular expression, and its matches. Pure: each thread keeps its last patterns, which changes no result.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use super::extent::{Groups, refine};
@@ -44,9 +44,9 @@ impl Pattern {
 
     /// The matches from a byte on. An empty one may follow right after another.
     pub(super) fn matches(&self, text: &str, start: usize) -> impl Iterator<Item = Result<Groups>> {
-        let mut from = Some(start);
+        let (mut from, steps) = (Some(start), Cell::new(0));
         std::iter::from_fn(move || {
-            let found = self.find(text, from.take()?).transpose()?;
+            let found = self.find(text, from.take()?, &steps).transpose()?;
             if let Ok([Some(whole), ..]) = found.as_deref() {
                 let next = || text.get(whole.end..)?.chars().next().map(|next| whole.end + next.len_utf8());
                 from = if whole.is_empty() { next() } else { Some(whole.end) };
@@ -62,7 +62,7 @@ impl Pattern {
         Ok(Self { source: source.to_owned(), options, translated, groups, tree: is_refined.then_some(tree) })
     }
 
-    fn find(&self, text: &str, from: usize) -> Result<Option<Groups>> {
+    fn find(&self, text: &str, from: usize, steps: &Cell<usize>) -> Result<Option<Groups>> {
         let regex = self.translated.regex()?;
         if self.groups > 0 && self.tree.is_none() {
             let found = regex.captures_from_pos(text, from).map_err(too_complex)?;
@@ -72,7 +72,7 @@ impl Pattern {
         }
         let first = regex.find_from_pos(text, from).map_err(too_complex)?.map(|first| first.range());
         match (&self.tree, first) {
-            (Some(tree), Some(first)) => refine(tree, self.groups, text, first).map(Some),
+            (Some(tree), Some(first)) => refine(tree, self.groups, text, first, steps).map(Some),
             (_, first) => Ok(first.map(|first| vec![Some(first)])),
         }
     }

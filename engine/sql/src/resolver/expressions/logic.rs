@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use arrow::datatypes::DataType;
-use datafusion::common::ExprSchema;
 use datafusion::common::tree_node::{Transformed, TreeNode as _};
+use datafusion::common::{ExprSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::split_binary;
-use datafusion::logical_expr::{BinaryExpr, Case, Expr, Operator, binary_expr};
+use datafusion::logical_expr::{BinaryExpr, Case, Expr, Operator, binary_expr, lit};
 use lake_engine_base::sql_type::sql_type;
 use lake_syntax::{self as ast, BinaryOp, ExprId, NodeId};
 
@@ -111,8 +111,9 @@ impl Resolver<'_> {
         }
         let otherwise = otherwise.map(|otherwise| self.expression(otherwise, scope)).transpose()?;
         let mut value = self.case(at, resolved, otherwise)?;
-        // PostgreSQL's comparisons may have swapped their sides.
-        if let (Some(_), Expr::Case(case), false) = (operand, &mut value, self.is_postgres()) {
+        if let (Some(operand), Expr::Case(case)) = (operand, &mut value)
+            && (!self.is_postgres() || operand.is_volatile())
+        {
             self.share_case_operand(case)?;
         }
         Ok(value)
@@ -122,11 +123,14 @@ impl Resolver<'_> {
     fn share_case_operand(&self, case: &mut Case) -> Result<()> {
         let operand =
             |when: &Expr| if let Expr::BinaryExpr(equality) = when { Some(equality.left.clone()) } else { None };
-        let Some(first) = case.when_then_expr.first().and_then(|(when, _)| operand(when)) else { return Ok(()) };
+        let Some(mut first) = case.when_then_expr.first().and_then(|(when, _)| operand(when)) else { return Ok(()) };
         let data_type = self.data_type(&first)?;
         let is_shared = case.when_then_expr.iter().all(|(when, _)| operand(when).as_ref() == Some(&first));
-        // That form compares bits, so -0.0 would not be 0.0.
-        if is_shared && !data_type.is_floating() && !data_type.is_nested() {
+        if is_shared && (!data_type.is_floating() || first.is_volatile()) && !data_type.is_nested() {
+            // That form compares bits, and the sum of -0.0 and 0.0 is 0.0.
+            if data_type.is_floating() {
+                *first = std::mem::take(&mut *first) + lit(ScalarValue::new_zero(&data_type)?);
+            }
             for (when, _) in &mut case.when_then_expr {
                 if let Expr::BinaryExpr(equality) = when.as_ref() {
                     *when = equality.right.clone();

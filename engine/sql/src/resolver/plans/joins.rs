@@ -1,6 +1,7 @@
 //! Joins, and the columns that they show. Pure.
 
 use std::collections::HashMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use datafusion::common::{JoinConstraint, JoinType, NullEquality};
@@ -10,7 +11,7 @@ use lake_syntax::{self as ast, ExprId, JoinKind, PlanId};
 
 use crate::resolver::relation::{Attribute, NamedExpr, Relation, Visibility};
 use crate::resolver::scope::Scope;
-use crate::resolver::state::{Resolver, same_name};
+use crate::resolver::state::Resolver;
 
 impl Resolver<'_> {
     pub(super) fn join(&mut self, at: PlanId, left: Relation, join: &ast::Join, outer: &Scope) -> Result<Relation> {
@@ -155,15 +156,18 @@ impl Resolver<'_> {
         right: &Relation,
         constraint: &ast::JoinConstraint,
     ) -> Result<Vec<(Attribute, Attribute)>> {
+        let find = |rows: &Relation, name: &str| {
+            rows.visible().find(|attribute| self.is_same_name(&attribute.name, name)).cloned()
+        };
         let names: Vec<&str> = match constraint {
             ast::JoinConstraint::Using(names) => names.iter().map(String::as_str).collect(),
             ast::JoinConstraint::Natural => {
-                left.visible().map(|attribute| &*attribute.name).filter(|name| right.find(name).is_some()).collect()
+                left.visible().map(|attribute| &*attribute.name).filter(|name| find(right, name).is_some()).collect()
             }
             ast::JoinConstraint::None | ast::JoinConstraint::On(_) => Vec::new(),
         };
         let key = |rows: &Relation, side: &str, name: &str| {
-            rows.find(name).or_else(|| rows.find(&self.values_synonym(name)?)).cloned().ok_or_else(|| {
+            find(rows, name).or_else(|| find(rows, &self.values_synonym(name)?)).ok_or_else(|| {
                 let names = rows.visible().map(|attribute| &*attribute.name).collect::<Vec<_>>().join(", ");
                 let message = format!("the {side} side of the join has no column '{name}': it has {names}");
                 self.error(at, "UNRESOLVED_USING_COLUMN_FOR_JOIN", message)
@@ -171,7 +175,7 @@ impl Resolver<'_> {
         };
         let mut keys: Vec<(Attribute, Attribute)> = Vec::new();
         for name in names {
-            if !keys.iter().any(|(earlier, _)| same_name(&earlier.name, name)) {
+            if !keys.iter().any(|(earlier, _)| self.is_same_name(&earlier.name, name)) {
                 keys.push((key(left, "left", name)?, key(right, "right", name)?));
             }
         }
@@ -209,13 +213,17 @@ impl Resolver<'_> {
                 } else {
                     self.provenance.add_successor(&side.column, &merged.column);
                 }
+                if self.is_postgres() {
+                    hide_key(&mut rows.attributes, side);
+                    continue;
+                }
                 let count = rows.attributes.len();
                 rows.attributes.retain(|attribute| attribute.column != side.column);
                 if rows.attributes.len() < count && side.column != merged.column {
                     attributes.push(Attribute { visibility: Visibility::Qualified, ..side.clone() });
                 }
             }
-            attributes.push(merged);
+            attributes.push(if self.is_postgres() { Attribute { qualifier: Rc::default(), ..merged } } else { merged });
         }
         attributes.append(&mut rows.attributes);
         Ok(Relation::new(rows.plan, attributes))
@@ -261,5 +269,15 @@ fn lateral_call<'t>(tree: &'t ast::Tree, join: &ast::Join) -> Option<(&'t ast::C
     match &tree[id] {
         ast::Plan::TableFunction(call) if join.is_lateral && join.as_of.is_none() && can_filter => Some((call, above)),
         _ => None,
+    }
+}
+
+/// Leaves a key of USING in its place, where `t.*` has it in PostgreSQL. The key of an earlier join belongs to no table.
+fn hide_key(attributes: &mut Vec<Attribute>, key: &Attribute) {
+    let is_key =
+        |attribute: &Attribute| attribute.is_visible() && attribute.column == key.column && attribute.name == key.name;
+    attributes.retain(|attribute| !(is_key(attribute) && attribute.qualifier.is_empty()));
+    for attribute in attributes.iter_mut().filter(|attribute| is_key(attribute)) {
+        attribute.visibility = Visibility::Qualified;
     }
 }

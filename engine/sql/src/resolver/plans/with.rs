@@ -39,7 +39,7 @@ impl Resolver<'_> {
         let around = self.ctes.clone();
         let mut bindings: Vec<Rc<CteBinding>> = Vec::new();
         for cte in ctes {
-            if bindings.iter().any(|earlier| same_name(&earlier.cte.name, &cte.name)) {
+            if bindings.iter().any(|earlier| self.is_same_name(&earlier.cte.name, &cte.name)) {
                 return Err(self.error(cte.plan, "DUPLICATED_CTE_NAMES", format!("WITH has '{}' twice", cte.name)));
             }
             let kind = if is_recursive && names_itself(self.tree, cte) { CteKind::Recursive } else { CteKind::Plain };
@@ -58,7 +58,7 @@ impl Resolver<'_> {
     pub(super) fn find_cte(&self, name: &[String]) -> Option<Rc<CteBinding>> {
         let [name] = name else { return None };
         let mut bindings = std::iter::successors(self.ctes.as_ref(), |binding| binding.parent.as_ref());
-        bindings.find(|binding| same_name(&binding.cte.name, name)).cloned()
+        bindings.find(|binding| self.is_same_name(&binding.cte.name, name)).cloned()
     }
 
     /// The rows of a CTE. Its names mean what they do where it is defined.

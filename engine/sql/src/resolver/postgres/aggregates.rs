@@ -185,6 +185,12 @@ impl Resolver<'_> {
             // DataFusion gives 0 for any single value. The difference is NaN for one that is not finite.
             return Ok(Typed::new(spread.expr + (greatest.clone() - greatest), spread.arrow));
         }
+        // The square would be the product of two draws.
+        if value.expr.is_volatile() {
+            let value = self.convert(at, value, &Type::Float8)?;
+            let spread = self.spread(at, name, value, clauses)?;
+            return self.convert(at, spread, &Type::Numeric);
+        }
         let value = self.convert(at, value, &Type::Numeric)?;
         let squares = self.sum_of_squares(at, &value, clauses)?;
         let mut parts =

@@ -146,7 +146,8 @@ impl Resolver<'_> {
         is_all: bool,
         items: Vec<Typed>,
     ) -> Result<Typed> {
-        match (comparison(symbol), is_all) {
+        // IN would make the items `real`, too.
+        match (comparison(symbol).filter(|_| value.data_type() != Type::Float4), is_all) {
             _ if items.is_empty() => Ok(Typed::boolean(lit(is_all))),
             (Some(Operator::Eq), false) => self.is_in(at, value, items),
             (Some(Operator::NotEq), true) => Ok(Typed::boolean(negate_condition(self.is_in(at, value, items)?.expr))),

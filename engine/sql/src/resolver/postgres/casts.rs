@@ -105,13 +105,17 @@ impl Resolver<'_> {
         if coercion(&from, to).is_none() {
             // DataFusion has more casts, such as that of a timestamp to a number.
             if !value.arrow.is_nested() && !layout.is_nested() && can_cast_types(&value.arrow, &layout) {
+                if conversion.is_try {
+                    return Ok(Typed::new(try_cast(value.into_argument(), layout.clone()), layout));
+                }
                 return Ok(value.relayout(&layout));
             }
             return Err(self.error(at, "42846", format!("cannot cast type {from} to {to}")));
         }
         if let Some(given) = value.value() {
             let is_exact = *to == Type::Numeric && conversion.modifier.is_none() && !given.is_null();
-            let cast = lake_pg_values::cast(&given, to, conversion.modifier, &self.settings()?);
+            let settings = if from == Type::Unknown { self.literal_settings()? } else { self.settings()? };
+            let cast = lake_pg_values::cast(&given, to, conversion.modifier, &settings);
             match cast.map(|cast| constant(cast, &if is_exact { arrow_type(to) } else { layout.clone() })) {
                 Ok(Ok(constant)) => return Ok(constant),
                 Err(error) if from == Type::Unknown && !conversion.is_try => return Err(self.value_error(at, &error)),
@@ -164,6 +168,7 @@ impl Resolver<'_> {
 
     fn object_by_name(&self, at: NodeId, name: Typed, to: &Type) -> Result<Typed> {
         let name = self.convert(at, name, &Type::Text)?;
+        name.check_copies(2)?;
         let id = self.catalog_function(at, &format!("to_{}", to.name()), name.clone())?;
         let id = self.convert(at, id, &Type::Int4)?;
         self.builtin_as(at, "_found", vec![id, name, Typed::constant(to.name())], Some(arrow_type(to)))

@@ -45,7 +45,10 @@ impl Resolver<'_> {
 
     pub(super) fn is_in(&self, at: NodeId, value: Typed, list: Vec<Typed>) -> Result<Typed> {
         let all: Vec<Type> = [value.data_type()].into_iter().chain(types(&list)).collect();
-        let Some(common) = common_type(&all).and_then(|common| compared_type(&[value.data_type(), common])) else {
+        // A list of one is `=`, which compares a `real` as `double precision`.
+        let common = common_type(&all).filter(|common| list.len() > 1 || *common != Type::Float4);
+        let Some(common) = common.and_then(|common| compared_type(&[value.data_type(), common])) else {
+            value.check_copies(list.len())?;
             let each = list.into_iter().map(|item| Ok(self.compare(at, value.clone(), Operator::Eq, item)?.expr));
             return Ok(Typed::boolean(balanced(each.collect::<Result<_>>()?, Operator::Or)));
         };

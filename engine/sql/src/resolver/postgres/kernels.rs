@@ -10,6 +10,7 @@ use lake_syntax::NodeId;
 
 use super::decimals;
 use super::typed::{Typed, types};
+use crate::postgres::LiteralZone;
 use crate::resolver::state::Resolver;
 
 /// A longer constant would be copied with every plan.
@@ -29,6 +30,12 @@ impl Resolver<'_> {
     pub(super) fn settings(&self) -> Result<Settings> {
         let now = self.session.config().get_extension::<Moment>().map(|now| now.0.timestamp_micros());
         Ok(Settings { zone: Zone::from_setting(&self.dialect.time_zone).map_err(engine_error)?, now })
+    }
+
+    /// Those with which an untyped string gets its value.
+    pub(super) fn literal_settings(&self) -> Result<Settings> {
+        let Some(zone) = self.session.config().get_extension::<LiteralZone>() else { return self.settings() };
+        Ok(Settings { zone: Zone::from_setting(&zone.0).map_err(engine_error)?, ..self.settings()? })
     }
 
     pub(super) fn value_error(&self, at: NodeId, error: &Error) -> DataFusionError {

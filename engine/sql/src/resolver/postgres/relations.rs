@@ -1,10 +1,10 @@
 //! The types and names of the columns of tables, aliases, recursions and the answer. Pure.
 
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, FieldRef};
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::named_struct;
 use datafusion::logical_expr::{Expr, lit, when};
-use lake_engine_pg_functions::{self as kernels, Conversion, arrow_type, pg_type};
+use lake_engine_pg_functions::{self as kernels, Conversion, MULTIDIMENSIONAL, arrow_type, pg_type};
 use lake_pg_values::{Type, common_type};
 use lake_syntax::{self as ast, ExprId, NodeId, PlanId};
 
@@ -49,6 +49,15 @@ impl Resolver<'_> {
                 _ => Ok(None),
             }
         })
+    }
+
+    /// Whether a column of the answer is an array of several dimensions. The nested lists of a table may have rows of different
+    /// lengths, and reach clients as `jsonb`. So do all of a query that reads such a table.
+    pub(in crate::resolver) fn is_multidimensional(&self, attribute: &Attribute) -> Result<bool> {
+        let is_ragged =
+            |field: &FieldRef| has_nested_list(field.data_type()) && !field.metadata().contains_key(MULTIDIMENSIONAL);
+        Ok(is_nested_list(&self.data_type(&attribute.expr())?)
+            && !self.tables.values().any(|table| table.schema().fields().iter().any(is_ragged)))
     }
 
     /// The first rows of a recursion, with types that also hold the later ones.
@@ -135,5 +144,17 @@ impl Resolver<'_> {
         let value = self.typed_expression(id, outer)?;
         let is_number = value.data_type().is_number() || value.data_type() == Type::Unknown;
         Ok(if is_number { self.convert(id.into(), value, &Type::Int8)? } else { value }.expr)
+    }
+}
+
+fn is_nested_list(of: &DataType) -> bool {
+    matches!(of, DataType::List(item) if matches!(item.data_type(), DataType::List(_)))
+}
+
+fn has_nested_list(of: &DataType) -> bool {
+    match of {
+        DataType::List(item) | DataType::Map(item, _) => is_nested_list(of) || has_nested_list(item.data_type()),
+        DataType::Struct(fields) => fields.iter().any(|field| has_nested_list(field.data_type())),
+        _ => false,
     }
 }

@@ -15,6 +15,9 @@ use crate::resolver::relation::{Attribute, NamedExpr, Relation};
 use crate::resolver::scope::{Layer, Scope};
 use crate::resolver::state::Resolver;
 
+/// As in PostgreSQL. A comparison is nested once for each field.
+const MAX_ROW_FIELDS: usize = 1_664;
+
 impl Resolver<'_> {
     pub(super) fn row_constructor(&mut self, at: NodeId, fields: &[ExprId], scope: &Scope) -> Result<Typed> {
         let fields = self.row_fields(fields, scope)?;
@@ -78,6 +81,9 @@ impl Resolver<'_> {
         let (lefts, rights) = (self.row_fields(lefts, scope)?, self.row_fields(rights, scope)?);
         if lefts.len() != rights.len() || lefts.is_empty() {
             return Err(self.error(at, "42601", "unequal number of entries in row expressions"));
+        }
+        if lefts.len() > MAX_ROW_FIELDS {
+            return Err(self.error(at, "54011", format!("ROW expressions can have at most {MAX_ROW_FIELDS} entries")));
         }
         let pairs = lefts.into_iter().zip(rights);
         let strict = match op {

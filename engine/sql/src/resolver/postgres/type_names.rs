@@ -54,7 +54,9 @@ fn modifier(of: &Type, written: &ast::NamedType) -> Result<Option<Modifier>, Str
         (Type::Text | Type::Char, [length @ 1..=MAX_LENGTH]) => Modifier::Length(length.unsigned_abs() as usize),
         (Type::Text | Type::Char, _) => return Err(format!("takes a length from 1 to {MAX_LENGTH}")),
         (Type::Numeric, [precision @ 1..=MAX_NUMERIC_DIGITS]) => Modifier::Numeric { precision: *precision, scale: 0 },
-        (Type::Numeric, [precision @ 1..=MAX_NUMERIC_DIGITS, scale]) if scale.abs() <= MAX_NUMERIC_DIGITS => {
+        (Type::Numeric, [precision @ 1..=MAX_NUMERIC_DIGITS, scale])
+            if scale.saturating_abs() <= MAX_NUMERIC_DIGITS =>
+        {
             Modifier::Numeric { precision: *precision, scale: *scale }
         }
         (Type::Numeric, _) => return Err(format!("takes a precision from 1 to {MAX_NUMERIC_DIGITS}, and a scale")),

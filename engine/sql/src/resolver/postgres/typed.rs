@@ -9,6 +9,8 @@ use datafusion::logical_expr::{Expr, cast, lit};
 use lake_engine_pg_functions::{pg_type, read_scalar};
 use lake_pg_values::{Type, Value};
 
+use crate::limits::{MAX_EXPRESSIONS, check_count, count_expressions};
+
 /// DataFusion walks the whole expression each time that it is asked for the type.
 #[derive(Debug, Clone)]
 pub(super) struct Typed {
@@ -74,6 +76,11 @@ impl Typed {
             Some(scalar) if !matches!(self.expr, Expr::Literal(..)) => lit(scalar.clone()),
             _ => self.expr,
         }
+    }
+
+    /// Refuses so many copies of a large expression. Nested ones would double it at each level.
+    pub(super) fn check_copies(&self, copies: usize) -> Result<()> {
+        check_count(count_expressions(&self.expr).saturating_mul(copies), MAX_EXPRESSIONS, "expressions")
     }
 
     /// With Arrow's cast.

@@ -8,6 +8,8 @@ use crate::tree::{Expr, ExprId, Grouping, GroupingElement};
 
 /// As in PostgreSQL.
 const MAX_GROUPING_SETS: usize = 4_096;
+/// Of GROUP BY DISTINCT, whose sets are expanded where nothing can cancel it.
+const MAX_KEYS: usize = 100;
 
 impl Parser<'_> {
     /// What follows GROUP BY. ALL without keys is a column of that name, as in Spark's SQL.
@@ -23,7 +25,7 @@ impl Parser<'_> {
         })?;
         let mut elements = lists.concat();
         if is_distinct && !elements.iter().all(|element| matches!(element, GroupingElement::Keys(_))) {
-            let message = "GROUP BY DISTINCT takes at most 4096 sets of columns that are qualified alike: list the sets in GROUPING SETS";
+            let message = "GROUP BY DISTINCT takes at most 4096 sets of 100 columns that are qualified alike: list the sets in GROUPING SETS";
             let sets = self
                 .distinct_sets(&elements)
                 .ok_or_else(|| ParseError::new(start, ParseError::UNSUPPORTED, message))?;
@@ -34,6 +36,9 @@ impl Parser<'_> {
 
     /// `None` where only the resolver could tell which keys are the same.
     fn distinct_sets(&self, elements: &[GroupingElement]) -> Option<Vec<GroupingElement>> {
+        if elements.iter().map(count_keys).sum::<usize>() > MAX_KEYS {
+            return None;
+        }
         let (mut columns, mut distinct) = (BTreeMap::new(), BTreeSet::new());
         let factors: Vec<_> = elements.iter().map(expand).collect::<Option<_>>()?;
         for set in product(&factors)? {
@@ -47,6 +52,15 @@ impl Parser<'_> {
         let lengths: BTreeSet<usize> = columns.keys().map(|parts| parts.len()).collect();
         (lengths.len() <= 1)
             .then(|| distinct.into_iter().map(|keys| GroupingElement::Keys(keys.into_iter().collect())).collect())
+    }
+}
+
+/// An empty set counts as one.
+fn count_keys(element: &GroupingElement) -> usize {
+    match element {
+        GroupingElement::Keys(keys) => keys.len().max(1),
+        GroupingElement::Rollup(sets) | GroupingElement::Cube(sets) => sets.iter().map(|set| set.len().max(1)).sum(),
+        GroupingElement::Sets(elements) => elements.iter().map(count_keys).sum(),
     }
 }
 

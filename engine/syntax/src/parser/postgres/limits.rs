@@ -90,7 +90,8 @@ impl Parser<'_> {
                 items.last().copied().filter(|_| !items.iter().any(|item| matches!(self.tree[*item], Expr::Star(_))))
             }
             Expr::Column { parts, .. } => {
-                let is_named = |item: &ExprId| matches!(&self.tree[*item], Expr::Alias { names, .. } if names == parts);
+                let is_named =
+                    |item: &ExprId| self.output_name(*item).is_some_and(|name| std::slice::from_ref(name) == parts);
                 Some(select.items.iter().copied().find(is_named).unwrap_or(key))
             }
             _ => Some(key),
@@ -102,6 +103,17 @@ impl Parser<'_> {
             (!has_window).then_some(SortKey { value, ..*key })
         };
         order.keys.iter().map(key_of_input).collect()
+    }
+
+    /// The alias of an item, or the name of the column that it casts.
+    fn output_name(&self, mut item: ExprId) -> Option<&String> {
+        while let Expr::Cast { value, .. } = self.tree[item] {
+            item = value;
+        }
+        match &self.tree[item] {
+            Expr::Alias { names: parts, .. } | Expr::Column { parts, .. } => parts.last(),
+            _ => None,
+        }
     }
 
     /// `SELECT * FROM (input) ORDER BY …`, and its keys as a window takes them.

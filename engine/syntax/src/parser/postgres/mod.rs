@@ -4,6 +4,7 @@
 //! DataFusion's forms are read where PostgreSQL gives their words no other meaning, and so are reserved words as names.
 
 mod constants;
+pub(super) mod ctes;
 mod data_types;
 mod grouping;
 mod joins;

@@ -122,7 +122,13 @@ impl Parser<'_> {
         let upper = if self.is_at("]") { self.add_integer(start, i32::MAX) } else { self.expression()? };
         let stride = self.clause(":", Self::expression)?;
         let name = if stride.is_some() { "array_slice" } else { "_slice" };
-        self.expect("]").map(|()| self.add_call(start, name, [value, key, upper].into_iter().chain(stride).collect()))
+        self.expect("]")?;
+        if stride.is_none() && self.is_at("[") {
+            return Err(
+                self.unsupported("a slice of several dimensions is not supported: unnest the rows, and slice each")
+            );
+        }
+        Ok(self.add_call(start, name, [value, key, upper].into_iter().chain(stride).collect()))
     }
 
     /// What follows the period after a value that is no plain name.

@@ -145,3 +145,25 @@ fn a_date_that_the_format_cannot_say_is_refused() {
     let problem = Cells::of(&column).unwrap().binary(0, &zone(), &mut BytesMut::new()).unwrap_err();
     assert_eq!(problem.state, "22008");
 }
+
+#[test]
+fn nested_lists_are_sent_with_their_dimensions() {
+    let send = |rows: [&[i32]; 2]| {
+        let mut lists = ListBuilder::new(ListBuilder::new(Int32Builder::new()));
+        rows.iter().for_each(|row| lists.values().append_value(row.iter().copied().map(Some)));
+        lists.append(true);
+        let (column, mut out): (ArrayRef, _) = (Arc::new(lists.finish()), BytesMut::new());
+        let sent = Cells::of(&column).unwrap().declared(Type::INT4_ARRAY).binary(0, &zone(), &mut out);
+        sent.map(|()| out.iter().map(|byte| format!("{byte:02x}")).collect::<String>())
+    };
+    let expected = "0000000200000000000000170000000200000001000000010000000100000004000000010000000400000002";
+    assert_eq!(send([&[1], &[2]]).unwrap(), expected);
+    assert_eq!(send([&[1], &[2, 3]]).unwrap_err().state, "2202E");
+}
+
+#[test]
+fn a_numeric_with_very_many_digits_is_sent_in_binary() {
+    let mut out = BytesMut::new();
+    numeric::binary(&format!("1{}", "0".repeat(70_000)), &mut out).unwrap();
+    assert_eq!(out[..], [0, 1, 0x44, 0x5c, 0, 0, 0, 0, 0, 1]);
+}

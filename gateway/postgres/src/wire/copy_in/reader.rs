@@ -6,7 +6,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, FieldRef, SchemaRef};
 use chrono::DateTime;
 use lake_engine_base::EngineError;
-use lake_engine_pg_functions::build_array;
+use lake_engine_pg_functions::{build_array, column_modifier};
 use lake_gateway_base::problem::Problem;
 use lake_pg_values::{Modifier, Settings, Type, Value, cast};
 
@@ -74,6 +74,7 @@ struct Column {
     of: Type,
     /// The type of its elements in the table.
     stored: DataType,
+    modifier: Option<Modifier>,
     forces_null: bool,
     forces_not_null: bool,
     values: Vec<Value>,
@@ -247,6 +248,7 @@ impl Column {
             wire,
             of,
             stored: stored.clone(),
+            modifier: column_modifier(field),
             forces_null,
             forces_not_null,
             values: Vec::new(),
@@ -284,7 +286,8 @@ impl Column {
             }
             (value @ Value::Numeric(_), DataType::Decimal128(precision, scale)) => {
                 let modifier = Modifier::Numeric { precision: (*precision).into(), scale: (*scale).into() };
-                cast(&value, &Type::Numeric, Some(modifier), settings).map_err(problem)
+                let exact = cast(&value, &Type::Numeric, self.modifier, settings);
+                exact.and_then(|value| cast(&value, &Type::Numeric, Some(modifier), settings)).map_err(problem)
             }
             (Value::Date(days), _) if DateTime::from_timestamp(i64::from(days) * SECONDS_PER_DAY, 0).is_none() => {
                 Err(too_far())
