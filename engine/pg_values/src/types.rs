@@ -125,6 +125,11 @@ impl Type {
         }
     }
 
+    /// How deeply its arrays are nested; 0 for any other type.
+    pub fn dimensions(&self) -> usize {
+        std::iter::successors(self.element(), |own| own.element()).count()
+    }
+
     #[must_use]
     pub fn array(self) -> Self {
         Self::Array(Box::new(self))

@@ -11,7 +11,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_pg_functions::is_wrapped;
-use lake_engine_sql::postgres::{assign, type_name};
+use lake_engine_sql::postgres::{assign, rounding_type_name, type_name};
 use lake_engine_tables::schema_merge::find;
 use lake_syntax::{self as ast, Expr, ExprId, Literal, Plan, PlanId, Tree};
 
@@ -82,10 +82,13 @@ pub(crate) fn typed(tree: &mut Tree, value: ExprId, column: &Field) -> ExprId {
     }
 }
 
-/// A value of the type `from` in that of its column. The writer fits structs and maps.
+/// A value of the type `from` in that of its column, and rounded as it is there. The writer fits structs and maps.
 pub(crate) fn cast_to_column(tree: &mut Tree, value: ExprId, from: &DataType, column: &Field) -> ExprId {
     let is_stored = from == column.data_type() && column.metadata().is_empty();
-    match column_type(column).filter(|_| !is_stored && !has_fields(column.data_type())) {
+    match rounding_type_name(column)
+        .or_else(|| column_type(column))
+        .filter(|_| !is_stored && !has_fields(column.data_type()))
+    {
         Some(data_type) => tree.new_expr(Expr::Cast { value, data_type, is_try: false }),
         None => value,
     }

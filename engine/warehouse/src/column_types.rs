@@ -24,14 +24,18 @@ pub(crate) fn with_types(columns: &Schema, declared: &Schema) -> Schema {
 
 /// The columns that values are assigned to.
 pub(crate) fn table_fields(table: &Snapshot) -> Fields {
-    let declared = &table.columns().logical;
-    let mut fields = with_types(table.schema(), declared).fields().to_vec();
+    with_types_and_modifiers(table.schema(), &table.columns().logical).fields
+}
+
+/// As [`with_types`], for columns that are described or written. A scan has no modifiers, because they would pass to other values.
+pub(crate) fn with_types_and_modifiers(columns: &Schema, declared: &Schema) -> Schema {
+    let mut fields = with_types(columns, declared).fields().to_vec();
     for (field, declared) in fields.iter_mut().zip(declared.fields()) {
         if let Some(modifier) = declared.metadata().get(PG_MODIFIER) {
             Arc::make_mut(field).metadata_mut().insert(PG_MODIFIER.to_owned(), modifier.clone());
         }
     }
-    fields.into()
+    Schema::new_with_metadata(fields, columns.metadata().clone())
 }
 
 /// A scan of a table that gives its columns their types; `None` when all have them anyway.

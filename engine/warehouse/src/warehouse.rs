@@ -30,7 +30,7 @@ use url::Url;
 
 use super::beside::Beside;
 use super::cluster::Cluster;
-use super::column_types::with_types;
+use super::column_types::with_types_and_modifiers;
 use super::delta_lake::scan_with_file;
 use super::file_tables::FileStorage;
 use super::isolation::Commits;
@@ -421,7 +421,7 @@ impl Warehouse {
         let (columns, comment) = match table {
             Ok(table) => {
                 let sensitive = table.properties().get(SENSITIVE).map_or("", String::as_str);
-                let columns = Arc::new(with_types(&table.commented_schema(), &table.columns().logical));
+                let columns = Arc::new(with_types_and_modifiers(&table.commented_schema(), &table.columns().logical));
                 let columns = marked(materialized::described(objects, &name, &columns), sensitive);
                 (columns, objects.comments.get(&name).cloned().or_else(|| table.description().map(str::to_owned)))
             }

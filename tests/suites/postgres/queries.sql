@@ -142,3 +142,11 @@ SELECT x::int FROM (VALUES (1.1), (1.2), (2.0)) v(x) ORDER BY x FETCH FIRST 1 RO
 SELECT r IN (0.1), r IN (0.1, 0.2), r = ANY (ARRAY[0.1, 0.2]), r <> ALL (ARRAY[0.1]) FROM (VALUES (0.1::real)) v(r)
 SELECT current_setting('app.none', true), current_setting('app.none', false)
 SELECT 1::numeric(5, -2147483648)
+
+-- The key of USING has the type of both sides, and the constants of a view's UNION have its author's zone.
+SELECT id / 2, a.id / 2 FROM (SELECT id FROM t) a JOIN (VALUES (1.0), (3.0)) b(id) USING (id) ORDER BY 1
+SELECT * FROM (SELECT d, id FROM t) a LEFT JOIN (VALUES (timestamp '2025-03-29', 1::bigint)) b(d, id) USING (d, id) ORDER BY id
+CREATE VIEW united AS SELECT tz FROM t WHERE id = 1 UNION ALL SELECT '2025-01-01'
+SET timezone = 'Asia/Tokyo'
+SELECT * FROM united ORDER BY tz
+SELECT column_name::text, datetime_precision::int FROM information_schema.columns WHERE table_name = 'rounding' ORDER BY 1

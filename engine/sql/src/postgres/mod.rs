@@ -13,7 +13,7 @@ use lake_engine_functions::{BY_SEED, Functions};
 
 pub use lake_engine_pg_functions::functions;
 
-pub use self::storage::{assign, declared_type, stored_columns, type_name, type_syntax};
+pub use self::storage::{assign, declared_type, rounding_type_name, stored_columns, type_name, type_syntax};
 use crate::spark::{OrderedRows, Sums, guard};
 
 /// Among them are those that the shared parts of the resolver call: for a subquery with several rows, and a sample with a seed.

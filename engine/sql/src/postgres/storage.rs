@@ -51,6 +51,14 @@ pub fn assign(value: Expr, from: &DataType, to: &Field, zone: &str) -> Result<Ex
     let modifier = column_modifier(to).filter(|modifier| may_change(*modifier, from, to.data_type()));
     match (&given, wanted.innermost()) {
         (Type::Unknown, _) => Ok(cast(value, to.data_type().clone())),
+        (Type::Array(_), _) if wanted.dimensions() > 0 && given.dimensions() != wanted.dimensions() => {
+            let (name, [stored, found]) = (to.name(), [&wanted, &given].map(Type::dimensions));
+            let message = format!(
+                "column \"{name}\" holds {stored}-dimensional arrays, and the value is {found}-dimensional: declare a column \
+                 with one [] for each dimension [42804]"
+            );
+            Err(EngineError::invalid("write-columns", message).into())
+        }
         _ if modifier.is_some() && coercion(&given, &wanted).is_some() => {
             kernels::cast(value, to.data_type(), modifier.into(), zone)
         }
@@ -79,6 +87,19 @@ pub fn declared_type(field: &Field) -> Option<Type> {
 /// The type that an untyped constant or parameter is cast to for a column. `None` where SQL has no name for it.
 pub fn type_name(field: &Field) -> Option<ast::DataType> {
     type_syntax(&declared_type(field)?)
+}
+
+/// As [`type_name`], with the digits to which the column rounds.
+pub fn rounding_type_name(field: &Field) -> Option<ast::DataType> {
+    let mut name = type_name(field)?;
+    if let ast::DataType::Named(named) = &mut name {
+        named.modifiers = match (field.data_type(), column_modifier(field)) {
+            (_, Some(Modifier::Precision(digits))) => vec![digits.into()],
+            (DataType::Decimal128(precision, scale), None) => vec![(*precision).into(), (*scale).into()],
+            _ => Vec::new(),
+        };
+    }
+    Some(name)
 }
 
 /// The type as the parser gives it.

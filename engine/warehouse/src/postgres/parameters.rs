@@ -220,6 +220,12 @@ fn holds(before: &DataType, after: &DataType) -> bool {
         }
         // A parameter that nothing gives a type is a string.
         (DataType::Null, _) if after.is_string() => true,
+        // A parameter's type does not say how many dimensions its array has.
+        (DataType::List(_), DataType::List(item))
+            if matches!(item.data_type(), DataType::List(_)) && holds(before, item.data_type()) =>
+        {
+            true
+        }
         _ => before == after || pg_type(before).is_some_and(|kind| Some(kind) == pg_type(after)),
     }
 }

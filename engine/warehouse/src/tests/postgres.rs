@@ -143,3 +143,24 @@ async fn a_computed_numeric_column_refuses_what_it_would_round() {
     client.run("INSERT INTO gross VALUES (1.2345)").await;
     assert_eq!(client.run("SELECT gross::text FROM gross ORDER BY gross.gross").await, ["1.234", "1.2345", "12.012"]);
 }
+
+#[tokio::test]
+async fn an_upsert_rounds_its_rows_before_it_compares_their_keys() {
+    let client = client(Language::Postgres).await;
+    client.run("CREATE TABLE t (at timestamp(0), key numeric(5, 1), n numeric(10, 2))").await;
+    let upsert = "INSERT INTO t VALUES ('2024-01-01 10:00:00.6', 1.26, 1.004) \
+                  ON CONFLICT (at, key) DO UPDATE SET n = excluded.n * 100";
+    client.run(upsert).await;
+    client.run(upsert).await;
+    assert_eq!(client.run("SELECT at::text, key::text, n::text FROM t").await, ["2024-01-01 10:00:01|1.3|100.00"]);
+}
+
+#[tokio::test]
+async fn an_array_with_other_dimensions_than_its_column_is_refused() {
+    let client = client(Language::Postgres).await;
+    client.run("CREATE TABLE t (flat text[], grid int[][])").await;
+    client.run("INSERT INTO t VALUES ('{a}', '{{1},{2}}'), ('{}', '{}')").await;
+    for text in ["INSERT INTO t (flat) VALUES ('{{a,b},{c,d}}')", "UPDATE t SET grid = ARRAY[1]"] {
+        assert!(client.error(text).await.to_string().contains("-dimensional"), "{text}");
+    }
+}

@@ -286,7 +286,7 @@ fn columns(listing: &Listing, database: &str) -> Given {
         ("numeric_precision", each(|field, wire| numeric(field, wire).and_then(|(precision, _, _)| precision))),
         ("numeric_precision_radix", each(|field, wire| numeric(field, wire).map(|(_, radix, _)| radix))),
         ("numeric_scale", each(|field, wire| numeric(field, wire).and_then(|(_, _, scale)| scale))),
-        ("datetime_precision", each(|_, wire| seconds(wire))),
+        ("datetime_precision", each(seconds)),
         ("udt_catalog", same(database, all.len())),
         ("udt_name", texts(all.iter().map(|(_, _, wire)| wire.name()))),
         ("dtd_identifier", maybe_texts(all.iter().map(|(number, ..)| Some(number.to_string())))),
@@ -311,10 +311,12 @@ fn numeric(field: &Field, wire: &Type) -> Option<(Option<i32>, i32, Option<i32>)
 }
 
 /// Digits behind the seconds.
-fn seconds(wire: &Type) -> Option<i32> {
+fn seconds(field: &Field, wire: &Type) -> Option<i32> {
     match *wire {
         Type::DATE => Some(0),
-        Type::TIME | Type::TIMESTAMP | Type::TIMESTAMPTZ | Type::INTERVAL => Some(6),
+        Type::TIME | Type::TIMESTAMP | Type::TIMESTAMPTZ | Type::INTERVAL => {
+            u8::try_from(kinds::of_field(field).modifier).map_or(Some(6), |digits| Some(digits.into()))
+        }
         _ => None,
     }
 }

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, Fields, IntervalUnit, TimeUnit};
 use datafusion_pg_catalog::pg_catalog::oid_field::OID_ALIAS_KEY;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_pg_functions::{MULTIDIMENSIONAL, PG_TYPE, UNCONSTRAINED_NUMERIC, is_wrapped, pg_type};
-use lake_pg_values::Type as ValueType;
+use lake_engine_pg_functions::{
+    MULTIDIMENSIONAL, PG_TYPE, UNCONSTRAINED_NUMERIC, column_modifier, is_wrapped, pg_type,
+};
+use lake_pg_values::{Modifier, Type as ValueType};
 use pgwire::api::Type;
 
 /// The modifier of a type without one.
@@ -22,7 +24,7 @@ const ASYNCPG_TYPE_IDS: &str = "attrtypoids";
 pub(crate) struct Kind {
     /// As clients know it.
     pub(crate) wire: Type,
-    /// Precision and scale of `numeric(p, s)`; -1 without.
+    /// Of `numeric(p, s)` and `timestamp(p)`; -1 without.
     pub(crate) modifier: i32,
     /// What values are cast to before they are written: the many types of Arrow become few.
     pub(crate) arrow: DataType,
@@ -50,12 +52,12 @@ pub(crate) fn of_field(field: &Field) -> Kind {
         Type::INT4_ARRAY if field.name() == ASYNCPG_TYPE_IDS => Some(Type::OID_ARRAY),
         Type::TEXT => declared,
         Type::TEXT_ARRAY => declared.as_ref().and_then(array_of),
-        Type::JSONB if field.metadata().contains_key(MULTIDIMENSIONAL) => {
-            Some(list(&Field::new_list_field(innermost_item(field.data_type()).clone(), true)).wire)
-        }
+        Type::JSONB if field.metadata().contains_key(MULTIDIMENSIONAL) => Some(multidimensional(field.data_type())),
         _ => None,
     };
-    Kind { wire: wire.unwrap_or(kind.wire), ..kind }
+    let modifier =
+        if let Some(Modifier::Precision(digits)) = column_modifier(field) { digits.into() } else { kind.modifier };
+    Kind { wire: wire.unwrap_or(kind.wire), modifier, ..kind }
 }
 
 /// Whether the text form of the column's values is a number.
@@ -67,6 +69,11 @@ pub fn is_number(field: &Field) -> bool {
 pub fn type_name(field: &Field) -> String {
     let wrapped = pg_type(field.data_type()).filter(|_| is_wrapped(innermost_item(field.data_type())));
     wrapped.map_or_else(|| sql_type(field.data_type()), |of| of.to_string())
+}
+
+/// The type of nested lists that are taken for one array.
+pub(super) fn multidimensional(lists: &DataType) -> Type {
+    list(&Field::new_list_field(innermost_item(lists).clone(), true)).wire
 }
 
 /// The type itself, unless it is a list.

@@ -95,7 +95,9 @@ impl Rows {
 fn cells(column: &ArrayRef, field: &Field) -> Result<Cells, Problem> {
     let announced = field.data_type();
     let wanted = kinds::of(announced);
-    if kinds::of(column.data_type()).wire == wanted.wire {
+    let is_array =
+        matches!(column.data_type(), DataType::List(_)) && kinds::multidimensional(column.data_type()) == wanted.wire;
+    if is_array || kinds::of(column.data_type()).wire == wanted.wire {
         return Ok(Cells::of(column)?.declared(kinds::of_field(field).wire));
     }
     let arrow = if *announced == DataType::Null { &DataType::Utf8 } else { &wanted.arrow };

@@ -13,6 +13,12 @@ use crate::resolver::relation::{Attribute, NamedExpr, Relation, Visibility};
 use crate::resolver::scope::Scope;
 use crate::resolver::state::Resolver;
 
+/// What a key of USING shows.
+enum MergedKey {
+    Side(Attribute),
+    Computed(NamedExpr),
+}
+
 impl Resolver<'_> {
     pub(super) fn join(&mut self, at: PlanId, left: Relation, join: &ast::Join, outer: &Scope) -> Result<Relation> {
         if let Some((call, above)) = lateral_call(self.tree, join).filter(|(call, _)| self.is_generator(call)) {
@@ -190,21 +196,21 @@ impl Resolver<'_> {
         keys: &[(Attribute, Attribute)],
         kind: JoinKind,
     ) -> Result<Relation> {
-        let merged: Vec<Attribute> = match kind {
-            JoinKind::Full => {
-                let (mut items, count) = (rows.items(), rows.attributes.len());
-                for (left, right) in keys {
-                    let either = self.function(at.into(), "coalesce", vec![left.expr(), right.expr()])?;
-                    items.push(NamedExpr::new(either, &left.name));
-                }
-                rows = self.replace_columns(rows, items)?;
-                rows.attributes.split_off(count)
+        let values = keys.iter().map(|key| self.merged_key(at, key, kind)).collect::<Result<Vec<_>>>()?;
+        let (mut items, count) = (rows.items(), rows.attributes.len());
+        for value in &values {
+            if let MergedKey::Computed(item) = value {
+                items.push(item.clone());
             }
-            JoinKind::Right | JoinKind::RightSemi | JoinKind::RightAnti => {
-                keys.iter().map(|key| key.1.clone()).collect()
-            }
-            _ => keys.iter().map(|key| key.0.clone()).collect(),
-        };
+        }
+        if items.len() > count {
+            rows = self.replace_columns(rows, items)?;
+        }
+        let mut computed = rows.attributes.split_off(count).into_iter();
+        let merged = values.into_iter().filter_map(|value| match value {
+            MergedKey::Side(side) => Some(side),
+            MergedKey::Computed(_) => computed.next(),
+        });
         let mut attributes = Vec::with_capacity(rows.attributes.len());
         for ((left, right), merged) in keys.iter().zip(merged) {
             for side in [left, right] {
@@ -227,6 +233,27 @@ impl Resolver<'_> {
         }
         attributes.append(&mut rows.attributes);
         Ok(Relation::new(rows.plan, attributes))
+    }
+
+    /// In PostgreSQL the key has the common type of both sides.
+    fn merged_key(&mut self, at: PlanId, (left, right): &(Attribute, Attribute), kind: JoinKind) -> Result<MergedKey> {
+        let sides = match kind {
+            JoinKind::Full => {
+                let either = self.function(at.into(), "coalesce", vec![left.expr(), right.expr()])?;
+                return Ok(MergedKey::Computed(NamedExpr::new(either, &left.name)));
+            }
+            JoinKind::Right | JoinKind::RightSemi | JoinKind::RightAnti => [right, left],
+            _ => [left, right],
+        };
+        let [own, other] = sides;
+        let is_widened = self.is_postgres() && matches!(kind, JoinKind::Inner | JoinKind::Left | JoinKind::Right);
+        Ok(match is_widened.then(|| self.widened_key(at, own.expr(), other.expr())).transpose()?.flatten() {
+            None => MergedKey::Side(own.clone()),
+            Some(_) if kind == JoinKind::Inner && self.widened_key(at, other.expr(), own.expr())?.is_none() => {
+                MergedKey::Side(other.clone())
+            }
+            Some(widened) => MergedKey::Computed(NamedExpr::new(widened, &own.name)),
+        })
     }
 
     /// A lateral generator needs no join: it adds its columns to the rows of the left side.

@@ -191,10 +191,10 @@ impl Resolver<'_> {
 
 /// PostgreSQL's types do not say how many dimensions an array has, and Arrow's do.
 fn with_dimensions(to: &Type, value: &Typed) -> Type {
-    let depth = |of: &Type| std::iter::successors(of.element(), |own| own.element()).count();
     let dimensions = match value.string() {
+        Some("{}") => 0,
         Some(text) => text.chars().filter(|letter| !letter.is_whitespace()).take_while(|letter| *letter == '{').count(),
-        None => depth(&value.data_type()),
+        None => value.data_type().dimensions(),
     };
     if to.element().is_none() || dimensions == 0 {
         return to.clone();

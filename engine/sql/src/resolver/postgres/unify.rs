@@ -4,12 +4,13 @@ use arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::binary::type_union_coercion;
-use lake_engine_pg_functions::{arrow_type, is_wrapped};
+use lake_engine_pg_functions::{self as kernels, Conversion, arrow_type, is_wrapped};
 use lake_pg_values::{Type, common_type};
-use lake_syntax::NodeId;
+use lake_syntax::{NodeId, PlanId};
 
 use super::decimals::Digits;
 use super::typed::{Typed, types};
+use crate::postgres::LiteralZone;
 use crate::resolver::state::Resolver;
 
 /// What becomes of decimals with different scales.
@@ -40,9 +41,25 @@ impl Resolver<'_> {
         let typed = sides.iter().zip(is_untyped).find(|(_, is_untyped)| !is_untyped).map(|(side, _)| side.data_type());
         if let Some(typed) = typed.filter(|own| is_untyped.contains(&true) && !matches!(own, Type::Unknown | Type::Any))
         {
-            sides = sides.into_iter().map(|side| self.convert(at, side, &typed)).collect::<Result<_>>()?;
+            let zone = self.session.config().get_extension::<LiteralZone>().filter(|_| typed == Type::TimestampTz);
+            let convert = |(side, is_untyped): (Typed, bool)| match zone.as_ref().filter(|_| is_untyped) {
+                Some(zone) => {
+                    let to = arrow_type(&typed);
+                    Ok(Typed::new(kernels::cast(side.expr, &to, Conversion::default(), &zone.0)?, to))
+                }
+                None => self.convert(at, side, &typed),
+            };
+            sides = sides.into_iter().zip(is_untyped).map(convert).collect::<Result<_>>()?;
         }
         Ok(self.unify_types(at, sides, Scales::Widened)?.into_iter().map(|side| side.expr).collect())
+    }
+
+    /// A key of USING in the type that it has in common with that of the other side; `None` if that is its own.
+    pub(in crate::resolver) fn widened_key(&self, at: PlanId, key: Expr, other: Expr) -> Result<Option<Expr>> {
+        let key = self.typed(key)?;
+        let common = common_type(&[key.data_type(), self.typed(other)?.data_type()]);
+        let wider = common.filter(|common| *common != key.data_type() && *common != Type::Any);
+        wider.map(|wider| Ok(self.convert(at.into(), key, &wider)?.expr)).transpose()
     }
 
     pub(super) fn unify_types(&self, at: NodeId, values: Vec<Typed>, scales: Scales) -> Result<Vec<Typed>> {
