@@ -26,6 +26,7 @@ use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_session::session::local_config;
 use lake_engine_sql::spark_sql;
 use lake_engine_stores::{Stores, parse_url};
+use lake_engine_tables::unique_keys;
 use lake_engine_tables::write::quarantine::{self, Quarantine};
 use lake_engine_tables::write::target::{self, Destination, Target};
 use lake_engine_tables::write::{self, Rows, Uncommitted, Writer, expectations};
@@ -70,6 +71,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     {
         return Ok(None);
     }
+    target.iter().try_for_each(unique_keys::refuse_keys)?;
     let frame = frame(table, &session, moment, &run.identity.run_id).await?;
     let frame = Box::pin(answered(planning, &session, frame)).await?;
     step.report(StepEvent::Resolved(frame.logical_plan()));

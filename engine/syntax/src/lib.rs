@@ -9,6 +9,7 @@ mod lexer;
 mod limits;
 mod literals;
 mod parser;
+mod portable;
 mod statements;
 #[cfg(test)]
 mod tests;
@@ -21,5 +22,6 @@ pub use self::literals::quote_name;
 pub use self::parser::{
     Parser, SelectInto, parse_data_type, parse_expression, parse_name, parse_postgres_query, parse_query, parse_schema,
 };
+pub use self::portable::portable_sql;
 pub use self::statements::*;
 pub use self::tree::*;

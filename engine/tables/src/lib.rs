@@ -5,16 +5,19 @@
 //!                                 └─► maintain (optimize, vacuum, restore, undo)
 //! ```
 //!
-//! `properties` checks the table properties that statements set, and `schema_merge` adds the columns of new rows.
+//! `properties` checks the table properties that statements set, `schema_merge` adds the columns of new rows, `nested_casts`
+//! fits their structs, and `unique_keys` finds duplicates.
 //!
 //! Never here: the Delta protocol, the order of steps, statements.
 
 pub mod catalog;
 pub mod log_audit;
 pub mod maintain;
+pub mod nested_casts;
 pub mod pending_commits;
 pub mod properties;
 pub mod schema_merge;
 #[cfg(test)]
 mod tests;
+pub mod unique_keys;
 pub mod write;

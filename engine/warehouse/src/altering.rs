@@ -22,6 +22,7 @@ use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside};
 use lake_engine_tables::properties;
 use lake_engine_tables::schema_merge::find;
+use lake_engine_tables::unique_keys::{self, UNIQUE};
 use lake_engine_tables::write::Uncommitted;
 use lake_job::{Language, TableName, property_spelling};
 use lake_proto::ErrorClass;
@@ -259,6 +260,7 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
             for column in columns {
                 if !*if_exists || definition.has_column(column) {
                     definition.drop_column(column)?;
+                    unique_keys::drop_column(&mut definition.properties, &column.join("."));
                 }
             }
         }
@@ -267,7 +269,10 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
             definition.set_column_metadata(column, DEFAULT, value.as_deref())?
         }
         Alteration::Columns(parts) => parts.iter().try_for_each(|part| apply(part, definition, added))?,
-        Alteration::RenameColumn { column, to } => definition.rename_column(column, to)?,
+        Alteration::RenameColumn { column, to } => {
+            definition.rename_column(column, to)?;
+            unique_keys::rename_column(&mut definition.properties, &column.join("."), to);
+        }
         Alteration::MoveColumn { column, position } => definition.move_column(column, position)?,
         Alteration::CommentOnColumn { column, comment } => {
             definition.set_column_metadata(column, COMMENT, comment.as_deref())?
@@ -297,7 +302,8 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
             set_properties(definition, &[(format!("{CONSTRAINT}{name}"), condition.clone())].into())?;
         }
         Alteration::DropConstraint { name, if_exists } => {
-            if definition.properties.remove(&format!("{CONSTRAINT}{name}")).is_none() && !*if_exists {
+            let removed = [CONSTRAINT, UNIQUE].map(|prefix| definition.properties.remove(&format!("{prefix}{name}")));
+            if removed == [None, None] && !*if_exists {
                 return invalid(format!("there is no constraint '{name}': SHOW TBLPROPERTIES lists them"));
             }
         }

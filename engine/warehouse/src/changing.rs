@@ -23,6 +23,7 @@ use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
 use lake_engine_sql::version1::byte_texts::stored;
 use lake_engine_tables::catalog::{Right, Scope};
+use lake_engine_tables::nested_casts::{FieldOrder, cast_nested, missing_field};
 use lake_engine_tables::schema_merge::{MergedSchema, Widening, find};
 use lake_engine_tables::write::{UNMATCHED, Uncommitted};
 use lake_job::{Language, TableName};
@@ -39,7 +40,6 @@ use super::session::Session;
 use super::statement::refused;
 use super::view::{Planned, as_stored, plan};
 use super::writes;
-use super::writes::nested::{FieldOrder, cast_nested, missing_field};
 
 /// Counts the partners of a row of the table.
 const MATCH_NUMBER: &str = "_lake_match";

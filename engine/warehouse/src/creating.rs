@@ -13,6 +13,7 @@ use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_engine_tables::properties;
 use lake_engine_tables::schema_merge::find;
+use lake_engine_tables::unique_keys::{self, UNIQUE};
 use lake_job::{SENSITIVE, TableName};
 
 use super::altering::{set_clustering, set_properties};
@@ -239,6 +240,10 @@ impl Session {
         definition.description = clauses.comment.clone().or(definition.description);
         set_properties(&mut definition, &clauses.properties)?;
         set_clustering(&mut definition, &clauses.cluster_by)?;
+        definition.properties.retain(|key, _| !key.starts_with(UNIQUE));
+        for key in &clauses.keys {
+            unique_keys::declare(&mut definition.properties, &key.name, &key.columns);
+        }
         Ok(definition)
     }
 

@@ -1,13 +1,12 @@
 //! How statements write tables, over the modes that jobs have. Edge.
 //!
-//! `request` says what a data frame or an INSERT wants, and `save` does it. `conform` and `nested` fit rows and table to each
+//! `request` says what a data frame or an INSERT wants, and `save` does it. `conform` fits rows and table to each
 //! other, `settings` has what the session adds, `repartition` the number of files, and `history` what the commit says of itself.
 //! `hidden` makes a table without a name.
 
 mod conform;
 mod hidden;
 pub(crate) mod history;
-pub(crate) mod nested;
 mod repartition;
 mod request;
 mod save;
@@ -29,6 +28,7 @@ use lake_engine_delta::{
 };
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
+use lake_engine_tables::unique_keys::{self, has_keys};
 use lake_engine_tables::write::target::{self, Destination, Target};
 use lake_engine_tables::write::{self, Placed, Rows, Staged, Uncommitted, Writer};
 use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, Unnamed, WriteMode, unnamed_columns};
@@ -46,7 +46,7 @@ use super::own_reads::reads_target;
 use super::placement::Placement;
 use super::query::Query;
 use super::session::Session;
-use super::transaction::Sight;
+use super::transaction::{Sight, change_files};
 use super::warehouse::Warehouse;
 
 /// Others that write a table while a statement does.
@@ -204,6 +204,9 @@ impl Writing<'_> {
         let writer = self.writer(self.session.with_file_options(destination.spec, self.options)?, moment, &runner);
         let placed = Placed { table, files, decisions, checks: destination.checks, operation };
         let mut rows = Box::pin(placed.write(&writer)).await?;
+        if has_keys(table) {
+            rows.change.reads = Reads::Everything;
+        }
         if let Some(plan) = source_rows {
             let batches = Box::pin(writer.rows(&DataFrame::new(self.context.state(), plan))).await?;
             let counts = batches.iter().filter_map(|batch| batch.columns().first()?.as_primitive_opt::<Int64Type>());
@@ -226,6 +229,11 @@ impl Writing<'_> {
 
     /// Commits what was written, or keeps it for the end of the transaction.
     pub(super) async fn finish(&self, base: Snapshot, rows: &Uncommitted) -> Result<()> {
+        if has_keys(&base) && rows.adds().next().is_some() {
+            let mut files = self.sight.files(&base).await?.to_vec();
+            change_files(&mut files, rows)?;
+            Box::pin(unique_keys::check(&self.session.context, &base, files)).await?;
+        }
         if let Some(own) = self.sight.temporary_at(&base) {
             return self.session.change_temporary(self.name, own, base, rows);
         }
@@ -296,7 +304,9 @@ impl Writing<'_> {
         plan: &LogicalPlan,
         columns: &Schema,
     ) -> Result<(Target, Uncommitted)> {
-        let is_read = found.as_ref().map_or(Ok(false), |table| reads_target(plan, table))?;
+        // The check of keys reads all rows.
+        let is_read = found.as_ref().is_some_and(has_keys)
+            || found.as_ref().map_or(Ok(false), |table| reads_target(plan, table))?;
         self.session.warehouse.stores.probe(location).await?;
         if found.is_none() {
             for (key, value) in self.session.default_properties()? {
@@ -398,6 +408,7 @@ fn takes_same_files(one: &Snapshot, other: &Snapshot) -> bool {
         && one.columns().physical == other.columns().physical
         && one.partition_columns() == other.partition_columns()
         && one.constraints() == other.constraints()
+        && !has_keys(one)
 }
 
 /// `last` is the version that the table has of [`TRANSACTION`].

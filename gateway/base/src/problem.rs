@@ -92,13 +92,21 @@ impl From<std::fmt::Error> for Problem {
 impl From<Problem> for PgWireError {
     fn from(problem: Problem) -> Self {
         let severity = if problem.is_fatal { SEVERITY_FATAL } else { SEVERITY_ERROR };
+        let reworded = (problem.state == "23502").then(|| null_violation(&problem.message)).flatten();
         let mut info = ErrorInfo::new(severity.to_owned(), problem.state.to_owned(), problem.message);
+        info.detail = reworded.map(|message| std::mem::replace(&mut info.message, message));
         info.severity_nonlocalized = Some(severity.to_owned());
         info.hint = problem.hint;
         info.position = problem.place.map(|place| place.to_string());
         info.routine = problem.code.map(|code| if code == OUTDATED { OUTDATED_ROUTINE.to_owned() } else { code });
         Self::UserError(Box::new(info))
     }
+}
+
+/// PostgreSQL's words for the engine's message about NOT NULL. Programs look for them.
+fn null_violation(message: &str) -> Option<String> {
+    let (column, _) = message.split_once("constraint '")?.1.split_once(" NOT NULL'")?;
+    Some(format!("null value in column \"{column}\" violates not-null constraint"))
 }
 
 /// The SQLSTATE of a failure in the engine. Drivers use it to choose an exception; nothing here decides by it.
@@ -130,6 +138,7 @@ fn state(fault: &Fault) -> &'static str {
         (ErrorClass::Unavailable, _) => "08006",
         (ErrorClass::Cancelled, _) => "57014",
         (ErrorClass::DataQuality, _) if fault.message.contains("has at most that length") => "22001",
+        (ErrorClass::DataQuality, _) if fault.message.contains("violates unique constraint") => "23505",
         (ErrorClass::DataQuality, _) if fault.message.contains("NOT NULL") => "23502",
         (ErrorClass::DataQuality, _) => "23514",
         (ErrorClass::Denied, _) => "42501",

@@ -150,3 +150,36 @@ CREATE VIEW united AS SELECT tz FROM t WHERE id = 1 UNION ALL SELECT '2025-01-01
 SET timezone = 'Asia/Tokyo'
 SELECT * FROM united ORDER BY tz
 SELECT column_name::text, datetime_precision::int FROM information_schema.columns WHERE table_name = 'rounding' ORDER BY 1
+SELECT id, a.id, count(*) FROM s a LEFT JOIN (VALUES (1::bigint)) b(id) USING (id) GROUP BY ROLLUP (a.id) ORDER BY 1, 3
+
+-- Keys and checks.
+CREATE TABLE keyed (id int PRIMARY KEY CHECK (id > 0) CHECK (id <> 13), a text, b numeric(4, 1) NOT NULL, CONSTRAINT pair UNIQUE (a, b), CHECK (b BETWEEN -0.5 AND 99 AND a NOT IN ('it''s', 'a\b')))
+INSERT INTO keyed VALUES (1, 'x', 1), (2, NULL, 1), (3, NULL, 1)
+INSERT INTO keyed VALUES (1, 'y', 2)
+INSERT INTO keyed VALUES (4, 'y', 2), (5, 'y', 2.04)
+INSERT INTO keyed VALUES (NULL, 'z', 1)
+INSERT INTO keyed VALUES (13, 'z', 1)
+INSERT INTO keyed VALUES (6, 'it''s', 1)
+INSERT INTO keyed VALUES (6, 'a\b', 1)
+INSERT INTO keyed VALUES (6, 'z', -0.6)
+UPDATE keyed SET a = 'x' WHERE id = 2
+UPDATE keyed SET id = id + 10 WHERE id = 2
+INSERT INTO keyed VALUES (1, 'w', 3), (7, 'v', 3) ON CONFLICT (id) DO UPDATE SET a = excluded.a
+INSERT INTO keyed VALUES (8, 'v', 3) ON CONFLICT (id) DO NOTHING
+INSERT INTO keyed VALUES (20, 'p', 1); INSERT INTO keyed VALUES (20, 'q', 1)
+DELETE FROM keyed WHERE id = 3; INSERT INTO keyed VALUES (3, 'again', 1)
+CREATE TEMPORARY TABLE keyed_too (id int, UNIQUE (id))
+INSERT INTO keyed_too VALUES (1), (NULL), (NULL)
+INSERT INTO keyed_too VALUES (1)
+ALTER TABLE keyed DROP CONSTRAINT pair
+INSERT INTO keyed VALUES (8, 'v', 3)
+SELECT * FROM keyed ORDER BY id
+CREATE TABLE pairs (a int, b int, c int UNIQUE, PRIMARY KEY (a, b))
+INSERT INTO pairs VALUES (1, 1, 1), (1, 2, 2)
+ALTER TABLE pairs RENAME COLUMN c TO d
+ALTER TABLE pairs DROP COLUMN b
+INSERT INTO pairs VALUES (1, 3)
+INSERT INTO pairs VALUES (2, 3)
+CREATE TABLE pairs_too (LIKE pairs INCLUDING ALL)
+INSERT INTO pairs_too SELECT a, 0 FROM pairs
+SELECT * FROM pairs ORDER BY d

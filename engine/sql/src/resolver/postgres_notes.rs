@@ -20,6 +20,8 @@ pub(super) struct PostgresNotes {
     pub(super) function_columns: HashMap<String, bool>,
     /// Such columns afterwards. The name of their relation means them, and no record.
     pub(super) scalar_relations: HashSet<String>,
+    /// For the key of a join with USING, the column that has it in the wider type of the other side.
+    pub(super) widened_keys: HashMap<String, Column>,
     /// Whether the query may name a whole row.
     pub(super) has_whole_rows: bool,
     /// The names and calls that give a record, and the columns that are one of them.

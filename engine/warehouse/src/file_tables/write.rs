@@ -10,13 +10,13 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::export::{FolderTarget, Found, has_delta_table, save};
 use lake_engine_session::operators;
 use lake_engine_session::planning::physical_plan;
+use lake_engine_tables::nested_casts::{FieldOrder, cast_nested};
 
 use super::FileStorage;
 use crate::inserts::Partition;
 use crate::session::Session;
 use crate::statement::refused;
 use crate::view::Planned;
-use crate::writes::nested::{FieldOrder, cast_nested};
 use crate::writes::{Matching, SaveMode, TableWrite, spelled};
 
 const OVERWRITE_MODE: &str = "partitionOverwriteMode";

@@ -10,8 +10,7 @@ use crate::inserts::Insert;
 use crate::statement::{Asked, PUBLIC, refused};
 use crate::trees::Ctes;
 
-const KEY_USAGE: &str =
-    "tables have no unique constraints, so ON CONFLICT takes the columns of the key: write ON CONFLICT (id)";
+const KEY_USAGE: &str = "ON CONFLICT takes the columns of the key: write ON CONFLICT (id)";
 
 impl Cursor<'_> {
     /// What follows ON CONFLICT. `rows` is `None` for DEFAULT VALUES.

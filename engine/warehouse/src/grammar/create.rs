@@ -10,6 +10,7 @@ use lake_engine_tables::catalog::{Edit, Otherwise};
 use lake_job::{Language, TableName, Unnamed};
 use lake_syntax::{self as ast, Literal, Plan, Select, Tree};
 
+use super::constraints::UniqueKey;
 use super::cursor::{ColumnType, Cursor};
 use crate::query::Query;
 use crate::statement::{Asked, refused, unless};
@@ -18,7 +19,7 @@ use crate::trees::{expression, named, template};
 const USAGE: &str = "CREATE TABLE takes columns, USING delta, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
                      OPTIONS and AS SELECT";
 pub(super) const NO_KEYS: &str =
-    "a Delta table has no keys: leave this one out, and write its rows with INSERT … ON CONFLICT (columns)";
+    "keys, and constraints behind a column, stand only in CREATE TABLE: create a table with them, and insert the rows";
 const CLAUSES: [&str; 10] = [
     "USING",
     "STORED AS",
@@ -57,6 +58,7 @@ const NEUTRAL_OPTIONS: [&str; 7] =
 pub(crate) struct TableClauses {
     /// Empty for `AS SELECT`, and for a table that gives its own.
     pub(crate) columns: Vec<ColumnClauses>,
+    pub(crate) keys: Vec<UniqueKey>,
     pub(crate) partition_by: Vec<String>,
     pub(crate) cluster_by: Vec<String>,
     /// As it was written.
@@ -123,7 +125,7 @@ impl Cursor<'_> {
             None
         };
         if self.is_next("(") && !self.is_next("( SELECT") {
-            self.list(|cursor| cursor.table_element(&mut clauses))?;
+            self.list(|cursor| cursor.table_element(&name.table, &mut clauses))?;
         }
         self.table_clauses(&mut clauses)?;
         let select = if like.is_none() && (self.take("AS") || !self.is_at_end()) {
@@ -133,6 +135,7 @@ impl Cursor<'_> {
         };
         self.expect_end()?;
         clauses.check()?;
+        clauses.resolve_keys()?;
         if let (Some(Query::Tree(query)), Language::Spark) = (&select, self.reading.language) {
             clauses.unnamed = lake_job::unnamed_columns_of(query, self.text);
         }
@@ -170,20 +173,23 @@ impl Cursor<'_> {
     }
 
     /// A column or a constraint.
-    fn table_element(&mut self, clauses: &mut TableClauses) -> Result<()> {
-        if self.take("CONSTRAINT") {
+    fn table_element(&mut self, table: &str, clauses: &mut TableClauses) -> Result<()> {
+        if self.is_at_constraint() {
+            self.postgres_constraint(table, None, clauses)?;
+        } else if self.take("CONSTRAINT") {
             let (name, condition) = self.constraint()?;
             clauses.properties.insert(format!("{CONSTRAINT}{name}"), condition);
         } else if ["PRIMARY KEY", "FOREIGN KEY", "UNIQUE (", "CHECK (", "LIKE"].iter().any(|words| self.is_next(words))
         {
-            return Err(self.unsupported(if self.is_postgres() && !self.is_next("CHECK") && !self.is_next("LIKE") {
-                NO_KEYS
-            } else {
-                "a Delta table takes columns and CONSTRAINT name CHECK (…), and has no keys"
-            }));
+            return Err(self.unsupported("a Delta table takes columns and CONSTRAINT name CHECK (…), and has no keys"));
         } else {
             let name = self.identifier()?;
-            clauses.columns.push(self.column(name)?);
+            let mut column = self.typed_column(name)?;
+            while self.is_at_constraint() {
+                self.postgres_constraint(table, Some(&column.name), clauses)?;
+                self.column_clauses(&mut column)?;
+            }
+            clauses.columns.push(column);
         }
         Ok(())
     }
@@ -194,16 +200,36 @@ impl Cursor<'_> {
         if !self.take("CHECK") {
             return Err(self.unsupported("a constraint of a Delta table is CHECK (…)"));
         }
-        Ok((name, self.enclosed_expression()?))
+        Ok((name, if self.is_postgres() { self.portable_check()? } else { self.enclosed_expression()? }))
     }
 
     /// What follows the name of a column, up to its position.
     pub(super) fn column(&mut self, name: String) -> Result<ColumnClauses> {
-        let (data_type, mut is_required, mut metadata) = (self.data_type()?, false, Vec::new());
-        let mut annotations = None;
-        while !self.is_at_end() && ![",", ")", "FIRST", "AFTER", "USING"].iter().any(|end| self.is_next(end)) {
+        let column = self.typed_column(name)?;
+        if self.is_at_constraint() { Err(self.unsupported(NO_KEYS)) } else { Ok(column) }
+    }
+
+    /// The same, up to a constraint of PostgreSQL.
+    fn typed_column(&mut self, name: String) -> Result<ColumnClauses> {
+        let mut column = ColumnClauses {
+            parent: Vec::new(),
+            name,
+            data_type: self.data_type()?,
+            annotations: None,
+            is_required: false,
+            metadata: Vec::new(),
+            position: None,
+            conversion: None,
+        };
+        self.column_clauses(&mut column).map(|()| column)
+    }
+
+    fn column_clauses(&mut self, column: &mut ColumnClauses) -> Result<()> {
+        let ColumnClauses { name, annotations, is_required, metadata, .. } = column;
+        let ends = [",", ")", "FIRST", "AFTER", "USING"];
+        while !self.is_at_end() && !self.is_at_constraint() && !ends.iter().any(|end| self.is_next(end)) {
             if self.take("NOT NULL") {
-                is_required = true;
+                *is_required = true;
             } else if self.take("COMMENT") {
                 metadata.push((COMMENT, self.string()?));
             } else if self.take("METADATA") {
@@ -211,9 +237,7 @@ impl Cursor<'_> {
                 if !serde_json::from_str::<serde_json::Value>(&json).is_ok_and(|value| value.is_object()) {
                     return Err(refused(&format!("METADATA of column {name} takes a JSON object")));
                 }
-                annotations = Some(json);
-            } else if self.is_postgres() && (self.is_next("PRIMARY KEY") || self.is_next("UNIQUE")) {
-                return Err(self.unsupported(NO_KEYS));
+                *annotations = Some(json);
             } else if self.take_null_default()? {
                 metadata.retain(|(key, _)| *key != DEFAULT);
             } else if self.take("DEFAULT") {
@@ -230,16 +254,7 @@ impl Cursor<'_> {
                 return Err(self.unsupported(&usage));
             }
         }
-        Ok(ColumnClauses {
-            parent: Vec::new(),
-            name,
-            data_type,
-            annotations,
-            is_required,
-            metadata,
-            position: None,
-            conversion: None,
-        })
+        Ok(())
     }
 
     /// The clauses before the query, in any order.

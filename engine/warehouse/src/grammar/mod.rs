@@ -4,7 +4,7 @@
 //! The general parser lacks many of Spark's clauses, and reads many others that nothing here would follow. So each clause is read by
 //! name, and what has no branch is refused. `cursor` reads tokens, `create` and `alter` have the statements about tables, `views`
 //! those about views, `dml` those about rows, and `explain` EXPLAIN. `commands` passes PostgreSQL's other statements to sqlparser.
-//! `relations`, `columns` and `conflicts` have forms that only PostgreSQL's SQL has.
+//! `relations`, `columns`, `constraints` and `conflicts` have forms that only PostgreSQL's SQL has.
 //!
 //! Never here: what the statements do.
 
@@ -12,6 +12,7 @@ mod alter;
 mod columns;
 mod commands;
 mod conflicts;
+mod constraints;
 mod create;
 mod cursor;
 mod dml;

@@ -13,9 +13,9 @@ use super::views::ViewClauses;
 use crate::query::Query;
 use crate::statement::{Asked, refused, unless};
 
-/// What `INCLUDING` takes. Delta tables have nothing of the last five.
+/// What `INCLUDING` takes. Delta tables have nothing of the last four.
 const LIKE_OPTIONS: [&str; 9] =
-    ["COMMENTS", "CONSTRAINTS", "DEFAULTS", "GENERATED", "COMPRESSION", "IDENTITY", "INDEXES", "STATISTICS", "STORAGE"];
+    ["COMMENTS", "CONSTRAINTS", "DEFAULTS", "GENERATED", "INDEXES", "COMPRESSION", "IDENTITY", "STATISTICS", "STORAGE"];
 
 /// A statement that names tables or views, and has no query.
 #[derive(Debug, Clone)]

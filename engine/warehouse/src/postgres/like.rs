@@ -4,6 +4,7 @@ use lake_engine_base::Result;
 use lake_engine_delta::char_type::CHAR_TYPE;
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{COMMENT, DEFAULT, GENERATED, TableDefinition};
+use lake_engine_tables::unique_keys::UNIQUE;
 
 use crate::altering::not_null_key;
 use crate::grammar::TableClauses;
@@ -31,9 +32,10 @@ impl Session {
                 definition.set_column_metadata(path, key, field.metadata().get(*key).map(String::as_str))?;
             }
         }
-        if included.contains("CONSTRAINTS") {
-            let constraints = model.properties().iter().filter(|(key, _)| key.starts_with(CONSTRAINT));
-            definition.properties.extend(constraints.map(|(key, condition)| (key.clone(), condition.clone())));
+        for (option, prefix) in [("CONSTRAINTS", CONSTRAINT), ("INDEXES", UNIQUE)] {
+            let copied =
+                model.properties().iter().filter(|(key, _)| included.contains(option) && key.starts_with(prefix));
+            definition.properties.extend(copied.map(|(key, value)| (key.clone(), value.clone())));
         }
         Ok(())
     }

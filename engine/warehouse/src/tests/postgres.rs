@@ -164,3 +164,16 @@ async fn an_array_with_other_dimensions_than_its_column_is_refused() {
         assert!(client.error(text).await.to_string().contains("-dimensional"), "{text}");
     }
 }
+
+#[tokio::test]
+async fn of_two_transactions_that_insert_one_key_only_one_commits() {
+    let client = client(Language::Postgres).await;
+    client.run("CREATE TABLE t (id int PRIMARY KEY)").await;
+    let other = client.warehouse.session(Language::Spark).unwrap();
+    client.session.begin();
+    client.run("INSERT INTO t VALUES (1)").await;
+    run(&other, "INSERT INTO t VALUES (1)").await.unwrap();
+    assert_eq!(client.session.commit().await.unwrap_err().class(), ErrorClass::Conflict);
+    assert_eq!(run(&other, "INSERT INTO t VALUES (1)").await.unwrap_err().class(), ErrorClass::DataQuality);
+    assert_eq!(client.run("SELECT id FROM t").await, ["1"]);
+}

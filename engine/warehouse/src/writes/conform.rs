@@ -12,11 +12,11 @@ use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot};
 use lake_engine_session::planning;
 use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
+use lake_engine_tables::nested_casts::{FieldOrder, cast_nested, with_stored_names};
 use lake_engine_tables::schema_merge::{MergedSchema, Mismatch, Widening, find, new_column};
 use lake_job::Language;
 
 use super::Writing;
-use super::nested::{FieldOrder, cast_nested, with_stored_names};
 use super::request::{Creation, Matching, SaveMode, TableWrite};
 use crate::altering::{set_clustering, set_properties};
 use crate::changing::placed;

@@ -213,6 +213,11 @@ impl Resolver<'_> {
         });
         let mut attributes = Vec::with_capacity(rows.attributes.len());
         for ((left, right), merged) in keys.iter().zip(merged) {
+            let own = if kind == JoinKind::Right { right } else { left };
+            if self.is_postgres() && kind != JoinKind::Full && ![&left.column, &right.column].contains(&&merged.column)
+            {
+                self.postgres.widened_keys.insert(own.column.name.clone(), merged.column.clone());
+            }
             for side in [left, right] {
                 if matches!(kind, JoinKind::Left | JoinKind::Right | JoinKind::Full) && side.column != merged.column {
                     self.provenance.optional_keys.insert(side.column.name.clone());

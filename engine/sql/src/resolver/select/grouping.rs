@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use datafusion::common::Column;
 use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
 use lake_syntax::{self as ast, ExprId, GroupingElement, NodeId};
@@ -100,7 +101,12 @@ impl Resolver<'_> {
                 }
                 _ => vec![self.expression(id, &scope)?],
             };
-            for key in keys {
+            // To PostgreSQL the widened key of USING is an expression over the key of its side.
+            let widened =
+                keys.iter().filter_map(|key| self.postgres.widened_keys.get(&block.definition(key).try_as_col()?.name));
+            let is_input = |column: &&Column| input.iter().any(|attribute| attribute.column == **column);
+            let widened: Vec<Expr> = widened.filter(is_input).cloned().map(Expr::Column).collect();
+            for key in keys.into_iter().chain(widened) {
                 if block.reaches(&key, |node| matches!(node, Expr::AggregateFunction(_)) || is_window(node)) {
                     return Err(self.error(
                         id,

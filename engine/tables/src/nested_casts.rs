@@ -10,11 +10,12 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
 use lake_engine_base::batches::plain;
 use lake_engine_session::planning;
-use lake_engine_tables::schema_merge::find;
+
+use crate::schema_merge::find;
 
 /// How the fields of a struct find those of its column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum FieldOrder {
+pub enum FieldOrder {
     /// By name. A struct that shares no name with its column, such as `struct(1, 2)`, goes by position.
     Name,
     /// By position, unless the struct has another number of fields.
@@ -22,7 +23,7 @@ pub(crate) enum FieldOrder {
 }
 
 /// The plan whose first columns are cast to `stored`, as far as both are nested. Fields are neither added nor dropped.
-pub(crate) fn cast_nested(
+pub fn cast_nested(
     context: &SessionContext,
     plan: LogicalPlan,
     stored: &Fields,
@@ -46,7 +47,7 @@ pub(crate) fn cast_nested(
 }
 
 /// The columns with the fields that [`cast_nested`] will give them, so that schema evolution adds no field twice.
-pub(super) fn with_stored_names(given: &[FieldRef], stored: &Fields, order: FieldOrder) -> Vec<FieldRef> {
+pub fn with_stored_names(given: &[FieldRef], stored: &Fields, order: FieldOrder) -> Vec<FieldRef> {
     let renamed = |field: &FieldRef| match find(stored, field.name()).filter(|_| field.data_type().is_nested()) {
         Some(stored) => Arc::new(field.as_ref().clone().with_data_type(retyped(
             &plain(field.data_type()),
@@ -59,7 +60,7 @@ pub(super) fn with_stored_names(given: &[FieldRef], stored: &Fields, order: Fiel
 }
 
 /// The first field inside the columns `stored` that their values lack, by its path.
-pub(crate) fn missing_field(stored: &Fields, given: &Fields) -> Option<String> {
+pub fn missing_field(stored: &Fields, given: &Fields) -> Option<String> {
     stored.iter().find_map(|field| {
         let Some(value) = find(given, field.name()) else { return Some(field.name().clone()) };
         let (DataType::Struct(stored), DataType::Struct(given)) = (field.data_type(), value.data_type()) else {
