@@ -1,7 +1,7 @@
 //! Conditions that mean the same in PostgreSQL's SQL and in Spark's, in which Delta tables keep them. Pure.
 
 use crate::literals::quote_name;
-use crate::tree::{BinaryOp, Expr, ExprId, Literal, Tree, UnaryOp};
+use crate::tree::{BinaryOp, DataType, Expr, ExprId, Literal, Tree, UnaryOp};
 
 /// Longer chains of operators would take room on the stack.
 const MAX_DEPTH: usize = 100;
@@ -41,7 +41,9 @@ fn literal(value: &Literal) -> Option<String> {
         Literal::Boolean(value) => value.to_string(),
         Literal::Int(value) => value.to_string(),
         Literal::BigInt(value) => value.to_string(),
-        Literal::Decimal { unscaled, scale, .. } => format!("{unscaled}E{}BD", -i32::from(*scale)),
+        Literal::Typed { data_type: DataType::Named(named), value } if named.name == "numeric" => {
+            value.parse::<f64>().is_ok_and(f64::is_finite).then(|| format!("{value}BD"))?
+        }
         Literal::String(text) => format!("'{}'", text.replace('\\', "\\\\").replace('\'', "\\'")),
         _ => return None,
     })

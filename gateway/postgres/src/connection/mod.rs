@@ -240,7 +240,7 @@ fn located(text: &str, mut problem: Problem) -> Problem {
         });
     }
     let is_syntax = problem.state == "42601" && message.starts_with("expected ");
-    problem.message = if is_syntax { format!("syntax error: {message}") } else { message.to_owned() };
+    problem.message = if is_syntax { place::syntax_error(message) } else { message.to_owned() };
     problem.at(place)
 }
 

@@ -23,6 +23,15 @@ pub(crate) fn sentence(message: &str) -> String {
     format!("syntax error: {}", first.chain(letters).collect::<String>())
 }
 
+/// The parser's `expected …, found …` in PostgreSQL's words, which programs look for.
+pub(crate) fn syntax_error(message: &str) -> String {
+    match message.split_once(", found ") {
+        Some((expected, "the end of the text")) => format!("syntax error at end of input: {expected}"),
+        Some((expected, found)) => format!("syntax error at or near \"{found}\": {expected}"),
+        None => format!("syntax error: {message}"),
+    }
+}
+
 /// The place that a message of the engine begins with, as in `2:17: there is no column 'a'`, and the rest of it.
 pub(crate) fn leading(message: &str) -> (Option<Location>, &str) {
     let place = |message: &str| {
