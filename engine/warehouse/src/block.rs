@@ -9,6 +9,7 @@ use lake_engine_delta::Snapshot;
 use lake_engine_tables::catalog::{Edit, Otherwise};
 use parking_lot::MutexGuard;
 
+use super::column_types::with_types_and_modifiers;
 use super::isolation::{Isolation, IsolationLevel};
 use super::session::Session;
 use super::statement::Asked;
@@ -234,7 +235,8 @@ impl Session {
                 continue;
             }
             if let Some(table) = sight.open(tables, name).await? {
-                let columns = materialized::described(&sight.objects, name, table.schema());
+                let columns = Arc::new(with_types_and_modifiers(table.schema(), &table.columns().logical));
+                let columns = materialized::described(&sight.objects, name, &columns);
                 let comment = sight.objects.comments.get(name).cloned();
                 let location = table.location().to_string();
                 seen.push(Entry { name: name.clone(), kind: EntryKind::Table, columns, comment, location });
@@ -250,7 +252,8 @@ impl Session {
         }
         for (name, table) in own {
             seen.retain(|entry| entry.name != name);
-            let columns = table.provider().schema();
+            let rows = table.provider();
+            let columns = Arc::new(with_types_and_modifiers(&rows.schema(), rows.logical_schema()));
             seen.push(Entry { name, kind: EntryKind::Table, columns, comment: None, location: String::new() });
         }
         seen.sort_by(|one, other| one.name.cmp(&other.name));

@@ -183,3 +183,10 @@ INSERT INTO pairs VALUES (2, 3)
 CREATE TABLE pairs_too (LIKE pairs INCLUDING ALL)
 INSERT INTO pairs_too SELECT a, 0 FROM pairs
 SELECT * FROM pairs ORDER BY d
+
+-- The catalogue has the types of a temporary table, and of one that is not committed.
+CREATE TEMPORARY TABLE typed_first AS SELECT '{}'::json AS j
+BEGIN
+CREATE TABLE typed_second (k uuid, j jsonb)
+SELECT data_type::text FROM information_schema.columns WHERE table_name LIKE 'typed%' ORDER BY 1
+ROLLBACK
