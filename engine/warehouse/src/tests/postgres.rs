@@ -134,7 +134,7 @@ async fn a_computed_numeric_column_refuses_what_it_would_round() {
     for text in [
         "INSERT INTO gross SELECT net * 1.19 FROM prices",
         "INSERT INTO copied VALUES (1), (1.2345)",
-        "UPDATE gross SET gross = gross / 13",
+        "UPDATE gross SET gross = gross / 17",
     ] {
         assert!(client.error(text).await.to_string().contains("would round"), "{text}");
     }
