@@ -49,9 +49,9 @@ fn an_upsert_updates_the_rows_with_its_keys_and_inserts_the_others() -> Result<(
         assert_eq!(client.query_one("select n from s.t where id = 1", &[]).await?.get::<_, i32>(0), 17);
         anyhow::Ok(())
     })?;
-    let (_, messages) = gateway
-        .psql(&["insert into s.t values (1) on conflict do nothing", "create table s.u (id int primary key)"])?;
-    assert!(messages.contains("ON CONFLICT (id)") && messages.contains("ON CONFLICT (columns)"), "{messages}");
+    let (_, messages) =
+        gateway.psql(&["insert into s.t values (1) on conflict do nothing", "alter table s.t add primary key (id)"])?;
+    assert!(messages.contains("ON CONFLICT (id)") && messages.contains("only in CREATE TABLE"), "{messages}");
     Ok(())
 }
 
