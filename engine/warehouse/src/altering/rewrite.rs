@@ -18,7 +18,6 @@ use super::{apply, not_null_key};
 use crate::assignment::typed;
 use crate::column_types::table_fields;
 use crate::grammar::{Alteration, ColumnClauses, ColumnType};
-use crate::postgres::modifiers::written_modifier;
 use crate::query::Query;
 use crate::session::Session;
 use crate::statement::{PUBLIC, refused};
@@ -128,7 +127,7 @@ fn keeps_values(table: &Snapshot, column: &ColumnClauses, typed: &Schema) -> boo
         (None, length) => length.is_none(),
     };
     fits && column.conversion.is_none()
-        && written_modifier(column).is_none_or(|new| column_modifier(old) == Some(new))
+        && column.modifier().is_none_or(|new| column_modifier(old) == Some(new))
         && sql_type(old.data_type()) == sql_type(new.data_type())
         && declared.metadata().get(PG_TYPE).is_none_or(|kind| old.metadata().get(PG_TYPE) == Some(kind))
 }

@@ -1,11 +1,14 @@
 //! The actions on columns of PostgreSQL's ALTER TABLE, of which one statement may have several. Pure.
 
 use lake_engine_base::Result;
-use lake_syntax::{Expression, Parser, Tree};
+use lake_pg_values::Modifier;
+use lake_syntax::{DataType, Expression, Parser, Tree};
 
 use super::alter::Alteration;
-use super::cursor::Cursor;
+use super::create::ColumnClauses;
+use super::cursor::{ColumnType, Cursor};
 
+const STORED_PRECISION: u8 = 6;
 const VERBS: [&str; 3] = ["ADD", "ALTER", "DROP"];
 /// What follows a verb in other actions, and in Spark's lists of columns.
 const OTHERS: [&str; 10] = [
@@ -80,5 +83,16 @@ impl Cursor<'_> {
         let (if_exists, columns) = (self.take("IF EXISTS"), vec![self.column_path()?]);
         self.take_any(&["CASCADE", "RESTRICT"]);
         Ok(Alteration::DropColumns { columns, if_exists })
+    }
+}
+
+impl ColumnClauses {
+    /// The precision of a `timestamp(p)`, if that is less than what tables store.
+    pub(crate) fn modifier(&self) -> Option<Modifier> {
+        let ColumnType::Tree(written, _) = &self.data_type else { return None };
+        let element = if let DataType::Array(element) = written { element.as_ref() } else { written };
+        let DataType::Named(named) = element else { return None };
+        let digits = u8::try_from(*named.modifiers.first()?).ok()?;
+        (named.name.starts_with("timestamp") && digits < STORED_PRECISION).then_some(Modifier::Precision(digits))
     }
 }

@@ -8,7 +8,6 @@ use lake_engine_tables::schema_merge::find;
 use lake_job::Language;
 use lake_pg_values::Type;
 
-use super::modifiers::written_modifier;
 use crate::grammar::ColumnClauses;
 use crate::session::Session;
 use crate::statement::refused;
@@ -32,7 +31,7 @@ impl Session {
     /// Notes the modifiers of columns whose types are written.
     pub(crate) fn declare_modifiers(&self, columns: &[ColumnClauses], definition: &mut TableDefinition) -> Result<()> {
         for column in columns.iter().filter(|column| column.parent.is_empty()) {
-            let modifier = written_modifier(column).filter(|_| self.language == Language::Postgres);
+            let modifier = column.modifier().filter(|_| self.language == Language::Postgres);
             let encoded = modifier.map(|modifier| Conversion::from(Some(modifier)).encode());
             definition.set_column_metadata(&column.path(), PG_MODIFIER, encoded.as_deref())?;
         }

@@ -13,13 +13,8 @@ use lake_engine_delta::column_origin::{ColumnSource, column_source};
 use lake_engine_pg_functions::{Conversion, PG_MODIFIER, UNCONSTRAINED_NUMERIC, cast_modifier, column_modifier};
 use lake_job::Language;
 use lake_pg_values::Modifier;
-use lake_syntax as ast;
 
-use crate::grammar::{ColumnClauses, ColumnType};
 use crate::view::Behind;
-
-/// Tables store no more digits of a second.
-const MAX_PRECISION: u8 = 6;
 
 /// The `columns` of a new table with their modifiers. `plan` gives its first rows.
 pub(crate) fn with_modifiers(columns: SchemaRef, plan: &LogicalPlan, language: Language) -> SchemaRef {
@@ -34,18 +29,6 @@ pub(crate) fn with_modifiers(columns: SchemaRef, plan: &LogicalPlan, language: L
         }
     }
     Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
-}
-
-/// That of a column whose type is written.
-pub(crate) fn written_modifier(column: &ColumnClauses) -> Option<Modifier> {
-    let ColumnType::Tree(written, _) = &column.data_type else { return None };
-    let named = match written {
-        ast::DataType::Array(element) => element.as_ref(),
-        other => other,
-    };
-    let ast::DataType::Named(named) = named else { return None };
-    let digits = u8::try_from(*named.modifiers.first()?).ok()?;
-    (named.name.starts_with("timestamp") && digits < MAX_PRECISION).then_some(Modifier::Precision(digits))
 }
 
 fn query_modifier(field: &Field, plan: &LogicalPlan, index: usize) -> Option<Modifier> {
