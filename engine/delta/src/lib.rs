@@ -8,7 +8,7 @@
 //! `state` (what is remembered from run to run), `metadata` (of a table that gets other columns), `pending` (what a commit
 //! brings with it for another table), `position` (what an entry takes over from those before it), `read_versions` (what its
 //! rows were made from), `after` (what a commit has made of a table), `changed` (when its rows last changed), `news` and
-//! `feed` (what commits have done to them since a version, file by file and row by row), `newest` (whether there was none),
+//! `feed` (what commits have done to them since a version, file by file and row by row), `appended` (the same commit by commit), `newest` (whether there was none),
 //! `widening` (types that a column may get), `versions` (older ones) and `back` (returning to one), [`checkpoint`], `keyed`
 //! (what becomes of the rows of a key), `log` (entries of the log), `damage` (what is wrong with them), `dv` (deletion
 //! vectors) and `hide` (rows that get into one).
@@ -27,6 +27,7 @@
 pub mod adopt;
 mod after;
 mod ancestry;
+mod appended;
 mod back;
 pub mod change;
 mod changed;
@@ -83,6 +84,7 @@ pub mod write;
 
 pub use after::{Size, Stays, history, size_after};
 pub use ancestry::restored_version;
+pub use appended::{Appended, appended};
 pub use back::{Back, changed_states, difference, written_since};
 pub use change::{Change, Reads, Removes};
 pub use changed::{changed_at_ms, has_changed_since, last_change};

@@ -1,11 +1,12 @@
 //! Files as `spark.read` reads them. A job finds out how its files are written; here nothing is guessed, and each option, default
 //! and malformed record has the outcome that it has in Spark. Edge.
 //!
-//! `listing`, `pending` and `partitions` find the files, `open` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
+//! `listing`, `pending`, `file_log` and `partitions` find the files, `open` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
 //! `json` and `text`. `scalars` parses values, `types` widens inferred types, `rows` applies the mode. Bytes, pieces, Parquet and
 //! the plan node are those of jobs.
 
 mod csv;
+pub mod file_log;
 mod json;
 mod listing;
 mod open;
@@ -19,8 +20,9 @@ mod table;
 mod text;
 mod types;
 
-pub use self::open::{Location, ReadRequest, open};
+pub use self::open::{Listing, Location, ReadRequest, open, open_listed};
 pub use self::options::{Format, Options, Strictness};
 pub use self::pending::PENDING_MARKER;
+pub use self::scan::file_url;
 pub(crate) use self::scan::{SparkScan, metadata_type, read_pieces};
 pub use self::table::FileTable;

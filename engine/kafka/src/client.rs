@@ -5,6 +5,7 @@
 mod admin;
 mod batches;
 mod legacy;
+mod producer;
 mod reader;
 
 use std::collections::BTreeMap;
@@ -21,6 +22,7 @@ use lake_proto::ErrorClass;
 use tokio::time::sleep;
 use uuid::Uuid;
 
+pub(super) use self::producer::{Message, Producer};
 pub(super) use self::reader::Reader;
 use super::ranges::Range;
 use super::record::Record;

@@ -5,7 +5,7 @@
 //!
 //! Rooms: `client` (edge: requests to brokers, and the only room that knows the client's crate), `registry` (schemas of
 //! values), `scan` (the plan node); `record`, `key`, `schema_header`, `order`, `ranges` (which records are read), `rows` (what they
-//! become) with `plain` and `values` are pure. Never here: what a table remembers, which is in `source/stream`.
+//! become) with `plain` and `values` are pure. `spark` reads and writes topics for PySpark. Never here: what a table remembers, which is in `source/stream`.
 
 mod client;
 mod key;
@@ -17,6 +17,7 @@ mod registry;
 mod rows;
 mod scan;
 mod schema_header;
+pub mod spark;
 mod values;
 
 use std::collections::BTreeMap;
@@ -38,9 +39,8 @@ use lake_job::{BinariesIn, KafkaSource, RESCUED, TopicStart};
 use tokio::sync::OnceCell;
 
 use self::client::Client;
-pub use self::client::Topic;
-pub(crate) use self::ranges::Range;
-pub use self::ranges::{Gap, Missing, behind};
+pub use self::client::{Offsets, Topic};
+pub use self::ranges::{Gap, Missing, Range, behind};
 use self::record::Record;
 use self::registry::Registry;
 use self::rows::Rows;

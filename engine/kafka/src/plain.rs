@@ -122,7 +122,15 @@ mod tests {
         let bytes = |value: Option<&'static [u8]>| value.map(Bytes::from_static);
         let headers = vec![("h".to_owned(), bytes(Some(b"1"))), ("h".to_owned(), None)];
         let headers = if offset == 0 { headers } else { Vec::new() };
-        Record { partition: 3, offset, timestamp_ms: 1_500, key: bytes(key), value: bytes(value), headers }
+        Record {
+            partition: 3,
+            offset,
+            timestamp_ms: 1_500,
+            is_append_time: false,
+            key: bytes(key),
+            value: bytes(value),
+            headers,
+        }
     }
 
     #[test]

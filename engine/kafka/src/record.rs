@@ -9,6 +9,8 @@ pub(super) struct Record {
     pub offset: i64,
     /// Since 1970 in UTC, by the clock that the topic is set to: of the producer or of the broker.
     pub timestamp_ms: i64,
+    /// Whether that is the clock of the broker.
+    pub is_append_time: bool,
     pub key: Option<Bytes>,
     /// None is a tombstone: the record says that its key is gone.
     pub value: Option<Bytes>,

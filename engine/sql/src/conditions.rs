@@ -23,6 +23,7 @@ const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
 pub const SPARK: &str = "org.apache.spark.SparkException";
 pub const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
 
+const STREAM: &str = "org.apache.spark.sql.streaming.StreamingQueryException";
 /// Only clients that have imported `delta` know the exceptions of this package.
 pub const DELTA_PACKAGE: &str = "io.delta.exceptions.";
 const APPEND: &str = "io.delta.exceptions.ConcurrentAppendException";
@@ -39,6 +40,9 @@ pub type Thrown<'a> = (&'static str, &'a str, &'static str);
 const CONDITIONS: &[(&str, &str, Thrown<'static>)] = &[
     ("sql-syntax", "", (PARSE, "PARSE_SYNTAX_ERROR", "42601")),
     ("spark-unsupported", "", (UNSUPPORTED, "UNSUPPORTED_FEATURE", "0A000")),
+    ("stream-query", "", (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000")),
+    ("stream-option", "", (ARGUMENT, "INVALID_OPTIONS", "42K06")),
+    ("stream-failed", "", (STREAM, "STREAM_FAILED", "XXKST")),
     ("python-exception", "", (PYTHON, "PYTHON_EXCEPTION", "38000")),
     ("python-version", "", (PYTHON, "PYTHON_EXCEPTION", "38000")),
     ("sql-runtime", MISMATCH, (ANALYSIS, "DELTA_REPLACE_WHERE_MISMATCH", "44000")),

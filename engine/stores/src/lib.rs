@@ -42,7 +42,7 @@ use tokio_util::task::TaskTracker;
 use url::Url;
 
 pub use self::access::Access;
-pub use self::brokers::{Brokers, Trusted};
+pub use self::brokers::{Brokers, Login, Trusted};
 pub use self::cluster::ClusterProfiles;
 pub use self::guard::{Guard, Purpose};
 pub use self::holders::{Entry, Holders};

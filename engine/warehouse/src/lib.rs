@@ -114,7 +114,7 @@ pub use self::postgres::ParsedStatement;
 use self::query::Query;
 pub use self::remembered::AnswerCounts;
 pub use self::routines::{Interpretation, LocalVariables, ResultSet};
-pub use self::session::{Session, TreeStatement};
+pub use self::session::{PinnedQuery, Session, TreeStatement};
 pub use self::shown::matches_pattern;
 use self::statement::Asked;
 pub use self::upkeep::{Upkeep, Work};

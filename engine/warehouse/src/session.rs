@@ -1,6 +1,7 @@
 //! One client's view of a warehouse: its language, settings and temporary views. Edge.
 
 mod frames;
+mod pinned;
 mod queries;
 mod settings;
 
@@ -29,6 +30,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 pub use self::frames::TreeStatement;
+pub use self::pinned::PinnedQuery;
 use super::cache::CacheEntry;
 use super::column_metadata::{annotated, with_declared_types};
 use super::commands::done;

@@ -18,6 +18,7 @@ use lake_engine_warehouse::{
 };
 use lake_job::TableName;
 use lake_job::syntax::Query;
+use lake_proto::program::STACK_BYTES;
 use tokio_util::sync::CancellationToken;
 
 use crate::compute;
@@ -157,6 +158,20 @@ where
     });
     let done = working.await.map_err(|error| EngineError::internal(format!("a statement panicked: {error}")))?;
     done.unwrap_or_else(|| Err(EngineError::internal("a statement was given up")))
+}
+
+/// Starts work that may last as long as the gateway. It has a thread of its own, because those of [`apart`] are few.
+///
+/// # Errors
+/// `internal` when the operating system gives no thread.
+pub fn start_thread<W, F>(name: &str, work: W) -> Result<()>
+where
+    W: FnOnce() -> F + Send + 'static,
+    F: Future<Output = ()>,
+{
+    let (runtime, thread) = (compute::handle(), std::thread::Builder::new().name(name.to_owned()));
+    let started = thread.stack_size(STACK_BYTES).spawn(move || runtime.block_on(Box::pin(work())));
+    started.map(drop).map_err(|error| EngineError::internal(format!("cannot start a thread: {error}")))
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use lake_engine_functions::file_values::cast_strings;
 use lake_engine_stores::{Stores, parse_url};
 use lake_proto::ErrorClass;
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
 
 use self::parts::PartFiles;
 use super::files::{Layout, NO_VALUE};
@@ -130,6 +130,24 @@ pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: Sendab
         store.put(&marker, PutPayload::new()).await?;
     }
     Ok(count)
+}
+
+/// Adds the rows to a folder as [`save`] does, for a writer whose own log says which files count. Returns these.
+///
+/// # Errors
+/// As [`save`].
+pub async fn add_files(stores: &Stores, to: &FolderTarget, rows: SendableRecordBatchStream) -> Result<Vec<ObjectMeta>> {
+    let url = parse_url(&to.url)?;
+    let (store, root) = (stores.store(&url)?, Stores::path(&url)?.to_string());
+    let mut files = PartFiles::new(stores, store.clone(), to, (url.scheme() == "file").then(|| root.clone()))?;
+    Box::pin(write_parts(&mut files, to, &root, rows)).await?;
+    files.show().await?;
+    lake_proto::point::reached("files-shown");
+    let mut added = Vec::with_capacity(files.paths.len());
+    for path in &files.paths {
+        added.push(store.head(path).await?);
+    }
+    Ok(added)
 }
 
 /// Whether a folder is a Delta table or within one. Where all that is in it goes, a table below it counts, too.

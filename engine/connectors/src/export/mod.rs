@@ -29,7 +29,9 @@ use lake_engine_stores::Stores;
 use lake_job::{Export, ExportFormat, ExportTarget, OnChange, Pipeline, Start};
 
 pub use self::files::note_writer;
-pub use self::folder::{FILE_NUMBER, FolderTarget, Found, SUCCESS_OPTION, has_delta_table, partition_folder, save};
+pub use self::folder::{
+    FILE_NUMBER, FolderTarget, Found, SUCCESS_OPTION, add_files, has_delta_table, partition_folder, save,
+};
 pub use self::postgres::save::{DatabaseTable, Replacement, save_table};
 use crate::source::stream::Positions;
 

@@ -65,6 +65,28 @@ impl Feed {
         Ok((table, feed))
     }
 
+    /// The rows of these files as inserts of the snapshot's version, with which a stream of changes begins.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `change-feed`) when the feed is off; the store's class.
+    pub async fn from_files(table: &Snapshot, files: Vec<LiveFile>) -> Result<Self> {
+        if !table.has_change_feed() {
+            return Err(not_recorded(table, table.version()));
+        }
+        let mut feed = Self::empty(crate::changed_at_ms(table).await?.unwrap_or_default());
+        for file in files {
+            feed.add_file(file, table.version(), Some(INSERT));
+        }
+        Ok(feed)
+    }
+
+    /// Adds later changes.
+    pub fn extend(&mut self, later: Self) {
+        self.alike.extend(later.alike);
+        self.listed.extend(later.listed);
+        self.until_ms = later.until_ms;
+    }
+
     /// The files that are read for it.
     pub fn files(&self) -> impl Iterator<Item = &LiveFile> {
         self.alike.iter().chain(&self.listed)

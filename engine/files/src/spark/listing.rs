@@ -11,6 +11,7 @@ use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use regex::Regex;
 use url::Url;
 
+use super::file_log::committed_names;
 use super::pending::PendingWrites;
 use super::{Location, Options};
 use crate::glob::{expand_braces, is_hidden, is_unfinished};
@@ -158,7 +159,12 @@ async fn list_one(
         let below: Vec<ObjectMeta> = store.list(Some(folder)).try_collect().await?;
         exists |= !below.is_empty();
         pending.read(store.as_ref(), &below).await?;
-        let below = below.into_iter().filter(|meta| meta.location != *folder);
+        // As in Spark, the log of a stream's sink counts only where the path names its folder.
+        let committed = if pattern.is_empty() { committed_names(store.as_ref(), folder, &below).await? } else { None };
+        let is_committed = |path: &Path| {
+            committed.as_ref().is_none_or(|names| path.filename().is_some_and(|name| names.contains(name)))
+        };
+        let below = below.into_iter().filter(|meta| meta.location != *folder && is_committed(&meta.location));
         files.extend(below.map(|meta| listed(SourceFile::new(meta), folder.as_ref())));
     }
     // The listing has shown that this folder may be read.

@@ -13,10 +13,11 @@ use lake_job::{FileFormat, FilesSource, ParseMode};
 
 use super::listing::{self, ListedFile};
 use super::rows::{RowPlan, mode};
-use super::scan::{ColumnSource, SparkScan};
+use super::scan::{ColumnSource, SparkScan, file_url};
 use super::{FileTable, Format, Options, Strictness, csv, json, partitions, text, types};
 use crate::exec::ScanSpec;
 use crate::input::OpenFile;
+use crate::listing::SourceFile;
 use crate::parquet::{self, Footer};
 use crate::pieces::{self, Part};
 use crate::schema::{check_names, column_of};
@@ -54,13 +55,52 @@ pub struct ReadRequest {
 /// # Errors
 /// `not-found` (code `source-files`) for a missing path; `invalid-job` for options and columns, and with the code `file-schema`
 /// when there is neither a file nor a schema; `data-quality` for files that are not of the format; the store's class.
-pub async fn open(mut request: ReadRequest) -> Result<(FileTable, Vec<String>)> {
-    let mut warnings = Vec::new();
-    let mut files = listing::list(&request.locations, &request.options, &mut warnings).await?;
-    let partitions = Schema::new(partitions::discover(&mut files, &request, &mut warnings)?);
-    Box::pin(listing::check_delta_tables(&files, &request.options, &mut warnings)).await?;
-    let has_files = files.iter().any(|file| file.open.file.size > 0 || request.format != Format::Parquet);
-    files.retain(|file| file.open.file.size > 0);
+pub async fn open(request: ReadRequest) -> Result<(FileTable, Vec<String>)> {
+    let listing = Box::pin(Listing::new(&request)).await?;
+    Box::pin(open_listed(request, listing)).await
+}
+
+/// The files that a request finds, of which a stream reads the new ones.
+#[derive(Debug, Clone, Default)]
+pub struct Listing {
+    files: Vec<ListedFile>,
+    partitions: Vec<Field>,
+    /// Empty ones count, too.
+    has_files: bool,
+    warnings: Vec<String>,
+}
+
+impl Listing {
+    /// # Errors
+    /// As [`open`].
+    pub async fn new(request: &ReadRequest) -> Result<Self> {
+        let mut warnings = Vec::new();
+        let mut files = listing::list(&request.locations, &request.options, &mut warnings).await?;
+        let partitions = partitions::discover(&mut files, request, &mut warnings)?;
+        Box::pin(listing::check_delta_tables(&files, &request.options, &mut warnings)).await?;
+        let has_files = files.iter().any(|file| file.open.file.size > 0 || request.format != Format::Parquet);
+        files.retain(|file| file.open.file.size > 0);
+        Ok(Self { files, partitions, has_files, warnings })
+    }
+
+    /// Each file with its URL.
+    pub fn files(&self) -> impl Iterator<Item = (String, &SourceFile)> {
+        self.files.iter().map(|listed| (file_url(&listed.base, &listed.open.file.key), &listed.open.file))
+    }
+
+    /// Keeps the files whose URLs are wanted.
+    pub fn retain(&mut self, mut is_wanted: impl FnMut(&str) -> bool) {
+        self.files.retain(|listed| is_wanted(&file_url(&listed.base, &listed.open.file.key)));
+    }
+}
+
+/// As [`open`], over files that were listed for this request.
+///
+/// # Errors
+/// As [`open`].
+pub async fn open_listed(mut request: ReadRequest, listing: Listing) -> Result<(FileTable, Vec<String>)> {
+    let Listing { files, partitions, has_files, mut warnings } = listing;
+    let partitions = Schema::new(partitions);
     let footers = if request.format == Format::Parquet { footers(&files).await? } else { Vec::new() };
     let declared = request
         .schema

@@ -165,7 +165,7 @@ impl SparkScan {
 }
 
 /// As Spark shows it: with blanks and the like encoded, but not letters beyond ASCII.
-pub(super) fn file_url(base: &Url, key: &str) -> String {
+pub fn file_url(base: &Url, key: &str) -> String {
     let mut path = String::with_capacity(key.len());
     for character in key.chars() {
         if " \"#%<>?[\\]^`{|}".contains(character) {

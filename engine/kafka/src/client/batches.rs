@@ -67,6 +67,7 @@ impl Batches {
                 partition: self.partition,
                 offset: batch.base_offset.saturating_add(i64::from(found.offset_delta)),
                 timestamp_ms: append_time.unwrap_or(batch.base_timestamp.saturating_add(found.timestamp_delta)),
+                is_append_time: append_time.is_some(),
                 key: found.key,
                 value: found.value,
                 headers: headers

@@ -41,7 +41,7 @@ pub(super) fn decode(partition: i32, entry: Bytes) -> Result<(Vec<Record>, i64),
     for record in &mut records {
         record.offset = record.offset.saturating_add(base);
         if attributes & LOG_APPEND_TIME != 0 {
-            record.timestamp_ms = outer.timestamp_ms;
+            (record.timestamp_ms, record.is_append_time) = (outer.timestamp_ms, true);
         }
     }
     Ok((records, end))
@@ -60,7 +60,8 @@ fn message(partition: i32, mut entry: Bytes) -> Option<(Record, u8)> {
         (length <= entry.len()).then(|| Some(entry.split_to(length)))
     };
     let (key, value) = (field()?, field()?);
-    Some((Record { partition, offset, timestamp_ms, key, value, headers: Vec::new() }, attributes))
+    let is_append_time = attributes & LOG_APPEND_TIME != 0;
+    Some((Record { partition, offset, timestamp_ms, is_append_time, key, value, headers: Vec::new() }, attributes))
 }
 
 fn gunzip(packed: &[u8]) -> Option<Vec<u8>> {

@@ -162,7 +162,7 @@ fn put(places: &mut [(usize, usize)], rows: &[usize], batch: usize) {
     }
 }
 
-fn decoder(id: i32, json: &str, most_rows: usize) -> Result<Decoder, ArrowError> {
+pub(crate) fn decoder(id: i32, json: &str, most_rows: usize) -> Result<Decoder, ArrowError> {
     let mut store = SchemaStore::new_with_type(FingerprintAlgorithm::Id);
     store.set(Fingerprint::Id(id.cast_unsigned()), AvroSchema::new(json.to_owned()))?;
     files::builder().with_batch_size(most_rows).with_writer_schema_store(store).build_decoder()
@@ -170,7 +170,7 @@ fn decoder(id: i32, json: &str, most_rows: usize) -> Result<Decoder, ArrowError>
 
 /// The rows of values that have one schema. The decoder is made anew each time: arrow-avro 59 goes on counting the values of
 /// unions after a batch, and after an error it is in the middle of a record.
-fn decode(id: i32, json: &str, values: &[&[u8]]) -> Result<RecordBatch, ArrowError> {
+pub(crate) fn decode(id: i32, json: &str, values: &[&[u8]]) -> Result<RecordBatch, ArrowError> {
     let wrong = || ArrowError::ParseError("the value does not end where its schema says".to_owned());
     let mut decoder = decoder(id, json, values.len() + 1)?;
     for (at, value) in values.iter().enumerate() {

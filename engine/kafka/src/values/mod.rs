@@ -3,7 +3,7 @@
 //! Rooms: `json` and `avro` (values that are rows), `debezium` (values that say how a row was changed).
 //! Never here: the brokers, the registry, positions.
 
-mod avro;
+pub(crate) mod avro;
 mod debezium;
 mod json;
 

@@ -33,6 +33,7 @@ fn records<V: AsRef<[u8]>>(values: &[V]) -> Vec<Record> {
         partition: 3,
         offset,
         timestamp_ms: 7,
+        is_append_time: false,
         key: None,
         value: Some(Bytes::copy_from_slice(value.as_ref())).filter(|value| !value.is_empty()),
         headers: Vec::new(),

@@ -16,6 +16,12 @@ pub(crate) const SOURCE_ROWS: &str = "numSourceRows";
 /// Names the write of a data frame or an INSERT.
 pub(super) fn describe_save(rows: &mut Uncommitted, write: &TableWrite, target: &Target) {
     rows.user_metadata.clone_from(&write.user_metadata);
+    if let Some((query, batch)) = write.transaction.clone().filter(|_| write.is_streaming) {
+        let mode = if write.mode == SaveMode::Append { "Append" } else { "Complete" };
+        rows.change.operation = "STREAMING UPDATE";
+        rows.change.parameters = vec![("outputMode", mode.into()), ("queryId", query), ("epochId", batch.to_string())];
+        return;
+    }
     let is_new = matches!(target, Target::New(_));
     let definition = match (write.mode, write.creation) {
         (SaveMode::Replace, Creation::Never) => Some("REPLACE TABLE AS SELECT"),

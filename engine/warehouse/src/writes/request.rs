@@ -36,6 +36,8 @@ pub struct TableWrite {
     pub is_dynamic: Option<bool>,
     /// `txnAppId` and `txnVersion`: nothing is written into a table that has this version or a higher one.
     pub transaction: Option<(String, i64)>,
+    /// Whether it is a batch of a stream, whose id and number are the transaction.
+    pub is_streaming: bool,
     /// `userMetadata`, for the table's history.
     pub user_metadata: Option<String>,
     /// `compression`; `None` leaves it to the session, and then to the table.

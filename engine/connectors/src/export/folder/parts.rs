@@ -34,6 +34,8 @@ pub(super) struct PartFiles<'a> {
     staged: Vec<(Path, Path)>,
     /// The number of files in each folder.
     pub(super) folders: BTreeMap<String, usize>,
+    /// The final names of all files.
+    pub(super) paths: Vec<Path>,
 }
 
 struct OpenPart {
@@ -54,8 +56,20 @@ impl<'a> PartFiles<'a> {
         let limit = to.options.get("maxRecordsPerFile").unwrap_or("0").parse::<i64>();
         let limit = limit.map_err(|_| to.options.invalid_value("maxRecordsPerFile", "a number"))?;
         let max_rows = usize::try_from(limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-        let (uploads, staged, folders) = (Vec::new(), Vec::new(), BTreeMap::new());
-        Ok(Self { stores, store, to, staging, id: Uuid::new_v4(), max_rows, open: None, uploads, staged, folders })
+        let (uploads, staged, folders, paths) = (Vec::new(), Vec::new(), BTreeMap::new(), Vec::new());
+        Ok(Self {
+            stores,
+            store,
+            to,
+            staging,
+            id: Uuid::new_v4(),
+            max_rows,
+            open: None,
+            uploads,
+            staged,
+            folders,
+            paths,
+        })
     }
 
     /// Adds rows to a folder, which then has a file even if there are none.
@@ -114,6 +128,7 @@ impl<'a> PartFiles<'a> {
         let (id, mark) = (self.id, if self.to.partition_by.is_empty() { '-' } else { '.' });
         let mut path = object_path(&format!("{folder}/part-00000-{id}{mark}c{count:03}.{}", encoder.extension))?;
         *count += 1;
+        self.paths.push(path.clone());
         if let Some(staging) = &self.staging {
             let hidden = object_path(&format!("{staging}/.{id}-{}.tmp", self.staged.len()))?;
             self.staged.push((hidden.clone(), mem::replace(&mut path, hidden)));

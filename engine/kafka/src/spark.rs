@@ -1,0 +1,62 @@
+//! Topics as Spark's format `kafka` has them. Edge.
+//!
+//! A program names brokers and passwords itself, so its process reads and writes the records, and no plan with them travels.
+//! `table` has the records as rows, and `writer` rows as records. `avro` has the functions for their values.
+
+mod avro;
+mod table;
+mod writer;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use lake_engine_base::Result;
+use lake_engine_stores::Brokers;
+
+pub use self::avro::functions as avro_functions;
+pub use self::table::{RecordTable, columns};
+pub use self::writer::{Writer, check_columns};
+use crate::client::{Client, Topic};
+
+/// The connections to some brokers. All calls fail with `denied`, `unavailable` or `invalid-job` when these do not let us in, and
+/// with `not-found` (code `source-topic`) for a topic that is not there.
+#[derive(Clone)]
+pub struct Connection(Arc<Client>);
+
+impl Connection {
+    /// # Errors
+    /// See [`Connection`].
+    pub async fn open(brokers: &Brokers) -> Result<Self> {
+        Ok(Self(Arc::new(Box::pin(Client::open(brokers, &brokers.servers)).await?)))
+    }
+
+    /// The names of all topics.
+    ///
+    /// # Errors
+    /// See [`Connection`].
+    pub async fn topics(&self) -> Result<Vec<String>> {
+        Box::pin(self.0.topics()).await
+    }
+
+    /// # Errors
+    /// See [`Connection`].
+    pub async fn topic(&self, name: &str) -> Result<Topic> {
+        Box::pin(self.0.topic(name)).await
+    }
+
+    /// Where the partitions end, with one request.
+    ///
+    /// # Errors
+    /// See [`Connection`].
+    pub async fn ends(&self, topic: &str) -> Result<BTreeMap<i32, i64>> {
+        Box::pin(self.0.ends(topic)).await
+    }
+
+    /// The first record of each partition at or after a time in milliseconds; -1 without any.
+    ///
+    /// # Errors
+    /// See [`Connection`].
+    pub async fn at_time(&self, topic: &str, time_ms: i64) -> Result<BTreeMap<i32, i64>> {
+        Box::pin(self.0.at_time(topic, time_ms)).await
+    }
+}
