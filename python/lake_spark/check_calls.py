@@ -204,8 +204,6 @@ class Scanner(ast.NodeVisitor):
         elif isinstance(owner, Instance):
             if name == "textFile" or (owner.kind == "Files" and name in self.members.classes["Files"]):
                 self.path(line, f"{name}()", first)
-        elif name == "addListener" and isinstance(function, ast.Attribute):
-            self.add(line, "call", name=f"{type_name(function.value)}.{name}")
         elif name == "format" and isinstance(owner, str):
             return owner.partition("{")[0] + UNKNOWN
         else:
@@ -245,8 +243,9 @@ class Scanner(ast.NodeVisitor):
         if name in ("option", "options"):
             given = keywords if name == "options" else {text(first): second}
             return builder._replace(options={**builder.options, **{key: (value, line) for key, value in given.items()}})
+        if name in ("foreachBatch", "foreach"):
+            return builder._replace(format=name.lower(), format_line=line)
         if name not in (*FORMAT_CALLS, *TABLE_CALLS, "load", "save", "start"):
-            self.add(line, "call", name=name if name == "foreachBatch" else f"{builder.call}.{name}")
             return builder
         if name in FORMAT_CALLS or "format" in keywords or (len(arguments) > 1 and name != "insertInto"):
             chosen = name if name in FORMAT_CALLS else text(keywords.get("format", second))

@@ -18,7 +18,7 @@ from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import LogicalPlan
 from pyspark.sql.connect.udf import UserDefinedFunction
 
-from lake_spark import context, frames, spark_files
+from lake_spark import context, frames, spark_files, streaming
 from lake_spark.jvm import JavaDataFrame
 from lake_spark.py4j_names import publish
 from lake_spark.rdd import RDD, DataFrameRDD
@@ -34,6 +34,7 @@ CONNECT_CLASSES = {"dataframe": ("DataFrame", "DataFrameNaFunctions", "DataFrame
 def install() -> None:
     publish_classes()
     extend_data_frames()
+    streaming.install()
     check_column_names(DataFrame)
     copy_arguments(LogicalPlan)
     frames.send_call_sites(LogicalPlan)
@@ -74,6 +75,7 @@ def extend_data_frames() -> None:
     add_attribute("_sc", lambda frame: frame.sparkSession.sparkContext)
     add_attribute("sql_ctx", lambda frame: SQLContext(frame._sc, frame.sparkSession))
     add_attribute("_jdf", JavaDataFrame)
+    add_attribute("writeStream", lambda frame: streaming.DataStreamWriter(frame._plan, frame._session))
     add_attribute("foreach", lambda frame: frame.rdd.foreach)
     add_attribute("foreachPartition", lambda frame: frame.rdd.foreachPartition)
     add_attribute("createTempView", lambda frame: lambda name: frame._session._views.create(name, frame._plan, replace=False))

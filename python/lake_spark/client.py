@@ -7,6 +7,7 @@ import os
 import sys
 import urllib.parse
 import warnings
+from collections.abc import Callable
 from typing import Any, NoReturn
 
 import grpc
@@ -36,6 +37,12 @@ class Client(SparkConnectClient):
         self._process_id = os.getpid()
         # What the program has set, without the defaults of the gateway.
         self.chosen: dict[str, str | None] = {}
+        self.before_close: list[Callable[[], None]] = []
+
+    def close(self) -> None:
+        while self.before_close:
+            self.before_close.pop()()
+        super().close()
 
     def set_all(self, settings: dict[str, str]) -> None:
         """Sets them as a builder does: the gateway refuses a setting at the first statement that it would change."""

@@ -25,7 +25,8 @@ class DataFrameReader(readwriter.DataFrameReader):
             plan._options = {key: absolute_path(value) if key.lower() in ("path", "basepath") else value
                              for key, value in (plan._options or {}).items()}
         elif isinstance(plan, plans.Read):
-            plan = self._client._names.bind(plan)
+            with self._client._views.restoring(plan.table_name):
+                plan = self._client._names.bind(plan)
         frame = super()._df(plan)
         schema = frame.schema
         if isinstance(plan, plans.DataSource) and self._schema and (plan._format or "").lower() == "delta":

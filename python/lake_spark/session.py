@@ -19,6 +19,7 @@ from lake_spark.client import Client
 from lake_spark.context import SparkContext
 from lake_spark.errors import Substitute, unsupported
 from lake_spark.jvm import JavaSparkSession
+from lake_spark.listeners import StreamingQueryManager
 from lake_spark.names import Names
 from lake_spark.rdd import RDD
 from lake_spark.reader import DataFrameReader
@@ -83,6 +84,7 @@ class SparkSession(ConnectSession):
     _sc: SparkContext
     _views: Views
     _names: Names
+    _streams: StreamingQueryManager
 
     def __new__(cls, sparkContext: SparkContext, jsparkSession: None = None, options: dict[str, Any] | None = None) -> Any:
         return cls._getActiveSessionOrCreate(**(options or {}))
@@ -101,6 +103,7 @@ class SparkSession(ConnectSession):
         session._session_id = session._client._session_id
         session._views = Views(session._client)
         session._names = Names(session)
+        session._streams = StreamingQueryManager(session)
         return session
 
     def _apply(self, settings: dict[str, str]) -> None:
@@ -130,6 +133,10 @@ class SparkSession(ConnectSession):
         return DataFrameReader(self)
 
     @property
+    def streams(self) -> StreamingQueryManager:
+        return self._streams
+
+    @property
     def _jsc(self) -> Any:
         return self._sc._jsc
 
@@ -142,9 +149,10 @@ class SparkSession(ConnectSession):
         return JavaSparkSession(self)
 
     def sql(self, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
-        with self._names.running(sqlQuery), self._views.running(sqlQuery, bool(args or kwargs)):
-            frame: Any = super().sql(sqlQuery, args, **kwargs)
-        frame._plan = self._names.bind(frame._plan)
+        with self._views.restoring(sqlQuery):
+            with self._names.running(sqlQuery), self._views.running(sqlQuery, bool(args or kwargs)):
+                frame: Any = super().sql(sqlQuery, args, **kwargs)
+            frame._plan = self._names.bind(frame._plan)
         return frame
 
     def newSession(self) -> SparkSession:

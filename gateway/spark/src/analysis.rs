@@ -67,7 +67,7 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
         }
         Some(Analyze::IsLocal(asked)) => Analysis::IsLocal(IsLocal { is_local: is_local(asked.plan.as_ref())? }),
         Some(Analyze::IsStreaming(asked)) => {
-            let is_streaming = is_streaming(asked.plan.as_ref())?;
+            let is_streaming = is_streaming(client, asked.plan.as_ref()).await?;
             Analysis::IsStreaming(IsStreaming { is_streaming })
         }
         Some(Analyze::Persist(asked)) => {

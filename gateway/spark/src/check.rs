@@ -8,11 +8,11 @@ use lake_spark_proto::relation::RelType;
 use serde_json::Value;
 
 use crate::databases::refuse_other_databases;
-use crate::files::{check_job_option, file_format, job_format, supported_scheme};
+use crate::files::{file_format, supported_scheme};
 use crate::options::{self, Direction, Verdict};
 use crate::saved::of_tables;
 use crate::settings::{self, PATH_WITHOUT_SCHEME, Triggers};
-use crate::stream_limits;
+use crate::streams::{check_sink_format, check_source_format};
 use crate::translator::refused;
 
 const READ: &str = "spark.read";
@@ -72,30 +72,27 @@ impl<'a> Fact<'a> {
 
     fn check_format(&self) -> Result<(), Fault> {
         match (self.call, self.format) {
-            (_, "delta") | (READ | WRITE, "jdbc") => Ok(()),
-            (WRITE_STREAM, _) => Err(stream_limits::sink_refusal()),
-            (READ_STREAM, name) => match file_format(name, READ_STREAM) {
-                Ok(format) => job_format(format).map(drop),
-                Err(_) => Err(stream_limits::source_refusal(name)),
-            },
+            (_, "delta") | (READ | WRITE, "jdbc" | "kafka") => Ok(()),
+            (WRITE_STREAM, name) => check_sink_format(name),
+            (READ_STREAM, name) => check_source_format(name),
             (call, name) => file_format(name, call).map(drop),
         }
     }
 
     fn check_option(&self) -> Result<(), Fault> {
-        let value = self.value.unwrap_or_default();
-        let direction = match self.call {
-            READ_STREAM if self.format == "delta" => return stream_limits::check_table_option(self.name),
-            READ_STREAM => return check_job_option(self.name, value),
-            WRITE_STREAM => return stream_limits::check_sink_option(self.name),
-            READ => Direction::Read,
-            _ => Direction::Write,
-        };
+        let direction = if [READ, READ_STREAM].contains(&self.call) { Direction::Read } else { Direction::Write };
         let format = file_format(self.format, self.call).map_or(self.format, |format| format.name());
-        if self.value.is_none() && matches!(options::verdict(format, direction, self.name), Verdict::Only(..)) {
+        let is_stream = [READ_STREAM, WRITE_STREAM].contains(&self.call);
+        let verdict = if is_stream { options::stream_verdict } else { options::verdict };
+        // The options of cloudFiles are those of a format that only its run knows.
+        if format == "cloudfiles"
+            || (self.value.is_none() && matches!(verdict(format, direction, self.name), Verdict::Only(..)))
+        {
             return Ok(());
         }
-        options::check(format, direction, [(&self.name.to_owned(), &value.to_owned())]).map(drop)
+        let (name, value) = (self.name.to_owned(), self.value.unwrap_or_default().to_owned());
+        let check = if is_stream { options::check_stream } else { options::check };
+        check(format, direction, [(&name, &value)]).map(drop)
     }
 }
 
@@ -105,8 +102,6 @@ fn call_refusal(name: &str) -> Option<Fault> {
         "cogroup" => refused::refusal(&RelType::CoGroupMap(Bytes::new())),
         "pyspark.sql.datasource" => refused::refusal(&RelType::CommonInlineUserDefinedDataSource(Bytes::new())),
         "applyInPandasWithState" => refused::refusal(&RelType::ApplyInPandasWithState(Bytes::new())),
-        "foreachBatch" | "df.writeStream.foreach" => stream_limits::function_refusal(),
-        "streams.addListener" => stream_limits::listener_refusal(),
         _ => return None,
     })
 }

@@ -19,6 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_kafka::spark::avro_functions;
 use lake_engine_warehouse::{Session, User, Warehouse};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::schemas::PUBLIC;
@@ -43,6 +44,7 @@ use super::record::View;
 use super::records::Stored;
 use super::settings::{ANSI, MAP_KEYS, Settings, TIME_ZONE};
 use super::statement::{DEFAULT, root_schema};
+use super::streams::Queries;
 
 /// What a client may keep here for its data frames.
 const MOST_KEPT_BYTES: usize = 1 << 30;
@@ -90,6 +92,10 @@ pub(super) struct Client {
     pipeline: Mutex<Option<Graph>>,
     /// Queries of the program that go on, by the ids of their runs.
     streams: Mutex<BTreeMap<String, Stream>>,
+    /// Those that run in this process.
+    pub(super) queries: Queries,
+    /// The data frames of the temporary views of streams, by their names in lower case.
+    pub(super) stream_views: Mutex<BTreeMap<String, Bytes>>,
     operations: Mutex<BTreeMap<String, Arc<Operation>>>,
     warnings: Mutex<Warnings>,
     used: Mutex<Instant>,
@@ -112,6 +118,7 @@ impl Client {
     ) -> Result<Self, EngineError> {
         let session = warehouse.session_of(user, Language::Spark)?;
         session.answer_as_delta();
+        avro_functions().into_iter().for_each(|function| session.add_function(function));
         if warehouse.is_private() {
             session.allow_file_tables(super::files::table_options);
         }
@@ -138,6 +145,8 @@ impl Client {
             local_checkpoints: Mutex::default(),
             pipeline: Mutex::default(),
             streams: Mutex::default(),
+            queries: Queries::default(),
+            stream_views: Mutex::default(),
             operations: Mutex::default(),
             warnings: Mutex::default(),
             used: Mutex::new(Instant::now()),
@@ -325,6 +334,7 @@ impl Client {
     /// For how long it has not been used. A query that runs is a use.
     pub(super) fn silence(&self) -> Duration {
         let is_used = self.operations().values().any(|operation| operation.is_running());
+        let is_used = is_used || self.queries.has_active();
         if is_used { Duration::ZERO } else { self.used.lock().elapsed() }
     }
 

@@ -19,7 +19,6 @@ use lake_proto::places::Right;
 use lake_proto::{ErrorClass, Fault};
 use lake_settings::{invalid, listed};
 
-pub(crate) use self::job_source::{check_job_option, job_format};
 pub(crate) use self::reading::{Listings, Reading};
 pub(crate) use self::request::{default_format, file_format, path_option, supported_scheme, table_options};
 pub(crate) use self::writing::FileWrite;

@@ -11,10 +11,12 @@ use lake_engine_base::EngineError;
 use lake_engine_warehouse::Answer;
 use lake_proto::Fault;
 use lake_proto::v1::RowChanges;
+use tokio_util::sync::CancellationToken;
 
 use crate::client::{Client, Lent};
 use crate::part::{Lendable, Query};
 use crate::rows::Rows;
+use crate::streams::topics;
 use crate::{known, python, shown};
 
 /// Rows of the client and files become tables of its session, for as long as what is returned lives.
@@ -43,6 +45,12 @@ pub(super) async fn lend(client: &Client, lendable: &[(String, Lendable)]) -> Re
                 lent.push(client.lend_cached(frame));
                 continue;
             }
+            Lendable::Marker(marker) => {
+                lent.push(client.lend_function(marker.function(&name), CancellationToken::new().drop_guard()));
+                continue;
+            }
+            Lendable::Stream(read) => Box::pin(read.empty(client)).await?,
+            Lendable::Topics(options) => Box::pin(topics::read(options)).await?,
             Lendable::Mapped(mapped) => Box::pin(mapped.table(client)).await?,
             Lendable::Known(asked) => {
                 let Rows { columns, batches } = Box::pin(known::answer(client, &asked)).await?;

@@ -9,7 +9,8 @@
 //! about them. `statement` (with `reader` and `words`) knows the statements that the gateway answers, `shown` and `catalog` answer
 //! them, and `analysis` says what a plan would give. `rows`, `columns` and `printed` are the forms of rows and types, `settings`
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
-//! programs send along, `pipelines` makes jobs of pipelines. `record` is what is written down of a session, `records` keeps that
+//! programs send along, `pipelines` makes jobs of pipelines, and `streams` runs the streams of a private gateway.
+//! `record` is what is written down of a session, `records` keeps that
 //! in the warehouse, and `restore` makes a session of it again. `program` is the one client of a private gateway.
 //! `check` judges a project that does not run, and `buckets` the `bucketBy` of a writer.
 //!
@@ -59,6 +60,7 @@ pub mod settings;
 mod shown;
 mod statement;
 mod stream_limits;
+mod streams;
 mod tables;
 mod translator;
 mod types;

@@ -1,11 +1,13 @@
 //! The options of Spark's readers and writers, each with its verdict. Pure.
 //!
-//! `table` has the rows. An option that is honoured may still have a value that is refused: the code that reads it says so.
+//! `table` has the rows, and `streams` those that differ for a stream. An option that is honoured may still have a value that is refused: the code that reads it says so.
 
+mod streams;
 mod table;
 
 use lake_proto::Fault;
 
+use self::streams::STREAM_OPTIONS;
 pub use self::table::OPTIONS;
 use crate::problem::unsupported;
 
@@ -77,6 +79,26 @@ pub fn verdict(format: &str, direction: Direction, option: &str) -> Verdict {
     Verdict::Refused("check its spelling, or leave it out")
 }
 
+/// The same for `spark.readStream` and `df.writeStream`.
+pub fn stream_verdict(format: &str, direction: Direction, option: &str) -> Verdict {
+    let is_meant =
+        |row: &&OptionRow| row.has(option) && row.formats.contains(&format) && row.directions.contains(&direction);
+    STREAM_OPTIONS.iter().find(is_meant).map_or_else(|| verdict(format, direction, option), |row| row.verdict)
+}
+
+/// As [`check`], for a stream.
+///
+/// # Errors
+/// As [`check`].
+pub fn check_stream<'a>(
+    format: &str,
+    direction: Direction,
+    options: impl IntoIterator<Item = (&'a String, &'a String)>,
+) -> Result<Vec<String>, Fault> {
+    let call = if direction == Direction::Read { "spark.readStream" } else { "df.writeStream" };
+    judge((call, format), options, |option| stream_verdict(format, direction, option))
+}
+
 /// Checks options against the table, and returns warnings for the program. Messages never show a value, which may be a secret.
 ///
 /// # Errors
@@ -90,10 +112,18 @@ pub fn check<'a>(
         Direction::Read => "spark.read",
         Direction::Write => "df.write",
     };
+    judge((call, format), options, |option| verdict(format, direction, option))
+}
+
+fn judge<'a>(
+    (call, format): (&str, &str),
+    options: impl IntoIterator<Item = (&'a String, &'a String)>,
+    verdict: impl Fn(&str) -> Verdict,
+) -> Result<Vec<String>, Fault> {
     let mut warnings = Vec::new();
     for (option, value) in options {
         let what = format!("the option {option} of {call} in the format '{format}'");
-        match verdict(format, direction, option) {
+        match verdict(option) {
             Verdict::Honoured | Verdict::NoEffect => {}
             Verdict::Only(accepted, _) if accepted.eq_ignore_ascii_case(value) => {}
             Verdict::Only(accepted, remedy) => {

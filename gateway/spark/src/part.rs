@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use lake_engine_base::EngineError;
+use lake_engine_streaming::{Marker, Options};
 use lake_proto::Fault;
 use lake_syntax as ast;
 use ring::digest::{SHA256, digest};
@@ -12,6 +13,7 @@ use super::databases::Database;
 use super::files::Reading;
 use super::python::{Function, Mapped};
 use super::rows::Rows;
+use super::streams::StreamRead;
 
 /// A data frame, or a statement in SQL.
 #[derive(Debug, Default)]
@@ -68,6 +70,12 @@ pub(super) enum Lendable {
     Mapped(Box<Mapped>),
     /// It is a table already, and must stay one.
     Cached(Arc<CachedFrame>),
+    /// Records of Kafka, by the options of their reader.
+    Topics(Options),
+    /// A source of a stream. It has no rows, but where its query lends those of a batch.
+    Stream(Box<StreamRead>),
+    /// It becomes a function, too.
+    Marker(Marker),
 }
 
 impl Lendable {

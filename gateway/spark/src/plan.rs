@@ -23,7 +23,8 @@ use super::python::{Function, Kind};
 use super::rows::Rows;
 use super::saved::{Save, saved, written_to};
 use super::statement::{Statement, begins_query, read};
-use super::translator::{Streams, Translator, has_streams};
+use super::streams::is_stream;
+use super::translator::{Streams, Translator};
 use super::words::{unquoted, words};
 
 const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
@@ -133,7 +134,10 @@ pub(super) async fn work(client: &Client, plan: Option<&Bytes>) -> Result<Work, 
 /// As [`work`].
 pub(super) async fn frame_of(client: &Client, plan: Option<&Bytes>) -> Result<Frame, Fault> {
     match kind(plan)? {
-        Some(OpType::Root(relation)) => Box::pin(frame(client, Streams::AllRows, &relation)).await,
+        Some(OpType::Root(relation)) => {
+            let streams = if client.files.program.is_some() { Streams::MicroBatches } else { Streams::AllRows };
+            Box::pin(frame(client, streams, &relation)).await
+        }
         _ => Err(unsupported("the columns of a command", INSTEAD)),
     }
 }
@@ -142,9 +146,9 @@ pub(super) async fn frame_of(client: &Client, plan: Option<&Bytes>) -> Result<Fr
 ///
 /// # Errors
 /// `invalid-job` for what cannot be read.
-pub(super) fn is_streaming(plan: Option<&Bytes>) -> Result<bool, Fault> {
+pub(super) async fn is_streaming(client: &Client, plan: Option<&Bytes>) -> Result<bool, Fault> {
     Ok(match kind(plan)? {
-        Some(OpType::Root(relation)) => has_streams(relation)?,
+        Some(OpType::Root(relation)) => Box::pin(is_stream(client, &relation)).await?,
         _ => false,
     })
 }

@@ -47,6 +47,8 @@ pub(super) struct Program {
     token: Digest,
     warehouse: Held<Arc<Warehouse>>,
     python: Pool,
+    /// A folder that goes with the gateway.
+    pub(super) directory: PathBuf,
     s3: Mutex<S3Settings>,
 }
 
@@ -67,6 +69,7 @@ pub(super) fn files_for(warehouse: &Held<Arc<Warehouse>>, options: PrivateOption
         token: digest(&SHA256, token.as_bytes()),
         warehouse: warehouse.clone(),
         python: python.clone(),
+        directory: directory.clone(),
         s3: Mutex::new(S3Settings::from_environment(|name| std::env::var(name).ok())),
     };
     program.apply(settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))))?;

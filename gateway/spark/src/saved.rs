@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use lake_engine_connectors::export::Found;
+use lake_engine_streaming::Options;
 use lake_engine_warehouse::{self as warehouse, Creation, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::write_operation::save_table::TableSaveMethod;
@@ -13,9 +14,11 @@ use lake_syntax::Expr;
 use super::buckets::BucketSpec;
 use super::databases::DatabaseWrite;
 use super::files::{FileWrite, path_option};
+use super::options::Direction;
 use super::part::Query;
 use super::problem::unsupported;
 use super::statement::is_format;
+use super::streams::topics;
 use super::tables::{by_path, dotted};
 use super::translator::Translator;
 use super::write_options;
@@ -40,6 +43,8 @@ pub(super) enum Target {
     Files(Box<FileWrite>, Found),
     /// It is in a database.
     Database(Box<DatabaseWrite>, Found),
+    /// It is a topic of Kafka, by the options of its writer.
+    Topic(Options),
 }
 
 /// `df.write.save(…)`, `df.write.saveAsTable(…)` and `df.write.insertInto(…)`
@@ -52,6 +57,13 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
     check_layout(write)?;
     if chosen == "jdbc" {
         let target = Target::Database(Box::new(DatabaseWrite::new(write)?), found(write));
+        return save(translator, write.input.as_ref(), String::new(), target).await;
+    }
+    if chosen == "kafka" {
+        if !matches!(found(write), Found::Keep | Found::Refuse) {
+            return Err(unsupported("this mode for the format 'kafka'", "write append"));
+        }
+        let target = Target::Topic(topics::options(translator.client, Direction::Write, &write.options)?);
         return save(translator, write.input.as_ref(), String::new(), target).await;
     }
     let save_type = write.save_type.clone().or_else(|| path_option(&write.options).map(SaveType::Path));
@@ -198,7 +210,7 @@ async fn save(
             rows.plan = Box::pin(translator.number_files(rows.plan)).await?
         }
         Target::Files(files, _) => rows.plan = translator.sort_stably(rows.plan, &files.partition_by),
-        Target::Database(..) => {}
+        Target::Database(..) | Target::Topic(_) => {}
     }
     Ok(Save { query: translator.finish(rows).await?, table, target, buckets: None })
 }

@@ -33,7 +33,7 @@ use super::operation::Operation;
 use super::parcels::Parcels;
 use super::problem::{refusal, unknown_handle, unsupported};
 use super::sessions::Sessions;
-use super::{analysis, answers, pipelines};
+use super::{analysis, answers, pipelines, streams};
 
 /// What a client may send ahead of a query at once.
 const MOST_WAITING_BYTES: usize = 1 << 30;
@@ -325,6 +325,9 @@ async fn answer(
     client.warehouse.check_not_killed().map_err(Fault::from)?;
     if let Some(loss) = client.take_loss() {
         return Err(loss);
+    }
+    if !is_pipeline && Box::pin(streams::answer(&client, &operation, plan.as_ref())).await? {
+        return Ok(());
     }
     match is_pipeline {
         true => Box::pin(answers::note(&client, &operation, plan)).await,

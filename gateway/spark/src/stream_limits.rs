@@ -1,29 +1,27 @@
-//! What streams do not support, for running programs and for `lake check`. Pure.
+//! What the streams of a shared gateway do not support, because they are jobs. Pure.
 
 use lake_proto::Fault;
 
 use crate::problem::unsupported;
 
 pub(crate) const CHECKPOINT: &str = "checkpointLocation";
+const SUBMIT: &str = "start the program with spark-submit";
 
 pub(crate) fn function_refusal() -> Fault {
-    let instead = "stream into a table with trigger(availableNow=True).toTable(…), and call the function with \
-                   spark.table(…) of that; or let a job merge what is new, with from = \"stream(…)\" and mode = \"merge\"";
-    unsupported("foreach() or foreachBatch()", instead)
+    unsupported("foreach() or foreachBatch() on a shared gateway", SUBMIT)
 }
 
 pub(crate) fn source_refusal(format: &str) -> Fault {
-    let instead = "a job brings its rows into a table, which spark.readStream.table(…) reads";
-    unsupported(&format!("spark.readStream in the format '{format}'"), instead)
+    unsupported(&format!("spark.readStream in the format '{format}' on a shared gateway"), SUBMIT)
 }
 
 pub(crate) fn sink_refusal() -> Fault {
-    let instead = "name one, with toTable(\"…\"), or with format(\"delta\") and its path in the warehouse";
+    let instead = "name one, with toTable(\"…\"), or start the program with spark-submit";
     unsupported("df.writeStream without a Delta table", instead)
 }
 
 pub(crate) fn listener_refusal() -> Fault {
-    unsupported("a listener of streams", "pages and metrics of the cluster show how they go on")
+    unsupported("a listener of streams on a shared gateway", SUBMIT)
 }
 
 /// A stream that reads a table takes no option.

@@ -10,6 +10,7 @@ use super::lending::lend;
 use super::part::Query;
 use super::problem::unsupported;
 use super::saved::{Save, Target, of_tables};
+use super::streams::topics;
 
 /// The format of a writer that names none.
 const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
@@ -29,6 +30,7 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
         Target::Database(database, found) => {
             Box::pin(database.write(&client.files, found, query_rows(client, &query).await?)).await
         }
+        Target::Topic(options) => Box::pin(topics::write(options, query_rows(client, &query).await?)).await,
         Target::Table(write) => {
             if let Some(buckets) = buckets {
                 let columns = Box::pin(client.query_columns(&query)).await?;

@@ -24,8 +24,10 @@ df.write.orc("out")  # 'orc'
 df.write.format(chosen).option("anything", 1).save(path)
 df.write.bucketBy(4, "id").saveAsTable("t")
 spark.read.jdbc("jdbc:mysql://host/db", "t")  # MySQL
-spark.readStream.format("kafka").option("subscribe", "t").load()  # 'kafka'
-df.writeStream.foreachBatch(print).start()  # foreachBatch()
+spark.readStream.format("kafka").option("subscribe", "t").load()
+spark.readStream.format("kafka").option("kafka.auto.offset.reset", "earliest").load()  # startingOffsets
+spark.readStream.format("socket").load()  # 'socket'
+df.writeStream.foreachBatch(print).option("checkpointLocation", "c").start()
 df.writeStream.option("checkpointLocation", "c").toTable("t")
 spark.conf.set("spark.sql.legacy.sizeOfNull", False)  # array_size
 spark.conf.set("spark.sql.legacy.negativeIndexInArrayInsert", True)

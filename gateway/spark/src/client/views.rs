@@ -11,6 +11,7 @@ impl Client {
     pub(crate) fn add_view(&self, view: &str, lent: Vec<Lent>) {
         let view = view.to_lowercase();
         self.sources.lock().retain(|source| source.name != view);
+        self.stream_views.lock().remove(&view);
         self.views.lock().insert(view, lent);
     }
 
@@ -41,6 +42,7 @@ impl Client {
     pub(crate) fn forget_view(&self, view: &str) -> bool {
         let view = view.to_lowercase();
         self.sources.lock().retain(|source| source.name != view);
+        self.stream_views.lock().remove(&view);
         self.views.lock().remove(&view).is_some()
     }
 

@@ -90,19 +90,13 @@ impl Files {
 }
 
 /// The format as a job has it.
-pub(crate) fn job_format(format: Format) -> Result<FileFormat, Fault> {
+fn job_format(format: Format) -> Result<FileFormat, Fault> {
     match format {
         Format::Csv => Ok(FileFormat::Csv),
         Format::Json => Ok(FileFormat::Json),
         Format::Parquet => Ok(FileFormat::Parquet),
         Format::Text => Err(unsupported("the format 'text' in a stream or pipeline", INSTEAD)),
     }
-}
-
-/// Refuses an option that jobs do not have, in whichever format.
-pub(crate) fn check_job_option(option: &str, value: &str) -> Result<(), Fault> {
-    let source = FilesSource::new(FileFormat::Csv, String::new(), ParseMode::Permissive);
-    JobReading { source, has_types: false }.set(option, value)
 }
 
 impl JobReading {

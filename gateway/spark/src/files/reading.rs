@@ -81,7 +81,11 @@ impl Reading {
         Ok(table)
     }
 
-    async fn open(&self, client: &Client) -> Result<FileTable, Fault> {
+    /// The same for the engine.
+    ///
+    /// # Errors
+    /// As [`Self::files`].
+    pub(crate) async fn request(&self, client: &Client) -> Result<ReadRequest, Fault> {
         let (files, options) = (&client.files, engine_options(client, self.format, Direction::Read, &self.options)?);
         let mut locations = Vec::with_capacity(self.paths.len());
         for path in &self.paths {
@@ -90,13 +94,17 @@ impl Reading {
         }
         let base_path = options.get("basePath").map(|path| files.locate(path, CALL)).transpose()?;
         let schema = self.declared_columns(client).await?;
-        let request = ReadRequest { format: self.format, locations, base_path, options, schema };
+        Ok(ReadRequest { format: self.format, locations, base_path, options, schema })
+    }
+
+    async fn open(&self, client: &Client) -> Result<FileTable, Fault> {
+        let request = self.request(client).await?;
         let (table, warnings) = apart(move || spark::open(request)).await?;
         for warning in warnings {
             client.warn(warning);
         }
         // The session has the stores of the warehouse, which open more than the users of a shared gateway may.
-        Ok(if files.is_private() { table } else { table.confine() })
+        Ok(if client.files.is_private() { table } else { table.confine() })
     }
 
     /// The columns that a program names for files.

@@ -45,7 +45,7 @@ pub(crate) fn path_option<'a>(options: impl IntoIterator<Item = (&'a String, &'a
 /// `invalid-job` (code `spark-unsupported`) for another format.
 pub(crate) fn file_format(name: &str, call: &str) -> Result<Format, Fault> {
     let own = name.trim_start_matches("com.databricks.spark.").trim_start_matches("org.apache.spark.sql.");
-    let remedy = "use delta, parquet, csv, json, text, or jdbc with PostgreSQL; a job also reads Avro, Excel and Kafka";
+    let remedy = "use delta, parquet, csv, json, text, kafka, or jdbc with PostgreSQL; a job also reads Avro and Excel";
     Format::parse(own).ok_or_else(|| unsupported(&format!("{call} in the format '{name}'"), remedy))
 }
 
@@ -140,7 +140,7 @@ impl Files {
     ///
     /// # Errors
     /// `invalid-job`: `spark-unsupported` for other file systems, `url` for what is no path.
-    pub(super) fn locate(&self, path: &str, call: &str) -> Result<String, Fault> {
+    pub(crate) fn locate(&self, path: &str, call: &str) -> Result<String, Fault> {
         let path = path.strip_prefix("file:").filter(|rest| !rest.starts_with("//")).unwrap_or(path);
         let scheme = supported_scheme(path, call)?;
         let invalid = |why: String| Fault::new(ErrorClass::InvalidJob, "url", why);

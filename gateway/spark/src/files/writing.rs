@@ -39,6 +39,16 @@ impl FileWrite {
         })
     }
 
+    /// The same for the engine.
+    ///
+    /// # Errors
+    /// Those of the path and the options.
+    pub(crate) fn target(self, client: &Client) -> Result<FolderTarget, Fault> {
+        let url = client.files.locate(self.path.trim_end_matches('/'), CALL)?;
+        let options = engine_options(client, self.format, Direction::Write, &self.options)?;
+        Ok(FolderTarget { url, format: self.format, options, partition_by: self.partition_by })
+    }
+
     /// Writes the rows of `query`, which are ordered by their partitions.
     ///
     /// # Errors
@@ -50,9 +60,7 @@ impl FileWrite {
         rows: SendableRecordBatchStream,
         query: &str,
     ) -> Result<(), Fault> {
-        let url = client.files.locate(self.path.trim_end_matches('/'), CALL)?;
-        let options = engine_options(client, self.format, Direction::Write, &self.options)?;
-        let target = FolderTarget { url, format: self.format, options, partition_by: self.partition_by };
+        let target = self.target(client)?;
         let url = target.url.clone();
         client.warehouse.record_origin(&url, query);
         let count = Arc::new(AtomicU64::new(0));

@@ -3,9 +3,9 @@
 use super::Verdict::{Honoured, NoEffect, Only, Refused};
 use super::{Direction, FILE_FORMATS as FILES, OptionRow, Verdict};
 
-const READ: &[Direction] = &[Direction::Read];
-const WRITE: &[Direction] = &[Direction::Write];
-const BOTH: &[Direction] = &[Direction::Read, Direction::Write];
+pub(super) const READ: &[Direction] = &[Direction::Read];
+pub(super) const WRITE: &[Direction] = &[Direction::Write];
+pub(super) const BOTH: &[Direction] = &[Direction::Read, Direction::Write];
 
 const CSV: &[&str] = &["csv"];
 const JSON: &[&str] = &["json"];
@@ -13,10 +13,11 @@ const CSV_JSON: &[&str] = &["csv", "json"];
 const TEXT: &[&str] = &["text"];
 const PARQUET: &[&str] = &["parquet"];
 const JDBC: &[&str] = &["jdbc"];
-const DELTA: &[&str] = &["delta"];
+pub(super) const KAFKA: &[&str] = &["kafka"];
+pub(super) const DELTA: &[&str] = &["delta"];
 
 const CONVERT: &str = "use a string column, and convert it in the query";
-const LEAVE_OUT: &str = "leave it out";
+pub(super) const LEAVE_OUT: &str = "leave it out";
 
 /// All options of readers and writers. The first row that has an option decides.
 pub const OPTIONS: &[OptionRow] = &[
@@ -87,6 +88,35 @@ pub const OPTIONS: &[OptionRow] = &[
     row(DELTA, WRITE, "replaceOn replaceUsing targetAlias", Refused("use replaceWhere, or a merge")),
     row(DELTA, WRITE, "useNullIntolerantEqualityWithDPO", Only("false", "use replaceWhere, or a merge")),
     row(DELTA, WRITE, "versionAsOf timestampAsOf", Refused("restore that version first")),
+    // Kafka. Other keys of Java's client tune it, and change no row.
+    row(
+        KAFKA,
+        BOTH,
+        "kafka.bootstrap.servers kafka.security.protocol kafka.sasl.mechanism kafka.sasl.jaas.config",
+        Honoured,
+    ),
+    row(KAFKA, BOTH, "kafka.ssl.truststore.location kafka.ssl.truststore.certificates", Honoured),
+    row(KAFKA, READ, "subscribe subscribePattern assign includeHeaders failOnDataLoss", Honoured),
+    row(KAFKA, READ, "startingOffsets startingOffsetsByTimestamp* startingTimestamp", Honoured),
+    row(KAFKA, READ, "endingOffsets endingOffsetsByTimestamp endingTimestamp", Honoured),
+    row(KAFKA, WRITE, "topic kafka.max.request.size", Honoured),
+    row(KAFKA, READ, "kafka.isolation.level", Only("read_committed", "records of aborted transactions are never read")),
+    row(KAFKA, READ, "kafka.auto.offset.reset", Refused("set startingOffsets")),
+    row(KAFKA, BOTH, "kafka.key.* kafka.value.*", Refused("keys and values are bytes: convert them in the query")),
+    row(KAFKA, BOTH, "kafka.interceptor.* kafka.partitioner.* kafka.transactional.id", Refused(LEAVE_OUT)),
+    row(
+        KAFKA,
+        BOTH,
+        "kafka.ssl.keystore.* kafka.sasl.kerberos.* kafka.sasl.login.*",
+        Refused("log in with PLAIN or SCRAM"),
+    ),
+    row(
+        KAFKA,
+        BOTH,
+        "kafka.* kafkaConsumer.* fetchOffset.* groupIdPrefix minPartitions maxRecordsPerPartition",
+        NoEffect,
+    ),
+    row(KAFKA, READ, "maxOffsetsPerTrigger minOffsetsPerTrigger maxTriggerDelay", NoEffect),
     // PostgreSQL. Parameters of the URL count as options.
     row(JDBC, BOTH, "url user password ssl sslmode dbtable", Honoured),
     row(JDBC, READ, "query partitionColumn numPartitions", Honoured),
@@ -101,7 +131,7 @@ pub const OPTIONS: &[OptionRow] = &[
     row(JDBC, WRITE, "createTableOptions tableComment", Refused("create the table first, and set truncate to true")),
 ];
 
-const fn row(
+pub(super) const fn row(
     formats: &'static [&'static str],
     directions: &'static [Direction],
     names: &'static str,

@@ -26,8 +26,8 @@ pub(super) async fn refuse_spark_checkpoint(client: &Client, query: &WriteStream
     match Box::pin(has_offsets(client, &folder)).await {
         Ok(false) => Ok(()),
         Ok(true) => Err(unsupported(
-            "a checkpointLocation that Spark has written",
-            "name a new folder, and fill a new table or move away the input that Spark has read",
+            "a checkpointLocation that Spark has written, on a shared gateway,",
+            "start the program with spark-submit, which goes on from there",
         )),
         Err(fault) if fault.class == ErrorClass::Unavailable => Err(fault),
         // The folder is only the name of the query, so it may be one that the gateway cannot open.

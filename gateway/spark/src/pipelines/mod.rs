@@ -25,7 +25,7 @@ use prost::Message as _;
 
 pub(super) use self::graph::Graph;
 pub(super) use self::run::Place;
-pub(super) use self::streams::{Stream, answer as answer_stream};
+pub(super) use self::streams::{Stream, answer as answer_stream, stream_job};
 use super::client::Client;
 use super::operation::Operation;
 use super::problem::unsupported;

@@ -268,6 +268,9 @@ fn refused(lent: &Lendable) -> Fault {
         Lendable::Rows(_) => ("rows of the program", "write them in SQL, with VALUES, or into a table before"),
         Lendable::Files(_) => ("files", "read them in a query of their own"),
         Lendable::Database(_) => ("a database", "a job brings its rows into a table, which the pipeline can read"),
+        Lendable::Topics(_) | Lendable::Stream(_) | Lendable::Marker(_) => {
+            ("a topic", "a job brings its records into a table, which the pipeline can read")
+        }
         Lendable::Cached(_) => ("a cached data frame", "leave out cache()"),
         Lendable::Known(_) => ("the history or details of a table", "ask for them beside the pipeline"),
         Lendable::Function(_) | Lendable::Mapped(_) => ("a function in Python", "write it in SQL"),

@@ -3,12 +3,13 @@
 //! Its first round is over when the program goes on: then the table is there, and what is wrong with the query was said. The rounds
 //! after it are an application of the cluster, which goes on without the program.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use chrono::Utc;
 use lake_engine_warehouse::{Masters, Outside};
-use lake_job::{LoadOptions, Start};
+use lake_job::{LoadOptions, Start, TableName};
 use lake_proto::channel::MAX_MESSAGE_BYTES;
 use lake_proto::v1::submissions_client::SubmissionsClient;
 use lake_proto::v1::{ApplicationStatus, KillRequest, ListRequest, StatusRequest};
@@ -134,13 +135,8 @@ async fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<
         let what = format!("df.writeStream into '{url}', outside the warehouse,");
         return Err(unsupported(&what, "name a table of the warehouse, with toTable(\"…\")"));
     }
-    let mut storage = format!("{}/{table}", client.warehouse.root());
-    for (option, value) in asked.options {
-        stream_limits::check_sink_option(&option)?;
-        if option.eq_ignore_ascii_case(stream_limits::CHECKPOINT) {
-            storage = value;
-        }
-    }
+    asked.options.keys().try_for_each(|option| stream_limits::check_sink_option(option))?;
+    let storage = storage(client, &table, &asked.options);
     let output = Output {
         partition_by: asked.partitioning_column_names,
         cluster_by: asked.clustering_column_names,
@@ -149,6 +145,16 @@ async fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<
     graph.add(table.clone(), output)?;
     graph.fill(table, flow);
     Ok((graph, storage))
+}
+
+/// The name of the job that fills a table for a query with these options.
+pub(crate) fn stream_job(client: &Client, table: &TableName, options: &HashMap<String, String>) -> String {
+    super::job::name_of(&storage(client, table, options))
+}
+
+fn storage(client: &Client, table: &TableName, options: &HashMap<String, String>) -> String {
+    let named = options.iter().find(|(option, _)| option.eq_ignore_ascii_case(stream_limits::CHECKPOINT));
+    named.map_or_else(|| format!("{}/{table}", client.warehouse.root()), |(_, folder)| folder.clone())
 }
 
 /// How an output mode fills a table with the rows of a data frame.

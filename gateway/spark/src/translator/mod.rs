@@ -5,7 +5,7 @@
 //! no node of the tree, `table_functions` those in Python, `partitioning` what `repartition` decides,
 //! `expressions` and `literals` their arguments. `seeds` makes random values repeatable, `cache` reads cached data frames,
 //! `text` describes a data frame to people, and `parameters` fills in those of `spark.sql`. `foreign_columns` finds those of
-//! data frames that a query does not read.
+//! data frames that a query does not read. `streams` has what only a query that runs in batches has.
 //!
 //! Never here: which column a name means, or what a column is called. That is the resolver's.
 
@@ -24,6 +24,7 @@ mod seeds;
 mod sources;
 mod sql_files;
 mod statistics;
+mod streams;
 mod table_functions;
 mod text;
 
@@ -51,7 +52,7 @@ const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
 
 /// Translates the data frames of one request.
 pub(crate) struct Translator<'a> {
-    client: &'a Client,
+    pub(crate) client: &'a Client,
     job: Option<&'a mut dyn JobCatalog>,
     streams: Streams,
     pub(crate) tree: Tree,
@@ -81,6 +82,8 @@ pub(crate) struct Translator<'a> {
     partition_ids: Vec<ExprId>,
     /// Those of `monotonically_increasing_id()`.
     row_ids: Vec<ExprId>,
+    /// Views of streams whose names mean something else at this place.
+    hidden_views: Vec<String>,
     step: Step,
     /// That of the step or expression at hand, and how many expressions it is within.
     origin: Origin,
@@ -96,6 +99,9 @@ pub(crate) trait JobCatalog: Send {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Streams {
     Refused,
+    /// A source of the gateway, which gives one batch after the other.
+    MicroBatches,
+    /// What a job has not read.
     NewRows,
     AllRows,
 }
@@ -144,6 +150,7 @@ impl<'a> Translator<'a> {
             has_partitions: false,
             partition_ids: Vec::new(),
             row_ids: Vec::new(),
+            hidden_views: Vec::new(),
             step: Step::default(),
             origin: Origin::Unknown,
             depth: 0,
@@ -177,6 +184,9 @@ impl<'a> Translator<'a> {
                     }
                     let kind = Box::new(rel_type.ok_or_else(empty_frame)?);
                     let inputs = relations::inputs(&kind);
+                    if let RelType::WithRelations(query) = kind.as_ref() {
+                        self.hidden_views.extend(streams::reference_names(query));
+                    }
                     visits.push(Visit::Leave { kind, step, origin, first_input: done.len() });
                     for (relation, is_subquery) in inputs.into_iter().rev() {
                         visits.push(Visit::Enter { relation, is_correlated: is_correlated || is_subquery });
@@ -185,6 +195,9 @@ impl<'a> Translator<'a> {
                 Visit::Leave { kind, step, origin, first_input } => {
                     (self.step, self.origin) = (step, origin);
                     self.row_ids.clear();
+                    if let RelType::WithRelations(query) = kind.as_ref() {
+                        self.hidden_views.truncate(self.hidden_views.len() - streams::reference_names(query).count());
+                    }
                     let inputs = done.split_off(first_input);
                     let mut frame = Box::pin(self.add_step(&kind, inputs)).await?;
                     if let Some(id) = step.plan_id {

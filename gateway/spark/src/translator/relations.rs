@@ -86,7 +86,7 @@ impl Translator<'_> {
     }
 
     async fn unary_step(&mut self, kind: &RelType, frame: &Translated) -> Result<PlanId, Fault> {
-        let input = frame.plan;
+        let input = self.mark_stream(kind, frame.plan)?;
         let plan = match kind {
             RelType::Project(project) => {
                 let select = self.select_list(&project.expressions, input)?;

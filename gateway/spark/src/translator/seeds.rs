@@ -168,7 +168,11 @@ impl Translator<'_> {
 
     /// Each round of a stream would get the same values, and the columns of a subquery cannot be asked for.
     fn keeps_seeds(&self) -> bool {
-        !self.step.is_correlated && self.streams != Streams::NewRows
+        !self.step.is_correlated && !self.reads_stream()
+    }
+
+    fn reads_stream(&self) -> bool {
+        self.streams == Streams::NewRows || self.lent.iter().any(|(_, lent)| matches!(lent, Lendable::Stream(_)))
     }
 
     /// The seed that classic Spark would have drawn when the data frame was made. `index` distinguishes its calls.

@@ -20,11 +20,13 @@ use crate::columns::{described_with_metadata, plain_columns, unreadable};
 use crate::databases::Database;
 use crate::delta::{Extension, extension, read_source};
 use crate::files::{Reading, default_format, path_option};
+use crate::options::Direction;
 use crate::part::Lendable;
 use crate::problem::{syntax_error, unsupported};
 use crate::rows::Rows;
 use crate::settings::{PATH_WITHOUT_FORMAT, PATH_WITHOUT_SCHEME};
 use crate::stream_limits::{check_table_option, source_refusal};
+use crate::streams::{needs_start, topics};
 use crate::tables::{by_path, dotted};
 use crate::words::name;
 
@@ -48,7 +50,7 @@ impl Translator<'_> {
                 let query = lake_syntax::parse_query(&self.client.named(&over_files).await?).map_err(syntax_error)?;
                 let plan = self.tree.graft_plan(&query.tree, query.root);
                 Box::pin(self.link_table_functions(plan)).await?;
-                return Ok(Translated { plan, description: text });
+                return Ok(Translated { plan: self.with_stream_views(plan).await?, description: text });
             }
             RelType::Read(read) => return self.read(read).await,
             RelType::LocalRelation(rows) => (self.lend_rows(self.local(rows)?)?, "createDataFrame()".to_owned()),
@@ -109,9 +111,18 @@ impl Translator<'_> {
     async fn read(&mut self, read: &Read) -> Result<Translated, Fault> {
         let streams = if read.is_streaming { self.streams } else { Streams::AllRows };
         let Some(read_type) = read.read_type.as_ref().filter(|_| streams != Streams::Refused) else {
-            return Err(unsupported("spark.readStream", "write what is new with df.writeStream.toTable(…)"));
+            return Err(if self.client.files.is_private() {
+                needs_start().into()
+            } else {
+                unsupported("spark.readStream", "write what is new with df.writeStream.toTable(…)")
+            });
         };
         let source = match read_type {
+            ReadType::NamedTable(table) if self.stream_view(&table.unparsed_identifier.to_lowercase()).is_some() => {
+                let frame = self.table(&dotted(&table.unparsed_identifier)).await?;
+                return Ok(Translated { plan: self.with_stream_views(frame.plan).await?, ..frame });
+            }
+            _ if streams == Streams::MicroBatches => return self.stream_source(read_type),
             ReadType::NamedTable(table) => {
                 let table = delta_table(&dotted(&table.unparsed_identifier), &table.options, streams)?;
                 return self.table(&table).await;
@@ -138,6 +149,7 @@ impl Translator<'_> {
         let is_stream = streams == Streams::NewRows;
         let lendable = match (format.as_str(), paths.as_slice()) {
             (_, [] | [_, _, ..]) if is_stream => return Err(source_refusal(&format)),
+            ("kafka", _) => Lendable::Topics(topics::options(self.client, Direction::Read, &source.options)?),
             ("jdbc", _) => Lendable::Database(Box::new(Database::of(source)?)),
             (_, []) => {
                 let what = format!("spark.read.load() without a path, in the format '{format}',");

@@ -1,0 +1,200 @@
+//! The checkpoint folder of a query, in Spark's format, so that either can go on from the other. Edge.
+//!
+//! `metadata` has the id. `offsets/N` fixes what batch N reads before it runs, and `commits/N` says that its sink has it. The state
+//! is Lake's own: files in `lake-state/`, which the commit names.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use lake_engine_base::{EngineError, Result};
+use lake_engine_files::spark::file_log::{create, damaged};
+use lake_engine_stores::{Stores, if_there};
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt as _};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use url::Url;
+
+use crate::state::StateTable;
+
+const OFFSETS: &str = "offsets";
+const COMMITS: &str = "commits";
+/// Entries that stay, as `spark.sql.streaming.minBatchesToRetain` has it by default.
+const RETAINED_BATCHES: u64 = 100;
+
+/// An open folder.
+pub struct Checkpoint {
+    /// The id of the query, which stays for as long as the folder does.
+    pub id: String,
+    pub(crate) store: Arc<dyn ObjectStore>,
+    pub(crate) folder: Path,
+    /// The last batch whose offsets are written.
+    pub(crate) last_planned: Option<u64>,
+}
+
+/// What a batch reads.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Offsets {
+    pub(crate) head: BatchMetadata,
+    /// Where it ends in each source; `None` for one that has had nothing yet.
+    pub(crate) ends: Vec<Option<Value>>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct BatchMetadata {
+    pub(crate) batch_watermark_ms: i64,
+    pub(crate) batch_timestamp_ms: i64,
+    /// Settings that stay as they were at the first start.
+    #[serde(default)]
+    pub(crate) conf: Map<String, Value>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Commit {
+    #[serde(default)]
+    pub(crate) next_batch_watermark_ms: i64,
+    /// Spark writes none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lake_state: Option<Vec<StateTable>>,
+}
+
+impl Checkpoint {
+    /// Reads the folder, and writes nothing. A new one gets its id with [`Self::create`].
+    ///
+    /// # Errors
+    /// `invalid-job` (code `stream-checkpoint`) for a damaged folder; the store's class.
+    pub async fn open(stores: &Stores, url: &Url) -> Result<Self> {
+        let (store, folder) = (stores.store(url)?, Stores::path(url)?);
+        let mut checkpoint = Self { id: uuid::Uuid::new_v4().to_string(), store, folder, last_planned: None };
+        checkpoint.last_planned = checkpoint.batches(OFFSETS).await?.last().copied();
+        let path = checkpoint.folder.clone().join("metadata");
+        match checkpoint.read(&path).await? {
+            Some(text) => {
+                let id = serde_json::from_str::<Value>(&text).ok().and_then(|all| Some(all["id"].as_str()?.to_owned()));
+                checkpoint.id = id.ok_or_else(|| damaged(&path))?;
+            }
+            // With another id a Delta table would take the last batch twice.
+            None if checkpoint.last_planned.is_some() => return Err(damaged(&path)),
+            None => {}
+        }
+        // Some remove only `offsets` to begin again. The sink would skip all batches with numbers that it has had.
+        let last_committed = checkpoint.batches(COMMITS).await?.last().copied();
+        match last_committed.filter(|_| last_committed > checkpoint.last_planned) {
+            Some(batch) => Err(damaged(&checkpoint.path(OFFSETS, batch))),
+            None => Ok(checkpoint),
+        }
+    }
+
+    /// The last batch that was begun; `None` in a new folder.
+    pub const fn last_batch(&self) -> Option<u64> {
+        self.last_planned
+    }
+
+    /// Writes the id, unless the folder has it.
+    pub(crate) async fn create(&self) -> Result<()> {
+        let path = self.folder.clone().join("metadata");
+        if self.read(&path).await?.is_some() {
+            return Ok(());
+        }
+        create(self.store.as_ref(), &path, json!({"id": self.id}).to_string()).await
+    }
+
+    pub(crate) async fn offsets(&self, batch: u64) -> Result<Offsets> {
+        let path = self.path(OFFSETS, batch);
+        let text = self.read(&path).await?.ok_or_else(|| damaged(&path))?;
+        let mut lines = body(&text, &path)?.lines();
+        let head = parse(lines.next().unwrap_or_default(), &path)?;
+        let ends = lines.map(|line| if line == "-" { Ok(None) } else { parse(line, &path).map(Some) });
+        Ok(Offsets { head, ends: ends.collect::<Result<_>>()? })
+    }
+
+    pub(crate) async fn write_offsets(&self, batch: u64, offsets: &Offsets) -> Result<()> {
+        let ends = offsets.ends.iter().map(|end| end.as_ref().map_or("\n-".to_owned(), |end| format!("\n{end}")));
+        let text = format!("v1\n{}{}", to_json(&offsets.head)?, ends.collect::<String>());
+        create(self.store.as_ref(), &self.path(OFFSETS, batch), text).await
+    }
+
+    pub(crate) async fn commit(&self, batch: u64) -> Result<Option<Commit>> {
+        let path = self.path(COMMITS, batch);
+        let Some(text) = self.read(&path).await? else { return Ok(None) };
+        parse(body(&text, &path)?.lines().next().unwrap_or("{}"), &path).map(Some)
+    }
+
+    pub(crate) async fn write_commit(&self, batch: u64, commit: &Commit) -> Result<()> {
+        create(self.store.as_ref(), &self.path(COMMITS, batch), format!("v1\n{}", to_json(commit)?)).await
+    }
+
+    /// Removes old entries, now and then.
+    pub(crate) async fn purge(&self, batch: u64) -> Result<()> {
+        if batch < RETAINED_BATCHES || !batch.is_multiple_of(10) {
+            return Ok(());
+        }
+        for log in [OFFSETS, COMMITS] {
+            for old in self.batches(log).await?.range(..batch - RETAINED_BATCHES) {
+                if_there(self.store.delete(&self.path(log, *old)).await)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn batches(&self, log: &str) -> Result<BTreeSet<u64>> {
+        let listed = self.store.list_with_delimiter(Some(&self.folder.clone().join(log))).await?;
+        Ok(listed.objects.iter().filter_map(|object| object.location.filename()?.parse().ok()).collect())
+    }
+
+    fn path(&self, log: &str, batch: u64) -> Path {
+        self.folder.clone().join(log).join(batch.to_string())
+    }
+
+    async fn read(&self, path: &Path) -> Result<Option<String>> {
+        read(self.store.as_ref(), path).await
+    }
+}
+
+/// The folder `sources/N` of a checkpoint.
+#[derive(Clone)]
+pub struct SourceLog {
+    pub(crate) store: Arc<dyn ObjectStore>,
+    pub(crate) folder: Path,
+}
+
+impl SourceLog {
+    /// Where the source has begun, if that is stored.
+    pub(crate) async fn start(&self) -> Result<Option<Value>> {
+        let path = self.folder.clone().join("0");
+        let Some(text) = read(self.store.as_ref(), &path).await? else { return Ok(None) };
+        parse(body(text.trim_start_matches('\0'), &path)?, &path).map(Some)
+    }
+
+    /// Spark wants the zero byte for Kafka only.
+    pub(crate) async fn write_start(&self, prefix: &str, start: &Value) -> Result<()> {
+        create(self.store.as_ref(), &self.folder.clone().join("0"), format!("{prefix}v1\n{start}")).await
+    }
+}
+
+async fn read(store: &dyn ObjectStore, path: &Path) -> Result<Option<String>> {
+    let Some(found) = if_there(store.get(path).await)? else { return Ok(None) };
+    Ok(Some(String::from_utf8_lossy(&found.bytes().await?).into_owned()))
+}
+
+/// What follows the version of the format.
+fn body<'a>(text: &'a str, path: &Path) -> Result<&'a str> {
+    text.strip_prefix("v1\n").ok_or_else(|| damaged(path))
+}
+
+fn parse<T: DeserializeOwned>(json: &str, path: &Path) -> Result<T> {
+    serde_json::from_str(json).map_err(|_| damaged(path))
+}
+
+fn to_json(value: &impl Serialize) -> Result<String> {
+    serde_json::to_string(value).map_err(|error| EngineError::internal(error.to_string()))
+}
+
+/// The error for a folder that is that of another query.
+pub(crate) fn mismatch(problem: &str) -> EngineError {
+    let message = format!("the checkpoint {problem}: undo the change, or begin again with a new checkpointLocation");
+    EngineError::invalid("stream-checkpoint", message)
+}

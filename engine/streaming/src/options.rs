@@ -1,0 +1,114 @@
+//! The values of the options of a source or sink. Pure. Which names are taken is for the caller to check.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use lake_engine_base::{EngineError, Result};
+use lake_engine_functions::length_of_time;
+
+/// Values by their names, in any case of letters.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Options(BTreeMap<String, String>);
+
+/// Without values, which may be passwords.
+impl fmt::Debug for Options {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+impl Options {
+    /// Options as a program has written them.
+    pub fn new<'a>(options: impl IntoIterator<Item = (&'a String, &'a String)>) -> Self {
+        Self(options.into_iter().map(|(name, value)| (name.to_lowercase(), value.clone())).collect())
+    }
+
+    /// The value of one.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.get(&name.to_lowercase()).map(String::as_str)
+    }
+
+    /// # Errors
+    /// `invalid-job` (code `stream-option`) for another value than true or false.
+    pub fn flag(&self, name: &str, default: bool) -> Result<bool> {
+        let Some(value) = self.get(name) else { return Ok(default) };
+        value.trim().to_lowercase().parse().map_err(|_| self.invalid(name, "true or false"))
+    }
+
+    /// # Errors
+    /// `invalid-job` (code `stream-option`) for what is no positive number.
+    pub fn positive<T: FromStr + PartialOrd + Default>(&self, name: &str) -> Result<Option<T>> {
+        let parse = |value: &str| value.trim().parse().ok().filter(|number| *number > T::default());
+        self.get(name).map(|value| parse(value).ok_or_else(|| self.invalid(name, "a positive number"))).transpose()
+    }
+
+    /// A size such as `10m` or `1gb`, in bytes.
+    pub(crate) fn size(&self, name: &str) -> Result<Option<u64>> {
+        let units = [("", 0), ("k", 10), ("m", 20), ("g", 30), ("t", 40)].map(|(unit, bits)| (unit, 1_u64 << bits));
+        let parse = |value: &str| scaled(value.to_lowercase().trim_end_matches('b'), &units);
+        self.get(name).map(|value| parse(value).ok_or_else(|| self.invalid(name, "a size such as 10m"))).transpose()
+    }
+
+    /// A time such as `7d` or `15m`, in milliseconds.
+    pub(crate) fn time_ms(&self, name: &str) -> Result<Option<u64>> {
+        let (minute, hour, day) = (60_000, 3_600_000, 86_400_000);
+        let units = [("", 1), ("ms", 1), ("s", 1_000), ("m", minute), ("min", minute), ("h", hour), ("d", day)];
+        let parse = |value: &str| scaled(&value.to_lowercase(), &units);
+        self.get(name).map(|value| parse(value).ok_or_else(|| self.invalid(name, "a time such as 7d"))).transpose()
+    }
+
+    /// The error for the value of an option.
+    pub fn invalid(&self, name: &str, expected: &str) -> EngineError {
+        invalid(format!("the option {name} is '{}': write {expected}", self.get(name).unwrap_or_default()))
+    }
+}
+
+/// The length of `10 seconds` or `1 hour 30 minutes`. `what` names its place in messages.
+///
+/// # Errors
+/// `invalid-job` (code `stream-option`) for what is no length, or a negative one.
+pub fn parse_interval(text: &str, what: &str) -> Result<Duration> {
+    let of_fraction = || {
+        let (number, unit) = text.trim().split_once(' ')?;
+        let seconds = Duration::try_from_secs_f64(number.parse().ok()?).ok();
+        seconds.filter(|_| unit.trim().to_lowercase().trim_end_matches('s') == "second")
+    };
+    let length = length_of_time(text).and_then(|micros| u64::try_from(micros).ok()).map(Duration::from_micros);
+    length
+        .or_else(of_fraction)
+        .ok_or_else(|| invalid(format!("{what} is '{text}': write a time up to weeks, such as '10 seconds'")))
+}
+
+pub(crate) fn invalid(message: String) -> EngineError {
+    EngineError::invalid("stream-option", message)
+}
+
+fn scaled(text: &str, units: &[(&str, u64)]) -> Option<u64> {
+    let (number, unit) = text.trim().split_at(text.trim().bytes().take_while(u8::is_ascii_digit).count());
+    let (_, factor) = units.iter().find(|(name, _)| *name == unit.trim())?;
+    number.parse::<u64>().ok()?.checked_mul(*factor).filter(|value| *value > 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn option(value: &str) -> Options {
+        Options::new([(&"Limit".to_owned(), &value.to_owned())])
+    }
+
+    #[test]
+    fn sizes_and_times_have_sparks_units() {
+        for (text, bytes) in [("7", 7), ("7b", 7), ("2K", 2_048), ("1gb", 1 << 30)] {
+            assert_eq!(option(text).size("limit").unwrap(), Some(bytes));
+        }
+        assert_eq!(option("2m").time_ms("LIMIT").unwrap(), Some(120_000));
+        for text in ["", "0", "-1", "1.5g", "m", "99999999999999t"] {
+            assert_eq!(option(text).size("limit").unwrap_err().code(), "stream-option", "{text}");
+        }
+        assert_eq!(parse_interval("0.5 seconds", "it").unwrap(), Duration::from_millis(500));
+        assert!(parse_interval("-1 second", "it").is_err() && parse_interval("1 month", "it").is_err());
+    }
+}

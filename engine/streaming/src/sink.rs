@@ -1,0 +1,83 @@
+//! Plain files as the sink of a stream. Edge.
+//!
+//! The log `_spark_metadata` in the folder says which files count. So those of a batch that failed are seen by no reader that knows
+//! it, and a batch that comes again is written once.
+
+use std::sync::Arc;
+
+use datafusion::execution::SendableRecordBatchStream;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_connectors::export::{FolderTarget, Found, add_files, has_delta_table};
+use lake_engine_files::spark::file_log::{FileLog, SINK_LOG};
+use lake_engine_files::spark::file_url;
+use lake_engine_stores::{Stores, parse_url};
+use object_store::{ObjectMeta, ObjectStore};
+use serde_json::json;
+use url::Url;
+
+use crate::source::hadoop_url;
+
+/// A folder that one query writes.
+pub struct FileSink {
+    stores: Arc<Stores>,
+    store: Arc<dyn ObjectStore>,
+    url: Url,
+    /// Where and how it writes.
+    pub target: FolderTarget,
+}
+
+impl FileSink {
+    /// `last_batch` is the last one that the query's checkpoint has begun.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `stream-checkpoint`) for a folder that another checkpoint has written, (code `stream-query`) for that of
+    /// a Delta table; the store's class.
+    pub async fn open(stores: Arc<Stores>, target: FolderTarget, last_batch: Option<u64>) -> Result<Self> {
+        let url = parse_url(&target.url)?;
+        if has_delta_table(&stores, &target.url, Found::Keep).await? {
+            let message =
+                format!("'{url}' is a Delta table, or in one: write format(\"delta\"), or name another folder");
+            return Err(EngineError::invalid("stream-query", message));
+        }
+        let sink = Self { store: stores.store(&url)?, stores, url, target };
+        // Spark would drop the batches with numbers that the folder has had.
+        if sink.log()?.last_batch().await? > last_batch {
+            let message = format!(
+                "'{}' has batches that the checkpoint does not know: use the checkpointLocation that has written them, or \
+                 another folder",
+                sink.url
+            );
+            return Err(EngineError::invalid("stream-checkpoint", message));
+        }
+        Ok(sink)
+    }
+
+    /// Adds the rows of a batch, which are ordered by their partitions, unless the folder has them.
+    ///
+    /// # Errors
+    /// Those of the rows and of the store.
+    pub async fn write(&self, batch: u64, rows: SendableRecordBatchStream) -> Result<()> {
+        let log = self.log()?;
+        let last = log.last_batch().await?;
+        if last >= Some(batch) {
+            return Ok(());
+        }
+        // A folder that was removed, or that the query has not always written, lacks the entries that readers begin with.
+        for skipped in last.map_or_else(|| batch.saturating_sub(batch % 10 + 1), |last| last + 1)..batch {
+            log.add(skipped, &[]).await?;
+        }
+        let entry = |file: &ObjectMeta| {
+            json!({
+                "path": hadoop_url(&file_url(&self.url, file.location.as_ref())), "size": file.size, "isDir": false,
+                "modificationTime": file.last_modified.timestamp_millis(), "blockReplication": 1, "blockSize": 1 << 25,
+                "action": "add",
+            })
+        };
+        let files = Box::pin(add_files(&self.stores, &self.target, rows)).await?;
+        log.add(batch, &files.iter().map(entry).collect::<Vec<_>>()).await
+    }
+
+    fn log(&self) -> Result<FileLog<'_>> {
+        Ok(FileLog { store: self.store.as_ref(), folder: Stores::path(&self.url)?.join(SINK_LOG) })
+    }
+}

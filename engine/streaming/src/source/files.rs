@@ -1,0 +1,328 @@
+//! The files that arrive in a folder, each once. Edge.
+//!
+//! The source has a log of its own, with the files of each of its batches. A position is the number of an entry there.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
+use async_trait::async_trait;
+use datafusion::catalog::TableProvider;
+use datafusion::datasource::{ViewTable, provider_as_source};
+use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident, lit};
+use datafusion::scalar::ScalarValue;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_files::spark::file_log::{FileLog, damaged};
+use lake_engine_files::spark::{Format, Listing, ReadRequest, open_listed};
+use percent_encoding::percent_decode_str;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{Input, ReadLimit, Source, SourceLog, position};
+use crate::checkpoint::mismatch;
+use crate::options::{Options, invalid};
+
+const WILDCARDS: [char; 4] = ['*', '?', '[', '{'];
+/// The column that Auto Loader adds to those that it has inferred.
+const RESCUED: &str = "_rescued_data";
+
+/// `spark.readStream` of plain files, also as `cloudFiles`.
+pub struct FileSource {
+    /// With the columns that were declared or found at the start.
+    request: ReadRequest,
+    empty: Arc<dyn TableProvider>,
+    choice: Choice,
+    /// Auto Loader has inferred the columns, and stops at files with further ones.
+    is_evolving: bool,
+    log: Option<SourceLog>,
+    last_entry: Option<u64>,
+    /// The entry that has each file.
+    seen: HashMap<String, u64>,
+    newest_ms: i64,
+    /// From [`Source::fix_end`] on, the files that may still be read.
+    available: Option<HashSet<String>>,
+    /// The last one, which the next read uses.
+    listing: Option<Listing>,
+}
+
+/// Which files a batch takes.
+struct Choice {
+    max_files: Option<usize>,
+    max_bytes: Option<u64>,
+    max_age_ms: Option<u64>,
+    is_latest_first: bool,
+    is_by_name: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Entry {
+    path: String,
+    timestamp: i64,
+    batch_id: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Offset {
+    log_offset: u64,
+}
+
+impl FileSource {
+    /// Finds the columns, of which those of partition folders come last.
+    ///
+    /// # Errors
+    /// `invalid-job` for options; `not-found` for a folder that is not there; those of the files.
+    pub async fn open(request: ReadRequest, options: &Options) -> Result<Self> {
+        let choice = Choice::parse(options, "")?;
+        if choice.max_files.is_some() && choice.max_bytes.is_some() {
+            return Err(invalid("both maxFilesPerTrigger and maxBytesPerTrigger are set: leave one out".to_owned()));
+        }
+        let columns = Box::pin(first_columns(&request)).await?;
+        Box::pin(Self::new(ReadRequest { schema: Some(columns), ..request }, choice, false)).await
+    }
+
+    /// The same as Auto Loader. Without a schema it has the columns of the files that are there, and `_rescued_data`.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub async fn auto_loader(mut request: ReadRequest, options: &Options) -> Result<Self> {
+        let (mut choice, is_evolving) = (Choice::parse(options, "cloudFiles.")?, request.schema.is_none());
+        choice.max_files = choice.max_files.or(options.positive("maxFilesPerTrigger")?).or(Some(1_000));
+        let has_types = options.flag("cloudFiles.inferColumnTypes", false)?;
+        if is_evolving && matches!(request.format, Format::Csv | Format::Json) {
+            // What Auto Loader would rescue ends the query here, so that it is not lost.
+            request.options.set_default("mode", "FAILFAST");
+            request.options.set_default("enforceSchema", "false");
+            request.options.set_default("header", "true");
+            request.options.set_default("inferSchema", &has_types.to_string());
+        }
+        request.options.set_default("mergeSchema", "true");
+        let mut columns = Box::pin(first_columns(&request)).await?;
+        if is_evolving && !has_types && request.format == Format::Json {
+            let as_string = |field: &Arc<Field>| Field::new(field.name(), DataType::Utf8View, true);
+            columns = Arc::new(Schema::new(columns.fields().iter().map(as_string).collect::<Fields>()));
+        }
+        Box::pin(Self::new(ReadRequest { schema: Some(columns), ..request }, choice, is_evolving)).await
+    }
+
+    async fn new(request: ReadRequest, choice: Choice, is_evolving: bool) -> Result<Self> {
+        let empty = Box::pin(table(&request, Listing::default(), is_evolving)).await?;
+        let (log, last_entry, seen, available, listing) = (None, None, HashMap::new(), None, None);
+        Ok(Self { request, empty, choice, is_evolving, log, last_entry, seen, newest_ms: 0, available, listing })
+    }
+
+    fn url(&self) -> &str {
+        self.request.locations.first().map_or("", |location| &location.url)
+    }
+
+    fn log(&self) -> Result<FileLog<'_>> {
+        let log = self.log.as_ref().ok_or_else(|| EngineError::internal("a source was not started"))?;
+        Ok(FileLog { store: log.store.as_ref(), folder: log.folder.clone() })
+    }
+
+    /// A folder that has lost all its files is missing in S3.
+    async fn list(&self) -> Result<Listing> {
+        match Box::pin(Listing::new(&self.request)).await {
+            Err(error) if error.code() == "source-files" => Ok(Listing::default()),
+            outcome => outcome,
+        }
+    }
+
+    /// The files of the next entry.
+    fn choose(&self, listing: &Listing, limit: ReadLimit) -> Vec<Entry> {
+        let Choice { max_files, max_bytes, max_age_ms, is_latest_first, .. } = self.choice;
+        let oldest_ms = max_age_ms.map_or(i64::MIN, |age| self.newest_ms.saturating_sub_unsigned(age));
+        let (mut new, mut keys) = (Vec::new(), HashSet::new());
+        for (url, file) in listing.files().filter(|(_, file)| file.modified_ms >= oldest_ms) {
+            let key = self.choice.key(&url);
+            let is_available = self.available.as_ref().is_none_or(|available| available.contains(&key));
+            if is_available && !self.seen.contains_key(&key) && keys.insert(key) {
+                new.push((file.modified_ms, url, file.size));
+            }
+        }
+        new.sort();
+        if is_latest_first {
+            new.reverse();
+        }
+        if limit == ReadLimit::Options {
+            let sums = new.iter().scan(0_u64, |sum, (.., size)| {
+                *sum += size;
+                Some(*sum)
+            });
+            let fitting = sums.take_while(|sum| max_bytes.is_none_or(|max| *sum <= max)).count();
+            new.truncate(fitting.max(1).min(max_files.unwrap_or(usize::MAX)));
+        }
+        let batch_id = self.last_entry.map_or(0, |last| last + 1);
+        let entry = |(timestamp, url, _): (i64, String, u64)| Entry { path: hadoop_url(&url), timestamp, batch_id };
+        new.into_iter().map(entry).collect()
+    }
+
+    fn remember(&mut self, entry: &Entry) {
+        self.seen.insert(self.choice.key(&entry.path), entry.batch_id);
+        self.newest_ms = self.newest_ms.max(entry.timestamp);
+    }
+
+    /// Refuses new files that have columns which the query lacks.
+    async fn check_new_columns(&self, listing: Listing) -> Result<()> {
+        let (found, _) = Box::pin(open_listed(ReadRequest { schema: None, ..self.request.clone() }, listing)).await?;
+        let (found, known) = (found.schema(), self.empty.schema());
+        let is_known = |name: &str| known.fields().iter().any(|field| field.name().eq_ignore_ascii_case(name));
+        let Some(new) = found.fields().iter().find(|field| !is_known(field.name())) else { return Ok(()) };
+        let message = format!("files have the new column '{}': start the query again, or name a schema", new.name());
+        Err(EngineError::invalid("columns-changed", message))
+    }
+}
+
+#[async_trait(?Send)]
+impl Source for FileSource {
+    fn description(&self) -> String {
+        format!("FileStreamSource[{}]", self.url())
+    }
+
+    fn empty(&self) -> Arc<dyn TableProvider> {
+        self.empty.clone()
+    }
+
+    async fn start(&mut self, log: SourceLog, last: Option<&Value>) -> Result<()> {
+        let last = last.map(|last| position::<Offset>(last, "files")).transpose()?;
+        self.log = Some(log);
+        let (log, mut entries) = (self.log()?, Vec::new());
+        for line in log.files().await? {
+            entries.push(Entry::deserialize(line).map_err(|_| damaged(&log.folder))?);
+        }
+        let last_entry = log.last_batch().await?;
+        if last.is_some_and(|last| Some(last.log_offset) > last_entry) {
+            return Err(damaged(&log.folder));
+        }
+        let folder = canonical(self.url());
+        let folder = folder.split(WILDCARDS).next().unwrap_or_default().trim_end_matches('/');
+        let is_below = |entry: &Entry| canonical(&entry.path).starts_with(folder);
+        if let Some(entry) = entries.first().filter(|_| !self.choice.is_by_name && !entries.iter().any(is_below)) {
+            let problem = format!(
+                "has read files such as '{}', and the query reads '{}' (for a folder that has moved, set fileNameOnly)",
+                entry.path,
+                self.url()
+            );
+            return Err(mismatch(&problem));
+        }
+        entries.iter().for_each(|entry| self.remember(entry));
+        self.last_entry = last_entry;
+        Ok(())
+    }
+
+    async fn fix_end(&mut self) -> Result<()> {
+        self.available = Some(self.list().await?.files().map(|(url, _)| self.choice.key(&url)).collect());
+        Ok(())
+    }
+
+    async fn next(&mut self, from: Option<&Value>, limit: ReadLimit) -> Result<Option<Value>> {
+        let from = from.map(|from| position::<Offset>(from, "files")).transpose()?.map(|from| from.log_offset);
+        // An entry may have been written without the offsets of its batch.
+        if self.last_entry == from || limit == ReadLimit::AllAvailable {
+            let listing = self.list().await?;
+            let entries = self.choose(&listing, limit);
+            if let Some(first) = entries.first() {
+                self.log()?.add(first.batch_id, &entries.iter().map(|entry| json!(entry)).collect::<Vec<_>>()).await?;
+                (self.last_entry, self.listing) = (Some(first.batch_id), Some(listing));
+                entries.iter().for_each(|entry| self.remember(entry));
+            }
+        }
+        Ok(self.last_entry.map(|log_offset| json!(Offset { log_offset })))
+    }
+
+    async fn read(&mut self, from: Option<&Value>, to: &Value) -> Result<Input> {
+        let first = from.map(|from| position::<Offset>(from, "files")).transpose()?.map_or(0, |at| at.log_offset + 1);
+        let entries = first..=position::<Offset>(to, "files")?.log_offset;
+        let mut listing = match self.listing.take() {
+            Some(listing) => listing,
+            None => self.list().await?,
+        };
+        let wanted = self.seen.iter().filter(|(_, entry)| entries.contains(entry));
+        let mut wanted: HashSet<&String> = wanted.map(|(key, _)| key).collect();
+        listing.retain(|url| wanted.remove(&self.choice.key(url)));
+        let ignores_missing = self.request.options.flag("ignoreMissingFiles", false)?;
+        if let Some(missing) = wanted.into_iter().min().filter(|_| !ignores_missing) {
+            let message = format!(
+                "the file '{missing}' of an unfinished batch is gone: bring it back, or set ignoreMissingFiles"
+            );
+            return Err(EngineError::not_found("source-files", message));
+        }
+        if self.is_evolving && listing.files().next().is_some() {
+            Box::pin(self.check_new_columns(listing.clone())).await?;
+        }
+        Ok(Input::Table(Box::pin(table(&self.request, listing, self.is_evolving)).await?))
+    }
+}
+
+impl Choice {
+    fn parse(options: &Options, prefix: &str) -> Result<Self> {
+        Ok(Self {
+            max_files: options.positive(&format!("{prefix}maxFilesPerTrigger"))?,
+            max_bytes: options.size(&format!("{prefix}maxBytesPerTrigger"))?,
+            max_age_ms: options.time_ms("maxFileAge")?,
+            is_latest_first: options.flag("latestFirst", false)?,
+            is_by_name: options.flag("fileNameOnly", false)?,
+        })
+    }
+
+    /// By which a file is known.
+    fn key(&self, url: &str) -> String {
+        let url = canonical(url);
+        if self.is_by_name { url.rsplit('/').next().unwrap_or_default().to_owned() } else { url }
+    }
+}
+
+/// The columns of the request, or of the files that are there now.
+async fn first_columns(request: &ReadRequest) -> Result<SchemaRef> {
+    // A pattern may match later, and S3 has no folder before its first file.
+    let may_be_missing = request.locations.iter().any(|at| at.url.contains(WILDCARDS) || !at.url.starts_with("file:"));
+    let mut listing = match Box::pin(Listing::new(request)).await {
+        Err(error) if error.code() == "source-files" && may_be_missing => Listing::default(),
+        outcome => outcome?,
+    };
+    if request.schema.is_some() {
+        listing.retain(|_| false);
+    }
+    Ok(Box::pin(open_listed(request.clone(), listing)).await?.0.schema())
+}
+
+/// The files with the columns of the request, although partition folders that came later move or add some.
+async fn table(request: &ReadRequest, listing: Listing, has_rescued: bool) -> Result<Arc<dyn TableProvider>> {
+    let files = Arc::new(Box::pin(open_listed(request.clone(), listing)).await?.0);
+    let names = |columns: &Schema| columns.fields().iter().map(|field| field.name().clone()).collect::<Vec<_>>();
+    let wanted = request.schema.as_deref().map(names).unwrap_or_default();
+    let has_rescued = has_rescued && !wanted.iter().any(|name| name == RESCUED);
+    if names(&files.schema()) == wanted && !has_rescued {
+        return Ok(files);
+    }
+    let rescued = has_rescued.then(|| cast(lit(ScalarValue::Null), DataType::Utf8View).alias(RESCUED));
+    let columns: Vec<Expr> = wanted.iter().map(ident).chain(rescued).collect();
+    let plan = LogicalPlanBuilder::scan("files", provider_as_source(files), None)?.project(columns)?.build()?;
+    Ok(Arc::new(ViewTable::new(plan, None)))
+}
+
+/// One form for the ways in which Spark and Lake spell a URL.
+fn canonical(url: &str) -> String {
+    let (scheme, rest) = url.split_once(':').unwrap_or(("file", url));
+    let scheme = if scheme.starts_with("s3") { "s3:/" } else { scheme.trim_start_matches("file") };
+    format!("{scheme}/{}", percent_decode_str(rest.trim_start_matches('/')).decode_utf8_lossy())
+}
+
+/// As Spark spells it.
+pub(crate) fn hadoop_url(url: &str) -> String {
+    url.strip_prefix("s3://").map_or_else(|| url.to_owned(), |rest| format!("s3a://{rest}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_the_same_in_each_spelling() {
+        for (one, other) in [("file:/in/a%20é.csv", "file:///in/a%20%C3%A9.csv"), ("s3a://b/in/a", "s3://b/in/a")] {
+            assert_eq!(canonical(one), canonical(other));
+        }
+        assert_ne!(canonical("s3://in/a"), canonical("file:///in/a"));
+    }
+}

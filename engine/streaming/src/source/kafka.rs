@@ -1,0 +1,327 @@
+//! The records of topics, as a stream or as one read. Edge.
+//!
+//! A position has the next offset of each partition. A partition that it lacks is new, and is read from its beginning.
+
+mod settings;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use datafusion::catalog::TableProvider;
+use datafusion::datasource::empty::EmptyTable;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_kafka::Range;
+use lake_engine_kafka::spark::{Connection, RecordTable, columns};
+use lake_engine_stores::Brokers;
+use serde_json::{Value, json};
+
+pub use self::settings::brokers;
+use self::settings::{Bound, EARLIEST, LATEST, Positions, Subscription};
+use super::{Input, ReadLimit, Source, SourceLog, position};
+use crate::options::{Options, invalid};
+
+/// How often brokers are asked for topics that match a pattern, or were missing.
+const TOPIC_INTERVAL: Duration = Duration::from_secs(1);
+const KIND: &str = "Kafka";
+
+/// `format("kafka")`
+pub struct KafkaSource {
+    brokers: Brokers,
+    connection: Option<Connection>,
+    subscription: Subscription,
+    options: Options,
+    has_headers: bool,
+    fails_on_loss: bool,
+    max_records: Option<u64>,
+    /// A batch waits for so many records, but no longer than so long.
+    min_records: Option<(u64, Duration)>,
+    last_batch: Option<Instant>,
+    /// Those that were there, and when.
+    topics: Option<(Vec<String>, Instant)>,
+    origin: Positions,
+    latest: Positions,
+    /// From [`Source::fix_end`] on, `latest` stays.
+    is_fixed: bool,
+}
+
+impl KafkaSource {
+    /// Asks no broker.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `stream-option`).
+    pub fn new(options: &Options) -> Result<Self> {
+        Bound::parse(options, "starting", LATEST)?;
+        let max_delay = Duration::from_millis(options.time_ms("maxTriggerDelay")?.unwrap_or(900_000));
+        Ok(Self {
+            brokers: brokers(options)?,
+            connection: None,
+            subscription: Subscription::parse(options)?,
+            options: options.clone(),
+            has_headers: options.flag("includeHeaders", false)?,
+            fails_on_loss: options.flag("failOnDataLoss", true)?,
+            max_records: options.positive("maxOffsetsPerTrigger")?,
+            min_records: options.positive("minOffsetsPerTrigger")?.map(|records| (records, max_delay)),
+            last_batch: None,
+            topics: None,
+            origin: Positions::new(),
+            latest: Positions::new(),
+            is_fixed: false,
+        })
+    }
+
+    /// The records between the bounds of the options, as `spark.read` has them.
+    ///
+    /// # Errors
+    /// `not-found` for a missing topic, and for records that are gone; `invalid-job` for the bounds; those of the brokers.
+    pub async fn read_bounded(mut self) -> Result<Arc<dyn TableProvider>> {
+        let (from, to) =
+            (Bound::parse(&self.options, "starting", EARLIEST)?, Bound::parse(&self.options, "ending", LATEST)?);
+        if matches!(from, Bound::All(LATEST)) || matches!(to, Bound::All(EARLIEST)) {
+            return Err(invalid("a read that is no stream cannot start at latest, or end at earliest".to_owned()));
+        }
+        if let Subscription::Topics(topics) = &self.subscription {
+            self.topics = Some((topics.clone(), Instant::now()));
+            for topic in topics.clone() {
+                self.connect().await?.topic(&topic).await?;
+            }
+        }
+        let waits = self.options.get("startingOffsetsByTimestampStrategy").is_some_and(|how| how == "latest");
+        let (from, to) = (self.resolve(&from, waits).await?, self.resolve(&to, true).await?);
+        Ok(self.table(&from, &to).await?.provider)
+    }
+
+    async fn connect(&mut self) -> Result<Connection> {
+        if let Some(connection) = &self.connection {
+            return Ok(connection.clone());
+        }
+        Ok(self.connection.insert(Connection::open(&self.brokers).await?).clone())
+    }
+
+    /// The subscribed ones that are there. A connector often makes its topic after the stream has started.
+    async fn topics(&mut self) -> Result<Vec<String>> {
+        let named: Option<Vec<String>> = match &self.subscription {
+            Subscription::Topics(topics) => Some(topics.clone()),
+            Subscription::Partitions(partitions) => Some(partitions.keys().cloned().collect()),
+            Subscription::Pattern(_) => None,
+        };
+        if let Some((topics, at)) = &self.topics
+            && (at.elapsed() < TOPIC_INTERVAL || named.as_ref().is_some_and(|named| named.len() == topics.len()))
+        {
+            return Ok(topics.clone());
+        }
+        let (connection, mut topics) = (self.connect().await?, Vec::new());
+        if let Subscription::Pattern(pattern) = &self.subscription {
+            topics.extend(connection.topics().await?.into_iter().filter(|topic| pattern.is_match(topic)));
+        }
+        for topic in named.into_iter().flatten() {
+            match connection.topic(&topic).await {
+                Err(error) if error.code() == "source-topic" && self.topics.is_some() => {}
+                Err(error) if error.code() == "source-topic" => tracing::warn!("a stream waits for topic '{topic}'"),
+                found => found.map(|_| topics.push(topic))?,
+            }
+        }
+        self.topics = Some((topics.clone(), Instant::now()));
+        Ok(topics)
+    }
+
+    /// Where the partitions begin or end, or the first records at a time in milliseconds.
+    async fn offsets(&mut self, what: i64) -> Result<Positions> {
+        let (connection, mut all) = (self.connect().await?, Positions::new());
+        for topic in self.topics().await? {
+            let found = match what {
+                LATEST => connection.ends(&topic).await,
+                EARLIEST => connection.topic(&topic).await.map(|found| {
+                    found.partitions.into_iter().map(|(partition, offsets)| (partition, offsets.first)).collect()
+                }),
+                ms => connection.at_time(&topic, ms).await,
+            };
+            match found {
+                Err(error) if error.code() == "source-topic" => self.topics = None,
+                found => {
+                    let found = found?.into_iter().filter(|(partition, _)| self.subscription.has(&topic, *partition));
+                    all.insert(topic.clone(), found.collect());
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// The offsets of a bound. With `waits`, a time after the last record is the end.
+    async fn resolve(&mut self, bound: &Bound, waits: bool) -> Result<Positions> {
+        let (firsts, mut all) = (self.offsets(EARLIEST).await?, self.offsets(LATEST).await?);
+        if let Bound::Offsets(given) | Bound::Timestamps(given) = bound
+            && !partitions(given).map(|(key, _)| key).eq(partitions(&all).map(|(key, _)| key))
+        {
+            return Err(invalid(format!("the offsets must name each partition, as in {}", json!(all))));
+        }
+        for (topic, ends) in &mut all {
+            for (partition, end) in ends {
+                let named = |given: &Positions| get(given, (topic, *partition)).unwrap_or(LATEST);
+                let (wanted, is_time) = match bound {
+                    Bound::All(wanted) => (*wanted, false),
+                    Bound::Offsets(given) => (named(given), false),
+                    Bound::Timestamp(ms) => (*ms, true),
+                    Bound::Timestamps(given) => (named(given), true),
+                };
+                *end = match wanted {
+                    LATEST => *end,
+                    EARLIEST => get(&firsts, (topic, *partition)).unwrap_or(0),
+                    ms if is_time => match self.connect().await?.at_time(topic, ms).await?.get(partition) {
+                        Some(offset) if *offset >= 0 => *offset.min(end),
+                        _ if waits => *end,
+                        _ => {
+                            let remedy = "set startingOffsetsByTimestampStrategy to latest";
+                            return Err(invalid(format!(
+                                "{topic}-{partition} has no record at or after {ms}: {remedy}"
+                            )));
+                        }
+                    },
+                    offset => offset,
+                };
+            }
+        }
+        Ok(all)
+    }
+
+    fn lost(&self, problem: &str) -> Result<()> {
+        if self.fails_on_loss {
+            let message = format!("records may be lost, because {problem}: set failOnDataLoss to false to go on");
+            return Err(EngineError::not_found("source-gap", message));
+        }
+        tracing::warn!("records may be lost, because {problem}");
+        Ok(())
+    }
+
+    async fn table(&mut self, from: &Positions, to: &Positions) -> Result<RecordTable> {
+        let (firsts, mut ranges) = (self.offsets(EARLIEST).await?, Vec::new());
+        for (key @ (topic, partition), until) in partitions(to) {
+            // It falls only where a topic was made anew.
+            let start = get(from, key).filter(|start| *start <= until).unwrap_or(0);
+            let first = get(&firsts, key).unwrap_or(until);
+            if start < first.min(until) {
+                self.lost(&format!("the offsets from {start} to {first} of {topic}-{partition} were removed"))?;
+            }
+            ranges.push((topic.to_owned(), Range { partition, from: start.max(first), until }));
+        }
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        RecordTable::new(&self.connect().await?, &ranges, columns(self.has_headers), cores)
+    }
+
+    fn positions(&self, json: Option<&Value>) -> Result<Positions> {
+        json.map_or_else(|| Ok(self.origin.clone()), |json| position(json, KIND))
+    }
+
+    fn waits_for_more(&mut self, records: u64) -> bool {
+        let since = *self.last_batch.get_or_insert_with(Instant::now);
+        !self.is_fixed && self.min_records.is_some_and(|(min, delay)| records < min && since.elapsed() < delay)
+    }
+}
+
+#[async_trait(?Send)]
+impl Source for KafkaSource {
+    fn description(&self) -> String {
+        format!("KafkaV2[{}]", self.subscription.describe())
+    }
+
+    fn empty(&self) -> Arc<dyn TableProvider> {
+        Arc::new(EmptyTable::new(columns(self.has_headers)))
+    }
+
+    async fn start(&mut self, log: SourceLog, last: Option<&Value>) -> Result<()> {
+        self.positions(last)?;
+        self.connect().await?;
+        if let Some(start) = log.start().await? {
+            self.origin = position(&start, KIND)?;
+        } else if last.is_none() {
+            let waits = self.options.get("startingOffsetsByTimestampStrategy").is_some_and(|how| how == "latest");
+            self.origin = self.resolve(&Bound::parse(&self.options, "starting", LATEST)?, waits).await?;
+            log.write_start("\0", &json!(self.origin)).await?;
+        }
+        Ok(())
+    }
+
+    async fn fix_end(&mut self) -> Result<()> {
+        (self.latest, self.is_fixed) = (self.offsets(LATEST).await?, true);
+        Ok(())
+    }
+
+    async fn next(&mut self, from: Option<&Value>, limit: ReadLimit) -> Result<Option<Value>> {
+        if !self.is_fixed {
+            self.latest = self.offsets(LATEST).await?;
+        }
+        let (mut start, mut ends) = (self.positions(from)?, self.latest.clone());
+        for (key @ (topic, partition), offset) in partitions(&start) {
+            match get(&ends, key) {
+                None => self.lost(&format!("{topic}-{partition} is gone, or is not subscribed any more"))?,
+                Some(end) if end < offset => {
+                    self.lost(&format!("{topic}-{partition} ends at {end}, before {offset}"))?
+                }
+                Some(_) => {}
+            }
+        }
+        if from.is_some() && ends == start {
+            return Ok(None);
+        }
+        if let Some(max) = self.max_records.filter(|_| limit == ReadLimit::Options) {
+            // Offsets that were removed would give many empty batches.
+            let firsts = self.offsets(EARLIEST).await?;
+            for (key @ (topic, partition), end) in partitions(&ends) {
+                let at = get(&start, key).filter(|at| *at <= end).max(get(&firsts, key)).unwrap_or(0);
+                start.entry(topic.to_owned()).or_default().insert(partition, at);
+            }
+            limit_ends(&start, &mut ends, max);
+        }
+        if from.is_some() && self.waits_for_more(backlog(&start, &self.latest)) {
+            return Ok(None);
+        }
+        self.last_batch = Some(Instant::now());
+        Ok(Some(json!(ends)))
+    }
+
+    async fn read(&mut self, from: Option<&Value>, to: &Value) -> Result<Input> {
+        let (from, to) = (self.positions(from)?, self.positions(Some(to))?);
+        Ok(Input::Records(self.table(&from, &to).await?))
+    }
+
+    fn latest(&self) -> Option<Value> {
+        Some(json!(self.latest))
+    }
+}
+
+fn partitions(positions: &Positions) -> impl Iterator<Item = ((&str, i32), i64)> {
+    positions.iter().flat_map(|(topic, all)| all.iter().map(move |(partition, at)| ((topic.as_str(), *partition), *at)))
+}
+
+fn get(positions: &Positions, (topic, partition): (&str, i32)) -> Option<i64> {
+    positions.get(topic)?.get(&partition).copied()
+}
+
+fn backlog(start: &Positions, ends: &Positions) -> u64 {
+    partitions(ends).map(|(key, end)| u64::try_from(end - get(start, key).unwrap_or(0)).unwrap_or(0)).sum()
+}
+
+/// Divides `max` records among the partitions by their backlog. Each that has one gets a record at least.
+fn limit_ends(start: &Positions, ends: &mut Positions, max: u64) {
+    let total = i128::from(backlog(start, ends).max(1));
+    for (topic, ends) in ends {
+        for (partition, end) in ends {
+            let at = get(start, (topic, *partition)).unwrap_or(0);
+            let share = i128::from(max) * i128::from(*end - at) / total;
+            *end = at.saturating_add(i64::try_from(share.max(1)).unwrap_or(i64::MAX)).min(*end);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_is_shared_by_backlog_and_starves_no_partition() {
+        let positions = |offsets: [i64; 4]| Positions::from([("t".to_owned(), (0..).zip(offsets).collect())]);
+        let mut ends = positions([1_010, 3_000, 6, 7]);
+        limit_ends(&positions([10, 0, 5, 7]), &mut ends, 100);
+        assert_eq!(ends, positions([34, 74, 6, 7]));
+    }
+}

@@ -1,0 +1,60 @@
+//! `spark.read` and `df.write` in the format `kafka`. Edge.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use arrow::datatypes::Schema;
+use datafusion::catalog::TableProvider;
+use datafusion::physical_plan::SendableRecordBatchStream;
+use lake_engine_base::EngineError;
+use lake_engine_kafka::spark::{Connection, Writer, check_columns};
+use lake_engine_streaming::Options;
+use lake_engine_streaming::source::{KafkaSource, brokers};
+use lake_gateway_base::apart::apart;
+use lake_proto::Fault;
+
+use crate::client::Client;
+use crate::options::{Direction, check};
+use crate::problem::unsupported;
+
+/// The options of such a reader or writer.
+///
+/// # Errors
+/// `invalid-job` (code `spark-unsupported`) for one that is refused, and on a shared gateway, whose programs choose no hosts.
+pub(crate) fn options(
+    client: &Client,
+    direction: Direction,
+    given: &HashMap<String, String>,
+) -> Result<Options, Fault> {
+    if !client.files.is_private() {
+        return Err(unsupported("the format 'kafka' on a shared gateway", "start the program with spark-submit"));
+    }
+    check("kafka", direction, given)?;
+    Ok(Options::new(given))
+}
+
+/// The records that are between the bounds now.
+///
+/// # Errors
+/// Those of the options and of the brokers.
+pub(crate) async fn read(options: Options) -> Result<Arc<dyn TableProvider>, Fault> {
+    Ok(apart(move || async move { KafkaSource::new(&options)?.read_bounded().await }).await?)
+}
+
+/// # Errors
+/// Those of the options, the rows and the brokers.
+pub(crate) async fn write(options: Options, rows: SendableRecordBatchStream) -> Result<(), Fault> {
+    check_rows(&options, &rows.schema())?;
+    Ok(apart(move || async move { writer(&options).await?.write(rows).await.map(drop) }).await?)
+}
+
+pub(super) fn check_rows(options: &Options, columns: &Schema) -> Result<(), EngineError> {
+    brokers(options)?;
+    check_columns(columns, options.get("topic").is_some())
+}
+
+pub(super) async fn writer(options: &Options) -> Result<Writer, EngineError> {
+    let (topic, max_bytes) =
+        (options.get("topic").map(|topic| topic.trim().to_owned()), options.positive("kafka.max.request.size")?);
+    Writer::new(&Connection::open(&brokers(options)?).await?, topic, max_bytes).await
+}

@@ -1,0 +1,105 @@
+//! Temporary views of streams. Edge.
+//!
+//! The session keeps the data frame, which the query of a stream reads in the place of the name. For all other statements the view
+//! has the columns, and refuses to be read.
+
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use async_trait::async_trait;
+use bytes::Bytes;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::logical_expr::{Expr, TableType};
+use datafusion::physical_plan::ExecutionPlan;
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::TreeStatement;
+use lake_gateway_base::schemas::PUBLIC;
+use lake_proto::Fault;
+use lake_spark_proto::CreateDataFrameViewCommand;
+
+use crate::client::{Client, Lent};
+use crate::lending::columns_of_query;
+use crate::part::Lendable;
+use crate::problem::unsupported;
+use crate::translator::{Streams, Translator, has_streams};
+
+/// Whether a data frame reads a stream, itself or through a view.
+///
+/// # Errors
+/// What is wrong with it.
+pub(crate) async fn is_stream(client: &Client, relation: &Bytes) -> Result<bool, Fault> {
+    if has_streams(relation.clone())? {
+        return Ok(true);
+    }
+    if client.stream_views.lock().is_empty() {
+        return Ok(false);
+    }
+    let query =
+        Box::pin(Translator::with_streams(client, Streams::MicroBatches, None).translate(Some(relation))).await?;
+    Ok(query.lent.iter().any(|(_, lent)| matches!(lent, Lendable::Stream(_))))
+}
+
+/// Makes the view if it is one of a stream, and says whether it is.
+pub(super) async fn create(client: &Client, view: CreateDataFrameViewCommand) -> Result<bool, Fault> {
+    let Some(relation) = view.input else { return Ok(false) };
+    if !is_stream(client, &relation).await? {
+        return Ok(false);
+    }
+    if view.is_global {
+        return Err(unsupported("a global view of a stream", "call createOrReplaceTempView()"));
+    }
+    let query =
+        Box::pin(Translator::with_streams(client, Streams::MicroBatches, None).translate(Some(&relation))).await?;
+    let columns = Box::pin(columns_of_query(client, query)).await?;
+    let lent = view_of_table(client, &view.name, Arc::new(Unreadable(columns)), view.replace).await?;
+    client.add_view(&view.name, vec![lent]);
+    client.stream_views.lock().insert(view.name.to_lowercase(), relation);
+    Ok(true)
+}
+
+/// Makes a temporary view of a table, which must stay lent.
+pub(super) async fn view_of_table(
+    client: &Client,
+    view: &str,
+    table: Arc<dyn TableProvider>,
+    replaces: bool,
+) -> Result<Lent, Fault> {
+    let name = format!("_lake_stream_{}", uuid::Uuid::new_v4().simple());
+    let lent = client.lend(&name, table)?;
+    let query =
+        lake_syntax::parse_query(&format!("SELECT * FROM {PUBLIC}.{name}")).map_err(crate::problem::syntax_error)?;
+    let statement = TreeStatement::TemporaryView { name: vec![view.to_owned()], query, replaces };
+    client.run_tree(statement, &format!("CREATE TEMPORARY VIEW {view} of a stream")).await?;
+    Ok(lent)
+}
+
+#[derive(Debug)]
+struct Unreadable(SchemaRef);
+
+#[async_trait]
+impl TableProvider for Unreadable {
+    fn schema(&self) -> SchemaRef {
+        self.0.clone()
+    }
+
+    fn table_type(&self) -> TableType {
+        TableType::View
+    }
+
+    async fn scan(
+        &self,
+        _: &dyn Session,
+        _: Option<&Vec<usize>>,
+        _: &[Expr],
+        _: Option<usize>,
+    ) -> datafusion::error::Result<Arc<dyn ExecutionPlan>> {
+        Err(needs_start().into())
+    }
+}
+
+/// The refusal of an action on a stream. Programs know it by Spark's words.
+pub(crate) fn needs_start() -> EngineError {
+    let message = "Queries with streaming sources must be executed with writeStream.start(); a view of one is made with \
+                   createOrReplaceTempView()";
+    EngineError::invalid("stream-query", message)
+}
