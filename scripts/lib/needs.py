@@ -84,6 +84,12 @@ def python_with(python: pathlib.Path, modules: list[str], packages: list[str]) -
     subprocess.run([python, "-m", "pip", "install", "--quiet", *packages], check=True)
 
 
+def prepare_test_python() -> None:
+    """Makes the environment of the tests, with PySpark's client and delta-spark, unless LAKE_TEST_PYTHON names another."""
+    if "LAKE_TEST_PYTHON" not in os.environ:
+        subprocess.run(["bash", "-euc", ". scripts/lib/prepare.sh"], cwd=pathlib.Path(__file__).parents[2], check=True)
+
+
 def run_main(main: Callable[[], None]) -> None:
     """Runs the script; when a program that it started fails, one sentence says which."""
     try:
