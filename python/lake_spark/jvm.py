@@ -98,6 +98,9 @@ class JavaSparkSession(Substitute):
     def sparkContext(self) -> JavaSparkContext:
         return self._session._jsc
 
+    def sql(self, query: str) -> JavaDataFrame:
+        return JavaDataFrame(self._session.sql(query))
+
     def sessionState(self) -> JavaSparkSession:
         return self
 
@@ -126,6 +129,9 @@ class JavaDataFrame(Substitute):
 
     def showString(self, rows: int, truncate: int = 20, vertical: bool = False) -> str:
         return self._frame._show_string(rows, truncate, vertical)
+
+    def sparkSession(self) -> JavaSparkSession:
+        return JavaSparkSession(self._frame.sparkSession)
 
     def schema(self) -> JavaDataFrame:
         return self

@@ -7,7 +7,7 @@ import traceback
 from typing import Any
 
 import grpc
-from pyspark.errors import PySparkRuntimeError
+from pyspark.errors import PySparkException
 from pyspark.sql.connect.streaming import query
 from pyspark.sql.streaming import listener as events
 
@@ -41,7 +41,7 @@ class StreamingQueryManager(query.StreamingQueryManager):
             self._listeners.remove(listener)
 
     def _deliver(self) -> None:
-        with contextlib.suppress(grpc.RpcError, PySparkRuntimeError, ValueError):
+        with contextlib.suppress(grpc.RpcError, PySparkException, ValueError):
             while (found := call(self._client, "events")) is not None:
                 for item in found:
                     self._post(item["kind"], item["event"])
@@ -56,6 +56,6 @@ class StreamingQueryManager(query.StreamingQueryManager):
     def _flush(self) -> None:
         """Listeners hear the end of the queries that the program has waited for."""
         if self._thread and self._thread is not threading.current_thread():
-            with contextlib.suppress(grpc.RpcError, PySparkRuntimeError):
+            with contextlib.suppress(grpc.RpcError, PySparkException):
                 call(self._client, "end_events")
                 self._thread.join(FLUSH_SECONDS)

@@ -39,6 +39,11 @@ class Names:
         if match := GLOBAL_STATEMENT.match(statement):
             self._outdate(match[1])
 
+    def before_shadowing(self, name: str) -> None:
+        """A view gets this name for a while. Frames that have read a table by it keep that."""
+        if key_of(name) in self._tables:
+            self.leave_schema()
+
     def leave_schema(self) -> None:
         if not self._tables:
             return

@@ -25,9 +25,11 @@ class DataFrameReader(readwriter.DataFrameReader):
             plan._options = {key: absolute_path(value) if key.lower() in ("path", "basepath") else value
                              for key, value in (plan._options or {}).items()}
         elif isinstance(plan, plans.Read):
-            with self._client._views.restoring(plan.table_name):
+            with self._client._views.using(plan.table_name):
                 plan = self._client._names.bind(plan)
         frame = super()._df(plan)
+        if defines_pipeline(self._client._client):
+            return frame
         schema = frame.schema
         if isinstance(plan, plans.DataSource) and self._schema and (plan._format or "").lower() == "delta":
             self._check_declared(schema)
@@ -75,3 +77,9 @@ class DataFrameReader(readwriter.DataFrameReader):
 
 def to_strings(items: Iterable[Any]) -> list[str]:
     return [item.decode() if isinstance(item, bytes) else str(item) for item in items]
+
+
+def defines_pipeline(client: Any) -> bool:
+    """Whether this thread runs a file of `spark-pipelines`, whose tables need not be there yet."""
+    extensions = getattr(client.thread_local, "user_context_extensions", [])
+    return any(extension.type_url.endswith("PipelineAnalysisContext") for _, extension in extensions)

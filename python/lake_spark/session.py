@@ -149,7 +149,7 @@ class SparkSession(ConnectSession):
         return JavaSparkSession(self)
 
     def sql(self, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
-        with self._views.restoring(sqlQuery):
+        with self._views.using(sqlQuery):
             with self._names.running(sqlQuery), self._views.running(sqlQuery, bool(args or kwargs)):
                 frame: Any = super().sql(sqlQuery, args, **kwargs)
             frame._plan = self._names.bind(frame._plan)

@@ -9,13 +9,14 @@ from collections.abc import Callable
 from typing import Any
 
 import grpc
-from pyspark.errors import IllegalArgumentException, PySparkRuntimeError, PySparkTypeError
+from pyspark.errors import IllegalArgumentException, PySparkException, PySparkTypeError
 from pyspark.sql.connect import plan as plans
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 from pyspark.sql.connect.streaming import readwriter
 from pyspark.sql.connect.streaming.query import StreamingQuery
 
+from lake_spark.batch_session import BatchSession
 from lake_spark.stream_calls import call
 
 BatchFunction = Callable[[Any, int], Any]
@@ -68,21 +69,21 @@ class DataStreamWriter(readwriter.DataStreamWriter):
 
 
 def run_batches(session: Any, run_id: str, function: BatchFunction) -> None:
+    session = BatchSession.of_query(session)
     CURRENT.run_id, ConnectSession._active_session.session = run_id, session
     done, failure = None, None
     try:
         while batch := call(session._client, "next_batch", run_id=run_id, done=done, error=failure):
             done, failure = batch["batch"], None
             try:
-                with session._views.of_batch():
-                    function(data_frame(Batch(batch["relation"]), session), done)
+                function(data_frame(Batch(batch["relation"]), session), done)
             except BaseException as error:
                 if session._client.is_closed:
                     return
                 # A message of the gateway has no room for the traceback.
                 traceback.print_exc()
                 failure = "".join(traceback.format_exception_only(type(error), error)).strip().encode(errors="replace").decode()
-    except (grpc.RpcError, PySparkRuntimeError, ValueError):
+    except (grpc.RpcError, PySparkException, ValueError):
         """The session has ended, and with it the query."""
 
 

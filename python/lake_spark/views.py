@@ -36,8 +36,6 @@ class View:
     definition: Any
     reads: set[View] = field(default_factory=set)
     is_current: bool = True
-    # The function of another stream may replace it at any time, so its readers always send its definition.
-    is_of_batch: bool = False
 
 
 class BoundQuery(plans.LogicalPlan):
@@ -51,7 +49,7 @@ class BoundQuery(plans.LogicalPlan):
     def _is_outdated(self, view: View) -> bool:
         READ_VIEWS.get(set()).add(view)
         inner = self._views[view]
-        return not view.is_current or view.is_of_batch or isinstance(view.definition, str) and any(map(inner._is_outdated, inner._views))
+        return not view.is_current or isinstance(view.definition, str) and any(map(inner._is_outdated, inner._views))
 
     def plan(self, session: Any) -> Any:
         references = [plans.SubqueryAlias(plan, view.name).plan(session) for view, plan in self._views.items() if self._is_outdated(view)]
@@ -80,41 +78,26 @@ class Views:
         self._current: dict[str, View] = {}
         self._persisted: dict[Any, set[View]] = {}
         self._lock = threading.RLock()
-        self._thread = threading.local()
+        # The names that functions of streams have for views of their own.
+        self._reserved: set[str] = set()
 
     @contextlib.contextmanager
-    def of_batch(self) -> Iterator[None]:
-        """Surrounds the function of a stream. In Spark each has a session of its own, so two may use one name for their views."""
-        self._thread.views = {}
-        try:
-            yield
-        finally:
-            del self._thread.views
-
-    @contextlib.contextmanager
-    def restoring(self, statement: str) -> Iterator[None]:
-        """Surrounds a statement, during which the names that it has mean the views that this thread's batch has made."""
-        own: dict[str, View] = getattr(self._thread, "views", {})
-        if not own or not own.keys() & free_names(statement):
-            yield
-            return
+    def reserving(self, keys: list[str]) -> Iterator[None]:
+        """Surrounds a statement of a stream's function, during which these names mean its own views."""
         with self._lock:
-            # A view in SQL reads the others by their names.
-            for key, view in list(own.items()):
-                if self._current.get(key) is view:
-                    continue
-                if isinstance(view.definition, str):
-                    with self.removing(view.name):
-                        self._client.execute_command(plans.SQL(f"CREATE OR REPLACE TEMP VIEW `{view.name}` AS {view.definition}").command(self._client))
-                        self._add(View(view.name, view.definition))
-                else:
-                    self.create(view.name, view.definition, replace=True)
+            self._reserved.update(keys)
             yield
+
+    def using(self, statement: str) -> contextlib.AbstractContextManager[Any]:
+        """Surrounds a statement, or the name of a table, which must not meet the views of a stream's function."""
+        return self._lock if self._reserved and self._reserved & free_names(statement) else contextlib.nullcontext()
+
+    def definition(self, name: str) -> Any:
+        view = self._current.get(key_of(name))
+        return view and view.definition
 
     def _add(self, view: View) -> None:
         self._current[key_of(view.name)] = view
-        if (own := getattr(self._thread, "views", None)) is not None:
-            view.is_of_batch, own[key_of(view.name)] = True, view
 
     def persist(self, frame: Any, persist: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         with self._lock, gathering() as reads:

@@ -47,7 +47,7 @@ install_packages() {
 make_python() {
     local venv="$cache/python" wanted='deltalake==1.6.6 pyarrow>=18 playwright==1.65.2 ruff==0.17.8 mypy==2.5.0'
     wanted+=' pyspark-client==4.3.0 pandas<3 pytest==9.2.0 importlib_metadata==8.7.1'
-    wanted+=' psycopg[binary]==3.3.11 openpyxl==3.1.5 duckdb==2.0.1'
+    wanted+=' psycopg[binary]==3.3.11 openpyxl==3.1.5 duckdb==2.0.1 pyyaml==6.0.3'
     # It depends on the full pyspark, whose files would replace those of pyspark-client.
     local delta='delta-spark==4.4.1'
     export LAKE_TEST_PYTHON="$venv/bin/python"

@@ -15,6 +15,9 @@ use lake_job::walk::{Tree, each_expression_mut};
 /// DataFusion has it, for scans of its own. Ours answer it in sessions that have a rule of this name.
 pub const FILE_NAME: &str = "input_file_name";
 
+/// How the names of tables begin that have the batch of a stream. Their rows have lost their files.
+pub const STREAM_BATCH: &str = "_lake_batch_";
+
 /// The function that gives Spark's hidden column `_metadata`.
 pub const FILE_METADATA: &str = "input_file_metadata";
 

@@ -18,6 +18,8 @@ pub struct Appended {
     pub files: Vec<LiveFile>,
     /// Whether it has changed or deleted rows, so that `files` may have old ones.
     pub removes_rows: bool,
+    /// Whether it may have changed the columns.
+    pub has_metadata: bool,
 }
 
 /// The commits of these versions.
@@ -36,7 +38,12 @@ pub async fn appended(table: &Snapshot, versions: RangeInclusive<i64>) -> Result
             return Err(EngineError::not_found("history-gone", message));
         };
         let files = entry.adds.iter().filter(|add| add.data_change).map(LiveFile::of_add).collect::<Result<_>>()?;
-        commits.push(Appended { version, files, removes_rows: entry.removes.iter().any(|file| file.data_change) });
+        commits.push(Appended {
+            version,
+            files,
+            has_metadata: entry.metadata.is_some(),
+            removes_rows: entry.removes.iter().any(|file| file.data_change),
+        });
     }
     Ok(commits)
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use chrono::Utc;
+use datafusion::logical_expr::ScalarUDF;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::{Result, places, sql_type};
 use lake_engine_delta::{DeltaFilesScanExec, Snapshot, stats};
@@ -73,6 +74,14 @@ pub struct DryStep {
 /// # Errors
 /// What the same run would fail with before its first task.
 pub async fn dry_run(pipeline: Pipeline) -> Result<DryRun, Fault> {
+    Box::pin(dry_run_with(pipeline, &[])).await
+}
+
+/// The same for a job whose queries call these functions.
+///
+/// # Errors
+/// As [`dry_run`].
+pub async fn dry_run_with(pipeline: Pipeline, functions: &[ScalarUDF]) -> Result<DryRun, Fault> {
     let stores = Arc::new(Stores::new(inputs::profiles(&pipeline)).with_retry_limit(RetryLimit::Short));
     let pipeline = catalog::resolved(pipeline, &stores).await?;
     let runtime = runtime(PLANNING_MEMORY_BYTES, &std::env::temp_dir())?;
@@ -88,6 +97,7 @@ pub async fn dry_run(pipeline: Pipeline) -> Result<DryRun, Fault> {
             planned: &planned,
             logs: None,
             usage: None,
+            functions,
         };
         let step = step(planning, table).await;
         let (step, schema) = step.map_err(|error| error.within(format!("table {} ({})", table.name, table.origin)))?;
@@ -102,6 +112,7 @@ pub async fn dry_run(pipeline: Pipeline) -> Result<DryRun, Fault> {
         planned: &planned,
         logs: None,
         usage: None,
+        functions,
     };
     for export in &pipeline.exports {
         let exported = Box::pin(export::dry_run(planning, export)).await;

@@ -23,6 +23,7 @@ use datafusion::common::TableReference;
 use datafusion::common::utils::datafusion_strsim::levenshtein;
 use datafusion::datasource::empty::EmptyTable;
 use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::logical_expr::ScalarUDF;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::switches::switched;
@@ -68,6 +69,8 @@ pub(super) struct Planning<'a> {
     pub(super) logs: Option<&'a wal::Kept>,
     /// Of the step whose rows are read.
     pub(super) usage: Option<&'a ChangeUsage>,
+    /// What its queries may call besides the functions of their language.
+    pub(super) functions: &'a [ScalarUDF],
 }
 
 impl Planning<'_> {
@@ -80,6 +83,7 @@ impl Planning<'_> {
         let (language, time_zone) = (self.pipeline.language(), self.pipeline.time_zone.as_deref());
         session::session_in(language, time_zone, config, self.runtime.clone(), self.stores.clone(), self.moment)
             .map(with_file_names)
+            .inspect(|session| self.functions.iter().for_each(|function| session.register_udf(function.clone())))
     }
 }
 

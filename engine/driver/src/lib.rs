@@ -62,7 +62,7 @@ pub use lake_engine_session::session::Resources;
 
 pub use attached::{DriverArgs, run_attached};
 pub use backfill::is_done;
-pub use dry_run::{DryRun, DryStep, dry_run};
+pub use dry_run::{DryRun, DryStep, dry_run, dry_run_with};
 pub use job_tests::{Cell as TestCell, Difference as TestDifference, TestOutcome, TestResult, Tested, test};
 pub use local::{run_guarded, run_local};
 pub use program::program_directory;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use chrono::Utc;
+use datafusion::logical_expr::ScalarUDF;
 use lake_engine_connectors::source::script::Python;
 use lake_engine_session::runner::local::LocalRunner;
 use lake_engine_session::session::{self, Resources};
@@ -30,10 +31,11 @@ pub async fn run_local(
     progress: watch::Sender<Vec<StepProgress>>,
     stop: &Stop,
 ) -> Result<Vec<StepRecord>, Fault> {
-    Box::pin(run_guarded(pipeline, options, None, progress, stop)).await
+    Box::pin(run_guarded(pipeline, options, None, Vec::new(), progress, stop)).await
 }
 
 /// The same for a job of another user, which may use its warehouse, and besides that only what the guard lets it.
+/// Its queries may call `functions`.
 ///
 /// # Errors
 /// As [`run_local`]; `denied` for what it may not use.
@@ -41,6 +43,7 @@ pub async fn run_guarded(
     pipeline: Pipeline,
     options: Resources,
     guard: Option<&Guard>,
+    functions: Vec<ScalarUDF>,
     progress: watch::Sender<Vec<StepProgress>>,
     stop: &Stop,
 ) -> Result<Vec<StepRecord>, Fault> {
@@ -56,6 +59,7 @@ pub async fn run_guarded(
     let keeps_running = pipeline.trigger.keeps_running();
     let run = Run::new(pipeline, identity, stores.clone(), runtime, runner, Arc::new(Alone), progress);
     let mut run = run.reported_to(&catalogue);
+    run.functions = functions;
     if guard.is_some() {
         // No guard holds a script.
         run.python = Python::Refused;

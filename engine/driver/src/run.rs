@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use datafusion::execution::runtime_env::RuntimeEnv;
+use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::{EngineError, Result, cancellation};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_postgres::wal;
@@ -61,6 +62,8 @@ pub(super) struct Run {
     pub(super) tracking: Option<Arc<Tracking>>,
     /// What runs the scripts of its steps.
     pub(super) python: Python,
+    /// What its queries may call besides the functions of their language.
+    pub(super) functions: Vec<ScalarUDF>,
     /// A further round of a job that keeps running: an earlier one has checked its stores and plans, and has shown in the log
     /// how its steps go.
     pub(super) is_further: bool,
@@ -141,6 +144,7 @@ impl Run {
             lineage,
             tracking: None,
             python: Python::Own,
+            functions: Vec::new(),
             is_further: false,
             beside: None,
             checks: Arc::default(),
@@ -168,6 +172,7 @@ impl Run {
             lineage: Arc::new(self.lineage.of_run(identity.run_number)),
             tracking: self.tracking.clone(),
             python: self.python.clone(),
+            functions: self.functions.clone(),
             identity,
             is_further,
             beside: self.beside.clone(),
@@ -208,6 +213,7 @@ impl Run {
             planned,
             logs: Some(self.logs.as_ref()),
             usage: None,
+            functions: &self.functions,
         }
     }
 

@@ -144,7 +144,7 @@ async fn a_guarded_job_uses_its_warehouse_and_what_the_guard_names() {
         let resources = Resources { cores: 1, memory_bytes: 256 << 20, spill_directory };
         let (progress, _watched) = watch::channel(Vec::new());
         let stop = Stop::default();
-        let ran = run_guarded(job.clone(), resources, Some(&guard), progress, &stop);
+        let ran = run_guarded(job.clone(), resources, Some(&guard), Vec::new(), progress, &stop);
         let ran = Box::pin(ran).await.map(|steps| steps.len()).map_err(|fault| fault.code);
         assert_eq!(ran, expected, "{named}");
     }

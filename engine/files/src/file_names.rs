@@ -160,6 +160,9 @@ fn over_names(plan: LogicalPlan, call: FileCall) -> Result<LogicalPlan> {
 
 fn scanned(scan: TableScan, call: FileCall) -> Result<LogicalPlan> {
     let Ok(rows) = source_as_provider(&scan.source) else { return refused() };
+    if scan.table_name.table().starts_with(dialect::STREAM_BATCH) {
+        return refused();
+    }
     // An empty table stands for a source in a dry run, and for one without new files. A temporary one has cached rows.
     let is_in_memory = rows.is::<EmptyTable>() || rows.is::<MemTable>() || rows.is::<GenerateSeriesTable>();
     if is_in_memory || rows.table_type() == TableType::Temporary {
@@ -214,6 +217,6 @@ fn selected(columns: Vec<Expr>, input: LogicalPlan) -> Result<LogicalPlan> {
 fn refused<T>() -> Result<T> {
     plan_err!(
         "input_file_name() and _metadata know only rows that come straight from a source of files: make a column where the \
-         files are read, before a join, a group, a view or a table"
+         files are read, before a join, a group, a view, a table or foreachBatch()"
     )
 }

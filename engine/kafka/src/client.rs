@@ -74,7 +74,8 @@ impl Client {
     pub(super) async fn open(brokers: &Brokers, connection: &str) -> Result<Self> {
         let kafka = Box::pin(connect(brokers)).await;
         let kafka = kafka.map_err(|error| explained(&error, connection))?;
-        let asking = Box::pin(consumer(&kafka)).await.map_err(|error| explained(&error, connection))?;
+        let asking = Box::pin(consumer(&kafka, IsolationLevel::ReadCommitted)).await;
+        let asking = asking.map_err(|error| explained(&error, connection))?;
         Ok(Self { kafka, asking, connection: connection.to_owned() })
     }
 
@@ -110,6 +111,19 @@ impl Client {
     /// As [`Self::topic`].
     pub(super) async fn ends(&self, topic: &str) -> Result<BTreeMap<i32, i64>> {
         self.asked(topic, END).await
+    }
+
+    /// The same with the records of open transactions. It opens a consumer for that.
+    ///
+    /// # Errors
+    /// As [`Self::topic`].
+    pub(super) async fn high_watermarks(&self, topic: &str) -> Result<BTreeMap<i32, i64>> {
+        let ask = async {
+            let consumer = Box::pin(consumer(&self.kafka, IsolationLevel::ReadUncommitted)).await?;
+            let found = Box::pin(consumer.offsets_for_times_for_topic(topic, END)).await?;
+            found.into_iter().map(|(partition, offset)| Ok((partition, offset?))).collect::<Result<_, KrafkaError>>()
+        };
+        ask.await.map_err(|error| explained(&error, &self.connection))
     }
 
     /// The first record of each partition that has this time or a later one, in milliseconds since 1970; -1 without any.
@@ -262,10 +276,10 @@ async fn connect(brokers: &Brokers) -> Result<Kafka, KrafkaError> {
 }
 
 /// A consumer that is in no group, so that it can end without a word.
-async fn consumer(kafka: &Kafka) -> Result<Box<Consumer>, KrafkaError> {
+async fn consumer(kafka: &Kafka, isolation: IsolationLevel) -> Result<Box<Consumer>, KrafkaError> {
     let builder = kafka
         .consumer_without_group()
-        .isolation_level(IsolationLevel::ReadCommitted)
+        .isolation_level(isolation)
         .enable_auto_commit(false)
         // Otherwise it sends figures about this process to brokers that ask for them.
         .metrics_push(false);

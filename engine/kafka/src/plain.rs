@@ -23,6 +23,8 @@ const UTC: &str = "UTC";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Plain {
     Bytes,
+    /// The same, with the column `timestampType`.
+    SparkBytes,
     /// In UTF-8. Of what is none, the mode decides.
     Text(ParseMode),
 }
@@ -30,25 +32,27 @@ pub(super) enum Plain {
 impl Plain {
     pub(super) fn schema(self) -> SchemaRef {
         let content = match self {
-            Self::Bytes => DataType::Binary,
+            Self::Bytes | Self::SparkBytes => DataType::Binary,
             Self::Text(_) => DataType::Utf8,
         };
         let headers = DataType::List(Arc::new(Field::new("element", DataType::Struct(header_fields()), true)));
-        Arc::new(Schema::new(vec![
+        let mut fields = vec![
             Field::new("key", content.clone(), true),
             Field::new("value", content, true),
             Field::new("headers", headers, true),
             Field::new("partition", DataType::Int32, true),
             Field::new("offset", DataType::Int64, true),
             Field::new("timestamp", DataType::Timestamp(TimeUnit::Microsecond, Some(UTC.into())), true),
-        ]))
+        ];
+        fields.extend((self == Self::SparkBytes).then(|| Field::new("timestampType", DataType::Int32, true)));
+        Arc::new(Schema::new(fields))
     }
 
     /// # Errors
     /// `data-quality` (code `malformed-records`) for text that is not UTF-8 where the mode wants that.
     pub(super) fn read(self, records: &[Record], reading: &Reading) -> Result<RecordBatch> {
         let (kept, malformed): (Vec<&Record>, Vec<&Record>) = match self {
-            Self::Bytes => (records.iter().collect(), Vec::new()),
+            Self::Bytes | Self::SparkBytes => (records.iter().collect(), Vec::new()),
             Self::Text(_) => records.iter().partition(|record| is_text(record)),
         };
         reading
@@ -59,16 +63,16 @@ impl Plain {
                 return Err(EngineError::new(ErrorClass::DataQuality, "malformed-records", message));
             }
             (Self::Text(ParseMode::Permissive), Some(_)) => records.iter().collect(),
-            (Self::Text(_) | Self::Bytes, _) => kept,
+            (Self::Text(_) | Self::Bytes | Self::SparkBytes, _) => kept,
         };
         let (key, value) = (rows.iter().map(|row| row.key.as_ref()), rows.iter().map(|row| row.value.as_ref()));
         let (key, value): (ArrayRef, ArrayRef) = match self {
-            Self::Bytes => (bytes(key), bytes(value)),
+            Self::Bytes | Self::SparkBytes => (bytes(key), bytes(value)),
             Self::Text(_) => (text(key), text(value)),
         };
         let micros = |row: &&Record| Some(row.timestamp_ms).filter(|time| *time >= 0)?.checked_mul(1000);
         let timestamps: TimestampMicrosecondArray = rows.iter().map(micros).collect();
-        let columns: Vec<ArrayRef> = vec![
+        let mut columns: Vec<ArrayRef> = vec![
             key,
             value,
             headers(&rows)?,
@@ -76,6 +80,10 @@ impl Plain {
             Arc::new(rows.iter().map(|row| Some(row.offset)).collect::<Int64Array>()),
             Arc::new(timestamps.with_timezone(UTC)),
         ];
+        if self == Self::SparkBytes {
+            let kind = |row: &&Record| if row.timestamp_ms < 0 { -1 } else { i32::from(row.is_append_time) };
+            columns.push(Arc::new(Int32Array::from_iter_values(rows.iter().map(kind))));
+        }
         Ok(RecordBatch::try_new(self.schema(), columns)?)
     }
 }

@@ -36,6 +36,7 @@ impl Rows {
     /// As [`Values::new`].
     pub(super) fn new(source: &KafkaSource, samples: &[Record]) -> Result<Self> {
         match source.format {
+            KafkaFormat::Binary if source.has_timestamp_type => Ok(Self::Plain(Plain::SparkBytes)),
             KafkaFormat::Binary => Ok(Self::Plain(Plain::Bytes)),
             KafkaFormat::Text => Ok(Self::Plain(Plain::Text(source.mode))),
             KafkaFormat::Json | KafkaFormat::Avro | KafkaFormat::Debezium => {

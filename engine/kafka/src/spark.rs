@@ -52,6 +52,14 @@ impl Connection {
         Box::pin(self.0.ends(topic)).await
     }
 
+    /// The same with the records of open transactions. It is slow.
+    ///
+    /// # Errors
+    /// See [`Connection`].
+    pub async fn high_watermarks(&self, topic: &str) -> Result<BTreeMap<i32, i64>> {
+        Box::pin(self.0.high_watermarks(topic)).await
+    }
+
     /// The first record of each partition at or after a time in milliseconds; -1 without any.
     ///
     /// # Errors

@@ -15,7 +15,7 @@ use lake_engine_warehouse::{PinnedQuery, Session};
 use serde_json::Value;
 
 use crate::checkpoint::{BatchMetadata, Checkpoint, Commit, Offsets, SourceLog, mismatch};
-use crate::operators::{Effects, Executor};
+use crate::operators::{BatchExecution, Effects};
 use crate::plan::{OutputMode, StreamPlan};
 use crate::progress::{Progress, SourceProgress};
 use crate::source::{Input, ReadLimit, Source};
@@ -28,7 +28,9 @@ const POLICY: &str = "spark.sql.streaming.multipleWatermarkPolicy";
 pub struct StreamQuery {
     /// Its plan.
     pub query: PinnedQuery,
-    /// The names under which it reads its sources, and tables that are computed from these.
+    /// The names under which it reads its sources.
+    pub source_names: Vec<String>,
+    /// The same, and those of tables that are computed from these.
     pub stream_tables: Vec<String>,
     /// Which rows it gives.
     pub mode: OutputMode,
@@ -104,7 +106,8 @@ impl MicroBatches {
         let (mut next, mut planned, mut commit) = (0, None, None);
         let mut committed = Offsets { ends: vec![None; sources.len()], ..Offsets::default() };
         if let Some(last) = checkpoint.last_planned {
-            let offsets = checkpoint.offsets(last).await?;
+            let by_source = |offsets| by_source(offsets, &plan.scans, &query.source_names);
+            let offsets = by_source(checkpoint.offsets(last).await?);
             if offsets.ends.len() != sources.len() {
                 return Err(mismatch(&format!("has {} sources, and the query {}", offsets.ends.len(), sources.len())));
             }
@@ -116,7 +119,7 @@ impl MicroBatches {
             } else {
                 (next, planned) = (last, Some(offsets));
                 if let Some(before) = last.checked_sub(1) {
-                    committed = checkpoint.offsets(before).await?;
+                    committed = by_source(checkpoint.offsets(before).await?);
                     commit = Some(checkpoint.commit(before).await?.unwrap_or_default());
                 }
             }
@@ -168,7 +171,7 @@ impl MicroBatches {
         for ((source, from), to) in self.sources.iter_mut().zip(&self.committed.ends).zip(&batch.offsets.ends) {
             batch.inputs.push(match to.as_ref().filter(|_| from != to) {
                 Some(to) => source.read(from.as_ref(), to).await?,
-                None => Input::Table(source.empty()),
+                None => Input::Table(source.empty(), Some(0)),
             });
         }
         batch.end_phase("getBatch");
@@ -184,7 +187,11 @@ impl MicroBatches {
         let (context, plan) = Box::pin(session.resolve(&self.query.query, timestamp)).await?;
         let plan = StreamPlan::new(&context, &plan, &self.query.stream_tables, self.query.mode)?;
         batch.end_phase("queryPlanning");
-        let mut executor = Executor {
+        // Before the sink, whose function may move the files away.
+        for input in &mut batch.inputs {
+            input.count_rows(&context).await;
+        }
+        let mut execution = BatchExecution {
             session,
             context: &context,
             checkpoint: &self.checkpoint,
@@ -196,8 +203,8 @@ impl MicroBatches {
             effects: Effects { state: self.state.clone(), ..Effects::default() },
             next_table: 0,
         };
-        let rows = executor.run(&plan.root).await?;
-        let effects = executor.effects;
+        let rows = execution.run(&plan.root).await?;
+        let effects = execution.effects;
         Ok(Output { context, plan: rows, effects, uses_watermark: plan.uses_watermark })
     }
 
@@ -207,7 +214,7 @@ impl MicroBatches {
     /// Those of the checkpoint.
     pub async fn commit(&mut self, mut batch: Batch, output: Output) -> Result<Value> {
         lake_proto::point::reached("stream-sink-written");
-        let Output { context, effects: Effects { state, event_times, operators }, uses_watermark, .. } = output;
+        let Output { effects: Effects { state, event_times, operators }, uses_watermark, .. } = output;
         let mut tracker = self.tracker.clone();
         tracker.advance(&event_times, self.query.policy);
         batch.end_phase("addBatch");
@@ -224,8 +231,9 @@ impl MicroBatches {
         let mut progress = batch.progress;
         let ranges = before.ends.into_iter().zip(self.committed.ends.clone());
         for ((source, input), (start, end)) in self.sources.iter().zip(&batch.inputs).zip(ranges) {
+            let metrics = source.metrics(end.as_ref());
             let (description, offsets) = (source.description(), [start, end, source.latest()]);
-            progress.sources.push(SourceProgress { description, offsets, rows: input.count(&context).await });
+            progress.sources.push(SourceProgress { description, offsets, metrics, rows: input.rows() });
         }
         progress.watermark_ms = (!event_times.is_empty()).then_some(watermark_ms);
         (progress.event_times, progress.operators) = (event_times.into_iter().flatten().next(), operators);
@@ -237,6 +245,7 @@ impl MicroBatches {
         let source = |(source, end): (&dyn Source, &Option<Value>)| SourceProgress {
             description: source.description(),
             offsets: [end.clone(), end.clone(), source.latest()],
+            metrics: source.metrics(end.as_ref()),
             rows: 0,
         };
         let sources = self.sources.iter().map(AsRef::as_ref).zip(&self.committed.ends).map(source).collect();
@@ -262,6 +271,21 @@ impl MicroBatches {
             self.checkpoint.purge_state(batch, &self.state).await?;
         }
         self.checkpoint.purge(batch).await
+    }
+}
+
+/// Spark has an offset for each scan, also where a query reads one source twice.
+fn by_source(offsets: Offsets, scans: &[String], sources: &[String]) -> Offsets {
+    if offsets.ends.len() != scans.len() || scans.len() <= sources.len() {
+        return offsets;
+    }
+    let end = |source: &String| {
+        let mut ends = scans.iter().zip(&offsets.ends).filter(|(scan, _)| *scan == source).map(|(_, end)| end);
+        ends.next().filter(|first| ends.all(|end| end == *first)).cloned()
+    };
+    match sources.iter().map(end).collect() {
+        Some(ends) => Offsets { ends, ..offsets },
+        None => offsets,
     }
 }
 

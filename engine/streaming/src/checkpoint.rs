@@ -1,14 +1,16 @@
-//! The checkpoint folder of a query, in Spark's format, so that either can go on from the other. Edge.
+//! The checkpoint folder of a query, in Spark's format, so that Lake can go on where Spark has stopped. Edge.
 //!
 //! `metadata` has the id. `offsets/N` fixes what batch N reads before it runs, and `commits/N` says that its sink has it. The state
 //! is Lake's own: files in `lake-state/`, which the commit names.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_files::spark::file_log::{create, damaged};
 use lake_engine_stores::{Stores, if_there};
+use lake_proto::ErrorClass;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
 use serde::de::DeserializeOwned;
@@ -22,6 +24,10 @@ const OFFSETS: &str = "offsets";
 const COMMITS: &str = "commits";
 /// Entries that stay, as `spark.sql.streaming.minBatchesToRetain` has it by default.
 const RETAINED_BATCHES: u64 = 100;
+/// For so long a query that has started tries again while brokers or a store are unavailable.
+pub const MAX_OUTAGE: Duration = Duration::from_secs(300);
+/// Between two such tries.
+pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// An open folder.
 pub struct Checkpoint {
@@ -123,8 +129,17 @@ impl Checkpoint {
         parse(body(&text, &path)?.lines().next().unwrap_or("{}"), &path).map(Some)
     }
 
+    /// Tries until the store answers: the write may have arrived, and a batch that ran again would name other files of state.
     pub(crate) async fn write_commit(&self, batch: u64, commit: &Commit) -> Result<()> {
-        create(self.store.as_ref(), &self.path(COMMITS, batch), format!("v1\n{}", to_json(commit)?)).await
+        let (text, began) = (format!("v1\n{}", to_json(commit)?), Instant::now());
+        loop {
+            match create(self.store.as_ref(), &self.path(COMMITS, batch), text.clone()).await {
+                Err(error) if error.class() == ErrorClass::Unavailable && began.elapsed() < MAX_OUTAGE => {
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
+                outcome => return outcome,
+            }
+        }
     }
 
     /// Removes old entries, now and then.

@@ -19,7 +19,7 @@ mod state;
 mod watermark;
 
 pub use self::batches::{Batch, MicroBatches, Output, StreamQuery};
-pub use self::checkpoint::Checkpoint;
+pub use self::checkpoint::{Checkpoint, MAX_OUTAGE, RETRY_PAUSE};
 pub use self::options::{Options, parse_interval};
 pub use self::plan::{Marker, OutputMode, StreamPlan};
 pub use self::progress::iso_timestamp;

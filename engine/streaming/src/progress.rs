@@ -28,6 +28,7 @@ pub(crate) struct SourceProgress {
     pub(crate) description: String,
     /// Start, end and latest.
     pub(crate) offsets: [Option<Value>; 3],
+    pub(crate) metrics: Value,
     pub(crate) rows: u64,
 }
 
@@ -55,10 +56,11 @@ impl Progress {
         for (name, ms) in seen.chain(self.watermark_ms.map(|ms| ("watermark", ms))) {
             event_time[name] = iso_timestamp(ms).into();
         }
-        let source = |SourceProgress { description, offsets: [start, end, latest], rows }: &SourceProgress| {
+        let source = |SourceProgress { description, offsets: [start, end, latest], metrics, rows }: &SourceProgress| {
             json!({
                 "description": description, "startOffset": start, "endOffset": end, "latestOffset": latest, "numInputRows": rows,
                 "inputRowsPerSecond": rate(*rows, self.interval), "processedRowsPerSecond": rate(*rows, Some(duration)),
+                "metrics": metrics,
             })
         };
         // Clients need all keys. Times and memory are not measured for each operator.

@@ -10,38 +10,45 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::export::{FolderTarget, Found, add_files, has_delta_table};
 use lake_engine_files::spark::file_log::{FileLog, SINK_LOG};
 use lake_engine_files::spark::file_url;
-use lake_engine_stores::{Stores, parse_url};
-use object_store::{ObjectMeta, ObjectStore};
+use lake_engine_stores::{Stores, if_there, parse_url};
+use lake_proto::ErrorClass;
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 use serde_json::json;
 use url::Url;
 
+use crate::checkpoint::Checkpoint;
 use crate::source::hadoop_url;
+
+/// The file in the log that has the id of its query. It also makes the log exist before the first files of data do.
+const OWNER: &str = "lake-query-id";
 
 /// A folder that one query writes.
 pub struct FileSink {
     stores: Arc<Stores>,
     store: Arc<dyn ObjectStore>,
     url: Url,
+    query_id: String,
     /// Where and how it writes.
     pub target: FolderTarget,
 }
 
 impl FileSink {
-    /// `last_batch` is the last one that the query's checkpoint has begun.
+    /// Claims the folder for the query of this checkpoint.
     ///
     /// # Errors
     /// `invalid-job` (code `stream-checkpoint`) for a folder that another checkpoint has written, (code `stream-query`) for that of
     /// a Delta table; the store's class.
-    pub async fn open(stores: Arc<Stores>, target: FolderTarget, last_batch: Option<u64>) -> Result<Self> {
+    pub async fn open(stores: Arc<Stores>, target: FolderTarget, checkpoint: &Checkpoint) -> Result<Self> {
         let url = parse_url(&target.url)?;
         if has_delta_table(&stores, &target.url, Found::Keep).await? {
             let message =
                 format!("'{url}' is a Delta table, or in one: write format(\"delta\"), or name another folder");
             return Err(EngineError::invalid("stream-query", message));
         }
-        let sink = Self { store: stores.store(&url)?, stores, url, target };
+        let sink = Self { store: stores.store(&url)?, stores, url, query_id: checkpoint.id.clone(), target };
         // Spark would drop the batches with numbers that the folder has had.
-        if sink.log()?.last_batch().await? > last_batch {
+        let last = sink.log()?.last_batch().await?;
+        if last > checkpoint.last_batch() || (last.is_some() && sink.has_other_owner().await?) {
             let message = format!(
                 "'{}' has batches that the checkpoint does not know: use the checkpointLocation that has written them, or \
                  another folder",
@@ -49,6 +56,7 @@ impl FileSink {
             );
             return Err(EngineError::invalid("stream-checkpoint", message));
         }
+        sink.store.put(&sink.log()?.folder.join(OWNER), sink.query_id.clone().into()).await?;
         Ok(sink)
     }
 
@@ -59,6 +67,10 @@ impl FileSink {
     pub async fn write(&self, batch: u64, rows: SendableRecordBatchStream) -> Result<()> {
         let log = self.log()?;
         let last = log.last_batch().await?;
+        if self.has_other_owner().await? {
+            let message = format!("another query has started to write '{}': give each query its own folder", self.url);
+            return Err(EngineError::new(ErrorClass::Conflict, "stream-conflict", message));
+        }
         if last >= Some(batch) {
             return Ok(());
         }
@@ -75,6 +87,11 @@ impl FileSink {
         };
         let files = Box::pin(add_files(&self.stores, &self.target, rows)).await?;
         log.add(batch, &files.iter().map(entry).collect::<Vec<_>>()).await
+    }
+
+    async fn has_other_owner(&self) -> Result<bool> {
+        let Some(owner) = if_there(self.store.get(&self.log()?.folder.join(OWNER)).await)? else { return Ok(false) };
+        Ok(owner.bytes().await? != self.query_id)
     }
 
     fn log(&self) -> Result<FileLog<'_>> {

@@ -7,7 +7,7 @@ mod table;
 
 use lake_proto::Fault;
 
-use self::streams::STREAM_OPTIONS;
+use self::streams::{STREAM_OPTIONS, WITHOUT_FILES};
 pub use self::table::OPTIONS;
 use crate::problem::unsupported;
 
@@ -74,6 +74,9 @@ pub fn verdict(format: &str, direction: Direction, option: &str) -> Verdict {
     }
     // Spark passes a key with a dot on to Hadoop, where it may mean anything.
     if is_for_files && !option.contains('.') {
+        return Verdict::Unknown;
+    }
+    if WITHOUT_FILES.contains(&format) {
         return Verdict::Unknown;
     }
     Verdict::Refused("check its spelling, or leave it out")

@@ -40,7 +40,8 @@ READ = [
     "NamedArgumentExpression", "PythonUDF", "Strings", "SubqueryExpression", "SubqueryExpression.*",
     # Pipelines.
     "PipelineCommand", "PipelineCommand.CreateDataflowGraph", "PipelineCommand.DefineFlow",
-    "PipelineCommand.DefineFlow.WriteRelationFlowDetails", "PipelineCommand.DefineOutput",
+    "PipelineCommand.DefineFlow.AutoCdcFlowDetails", "PipelineCommand.DefineFlow.WriteRelationFlowDetails",
+    "PipelineCommand.DefineOutput",
     "PipelineCommand.DefineOutput.TableDetails", "PipelineCommand.DefineSqlGraphElements", "PipelineCommand.StartRun",
     "PipelineCommandResult", "PipelineCommandResult.CreateDataflowGraphResult", "PipelineEvent", "PipelineEventResult",
     # Queries that go on with what is new.

@@ -66,6 +66,16 @@ def shared_spark(tmp_path: pathlib.Path, tmp_path_factory: pytest.TempPathFactor
 
 
 @pytest.fixture
+def kafka(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    """A broker with the topic `orders` of two partitions. Its `options` name it to a reader or writer."""
+    monkeypatch.setattr(processes, "BIN", PROGRAMS)
+    broker: Any = processes.Kafka("orders", tmp_path_factory.mktemp("kafka") / "log", partitions=2)
+    with broker:
+        broker.options = {"kafka.bootstrap.servers": broker.url.removeprefix("kafka://")}
+        yield broker
+
+
+@pytest.fixture
 def run(tmp_path: pathlib.Path) -> Runner:
     """`run(*command, env={…})` runs a command in `tmp_path`, and returns its exit code and output."""
     def run_command(*command: object, env: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:

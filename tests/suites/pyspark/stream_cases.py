@@ -81,6 +81,10 @@ CASES = {
     "sliding windows": Case(lambda e: marked(e).groupBy(F.window("at", "1 hour", "30 minutes"), "id").agg(F.avg("n"), F.max("at"))),
     "windows of windows": Case(
         lambda e: marked(e).groupBy(F.window("at", "10 minutes")).count().groupBy(F.window(F.window_time("window"), "1 hour")).sum("count")),
+    "windows of a window's column": Case(
+        lambda e: marked(e).groupBy(F.window("at", "10 minutes")).count().groupBy(F.window("window", "1 hour")).sum("count")),
+    "first and last": Case(lambda e: e.groupBy("id").agg(F.first("n"), F.last("n", True), F.collect_list(F.col("n") + 1)), "update"),
+    "first and last of a backlog": Case(lambda e: e.groupBy("id").agg(F.first("n"), F.last("n")), "complete", is_backlog=True),
     "windows without duplicates": Case(lambda e: hours(marked(e).dropDuplicates(["id", "at"]))),
     "windows of any aggregate": Case(lambda e: marked(e).groupBy(F.window("at", "1 hour")).agg(
         F.sort_array(F.collect_list("n")), F.round(F.stddev("n"), 6), F.approx_count_distinct("id"), F.percentile_approx("n", 0.5))),

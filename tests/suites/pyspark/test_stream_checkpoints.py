@@ -8,7 +8,7 @@ import processes
 import pytest
 from pyspark import errors
 from pyspark.sql import functions as F
-from streams import drain, put, rows
+from streams import drain, put, rows, wait_until
 
 PROGRAM = """
     import sys
@@ -40,6 +40,51 @@ def test_a_killed_batch_is_written_once(submit, tmp_path, sink, point):
     put(tmp_path / "in/2.csv", "3\n4\n")
     assert submit(PROGRAM, sink).stdout == "[1, 2, 3, 4]\n"
     assert len(list((tmp_path / "checkpoint/lake-state").iterdir())) == 1
+
+
+def test_files_of_a_first_batch_that_was_killed_are_not_read(submit, spark, tmp_path):
+    put(tmp_path / "in/0.csv", "1\n")
+    fault = processes.Point(tmp_path / "fault", "files-shown", "kill")
+    assert submit(PROGRAM, "parquet", env=fault.environment).returncode != 0 and list(tmp_path.glob("t/*.parquet"))
+    assert spark.read.schema("n int").parquet("t").count() == 0
+
+
+def test_a_sink_that_would_skip_batches_is_refused(spark):
+    def start(kind, checkpoint):
+        return numbers.writeStream.format(kind).option("checkpointLocation", checkpoint).start(kind)
+
+    pathlib.Path("in").mkdir()
+    numbers = spark.readStream.schema("n int").csv("in")
+    first, second, table = start("json", "a"), start("json", "b"), start("delta", "c")
+    put("in/0.csv", "1\n")
+    with pytest.raises(errors.StreamingQueryException, match="another query has started to write"):
+        first.processAllAvailable()
+    for query in second, table:
+        query.processAllAvailable()
+        query.stop()
+    with pytest.raises(errors.PySparkException, match="has batches that the checkpoint does not know"):
+        start("json", "a")
+    for log in "offsets", "commits", "sources":
+        shutil.rmtree(f"c/{log}")
+    with pytest.raises(errors.PySparkException, match="has batch 0 of this query, which its checkpoint has not reached"):
+        start("delta", "c")
+
+
+def test_old_entries_are_removed(spark):
+    query = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 1).load().writeStream.format("noop").start(checkpointLocation="c")
+    wait_until(pathlib.Path("c/commits/111").exists)
+    query.stop()
+    for log in "offsets", "commits":
+        kept = sorted(int(entry.name) for entry in pathlib.Path("c", log).iterdir())
+        assert kept[0] >= 10 and len(kept) == kept[-1] - kept[0] + 1 > 100
+
+
+def test_aggregates_keep_the_values_that_their_rows_came_with(spark):
+    put("in/0.csv", "1\n")
+    firsts = spark.readStream.schema("n int").csv("in").agg(F.first(F.current_timestamp()))
+    [(_, before)] = drain(firsts, mode="complete")
+    put("in/1.csv", "2\n")
+    assert drain(firsts, mode="complete") == [(1, before)]
 
 
 def test_files_go_on_after_spark_with_its_unfinished_batch(spark, tmp_path):

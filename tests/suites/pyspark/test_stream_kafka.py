@@ -1,22 +1,13 @@
 """Topics as sources and sinks, over the broker of the tests. The suite kafka has records of another client."""
 import json
+import pathlib
 
-import processes
 import pytest
-from conftest import PROGRAMS
 from pyspark import errors
 from pyspark.sql import functions as F
 from pyspark.sql.avro.functions import from_avro, to_avro
 from streams import drain, put, rows, wait_until
 from test_stream_checkpoints import as_spark
-
-
-@pytest.fixture
-def kafka(tmp_path_factory, monkeypatch):
-    monkeypatch.setattr(processes, "BIN", PROGRAMS)
-    with processes.Kafka("orders", tmp_path_factory.mktemp("kafka") / "log", partitions=2) as broker:
-        broker.options = {"kafka.bootstrap.servers": broker.url.removeprefix("kafka://")}
-        yield broker
 
 
 def send(spark, kafka, *numbers):
@@ -83,7 +74,19 @@ def test_offsets_of_spark_are_taken_over_and_lost_records_are_reported(spark, ka
     as_spark(2, {"orders": {"1": 3, "0": 99}})
     with pytest.raises(errors.StreamingQueryException, match="orders-0 ends at 3, before 99.*failOnDataLoss"):
         drain(orders(spark.readStream, kafka))
-    assert drain(values(orders(spark.readStream, kafka, failOnDataLoss=False))) == [(3, [(0,), (2,), (4,)])]
+    assert drain(values(orders(spark.readStream, kafka, failOnDataLoss=False))) == [(3, [])]
+    send(spark, kafka, 6)
+    assert drain(values(orders(spark.readStream, kafka))) == [(4, [(6,)])]
+
+
+def test_a_topic_that_is_missing_keeps_its_position_and_the_lag_is_reported(spark, kafka):
+    send(spark, kafka, *range(4))
+    as_spark(0, {"orders": {"0": 0, "1": 0}, "away": {"0": 7}})
+    frame = orders(spark.readStream, kafka, subscribe="orders,away", failOnDataLoss=False, maxOffsetsPerTrigger=2)
+    query = frame.writeStream.format("noop").trigger(availableNow=True).start(checkpointLocation="checkpoint")
+    query.awaitTermination()
+    assert [progress["sources"][0]["metrics"]["maxOffsetsBehindLatest"] for progress in query.recentProgress] == ["1", "0"]
+    assert json.loads(pathlib.Path("checkpoint/offsets/2").read_text().splitlines()[2]) == {"orders": {"0": 2, "1": 2}, "away": {"0": 7}}
 
 
 def test_a_query_outlasts_a_broker_that_is_away(spark, kafka):

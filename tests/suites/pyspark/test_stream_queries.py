@@ -1,5 +1,6 @@
 """The life of a streaming query: its functions, its end, its progress and its listeners."""
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import delta_reader
 import pytest
@@ -40,6 +41,27 @@ def test_a_failed_batch_comes_again_with_its_number_rows_and_time(spark):
     assert [row[:2] for row in again] == [row[:2] for row in seen[0][1]]
 
 
+def test_views_and_settings_of_a_batch_stay_out_of_the_program(spark):
+    spark.range(10).createOrReplaceTempView("a_view")
+    spark.range(20).write.saveAsTable("a_table")
+    earlier, counts = [spark.table("a_view"), spark.table("a_table")], []
+
+    def function(batch, _):
+        for name in "a_view", "a_table":
+            batch.createOrReplaceTempView(name)
+            counts.append((batch.sparkSession.sql(f"SELECT * FROM {name}").count(), spark.table(name).count()))
+        batch.sparkSession.sql("DROP VIEW a_view")
+        counts.append(batch.sparkSession.table("a_view").count())
+        with pytest.raises(errors.PySparkException, match="set it on the program's session"):
+            batch.sparkSession.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
+        with pytest.raises(errors.PySparkException, match="make a column where the files are read"):
+            batch.select(F.input_file_name()).collect()
+
+    numbers(spark).writeStream.foreachBatch(function).trigger(availableNow=True).start().awaitTermination()
+    assert counts == [(2, 10), (2, 20), 10]
+    assert [frame.count() for frame in [*earlier, spark.table("a_view"), spark.table("a_table")]] == [10, 20, 10, 20]
+
+
 def test_two_queries_merge_through_views_of_one_name(spark):
     both_have_views, queries = threading.Barrier(2), []
 
@@ -49,8 +71,10 @@ def test_two_queries_merge_through_views_of_one_name(spark):
             batch.sparkSession.sql("CREATE OR REPLACE TEMP VIEW doubled AS SELECT n * 2 AS n FROM changes")
             early = batch.sparkSession.table("changes")
             both_have_views.wait(30)
-            batch.sparkSession.sql(f"MERGE INTO {table} t USING doubled d ON t.n = d.n WHEN NOT MATCHED THEN INSERT *")
-            assert rows(early) == rows(batch) == rows(spark.sql("SELECT * FROM changes"))
+            statement = f"MERGE INTO {table} t USING doubled d ON t.n = d.n WHEN NOT MATCHED THEN INSERT *"
+            with ThreadPoolExecutor() as other_thread:
+                other_thread.submit(lambda: batch._jdf.sparkSession().sql(statement)).result()
+            assert rows(early) == rows(batch) == rows(batch.sparkSession.sql("SELECT * FROM changes"))
 
         return function
 

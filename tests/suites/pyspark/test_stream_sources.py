@@ -33,6 +33,7 @@ def test_files_are_chosen_by_age_and_size(spark):
     assert read("b", maxFilesPerTrigger=3, latestFirst=True) == [[2, 3, 4], [1]]
     assert read("c", maxBytesPerTrigger="5b") == [[1, 2], [3, 4]]
     assert read("d", {"once": True}, maxFilesPerTrigger=1) == [[1, 2, 3, 4]]
+    assert read("e", maxFilesPerTrigger=1, latestFirst=True, maxFileAge="1h") == [[4], [3], [2], [1]]
     put("in/old.csv", "0\n")
     os.utime("in/old.csv", (0, 0))
     assert (read("a"), read("b", maxFileAge="2h")) == ([[0]], [])
@@ -54,9 +55,9 @@ def test_the_name_of_a_file_is_known_after_a_watermark(spark):
 
 
 def test_files_of_another_folder_are_not_taken_for_new_ones(spark):
-    put("in/a.txt", "one\n")
-    assert flat(drain(spark.readStream.text("in"))) == [["one"]]
-    shutil.move("in", "moved")
+    put("moved_before/a.txt", "one\n")
+    assert flat(drain(spark.readStream.text("moved_before"))) == [["one"]]
+    shutil.move("moved_before", "moved")
     put("moved/b.txt", "two\n")
     with pytest.raises(errors.StreamingQueryException, match="set fileNameOnly"):
         drain(spark.readStream.text("moved"))
@@ -76,6 +77,26 @@ def test_auto_loader_infers_strings_and_stops_at_a_new_column(spark):
     frame().writeStream.format("delta").options(checkpointLocation="checkpoint", mergeSchema=True).trigger(once=True).start("t").awaitTermination()
     found = spark.read.format("delta").load("t").select("n", F.get_json_object("more", "$.x"), "town", "_rescued_data")
     assert rows(found) == [("1", "2", None, None), ("2", None, "Graz", None)]
+
+
+def test_auto_loader_reads_subfolders_by_header_and_keeps_its_types(spark):
+    def frame():
+        options = {"cloudFiles.format": "csv", "cloudFiles.schemaLocation": "s", "cloudFiles.inferColumnTypes": True}
+        return spark.readStream.format("cloudFiles").options(**options).load("in").drop("_rescued_data")
+
+    put("in/top.csv", "a,b\n1,x\n")
+    put("in/2026/01/one.csv", "b,a\ny,2\n")
+    assert drain(frame()) == [(0, [(1, "x"), (2, "y")])]
+    os.remove("in/top.csv")
+    put("in/2026/02/old.csv", "a,b\n3,z\n")
+    put("in/2026/02/new.csv", "a,c,b\n4,0.5,w\n")
+    with pytest.raises(errors.StreamingQueryException, match="new column 'c'"):
+        drain(frame())
+    assert drain(frame()) == [(1, [(3, "z", None), (4, "w", 0.5)])]
+    put("in/bad.csv", "a\nfive\n")
+    assert frame().dtypes == [("a", "int"), ("b", "string"), ("c", "double")]
+    with pytest.raises(errors.StreamingQueryException, match="MALFORMED_RECORD"):
+        drain(frame())
 
 
 def test_a_table_is_read_file_by_file_from_any_start(spark):
@@ -128,6 +149,19 @@ def test_new_columns_need_a_restart_and_a_new_table_a_new_checkpoint(spark):
     append(spark, 5, 6, 7)
     with pytest.raises(errors.StreamingQueryException, match="another table"):
         drain(table(spark))
+
+
+def test_unread_rows_do_not_lose_a_column_in_silence(spark):
+    spark.sql("CREATE TABLE t (n INT, s STRING) USING DELTA LOCATION './t' TBLPROPERTIES ('delta.columnMapping.mode' = 'name')")
+    spark.sql("INSERT INTO t VALUES (1, 'a')")
+    drain(table(spark))
+    for statement in ["INSERT INTO t VALUES (2, 'b')", "ALTER TABLE t DROP COLUMN s", "ALTER TABLE t ADD COLUMN s STRING"]:
+        spark.sql(statement)
+    with pytest.raises(errors.StreamingQueryException, match="version 2 .* column 's'.* allowSourceColumnDrop"):
+        drain(table(spark))
+    assert drain(table(spark, allowSourceColumnDrop="always")) == [(1, [(2, None)])]
+    with pytest.raises(errors.StreamingQueryException, match="startingTimestamp is in the future"):
+        drain(table(spark, startingTimestamp="2999-01-01"), "future")
 
 
 def test_a_rate_counts_on_after_a_restart(spark):

@@ -195,7 +195,16 @@ impl Trial<'_> {
 
     async fn plan(&self, job: &Pipeline, table: &Table, planned: &Planned) -> Result<PlannedStep> {
         let Self { stores, runtime, moment, .. } = self;
-        let planning = Planning { pipeline: job, stores, runtime, moment: *moment, planned, logs: None, usage: None };
+        let planning = Planning {
+            pipeline: job,
+            stores,
+            runtime,
+            moment: *moment,
+            planned,
+            logs: None,
+            functions: &[],
+            usage: None,
+        };
         query::plan(planning, table, &planning.session(local_config(1))?).await
     }
 

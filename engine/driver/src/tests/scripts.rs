@@ -29,6 +29,6 @@ async fn a_guarded_job_runs_no_script() {
     let (progress, _watched) = watch::channel(Vec::new());
     let job = scripted(&folder, "SELECT id FROM numbers");
     let stop = Stop::default();
-    let ran = run_guarded(job, resources, Some(&guard), progress, &stop);
+    let ran = run_guarded(job, resources, Some(&guard), Vec::new(), progress, &stop);
     assert_eq!(Box::pin(ran).await.unwrap_err().code, "script-python");
 }

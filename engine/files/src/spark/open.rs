@@ -88,6 +88,19 @@ impl Listing {
         self.files.iter().map(|listed| (file_url(&listed.base, &listed.open.file.key), &listed.open.file))
     }
 
+    /// A listing of each file alone, with its URL.
+    pub fn each_file(&self) -> impl Iterator<Item = (String, Self)> {
+        self.files.iter().map(|file| {
+            let alone = Self {
+                files: vec![file.clone()],
+                partitions: self.partitions.clone(),
+                has_files: true,
+                warnings: Vec::new(),
+            };
+            (file_url(&file.base, &file.open.file.key), alone)
+        })
+    }
+
     /// Keeps the files whose URLs are wanted.
     pub fn retain(&mut self, mut is_wanted: impl FnMut(&str) -> bool) {
         self.files.retain(|listed| is_wanted(&file_url(&listed.base, &listed.open.file.key)));

@@ -45,10 +45,11 @@ pub(super) fn discover(
         warnings.push("Spark reads files in subfolders only with recursiveFileLookup: set that option".to_owned());
         return Ok(Vec::new());
     }
-    let mut left_out = None;
+    // Auto Loader reads all subfolders, and has their partitions, too.
+    let (reads_all, mut left_out) = (options.get("cloudFiles.format").is_some(), None);
     for (mut file, path) in std::mem::take(files).into_iter().zip(paths) {
         let is_read = if names.is_empty() { is_direct(&file) } else { !path.columns.is_empty() };
-        if !is_read {
+        if !is_read && !reads_all {
             left_out = Some(file.open.name);
             continue;
         }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use arrow::array::{ArrayRef, Int32Array, RecordBatch, StringArray};
+use arrow::array::{ArrayRef, RecordBatch, StringArray};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::catalog::streaming::StreamingTable;
@@ -23,17 +23,16 @@ use crate::ranges::{self, Range};
 use crate::record::Record;
 
 const TOPIC: &str = "topic";
-const TIMESTAMP_TYPE: &str = "timestampType";
 /// Fewer records are read by one task, which keeps their order.
 const MIN_TASK_RECORDS: u64 = 50_000;
 
 /// The columns of a read.
 pub fn columns(has_headers: bool) -> SchemaRef {
-    let plain = Plain::Bytes.schema();
-    let names = ["key", "value", TOPIC, "partition", "offset", "timestamp", TIMESTAMP_TYPE];
+    let plain = Plain::SparkBytes.schema();
+    let names = ["key", "value", TOPIC, "partition", "offset", "timestamp", "timestampType"];
     let field = |name: &str| match plain.column_with_name(name) {
         Some((_, field)) => field.clone(),
-        None => Field::new(name, if name == TOPIC { DataType::Utf8 } else { DataType::Int32 }, true),
+        None => Field::new(name, DataType::Utf8, true),
     };
     Arc::new(Schema::new(names.into_iter().chain(has_headers.then_some("headers")).map(field).collect::<Vec<_>>()))
 }
@@ -114,13 +113,11 @@ impl PartitionStream for Pieces {
 }
 
 fn batch(topic: &str, records: &[Record], columns: &SchemaRef) -> Result<RecordBatch> {
-    let plain = Plain::Bytes.read(records, &Reading::default())?;
-    let kind = |record: &Record| if record.timestamp_ms < 0 { -1 } else { i32::from(record.is_append_time) };
+    let plain = Plain::SparkBytes.read(records, &Reading::default())?;
     let column = |name: &str| -> ArrayRef {
         match plain.column_by_name(name) {
             Some(column) => column.clone(),
-            None if name == TOPIC => Arc::new(StringArray::new_repeated(topic, records.len())),
-            None => Arc::new(Int32Array::from_iter_values(records.iter().map(kind))),
+            None => Arc::new(StringArray::new_repeated(topic, records.len())),
         }
     };
     Ok(RecordBatch::try_new(columns.clone(), columns.fields().iter().map(|field| column(field.name())).collect())?)

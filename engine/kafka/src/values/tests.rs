@@ -12,6 +12,7 @@ use super::*;
 fn source(format: KafkaFormat, mode: ParseMode, columns: &[(&str, ColumnType)]) -> KafkaSource {
     let column = |(name, data_type): &(&str, ColumnType)| Column { name: (*name).to_owned(), data_type: *data_type };
     KafkaSource {
+        has_timestamp_type: false,
         connection: "events".to_owned(),
         topic: "orders".to_owned(),
         format,

@@ -9,7 +9,7 @@ use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, LogicalPlanBuilder,
 use lake_engine_base::Result;
 
 use super::relations::{extend, filter, join, named, number_rows, numbered, or_never, project, rename, select, union};
-use super::{Executor, Stored};
+use super::{BatchExecution, MaterializedRows};
 use crate::plan::{Aggregation, OutputMode, Partial, micros};
 use crate::progress::OperatorProgress;
 
@@ -18,7 +18,7 @@ const BATCH: &str = "__batch";
 const ARRIVAL: &str = "__arrival";
 const SESSION_END: &str = "__session_end";
 
-impl Executor<'_> {
+impl BatchExecution<'_> {
     /// The groups that the batch gives.
     pub(super) async fn aggregate(
         &mut self,
@@ -45,9 +45,13 @@ impl Executor<'_> {
                 closed
             }
         };
-        let (total, removed) = if step.expiry.is_some() {
-            let expired = compact(step, filter(all, is_expired)?, &types)?;
-            let removed = if step.session.is_none() { Some(self.count(expired).await?) } else { None };
+        // Which sessions have closed is known only from the rows that stay.
+        let removed = match (&step.expiry, &step.session) {
+            (None, _) => Some(0),
+            (Some(_), None) => Some(self.count(compact(step, filter(all, is_expired)?, &types)?).await?),
+            (Some(_), Some(_)) => None,
+        };
+        let (total, removed) = if removed != Some(0) {
             let before = state.rows + updated;
             let total = self.replace_state(state, compact(step, open, &types)?).await?;
             (total, removed.unwrap_or(before.saturating_sub(total)))
@@ -61,7 +65,7 @@ impl Executor<'_> {
 
     /// What the state gets of the input: the keys under the names of their groups, and what the aggregates need.
     fn state_rows(&self, step: &Aggregation, input: LogicalPlan) -> Result<LogicalPlan> {
-        let Aggregate { group_expr, aggr_expr, schema, .. } = &step.node;
+        let Aggregate { group_expr, schema, .. } = &step.node;
         if let Some(partials) = &step.partials {
             let pieces = partials.iter().flat_map(|partial| &partial.pieces).map(|(piece, _)| piece.clone());
             return group(input, group_expr.clone(), pieces.collect());
@@ -70,10 +74,10 @@ impl Executor<'_> {
         for (key, column) in group_expr.iter().zip(schema.columns()) {
             if step.keys.contains(&column) { values.push(key.clone()) } else { needed.extend(key.column_refs()) }
         }
-        needed.extend(aggr_expr.iter().flat_map(Expr::column_refs));
         // The order of the input, because names have numbers that a change elsewhere in the query moves.
         let others = input.schema().columns().into_iter().filter(|at| needed.contains(at) && !step.keys.contains(at));
-        values.extend(others.map(Expr::Column).chain([lit(self.batch.cast_signed()).alias(BATCH)]));
+        values.extend(others.map(Expr::Column).chain(step.arguments.iter().cloned()));
+        values.push(lit(self.batch.cast_signed()).alias(BATCH));
         let rows = project(input, values)?;
         if !step.is_order_sensitive {
             return Ok(rows);
@@ -86,7 +90,7 @@ impl Executor<'_> {
 
 /// The columns of the aggregation, over rows of state with these types.
 fn results(step: &Aggregation, mut rows: LogicalPlan, types: &Schema) -> Result<LogicalPlan> {
-    let Aggregate { group_expr, aggr_expr, schema, .. } = &step.node;
+    let Aggregate { group_expr, schema, .. } = &step.node;
     let Some(partials) = &step.partials else {
         if step.is_order_sensitive {
             rows = LogicalPlanBuilder::from(rows)
@@ -96,7 +100,7 @@ fn results(step: &Aggregation, mut rows: LogicalPlan, types: &Schema) -> Result<
         let key = |(key, column): (&Expr, Column)| {
             if step.keys.contains(&column) { Expr::Column(column) } else { key.clone() }
         };
-        return group(rows, group_expr.iter().zip(schema.columns()).map(key).collect(), aggr_expr.clone());
+        return group(rows, group_expr.iter().zip(schema.columns()).map(key).collect(), step.calls.clone());
     };
     let values =
         step.keys.iter().cloned().map(Expr::Column).chain(partials.iter().map(|partial| partial.result.clone()));
@@ -130,7 +134,7 @@ fn merge(step: &Aggregation, partials: &[Partial], rows: LogicalPlan, types: &Sc
 }
 
 /// The rows of the groups that have a new row.
-fn in_groups(step: &Aggregation, all: LogicalPlan, new: &Stored) -> Result<LogicalPlan> {
+fn in_groups(step: &Aggregation, all: LogicalPlan, new: &MaterializedRows) -> Result<LogicalPlan> {
     if step.keys.is_empty() {
         return Ok(all);
     }

@@ -5,7 +5,7 @@ use datafusion::functions_window::expr_fn::row_number;
 use datafusion::logical_expr::{Expr, ExprFunctionExt as _, LogicalPlan, ident, lit};
 use lake_engine_base::Result;
 
-use super::Executor;
+use super::BatchExecution;
 use super::relations::{extend, filter, join, named, number_rows, numbered, or_never, rename, select, union, window};
 use crate::plan::Deduplication;
 use crate::progress::OperatorProgress;
@@ -14,7 +14,7 @@ const EXPIRY: &str = "__expiry";
 const ARRIVAL: &str = "__arrival";
 const RANK: &str = "__rank";
 
-impl Executor<'_> {
+impl BatchExecution<'_> {
     /// The first row of each new key, and the number 1 behind its columns, as the plan has it.
     pub(super) async fn deduplicate(
         &mut self,

@@ -7,7 +7,7 @@ use lake_engine_base::Result;
 
 use super::relations::{extend, filter, join, named, or_never, project, select, union};
 use super::state_tables::OpenState;
-use super::{Executor, Stored};
+use super::{BatchExecution, MaterializedRows};
 use crate::plan::{JoinSide, StreamJoin};
 use crate::progress::OperatorProgress;
 
@@ -18,14 +18,14 @@ struct Side {
     expiry: Column,
     is_matched: Column,
     has_expiry: bool,
-    new: Stored,
+    new: MaterializedRows,
     state: OpenState,
     /// The old rows and the new ones.
     all: LogicalPlan,
     late: u64,
 }
 
-impl Executor<'_> {
+impl BatchExecution<'_> {
     /// The new pairs, and for an outer join the rows that have waited in vain.
     pub(super) async fn join(
         &mut self,

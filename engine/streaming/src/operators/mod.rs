@@ -44,7 +44,7 @@ pub(crate) struct Effects {
     pub(crate) operators: Vec<OperatorProgress>,
 }
 
-pub(crate) struct Executor<'a> {
+pub(crate) struct BatchExecution<'a> {
     pub(crate) session: &'a Session,
     pub(crate) context: &'a SessionContext,
     pub(crate) checkpoint: &'a Checkpoint,
@@ -61,14 +61,14 @@ pub(crate) struct Executor<'a> {
 
 /// Rows that were computed once.
 #[derive(Clone)]
-struct Stored {
+struct MaterializedRows {
     table: Arc<dyn TableProvider>,
     /// Reads them under the names that they had.
     plan: LogicalPlan,
     rows: u64,
 }
 
-impl Executor<'_> {
+impl BatchExecution<'_> {
     /// The plan that gives the rows of a step in this batch.
     pub(crate) async fn run(&mut self, step: &Step) -> Result<LogicalPlan> {
         let mut inputs = Vec::with_capacity(step.inputs.len());
@@ -95,9 +95,9 @@ impl Executor<'_> {
         let rows = if watermark.keeps_scan { input } else { self.store(input).await?.plan };
         let counted = watermark.conditions.iter().cloned().try_fold(rows.clone(), filter)?;
         let time = micros(Expr::Column(watermark.time.clone()));
-        let figures = self.figures(counted, vec![min(time.clone()), avg(time.clone()), max(time)]).await?;
+        let values = self.aggregate_values(counted, vec![min(time.clone()), avg(time.clone()), max(time)]).await?;
         let delay_ms = i64::try_from(watermark.delay.as_millis()).unwrap_or(i64::MAX);
-        self.effects.event_times.push(match figures.iter().flatten().map(|us| us / 1_000).collect::<Vec<_>>()[..] {
+        self.effects.event_times.push(match values.iter().flatten().map(|us| us / 1_000).collect::<Vec<_>>()[..] {
             [min_ms, average_ms, max_ms] => Some(EventTimes { min_ms, average_ms, max_ms, delay_ms }),
             _ => None,
         });
@@ -127,7 +127,12 @@ impl Executor<'_> {
     }
 
     /// The rows that are not late by a time in microseconds, and how many are.
-    async fn drop_late(&self, rows: Stored, time: Option<Expr>, lag_us: i64) -> Result<(Stored, u64)> {
+    async fn drop_late(
+        &self,
+        rows: MaterializedRows,
+        time: Option<Expr>,
+        lag_us: i64,
+    ) -> Result<(MaterializedRows, u64)> {
         let Some(time) = time.filter(|_| rows.rows > 0) else { return Ok((rows, 0)) };
         let is_late = time.lt_eq(lit(self.late_ms.saturating_mul(1_000).saturating_sub(lag_us)));
         let late = self.count(filter(rows.plan.clone(), is_late.clone())?).await?;
@@ -138,27 +143,27 @@ impl Executor<'_> {
     }
 
     async fn count(&self, plan: LogicalPlan) -> Result<u64> {
-        let figures = self.figures(plan, vec![count(lit(1_i64))]).await?;
-        Ok(figures.first().copied().flatten().unwrap_or(0).unsigned_abs())
+        let values = self.aggregate_values(plan, vec![count(lit(1_i64))]).await?;
+        Ok(values.first().copied().flatten().unwrap_or(0).unsigned_abs())
     }
 
     /// Aggregates of all rows, as whole numbers.
-    async fn figures(&self, plan: LogicalPlan, calls: Vec<Expr>) -> Result<Vec<Option<i64>>> {
+    async fn aggregate_values(&self, plan: LogicalPlan, calls: Vec<Expr>) -> Result<Vec<Option<i64>>> {
         let plan = LogicalPlanBuilder::from(plan).aggregate(Vec::<Expr>::new(), calls)?.build()?;
         let batches: Vec<RecordBatch> = self.execute(&plan).await?.try_collect().await?;
-        let mut figures = Vec::new();
+        let mut values = Vec::new();
         for column in batches.iter().filter(|batch| batch.num_rows() > 0).flat_map(RecordBatch::columns) {
             let numbers = cast(column, &DataType::Int64)?;
-            figures.push(numbers.is_valid(0).then(|| numbers.as_primitive::<Int64Type>().value(0)));
+            values.push(numbers.is_valid(0).then(|| numbers.as_primitive::<Int64Type>().value(0)));
         }
-        Ok(figures)
+        Ok(values)
     }
 
     async fn execute(&self, plan: &LogicalPlan) -> Result<SendableRecordBatchStream> {
         Box::pin(self.session.execute_plan(self.context, plan, self.label)).await
     }
 
-    async fn store(&self, plan: LogicalPlan) -> Result<Stored> {
+    async fn store(&self, plan: LogicalPlan) -> Result<MaterializedRows> {
         let names = plan.schema().columns();
         let rows = self.execute(&rename(plan, &numbered("c", names.len()))?).await?;
         let found = rows.schema();
@@ -169,7 +174,7 @@ impl Executor<'_> {
             counter.fetch_add(batch.num_rows() as u64, Ordering::Relaxed);
         });
         let table = self.session.store_rows(Box::pin(RecordBatchStreamAdapter::new(found, rows)), columns).await?;
-        Ok(Stored { plan: scan(&table, &names)?, table, rows: count.load(Ordering::Relaxed) })
+        Ok(MaterializedRows { plan: scan(&table, &names)?, table, rows: count.load(Ordering::Relaxed) })
     }
 }
 

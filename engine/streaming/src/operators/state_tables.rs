@@ -7,7 +7,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 
 use super::relations::{filter, union};
-use super::{Executor, Stored, scan};
+use super::{BatchExecution, MaterializedRows, scan};
 use crate::checkpoint::mismatch;
 use crate::state::{Segment, StateTable};
 
@@ -22,9 +22,9 @@ pub(super) struct OpenState {
     pub(super) rows: u64,
 }
 
-impl Executor<'_> {
+impl BatchExecution<'_> {
     /// The next table, which has the columns of `new`. `meaning` says what else a changed query must keep.
-    pub(super) async fn open_state(&mut self, meaning: &str, new: &Stored) -> Result<OpenState> {
+    pub(super) async fn open_state(&mut self, meaning: &str, new: &MaterializedRows) -> Result<OpenState> {
         let (index, columns, names) = (self.next_table, new.table.schema(), new.plan.schema().columns());
         self.next_table += 1;
         let types: Vec<String> = columns.fields().iter().map(|field| sql_type(field.data_type())).collect();
@@ -58,7 +58,7 @@ impl Executor<'_> {
     pub(super) async fn add_state(
         &mut self,
         state: OpenState,
-        new: Stored,
+        new: MaterializedRows,
         compact: impl FnOnce(LogicalPlan) -> Result<LogicalPlan>,
     ) -> Result<u64> {
         if new.rows == 0 {
@@ -81,7 +81,7 @@ impl Executor<'_> {
         Ok(rows.rows)
     }
 
-    async fn write_segment(&self, rows: &Stored) -> Result<Segment> {
+    async fn write_segment(&self, rows: &MaterializedRows) -> Result<Segment> {
         let plan = scan(&rows.table, &super::numbered("c", rows.table.schema().fields().len()))?;
         let file = self.checkpoint.write_state(self.batch, self.execute(&plan).await?).await?;
         Ok(Segment { file, rows: rows.rows, table: Some(rows.table.clone()) })

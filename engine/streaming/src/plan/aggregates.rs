@@ -5,11 +5,11 @@
 
 use arrow::datatypes::DataType;
 use datafusion::common::Column;
-use datafusion::common::tree_node::TreeNode as _;
+use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::functions_aggregate::count::count_udaf;
 use datafusion::functions_aggregate::sum::sum_udaf;
 use datafusion::logical_expr::expr::AggregateFunction;
-use datafusion::logical_expr::{Aggregate, AggregateUDF, Expr, ExprSchemable as _, cast, ident};
+use datafusion::logical_expr::{Aggregate, AggregateUDF, Expr, ExprSchemable as _, Volatility, cast, ident};
 use lake_engine_base::Result;
 use lake_engine_sql::spark::{SESSION_WINDOW, WINDOW};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use super::{Flow, Operator, OutputMode, Planner, micros, refused};
 
 /// Aggregates whose result follows the order of their rows.
-const ORDER_SENSITIVE: [&str; 3] = ["first_value", "last_value", "spark_collect_list"];
+const ORDER_SENSITIVE: [&str; 5] = ["first_value", "last_value", "spark_collect_list", "array_agg", "string_agg"];
 
 pub(crate) struct Aggregation {
     pub(crate) node: Aggregate,
@@ -31,6 +31,10 @@ pub(crate) struct Aggregation {
     /// One for each aggregate; `None` where the input rows are kept.
     pub(crate) partials: Option<Vec<Partial>>,
     pub(crate) is_order_sensitive: bool,
+    /// Without partials: what the state has for the aggregates. Each is computed once, because it may be random or a time.
+    pub(crate) arguments: Vec<Expr>,
+    /// The aggregates over the columns of these.
+    pub(crate) calls: Vec<Expr>,
 }
 
 /// An aggregate that is computed in pieces.
@@ -71,7 +75,12 @@ impl Planner<'_> {
         self.uses_watermark |= self.mode != OutputMode::Complete && inputs.iter().any(|input| input.lag_us.is_some());
         flow.has_updates = self.mode != OutputMode::Append;
         let partials = node.aggr_expr.iter().enumerate().map(|(index, value)| partial(node, index, value));
+        let mut arguments = Vec::new();
+        let over_arguments =
+            node.aggr_expr.iter().map(|value| over_arguments(value, &mut arguments)).collect::<Result<_>>()?;
         Ok(Operator::Aggregate(Box::new(Aggregation {
+            calls: over_arguments,
+            arguments,
             node: node.clone(),
             mode: self.mode,
             keys: if has_sets { Vec::new() } else { keys.into_iter().map(|(_, column)| column).collect() },
@@ -88,6 +97,27 @@ impl Aggregation {
     pub(crate) fn functions(&self) -> Vec<&str> {
         self.node.aggr_expr.iter().filter_map(call).map(|call| call.func.name()).collect()
     }
+}
+
+/// The aggregate over columns, whose values are added to `arguments`. Constants stay, because some functions need them.
+fn over_arguments(value: &Expr, arguments: &mut Vec<Expr>) -> Result<Expr> {
+    let varies = |part: &Expr| {
+        let is_time =
+            part.as_literal().is_some_and(|it| matches!(it.data_type(), DataType::Timestamp(..) | DataType::Date32));
+        let is_stable =
+            matches!(part, Expr::ScalarFunction(call) if call.func.signature().volatility != Volatility::Immutable);
+        Ok(is_time || is_stable || matches!(part, Expr::Column(_)))
+    };
+    let call = value.clone().unalias().map_children(|argument| {
+        if !argument.exists(varies)? {
+            return Ok(Transformed::no(argument));
+        }
+        let name = format!("__argument_{}", arguments.len());
+        arguments.push(argument.unalias().alias(&name));
+        Ok(Transformed::yes(ident(name)))
+    })?;
+    let (relation, name) = value.qualified_name();
+    Ok(call.data.alias_qualified(relation, name))
 }
 
 fn partial(node: &Aggregate, index: usize, value: &Expr) -> Option<Partial> {

@@ -64,7 +64,7 @@ fn conditions(plan: &LogicalPlan, (index, input): (usize, &LogicalPlan), above: 
         LogicalPlan::SubqueryAlias(_) | LogicalPlan::Union(_) => {
             substitute(plan, &input.schema().columns().into_iter().map(Expr::Column).collect::<Vec<_>>(), above)?
         }
-        LogicalPlan::Join(join) => of_join(join, index == 0, above),
+        LogicalPlan::Join(join) => join_conditions(join, index == 0, above),
         _ => Vec::new(),
     };
     conditions.retain(|condition| {
@@ -95,7 +95,7 @@ fn substitute(plan: &LogicalPlan, values: &[Expr], conditions: &[Expr]) -> Resul
     Ok(substituted)
 }
 
-fn of_join(join: &Join, is_left: bool, above: &[Expr]) -> Vec<Expr> {
+fn join_conditions(join: &Join, is_left: bool, above: &[Expr]) -> Vec<Expr> {
     let (needs_match, has_own_rows) = match (join.join_type, is_left) {
         (JoinType::Inner | JoinType::LeftSemi, _) => (true, true),
         (JoinType::Left, false) | (JoinType::Right, true) => (true, false),

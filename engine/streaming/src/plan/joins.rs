@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::{AsArray as _, RecordBatch};
-use arrow::datatypes::{DataType, Int64Type, Schema};
+use arrow::datatypes::{DataType, Int64Type, IntervalUnit, Schema};
 use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::common::{Column, DFSchema, JoinType};
 use datafusion::logical_expr::utils::split_conjunction;
@@ -112,6 +112,16 @@ impl Planner<'_> {
         let [column] = columns.as_slice() else { return None };
         let DataType::Timestamp(_, zone) = Expr::Column((*column).clone()).get_type(schema).ok()? else { return None };
         if !matches!(value.get_type(schema), Ok(DataType::Timestamp(..))) || value.is_volatile() {
+            return None;
+        }
+        // Some numbers of months have the same length at both probes.
+        let has_months = |part: &Expr| {
+            Ok(match part.get_type(schema) {
+                Ok(DataType::Interval(IntervalUnit::YearMonth)) => true,
+                _ => matches!(part.as_literal(), Some(ScalarValue::IntervalMonthDayNano(Some(it))) if it.months != 0),
+            })
+        };
+        if value.exists(has_months).ok()? {
             return None;
         }
         let shift_at = |at_us: i64| {

@@ -46,6 +46,8 @@ pub struct StreamPlan {
     /// Whether a step gives or drops rows when the watermark moves.
     pub(crate) uses_watermark: bool,
     has_watermark: bool,
+    /// The names of the tables of batches, in the order and as often as it reads them.
+    pub(crate) scans: Vec<String>,
 }
 
 pub(crate) struct Step {
@@ -104,6 +106,7 @@ struct Planner<'a> {
     reads_file_names: bool,
     state_tables: usize,
     uses_watermark: bool,
+    scans: Vec<String>,
 }
 
 impl StreamPlan {
@@ -123,14 +126,21 @@ impl StreamPlan {
         let reads_file_names = plan.exists(|node| {
             node.expressions().iter().try_fold(false, |found, value| Ok(found || value.exists(is_about_file)?))
         })?;
-        let mut planner =
-            Planner { context, stream_tables, mode, reads_file_names, state_tables: 0, uses_watermark: false };
+        let mut planner = Planner {
+            context,
+            stream_tables,
+            mode,
+            reads_file_names,
+            state_tables: 0,
+            uses_watermark: false,
+            scans: Vec::new(),
+        };
         let (root, flow) = planner.step(plan, &Demand::all(plan))?;
         if mode == OutputMode::Complete && !flow.has_updates {
             return Err(refused("the output mode complete without an aggregation", "write append"));
         }
-        let Planner { state_tables, uses_watermark, .. } = planner;
-        Ok(Self { root, state_tables, uses_watermark, has_watermark: flow.lag_us.is_some() })
+        let Planner { state_tables, uses_watermark, scans, .. } = planner;
+        Ok(Self { root, state_tables, uses_watermark, scans, has_watermark: flow.lag_us.is_some() })
     }
 
     /// Whether each batch needs only its own rows, and moves no watermark.
@@ -142,6 +152,11 @@ impl StreamPlan {
 impl Planner<'_> {
     fn step(&mut self, plan: &LogicalPlan, above: &Demand) -> Result<(Step, Flow)> {
         self.check_subqueries(plan)?;
+        if let LogicalPlan::TableScan(scan) = plan
+            && self.is_stream_scan(plan)
+        {
+            self.scans.push(scan.table_name.table().to_owned());
+        }
         let deduplicated = deduplication_keys(plan);
         let children = deduplicated.as_ref().map_or_else(|| plan.inputs(), |(_, input)| vec![*input]);
         let (mut inputs, mut flows) = (Vec::new(), Vec::new());

@@ -40,6 +40,10 @@ pub struct DeltaSource {
     on_change: OnChange,
     max_files: usize,
     max_bytes: u64,
+    /// Whether rows of earlier versions may be read without the values of columns that have changed since.
+    allows_lost_columns: bool,
+    /// Whether the columns of the version that is read next were compared with those of `first`.
+    is_checked: bool,
     /// The sorted files of the version that the stream begins with.
     snapshot: Option<(Snapshot, Arc<[LiveFile]>)>,
 }
@@ -135,6 +139,10 @@ impl DeltaSource {
             on_change,
             max_files,
             max_bytes,
+            allows_lost_columns: ["Drop", "Rename", "TypeChange"]
+                .iter()
+                .any(|change| options.get(&format!("allowSourceColumn{change}")).is_some()),
+            is_checked: false,
             snapshot,
         })
     }
@@ -183,6 +191,10 @@ impl DeltaSource {
             (Start::Version(version), _) => {
                 return Err(invalid(format!("startingVersion is {version}: the newest one is {}", table.version())));
             }
+            (Start::Timestamp { ms }, _) if ms > chrono::Utc::now().timestamp_millis() => {
+                let remedy = "name one that has passed, in the session's time zone, or set startingVersion to latest";
+                return Err(invalid(format!("startingTimestamp is in the future: {remedy}")));
+            }
             (Start::Timestamp { ms }, _) => match version_of(&table, Wanted::At(ms.saturating_sub(1))).await {
                 Err(error) if error.class() == ErrorClass::NotFound => (0, false),
                 before => (before? + 1, false),
@@ -200,6 +212,24 @@ impl DeltaSource {
         let mut files = then.live_files().await?.to_vec();
         files.sort_by(|one, other| (one.modified_ms, &one.path).cmp(&(other.modified_ms, &other.path)));
         Ok(self.snapshot.insert((then, files.into())).clone())
+    }
+
+    /// Refuses to read the files of a version from before the start with columns that they do not have.
+    async fn check_columns(&mut self, version: i64) -> Result<()> {
+        if self.is_checked || self.allows_lost_columns || version >= self.first.version() {
+            return Ok(());
+        }
+        if let Some(column) = Box::pin(self.first.as_of(version)).await?.lost_column(&self.first) {
+            let message = format!(
+                "the stream has not read version {version} of '{}', whose column '{column}' was dropped, renamed or changed \
+                 since: set allowSourceColumnDrop to always to read its rows with today's columns, or begin again with a new \
+                 checkpointLocation",
+                self.first.location()
+            );
+            return Err(EngineError::new(ErrorClass::Conflict, "columns-changed", message));
+        }
+        self.is_checked = true;
+        Ok(())
     }
 
     /// The files of a commit that the stream reads.
@@ -255,14 +285,14 @@ impl Source for DeltaSource {
         if start.reservoir_version > table.version() + 1 {
             return Err(mismatch(&format!("has read versions that '{}' has lost", table.location())));
         }
-        let mut room = match limit {
-            ReadLimit::Options => Room { files: self.max_files, bytes: self.max_bytes },
-            ReadLimit::AllAvailable => Room { files: usize::MAX, bytes: u64::MAX },
+        let mut budget = match limit {
+            ReadLimit::Options => ReadBudget { files: self.max_files, bytes: self.max_bytes },
+            ReadLimit::AllAvailable => ReadBudget { files: usize::MAX, bytes: u64::MAX },
         };
         if start.is_starting_version {
             // A first batch that ended later would not say which version it began with.
             let (_, files) = self.snapshot(&table, start.reservoir_version).await?;
-            let end = start.after(room.take(&files, start.files_read()), files.len());
+            let end = start.after(budget.take(&files, start.files_read()), files.len());
             if limit == ReadLimit::Options {
                 return Ok(Some(json!(end)));
             }
@@ -278,10 +308,10 @@ impl Source for DeltaSource {
                     Err(_) if has_rows => break 'commits,
                     files => files?,
                 };
-                let count = room.take(&files, end.files_read());
+                let count = budget.take(&files, end.files_read());
                 has_rows |= count > end.files_read();
                 end = end.after(if self.on_change == OnChange::Feed { files.len() } else { count }, files.len());
-                if room.is_used_up() {
+                if budget.is_used_up() {
                     break 'commits;
                 }
             }
@@ -301,6 +331,7 @@ impl Source for DeltaSource {
         if at.is_starting_version {
             let (then, all) = self.snapshot(&table, at.reservoir_version).await?;
             files = between(&all, &at);
+            self.check_columns(at.reservoir_version).await?;
             if self.on_change == OnChange::Feed {
                 feed = Feed::from_files(&then, std::mem::take(&mut files)).await?;
             }
@@ -314,23 +345,28 @@ impl Source for DeltaSource {
                 let (first, last) = (Wanted::Version(at.reservoir_version), Wanted::Version(last));
                 feed.extend(Box::pin(Feed::between(&table, first, Some(last))).await?.1);
             }
-            return Ok(Input::Table(Arc::new(ChangesProvider::with_commit_columns(&table, feed)?)));
+            return Ok(Input::Table(Arc::new(ChangesProvider::with_commit_columns(&table, feed)?), None));
         }
         for commit in appended(&table, at.reservoir_version..=last).await? {
-            files.extend(between(&self.files(commit)?, &at));
+            self.is_checked &= !commit.has_metadata;
+            let (version, new) = (commit.version, between(&self.files(commit)?, &at));
+            if !new.is_empty() {
+                self.check_columns(version).await?;
+            }
+            files.extend(new);
             at = at.after(0, 0);
         }
-        Ok(Input::Table(Arc::new(DeltaTableProvider::over(table, files))))
+        Ok(Input::Table(Arc::new(DeltaTableProvider::over(table, files)), None))
     }
 }
 
 /// What a batch may still take. The file that fills it is taken whole.
-struct Room {
+struct ReadBudget {
     files: usize,
     bytes: u64,
 }
 
-impl Room {
+impl ReadBudget {
     const fn is_used_up(&self) -> bool {
         self.files == 0 || self.bytes == 0
     }

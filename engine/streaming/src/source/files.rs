@@ -2,7 +2,7 @@
 //!
 //! The source has a log of its own, with the files of each of its batches. A position is the number of an entry there.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
@@ -18,6 +18,7 @@ use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::auto_loader::{SchemaLog, by_header};
 use super::{Input, ReadLimit, Source, SourceLog, position};
 use crate::checkpoint::mismatch;
 use crate::options::{Options, invalid};
@@ -31,13 +32,15 @@ pub struct FileSource {
     /// With the columns that were declared or found at the start.
     request: ReadRequest,
     empty: Arc<dyn TableProvider>,
-    choice: Choice,
-    /// Auto Loader has inferred the columns, and stops at files with further ones.
-    is_evolving: bool,
+    selection: FileSelection,
+    /// Where Auto Loader has inferred the columns.
+    schemas: Option<SchemaLog>,
     log: Option<SourceLog>,
     last_entry: Option<u64>,
-    /// The entry that has each file.
-    seen: HashMap<String, u64>,
+    /// When each file of the log was changed, unless it is too old to be read again.
+    seen: HashMap<String, i64>,
+    /// The files of the entries whose batch may not be committed yet.
+    pending: BTreeMap<u64, Vec<String>>,
     newest_ms: i64,
     /// From [`Source::fix_end`] on, the files that may still be read.
     available: Option<HashSet<String>>,
@@ -46,7 +49,7 @@ pub struct FileSource {
 }
 
 /// Which files a batch takes.
-struct Choice {
+struct FileSelection {
     max_files: Option<usize>,
     max_bytes: Option<u64>,
     max_age_ms: Option<u64>,
@@ -74,42 +77,52 @@ impl FileSource {
     /// # Errors
     /// `invalid-job` for options; `not-found` for a folder that is not there; those of the files.
     pub async fn open(request: ReadRequest, options: &Options) -> Result<Self> {
-        let choice = Choice::parse(options, "")?;
-        if choice.max_files.is_some() && choice.max_bytes.is_some() {
+        let selection = FileSelection::parse(options, "")?;
+        if selection.max_files.is_some() && selection.max_bytes.is_some() {
             return Err(invalid("both maxFilesPerTrigger and maxBytesPerTrigger are set: leave one out".to_owned()));
         }
         let columns = Box::pin(first_columns(&request)).await?;
-        Box::pin(Self::new(ReadRequest { schema: Some(columns), ..request }, choice, false)).await
+        Box::pin(Self::new(ReadRequest { schema: Some(columns), ..request }, selection, None)).await
     }
 
-    /// The same as Auto Loader. Without a schema it has the columns of the files that are there, and `_rescued_data`.
+    /// The same as Auto Loader. Without a schema it has the columns at the URL `schema_location`, and `_rescued_data`.
     ///
     /// # Errors
     /// As [`Self::open`].
-    pub async fn auto_loader(mut request: ReadRequest, options: &Options) -> Result<Self> {
-        let (mut choice, is_evolving) = (Choice::parse(options, "cloudFiles.")?, request.schema.is_none());
-        choice.max_files = choice.max_files.or(options.positive("maxFilesPerTrigger")?).or(Some(1_000));
+    pub async fn auto_loader(
+        mut request: ReadRequest,
+        options: &Options,
+        schema_location: Option<&str>,
+    ) -> Result<Self> {
+        let mut selection = FileSelection::parse(options, "cloudFiles.")?;
+        selection.max_files = selection.max_files.or(options.positive("maxFilesPerTrigger")?).or(Some(1_000));
+        request.options.set("cloudFiles.format", request.format.name());
+        request.options.set_default("mergeSchema", "true");
+        let (None, Some(location), false) =
+            (&request.schema, request.locations.first(), request.format == Format::Text)
+        else {
+            let columns = Box::pin(first_columns(&request)).await?;
+            return Box::pin(Self::new(ReadRequest { schema: Some(columns), ..request }, selection, None)).await;
+        };
+        let missing =
+            || invalid("cloudFiles has no schema: call schema(), or set cloudFiles.schemaLocation".to_owned());
         let has_types = options.flag("cloudFiles.inferColumnTypes", false)?;
-        if is_evolving && matches!(request.format, Format::Csv | Format::Json) {
+        let schemas = SchemaLog::new(&location.stores, schema_location.ok_or_else(missing)?, has_types)?;
+        if matches!(request.format, Format::Csv | Format::Json) {
             // What Auto Loader would rescue ends the query here, so that it is not lost.
             request.options.set_default("mode", "FAILFAST");
-            request.options.set_default("enforceSchema", "false");
             request.options.set_default("header", "true");
             request.options.set_default("inferSchema", &has_types.to_string());
         }
-        request.options.set_default("mergeSchema", "true");
-        let mut columns = Box::pin(first_columns(&request)).await?;
-        if is_evolving && !has_types && request.format == Format::Json {
-            let as_string = |field: &Arc<Field>| Field::new(field.name(), DataType::Utf8View, true);
-            columns = Arc::new(Schema::new(columns.fields().iter().map(as_string).collect::<Fields>()));
-        }
-        Box::pin(Self::new(ReadRequest { schema: Some(columns), ..request }, choice, is_evolving)).await
+        let columns = Box::pin(schemas.columns(&request)).await?;
+        Box::pin(Self::new(ReadRequest { schema: Some(columns), ..request }, selection, Some(schemas))).await
     }
 
-    async fn new(request: ReadRequest, choice: Choice, is_evolving: bool) -> Result<Self> {
-        let empty = Box::pin(table(&request, Listing::default(), is_evolving)).await?;
+    async fn new(request: ReadRequest, selection: FileSelection, schemas: Option<SchemaLog>) -> Result<Self> {
+        let empty = Box::pin(table(&request, Listing::default(), schemas.is_some())).await?;
         let (log, last_entry, seen, available, listing) = (None, None, HashMap::new(), None, None);
-        Ok(Self { request, empty, choice, is_evolving, log, last_entry, seen, newest_ms: 0, available, listing })
+        let (pending, newest_ms) = (BTreeMap::new(), 0);
+        Ok(Self { request, empty, selection, schemas, log, last_entry, seen, pending, newest_ms, available, listing })
     }
 
     fn url(&self) -> &str {
@@ -131,11 +144,11 @@ impl FileSource {
 
     /// The files of the next entry.
     fn choose(&self, listing: &Listing, limit: ReadLimit) -> Vec<Entry> {
-        let Choice { max_files, max_bytes, max_age_ms, is_latest_first, .. } = self.choice;
-        let oldest_ms = max_age_ms.map_or(i64::MIN, |age| self.newest_ms.saturating_sub_unsigned(age));
+        let FileSelection { max_files, max_bytes, is_latest_first, .. } = self.selection;
+        let oldest_ms = self.oldest_ms();
         let (mut new, mut keys) = (Vec::new(), HashSet::new());
         for (url, file) in listing.files().filter(|(_, file)| file.modified_ms >= oldest_ms) {
-            let key = self.choice.key(&url);
+            let key = self.selection.key(&url);
             let is_available = self.available.as_ref().is_none_or(|available| available.contains(&key));
             if is_available && !self.seen.contains_key(&key) && keys.insert(key) {
                 new.push((file.modified_ms, url, file.size));
@@ -158,19 +171,24 @@ impl FileSource {
         new.into_iter().map(entry).collect()
     }
 
-    fn remember(&mut self, entry: &Entry) {
-        self.seen.insert(self.choice.key(&entry.path), entry.batch_id);
-        self.newest_ms = self.newest_ms.max(entry.timestamp);
+    /// Files that were changed earlier are not read. As in Spark, none is too old while the newest ones go first in turns.
+    fn oldest_ms(&self) -> i64 {
+        let FileSelection { max_files, max_bytes, max_age_ms, is_latest_first, .. } = self.selection;
+        let has_backlog = is_latest_first && (max_files.is_some() || max_bytes.is_some());
+        max_age_ms.filter(|_| !has_backlog).map_or(i64::MIN, |age| self.newest_ms.saturating_sub_unsigned(age))
     }
 
-    /// Refuses new files that have columns which the query lacks.
-    async fn check_new_columns(&self, listing: Listing) -> Result<()> {
-        let (found, _) = Box::pin(open_listed(ReadRequest { schema: None, ..self.request.clone() }, listing)).await?;
-        let (found, known) = (found.schema(), self.empty.schema());
-        let is_known = |name: &str| known.fields().iter().any(|field| field.name().eq_ignore_ascii_case(name));
-        let Some(new) = found.fields().iter().find(|field| !is_known(field.name())) else { return Ok(()) };
-        let message = format!("files have the new column '{}': start the query again, or name a schema", new.name());
-        Err(EngineError::invalid("columns-changed", message))
+    fn remember(&mut self, entries: &[Entry]) {
+        for entry in entries {
+            let key = self.selection.key(&entry.path);
+            self.pending.entry(entry.batch_id).or_default().push(key.clone());
+            self.seen.insert(key, entry.timestamp);
+            self.newest_ms = self.newest_ms.max(entry.timestamp);
+        }
+        let oldest_ms = self.oldest_ms();
+        if oldest_ms > i64::MIN {
+            self.seen.retain(|_, modified_ms| *modified_ms >= oldest_ms);
+        }
     }
 }
 
@@ -197,8 +215,12 @@ impl Source for FileSource {
         }
         let folder = canonical(self.url());
         let folder = folder.split(WILDCARDS).next().unwrap_or_default().trim_end_matches('/');
-        let is_below = |entry: &Entry| canonical(&entry.path).starts_with(folder);
-        if let Some(entry) = entries.first().filter(|_| !self.choice.is_by_name && !entries.iter().any(is_below)) {
+        let is_pattern = self.url().contains(WILDCARDS);
+        let is_below = |entry: &Entry| {
+            let path = canonical(&entry.path);
+            path.strip_prefix(folder).is_some_and(|rest| is_pattern || rest.is_empty() || rest.starts_with('/'))
+        };
+        if let Some(entry) = entries.first().filter(|_| !self.selection.is_by_name && !entries.iter().any(is_below)) {
             let problem = format!(
                 "has read files such as '{}', and the query reads '{}' (for a folder that has moved, set fileNameOnly)",
                 entry.path,
@@ -206,13 +228,13 @@ impl Source for FileSource {
             );
             return Err(mismatch(&problem));
         }
-        entries.iter().for_each(|entry| self.remember(entry));
+        self.remember(&entries);
         self.last_entry = last_entry;
         Ok(())
     }
 
     async fn fix_end(&mut self) -> Result<()> {
-        self.available = Some(self.list().await?.files().map(|(url, _)| self.choice.key(&url)).collect());
+        self.available = Some(self.list().await?.files().map(|(url, _)| self.selection.key(&url)).collect());
         Ok(())
     }
 
@@ -225,7 +247,7 @@ impl Source for FileSource {
             if let Some(first) = entries.first() {
                 self.log()?.add(first.batch_id, &entries.iter().map(|entry| json!(entry)).collect::<Vec<_>>()).await?;
                 (self.last_entry, self.listing) = (Some(first.batch_id), Some(listing));
-                entries.iter().for_each(|entry| self.remember(entry));
+                self.remember(&entries);
             }
         }
         Ok(self.last_entry.map(|log_offset| json!(Offset { log_offset })))
@@ -238,9 +260,10 @@ impl Source for FileSource {
             Some(listing) => listing,
             None => self.list().await?,
         };
-        let wanted = self.seen.iter().filter(|(_, entry)| entries.contains(entry));
-        let mut wanted: HashSet<&String> = wanted.map(|(key, _)| key).collect();
-        listing.retain(|url| wanted.remove(&self.choice.key(url)));
+        self.pending = self.pending.split_off(&first);
+        let wanted = self.pending.iter().filter(|(entry, _)| entries.contains(entry));
+        let mut wanted: HashSet<&String> = wanted.flat_map(|(_, keys)| keys).collect();
+        listing.retain(|url| wanted.remove(&self.selection.key(url)));
         let ignores_missing = self.request.options.flag("ignoreMissingFiles", false)?;
         if let Some(missing) = wanted.into_iter().min().filter(|_| !ignores_missing) {
             let message = format!(
@@ -248,14 +271,14 @@ impl Source for FileSource {
             );
             return Err(EngineError::not_found("source-files", message));
         }
-        if self.is_evolving && listing.files().next().is_some() {
-            Box::pin(self.check_new_columns(listing.clone())).await?;
+        if let Some(schemas) = self.schemas.as_ref().filter(|_| listing.files().next().is_some()) {
+            Box::pin(schemas.check(&self.request, listing.clone())).await?;
         }
-        Ok(Input::Table(Box::pin(table(&self.request, listing, self.is_evolving)).await?))
+        Ok(Input::Table(Box::pin(table(&self.request, listing, self.schemas.is_some())).await?, None))
     }
 }
 
-impl Choice {
+impl FileSelection {
     fn parse(options: &Options, prefix: &str) -> Result<Self> {
         Ok(Self {
             max_files: options.positive(&format!("{prefix}maxFilesPerTrigger"))?,
@@ -287,19 +310,38 @@ async fn first_columns(request: &ReadRequest) -> Result<SchemaRef> {
     Ok(Box::pin(open_listed(request.clone(), listing)).await?.0.schema())
 }
 
-/// The files with the columns of the request, although partition folders that came later move or add some.
-async fn table(request: &ReadRequest, listing: Listing, has_rescued: bool) -> Result<Arc<dyn TableProvider>> {
-    let files = Arc::new(Box::pin(open_listed(request.clone(), listing)).await?.0);
-    let names = |columns: &Schema| columns.fields().iter().map(|field| field.name().clone()).collect::<Vec<_>>();
-    let wanted = request.schema.as_deref().map(names).unwrap_or_default();
-    let has_rescued = has_rescued && !wanted.iter().any(|name| name == RESCUED);
-    if names(&files.schema()) == wanted && !has_rescued {
-        return Ok(files);
+/// The files with the columns of the request, although partition folders that came later move or add some. Where these were
+/// inferred, CSV is read by the names in each header.
+async fn table(request: &ReadRequest, listing: Listing, is_inferred: bool) -> Result<Arc<dyn TableProvider>> {
+    let wanted = request.schema.clone().unwrap_or_else(|| Arc::new(Schema::empty()));
+    let groups = if is_inferred { by_header(request, listing).await? } else { vec![(Vec::new(), listing)] };
+    let mut plans = Vec::new();
+    for (header, listing) in groups {
+        let field =
+            |name: &String| wanted.fields().iter().find(|field| field.name().eq_ignore_ascii_case(name)).cloned();
+        let own = Arc::new(Schema::new(header.iter().filter_map(field).collect::<Fields>()));
+        let schema = Some(if header.is_empty() { wanted.clone() } else { own });
+        let files = Arc::new(Box::pin(open_listed(ReadRequest { schema, ..request.clone() }, listing)).await?.0);
+        let found = files.schema();
+        if !is_inferred
+            && found.fields().iter().map(|field| field.name()).eq(wanted.fields().iter().map(|field| field.name()))
+        {
+            return Ok(files);
+        }
+        let null = |name: &str, kind: &DataType| cast(lit(ScalarValue::Null), kind.clone()).alias(name);
+        let column = |field: &Arc<Field>| match found.column_with_name(field.name()) {
+            Some(_) => ident(field.name()),
+            None => null(field.name(), field.data_type()),
+        };
+        let rescued =
+            (is_inferred && wanted.column_with_name(RESCUED).is_none()).then(|| null(RESCUED, &DataType::Utf8View));
+        let columns: Vec<Expr> = wanted.fields().iter().map(column).chain(rescued).collect();
+        plans.push(LogicalPlanBuilder::scan("files", provider_as_source(files), None)?.project(columns)?.build()?);
     }
-    let rescued = has_rescued.then(|| cast(lit(ScalarValue::Null), DataType::Utf8View).alias(RESCUED));
-    let columns: Vec<Expr> = wanted.iter().map(ident).chain(rescued).collect();
-    let plan = LogicalPlanBuilder::scan("files", provider_as_source(files), None)?.project(columns)?.build()?;
-    Ok(Arc::new(ViewTable::new(plan, None)))
+    let mut plans = plans.into_iter();
+    let first = plans.next().ok_or_else(|| EngineError::internal("a batch has no group of files"))?;
+    let all = plans.try_fold(LogicalPlanBuilder::from(first), LogicalPlanBuilder::union)?;
+    Ok(Arc::new(ViewTable::new(all.build()?, None)))
 }
 
 /// One form for the ways in which Spark and Lake spell a URL.

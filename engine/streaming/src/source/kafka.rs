@@ -4,6 +4,7 @@
 
 mod settings;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,6 +15,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_kafka::Range;
 use lake_engine_kafka::spark::{Connection, RecordTable, columns};
 use lake_engine_stores::Brokers;
+use lake_proto::ErrorClass;
 use serde_json::{Value, json};
 
 pub use self::settings::brokers;
@@ -39,6 +41,8 @@ pub struct KafkaSource {
     last_batch: Option<Instant>,
     /// Those that were there, and when.
     topics: Option<(Vec<String>, Instant)>,
+    /// Partitions that were read, and that the brokers did not have at the last poll.
+    missing: BTreeSet<(String, i32)>,
     origin: Positions,
     latest: Positions,
     /// From [`Source::fix_end`] on, `latest` stays.
@@ -64,6 +68,7 @@ impl KafkaSource {
             min_records: options.positive("minOffsetsPerTrigger")?.map(|records| (records, max_delay)),
             last_batch: None,
             topics: None,
+            missing: BTreeSet::new(),
             origin: Positions::new(),
             latest: Positions::new(),
             is_fixed: false,
@@ -193,12 +198,51 @@ impl KafkaSource {
         Ok(())
     }
 
+    /// A broker that starts may not know a topic yet. So the query tries again, as it does while brokers are away.
+    fn report_missing(&mut self, (topic, partition): (&str, i32)) -> Result<()> {
+        let message = format!("records may be lost, because {topic}-{partition} is gone");
+        if self.fails_on_loss {
+            let message = format!("{message}: set failOnDataLoss to false to go on");
+            return Err(EngineError::new(ErrorClass::Unavailable, "source-unavailable", message));
+        }
+        if self.missing.insert((topic.to_owned(), partition)) {
+            tracing::warn!("{message}");
+        }
+        Ok(())
+    }
+
+    /// Where the next batch ends in a partition that was read up to `offset`, and whose end is now earlier or not known.
+    async fn fallen_end(&mut self, key: (&str, i32), offset: i64, end: Option<i64>) -> Result<Option<i64>> {
+        let (topic, partition) = key;
+        let Some(end) = end else {
+            if !self.subscription.has(topic, partition) {
+                return self.lost(&format!("{topic}-{partition} is not subscribed any more")).map(|()| None);
+            }
+            // Without its position it would be read from its beginning when it is back.
+            return self.report_missing(key).map(|()| Some(offset));
+        };
+        // Spark also reads the records of open transactions, which are behind our end.
+        let high_watermarks = self.connect().await?.high_watermarks(topic).await?;
+        if high_watermarks.get(&partition).is_some_and(|high| *high >= offset) {
+            return Ok(Some(offset));
+        }
+        self.lost(&format!("{topic}-{partition} ends at {end}, before {offset}"))?;
+        let is_new = self.missing.contains(&(topic.to_owned(), partition));
+        Ok(Some(if is_new { 0 } else { end }))
+    }
+
     async fn table(&mut self, from: &Positions, to: &Positions) -> Result<RecordTable> {
         let (firsts, mut ranges) = (self.offsets(EARLIEST).await?, Vec::new());
         for (key @ (topic, partition), until) in partitions(to) {
-            // It falls only where a topic was made anew.
-            let start = get(from, key).filter(|start| *start <= until).unwrap_or(0);
-            let first = get(&firsts, key).unwrap_or(until);
+            // As in Spark, a partition whose end has fallen gives nothing: its records may have been read.
+            let start = get(from, key).unwrap_or(0);
+            if start >= until {
+                continue;
+            }
+            let Some(first) = get(&firsts, key) else {
+                self.report_missing(key)?;
+                continue;
+            };
             if start < first.min(until) {
                 self.lost(&format!("the offsets from {start} to {first} of {topic}-{partition} were removed"))?;
             }
@@ -252,12 +296,14 @@ impl Source for KafkaSource {
         }
         let (mut start, mut ends) = (self.positions(from)?, self.latest.clone());
         for (key @ (topic, partition), offset) in partitions(&start) {
-            match get(&ends, key) {
-                None => self.lost(&format!("{topic}-{partition} is gone, or is not subscribed any more"))?,
-                Some(end) if end < offset => {
-                    self.lost(&format!("{topic}-{partition} ends at {end}, before {offset}"))?
-                }
-                Some(_) => {}
+            let found = get(&ends, key);
+            if found < Some(offset)
+                && let Some(end) = self.fallen_end(key, offset, found).await?
+            {
+                ends.entry(topic.to_owned()).or_default().insert(partition, end);
+            }
+            if found.is_some() {
+                self.missing.remove(&(topic.to_owned(), partition));
             }
         }
         if from.is_some() && ends == start {
@@ -267,7 +313,7 @@ impl Source for KafkaSource {
             // Offsets that were removed would give many empty batches.
             let firsts = self.offsets(EARLIEST).await?;
             for (key @ (topic, partition), end) in partitions(&ends) {
-                let at = get(&start, key).filter(|at| *at <= end).max(get(&firsts, key)).unwrap_or(0);
+                let at = get(&start, key).max(get(&firsts, key)).unwrap_or(0).min(end);
                 start.entry(topic.to_owned()).or_default().insert(partition, at);
             }
             limit_ends(&start, &mut ends, max);
@@ -286,6 +332,18 @@ impl Source for KafkaSource {
 
     fn latest(&self) -> Option<Value> {
         Some(json!(self.latest))
+    }
+
+    fn metrics(&self, end: Option<&Value>) -> Value {
+        let end = self.positions(end).unwrap_or_default();
+        let lags: Vec<i64> =
+            partitions(&self.latest).map(|(key, at)| (at - get(&end, key).unwrap_or(0)).max(0)).collect();
+        let (Some(min), Some(max)) = (lags.iter().min(), lags.iter().max()) else { return json!({}) };
+        let average = lags.iter().sum::<i64>() as f64 / lags.len() as f64;
+        json!({
+            "minOffsetsBehindLatest": min.to_string(), "maxOffsetsBehindLatest": max.to_string(),
+            "avgOffsetsBehindLatest": format!("{average:?}"),
+        })
     }
 }
 

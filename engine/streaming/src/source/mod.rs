@@ -2,6 +2,7 @@
 //!
 //! A position is the JSON that Spark's source of the same kind writes into the checkpoint. The scans are those of jobs.
 
+mod auto_loader;
 mod delta;
 mod files;
 mod kafka;
@@ -60,12 +61,17 @@ pub trait Source: Send {
     fn latest(&self) -> Option<Value> {
         None
     }
+
+    /// Spark's metrics of it, after a batch that ends at `end`.
+    fn metrics(&self, _end: Option<&Value>) -> Value {
+        serde_json::json!({})
+    }
 }
 
 /// The new rows of a source.
 pub enum Input {
-    /// Files and generated rows.
-    Table(Arc<dyn TableProvider>),
+    /// Files and generated rows, with their number once it is known.
+    Table(Arc<dyn TableProvider>, Option<u64>),
     /// Records, which count themselves.
     Records(RecordTable),
 }
@@ -74,20 +80,25 @@ impl Input {
     /// What queries read.
     pub fn table(&self) -> Arc<dyn TableProvider> {
         match self {
-            Self::Table(table) => table.clone(),
+            Self::Table(table, _) => table.clone(),
             Self::Records(records) => records.provider.clone(),
         }
     }
 
-    /// Their number. The batch is committed by now, so a failure only leaves the figure out.
-    pub(crate) async fn count(&self, context: &SessionContext) -> u64 {
-        let table = match self {
-            Self::Table(table) => table.clone(),
-            Self::Records(records) => return records.records_read(),
-        };
-        let counted = async { context.read_table(table)?.count().await };
-        let count = Box::pin(counted).await.inspect_err(|error| tracing::warn!("a batch is not counted: {error}"));
-        count.unwrap_or(0) as u64
+    /// Counts the rows of a table. A failure is left for the query to report.
+    pub(crate) async fn count_rows(&mut self, context: &SessionContext) {
+        if let Self::Table(table, rows @ None) = self {
+            let count = async { context.read_table(table.clone())?.count().await };
+            *rows = Box::pin(count).await.ok().map(|count| count as u64);
+        }
+    }
+
+    /// Their number, after the sink has read them.
+    pub(crate) fn rows(&self) -> u64 {
+        match self {
+            Self::Table(_, rows) => rows.unwrap_or(0),
+            Self::Records(records) => records.records_read(),
+        }
     }
 }
 

@@ -141,7 +141,7 @@ impl Source for RateSource {
                 Counter { values, start_ms: from.timestamp, rows_per_second: None, columns: columns() }
             }
         };
-        Ok(Input::Table(Arc::new(StreamingTable::try_new(columns(), vec![Arc::new(counter)])?)))
+        Ok(Input::Table(Arc::new(StreamingTable::try_new(columns(), vec![Arc::new(counter)])?), None))
     }
 }
 

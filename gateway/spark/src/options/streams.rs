@@ -6,7 +6,7 @@ use super::{FILE_FORMATS as FILES, OptionRow};
 
 const SINKS: &[&str] =
     &["delta", "kafka", "csv", "json", "parquet", "text", "console", "memory", "noop", "foreachbatch", "foreach"];
-const WITHOUT_FILES: &[&str] = &["kafka", "console", "memory", "noop", "foreachbatch", "foreach"];
+pub(super) const WITHOUT_FILES: &[&str] = &["kafka", "console", "memory", "noop", "foreachbatch", "foreach"];
 const RATE: &[&str] = &["rate"];
 const RATES: &[&str] = &["rate", "rate-micro-batch"];
 
@@ -21,7 +21,20 @@ pub(super) const STREAM_OPTIONS: &[OptionRow] = &[
         "withEventTimeOrder",
         Only("false", "set maxFilesPerTrigger above the number of the table's files"),
     ),
-    row(DELTA, READ, "failOnDataLoss", Only("true", "keep the log and the files until the stream has read them")),
+    // A query fails where the log has a gap, whatever this says.
+    row(DELTA, READ, "failOnDataLoss", NoEffect),
+    row(
+        DELTA,
+        READ,
+        "allowSourceColumnDrop allowSourceColumnRename allowSourceColumnTypeChange",
+        Only("always", LEAVE_OUT),
+    ),
+    row(
+        DELTA,
+        READ,
+        "schemaTrackingLocation schemaLocation",
+        Refused("start the query again after a change of columns"),
+    ),
     row(DELTA, READ, "excludeRegex", Refused("filter the rows")),
     row(KAFKA, READ, "maxOffsetsPerTrigger minOffsetsPerTrigger maxTriggerDelay", Honoured),
     row(KAFKA, READ, "endingOffsets endingOffsetsByTimestamp endingTimestamp", Refused("read it with spark.read")),
@@ -33,14 +46,9 @@ pub(super) const STREAM_OPTIONS: &[OptionRow] = &[
         "cleanSource cloudFiles.cleanSource",
         Only("off", "move the files away once their batch is committed"),
     ),
-    row(FILES, READ, "cloudFiles.format cloudFiles.inferColumnTypes", Honoured),
+    row(FILES, READ, "cloudFiles.format cloudFiles.inferColumnTypes cloudFiles.schemaLocation", Honoured),
     row(FILES, READ, "cloudFiles.maxFilesPerTrigger cloudFiles.maxBytesPerTrigger", Honoured),
-    row(
-        FILES,
-        READ,
-        "cloudFiles.schemaLocation cloudFiles.use* cloudFiles.validateOptions cloudFiles.backfill*",
-        NoEffect,
-    ),
+    row(FILES, READ, "cloudFiles.use* cloudFiles.validateOptions cloudFiles.backfill*", NoEffect),
     row(FILES, READ, "cloudFiles.includeExistingFiles", Only("true", "set modifiedAfter")),
     row(FILES, READ, "cloudFiles.allowOverwrites", Only("false", "give each file a new name")),
     row(FILES, READ, "cloudFiles.schemaEvolutionMode", Only("addNewColumns", "leave it out, or name a schema")),
@@ -55,5 +63,5 @@ pub(super) const STREAM_OPTIONS: &[OptionRow] = &[
     row(&["console"], WRITE, "numRows truncate", Honoured),
     // Spark gives them to no one, and programs often leave them in when they change the sink.
     row(WITHOUT_FILES, WRITE, "path mergeSchema overwriteSchema numRows truncate", NoEffect),
-    row(DELTA, WRITE, "truncate failOnDataLoss", NoEffect),
+    row(DELTA, WRITE, "truncate numRows failOnDataLoss", NoEffect),
 ];

@@ -9,6 +9,7 @@ use lake_spark_proto::OutputType;
 use lake_spark_proto::pipeline_command::define_output::{Details, TableDetails};
 use lake_spark_proto::pipeline_command::{DefineFlow, DefineOutput, define_flow};
 
+use super::auto_cdc::AutoCdc;
 use crate::problem::unsupported;
 use crate::statement::{parts, table};
 
@@ -49,6 +50,8 @@ pub(super) enum Flow {
     /// The same, whose streams give all rows that they have had.
     Whole(Bytes),
     Text(String),
+    /// `create_auto_cdc_flow`
+    Changes(Box<AutoCdc>),
 }
 
 /// A pipeline as far as its program has described it.
@@ -147,11 +150,18 @@ impl Graph {
             let what = format!("a flow into '{target}' that runs once");
             return Err(unsupported(&what, "insert its rows with spark.sql(\"INSERT INTO …\"), beside the pipeline"));
         }
-        let Some(define_flow::Details::RelationFlowDetails(details)) = asked.details else {
-            let instead = "a table of a job applies changes, with mode = \"merge\" or \"scd2\"";
-            return Err(unsupported(&format!("create_auto_cdc_flow() into '{target}'"), instead));
+        let flow = match asked.details {
+            Some(define_flow::Details::RelationFlowDetails(details)) => {
+                Flow::Frame(details.relation.unwrap_or_default())
+            }
+            Some(define_flow::Details::AutoCdcFlowDetails(details)) => {
+                let changes =
+                    AutoCdc::parse(details).map_err(|fault| fault.within(format!("the flow into '{target}'")));
+                Flow::Changes(Box::new(changes?))
+            }
+            _ => return Err(unsupported(&format!("this kind of flow into '{target}'"), "use append_flow")),
         };
-        self.fill(target, Flow::Frame(details.relation.unwrap_or_default()));
+        self.fill(target, flow);
         Ok(())
     }
 }
@@ -185,6 +195,6 @@ mod tests {
         assert!(graph.define(asked("T", OutputType::MaterializedView)).unwrap_err().message.contains("'t'"));
         assert_eq!(graph.define(asked("s", OutputType::Sink)).unwrap_err().code, "spark-unsupported");
         let flow = DefineFlow { target_dataset_name: Some("t".to_owned()), ..DefineFlow::default() };
-        assert!(graph.flow(flow).unwrap_err().message.contains("create_auto_cdc_flow"));
+        assert!(graph.flow(flow).unwrap_err().message.contains("this kind of flow"));
     }
 }

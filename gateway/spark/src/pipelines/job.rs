@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use lake_job::{FilesSource, LoadOptions, Pipeline, SourceInput, TableName};
+use lake_job::{ConnectionProfile, FilesSource, LoadOptions, Pipeline, SourceInput, TableName};
 use lake_proto::Fault;
 use ring::digest::{SHA256, digest};
 use serde_json::Value;
 
+use super::auto_cdc::{IS_DELETE, Merge};
 use super::graph::{Kind, Output};
+use super::topics::Topic;
 
 /// What messages call the job's file.
 const FILE: &str = "pipeline";
@@ -16,6 +18,8 @@ const FILE: &str = "pipeline";
 const STORAGE: &str = "pipeline-storage";
 /// Letters of a job's name that are from its folder.
 const MOST_LETTERS: usize = 60;
+/// Spark never forgets that a key was deleted.
+const TOMBSTONE_RETENTION: &str = "36500d";
 
 /// A table with the query that fills it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +27,8 @@ pub(super) struct Step {
     pub(super) name: TableName,
     pub(super) output: Output,
     pub(super) query: String,
+    /// Where the rows of the query are changes.
+    pub(super) merge: Option<Merge>,
 }
 
 /// What queries read besides the tables of schemas, by the names that they have for it.
@@ -31,6 +37,8 @@ pub(super) struct Sources {
     /// The places of tables without a schema that the pipeline does not fill: a job does not find them by their names.
     pub(super) tables: BTreeMap<String, String>,
     pub(super) files: BTreeMap<String, FilesSource>,
+    /// Each has a connection of the same name.
+    pub(super) topics: BTreeMap<String, Topic>,
 }
 
 /// A pipeline whose queries are written.
@@ -63,6 +71,12 @@ impl Job {
             if let Some(files) = self.sources.files.get(&source.name) {
                 source.input = SourceInput::Files(files.clone());
             }
+            if let (Some(topic), SourceInput::Kafka(input)) = (self.sources.topics.get(&source.name), &mut source.input)
+            {
+                (input.start, input.has_timestamp_type) = (topic.start.clone(), true);
+                let brokers = ConnectionProfile::Kafka(Box::new(topic.brokers.clone()));
+                pipeline.connections.insert(source.name.clone(), brokers);
+            }
         }
         Ok(pipeline)
     }
@@ -86,18 +100,33 @@ impl Job {
                 "[[source]]\nname = {name}\nformat = \"parquet\"\npath = \"/\"\nincremental = {once}\n"
             ));
         }
-        for Step { name, output, .. } in steps {
+        for (name, topic) in &sources.topics {
+            // Its brokers come later, because the text of a job takes no password.
+            let (name, topic) = (quoted(name), quoted(&topic.name));
+            text.push_str(&format!(
+                "[connection.{name}]\nkind = \"kafka\"\nurl = \"kafka://localhost\"\n\
+                 [[source]]\nname = {name}\nconnection = {name}\ntopic = {topic}\n"
+            ));
+        }
+        for Step { name, output, merge, .. } in steps {
             let name = quoted(&name.to_string());
             // Both follow the columns of the query, as in Spark.
-            let mode = match output.kind {
-                Kind::StreamingTable => "mode = \"append\"\nevolve = \"add_columns\"",
-                Kind::MaterializedView | Kind::TemporaryView => "mode = \"overwrite\"\nevolve = \"overwrite\"",
+            let mode = match (output.kind, merge) {
+                (_, Some(Merge { keys, sequence_by })) => format!(
+                    "mode = \"merge\"\nevolve = \"add_columns\"\nkeys = {}\nsequence_by = {}\ndelete_when = \"{IS_DELETE}\"\n\
+                     omit = [\"{IS_DELETE}\"]\nlate_within = \"{TOMBSTONE_RETENTION}\"",
+                    list(keys),
+                    list(sequence_by)
+                ),
+                (Kind::StreamingTable, None) => "mode = \"append\"\nevolve = \"add_columns\"".to_owned(),
+                (Kind::MaterializedView | Kind::TemporaryView, None) => {
+                    "mode = \"overwrite\"\nevolve = \"overwrite\"".to_owned()
+                }
             };
             text.push_str(&format!("[[table]]\nname = {name}\nsql_file = {name}\n{mode}\n"));
             for (key, columns) in [("partition_by", &output.partition_by), ("cluster_by", &output.cluster_by)] {
                 if !columns.is_empty() {
-                    let columns: Vec<String> = columns.iter().map(|column| quoted(column)).collect();
-                    text.push_str(&format!("{key} = [{}]\n", columns.join(", ")));
+                    text.push_str(&format!("{key} = {}\n", list(columns)));
                 }
             }
             if !output.properties.is_empty() {
@@ -122,6 +151,10 @@ pub(super) fn name_of(storage: &str) -> String {
     format!("{folder}-{digest}")
 }
 
+fn list(texts: &[String]) -> String {
+    format!("[{}]", texts.iter().map(|text| quoted(text)).collect::<Vec<_>>().join(", "))
+}
+
 /// A text in TOML, whose escapes are those of JSON.
 fn quoted(text: &str) -> String {
     Value::from(text.replace("${", "$${")).to_string().replace('\u{7f}', "\\u007f")
@@ -136,7 +169,7 @@ mod tests {
 
     fn step(table: &str, kind: Kind, query: &str) -> Step {
         let name = TableName { schema: "gold".to_owned(), table: table.to_owned() };
-        Step { name, output: Output::new(kind), query: query.to_owned() }
+        Step { name, output: Output::new(kind), query: query.to_owned(), merge: None }
     }
 
     #[test]
@@ -154,6 +187,7 @@ mod tests {
             sources: Sources {
                 tables: [("landing".to_owned(), "file:///lake/landing".to_owned())].into(),
                 files: [("arrived".to_owned(), files.clone())].into(),
+                topics: BTreeMap::new(),
             },
             steps: vec![
                 step("orders", Kind::StreamingTable, "SELECT * FROM stream(landing) UNION ALL SELECT * FROM arrived"),

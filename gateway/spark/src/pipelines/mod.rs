@@ -1,10 +1,11 @@
 //! `spark-pipelines`: a program describes tables and the queries that fill them, and a run of it is a run of a job. Edge.
 //!
 //! Rooms: `graph` (what the program has said) with `elements` (its SQL files), `job` (the same as a job.toml), `queries` (their
-//! names and columns), `run` (where it runs, and what the program hears of it), `owner` (whose its new tables are), `streams`
+//! names and columns), `auto_cdc` (changes as a merge), `topics` (Kafka as sources), `run` (where it runs, and what the program hears of it), `owner` (whose its new tables are), `streams`
 //! (queries of `df.writeStream`, each a pipeline with one table).
 //! Never here: how tables are filled, which is the engine's (`lake_engine_driver`).
 
+mod auto_cdc;
 mod checkpoints;
 mod elements;
 mod graph;
@@ -15,6 +16,7 @@ mod run;
 mod streams;
 #[cfg(test)]
 mod tests;
+mod topics;
 
 use lake_proto::Fault;
 use lake_spark_proto::execute_plan_response::ResponseType;

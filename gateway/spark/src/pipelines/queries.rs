@@ -6,10 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use arrow::datatypes::SchemaRef;
-use datafusion::datasource::MemTable;
+use arrow::datatypes::{Schema, SchemaRef};
+use datafusion::datasource::empty::EmptyTable;
+use datafusion::execution::FunctionRegistry as _;
+use datafusion::logical_expr::ScalarUDF;
 use futures::future::BoxFuture;
 use lake_engine_base::EngineError;
+use lake_engine_kafka::spark::columns as record_columns;
+use lake_engine_streaming::Options;
 use lake_engine_warehouse::{EntryKind, Outside};
 use lake_gateway_base::apart;
 use lake_gateway_base::schemas::PUBLIC;
@@ -19,13 +23,16 @@ use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{Relation, Sql};
 use lake_syntax::{self as ast, ColumnMatching, Cte, Origin, Plan, PlanId, SetOperator, Transform, Tree};
 
+use super::auto_cdc::IS_DELETE;
 use super::graph::{Flow, Graph, Kind, wrong};
 use super::job::{self, Sources, Step};
+use super::topics::Topic;
 use crate::client::{Client, Lent};
 use crate::files::Reading;
 use crate::messages::encode;
 use crate::part::{Lendable, Query};
 use crate::problem::unsupported;
+use crate::python::{self, Function};
 use crate::translator::{JobCatalog, Streams, Translator};
 
 /// Tables that wait for each other are translated by recursion.
@@ -35,18 +42,28 @@ const MAX_CHAIN: usize = 200;
 ///
 /// # Errors
 /// What is wrong with a query; `invalid-job` for what a pipeline cannot do.
-pub(super) async fn written(client: &Client, graph: &Graph) -> Result<(Vec<Step>, Sources), Fault> {
+pub(super) async fn written(client: &Client, graph: &Graph) -> Result<(Vec<Step>, Sources, Functions), Fault> {
     if let Some(target) = graph.unknown_target() {
         return Err(wrong(format!(
             "a query fills '{target}', which the pipeline does not have: define it, or correct the name"
         )));
     }
     let (steps, views, sources, lent) = (Vec::new(), BTreeMap::new(), Sources::default(), Vec::new());
-    let mut queries = Queries { client, graph, steps, views, sources, lent, open: Vec::new() };
+    let mut queries =
+        Queries { client, graph, steps, views, sources, lent, functions: Functions::default(), open: Vec::new() };
     for output in graph.outputs.keys() {
         queries.require(output.clone()).await?;
     }
-    Ok((queries.steps, queries.sources))
+    Ok((queries.steps, queries.sources, queries.functions))
+}
+
+/// The functions in Python that queries call. They run until this is dropped, and only in this process.
+///
+/// Their names are new in each run. So no step that calls one counts as unchanged, which nobody could know of its code.
+#[derive(Default)]
+pub(super) struct Functions {
+    pub(super) all: Vec<ScalarUDF>,
+    lent: Vec<Lent>,
 }
 
 struct Queries<'a> {
@@ -58,6 +75,7 @@ struct Queries<'a> {
     sources: Sources,
     /// Empty tables in the place of those that the pipeline fills.
     lent: Vec<Lent>,
+    functions: Functions,
     /// The tables and views that are being translated. Each waits for the next one.
     open: Vec<TableName>,
 }
@@ -97,9 +115,16 @@ impl Queries<'_> {
         let (graph, mut tree, mut roots) = (self.graph, Tree::default(), Vec::new());
         let Some(output) = graph.outputs.get(target) else { return Ok(()) };
         let flows: Vec<&Flow> = graph.flows_into(target).collect();
-        let mut descriptions = Vec::new();
-        for flow in flows {
-            let query = Box::pin(self.translate(flow)).await?;
+        let (mut descriptions, mut merge) = (Vec::new(), None);
+        for flow in &flows {
+            let mut query = Box::pin(self.translate(flow)).await?;
+            if let Flow::Changes(changes) = flow {
+                if flows.len() > 1 || output.kind != Kind::StreamingTable {
+                    return Err(wrong("create_auto_cdc_flow() must be the only flow of a streaming table".to_owned()));
+                }
+                let (relation, keys) = changes.select(self.columns(query).await?.as_ref())?;
+                (query, merge) = (Box::pin(self.translate(&Flow::Frame(relation))).await?, Some(keys));
+            }
             descriptions.push(query.text.clone());
             let query = Box::pin(self.for_job(query)).await?;
             if output.kind == Kind::StreamingTable && !self.has_streams(&query) {
@@ -121,10 +146,11 @@ impl Queries<'_> {
         // A job takes no column without a name.
         let names = Transform::ToDf(columns.fields().iter().map(|field| field.name().clone()).collect());
         query.root = query.tree.add_plan(Plan::Transform { input: root, transform: Box::new(names) }, Origin::Unknown);
-        let rows = MemTable::try_new(columns, vec![Vec::new()]).map_err(EngineError::from)?;
+        let stored = columns.fields().iter().filter(|field| field.name() != IS_DELETE).cloned();
+        let rows = EmptyTable::new(Arc::new(Schema::new(stored.collect::<Vec<_>>())));
         self.lent.push(self.client.lend_as(target, Arc::new(rows))?);
         let query = query.encode_with_comment(&descriptions.join("\nUNION ALL BY NAME\n"));
-        self.steps.push(Step { name: target.clone(), output: output.clone(), query });
+        self.steps.push(Step { name: target.clone(), output: output.clone(), query, merge });
         Ok(())
     }
 
@@ -136,6 +162,7 @@ impl Queries<'_> {
             }
             Flow::Frame(relation) => (relation.clone(), Streams::NewRows),
             Flow::Whole(relation) => (relation.clone(), Streams::AllRows),
+            Flow::Changes(changes) => (changes.source(), Streams::NewRows),
         };
         let client = self.client;
         let query = Translator::with_streams(client, streams, Some(&mut *self)).translate(Some(&relation)).await?;
@@ -162,8 +189,16 @@ impl Queries<'_> {
         let (graph, mut files, mut views) = (self.graph, BTreeMap::new(), BTreeSet::new());
         // The order decides the numbers in the names of sources, by which tables remember what they have read.
         for (name, lendable) in query.lent.into_iter().rev() {
-            let Lendable::Files(reading) = &lendable else { return Err(refused(&lendable)) };
-            files.insert(name, Box::pin(self.add_sources(reading, &mut tree)).await?);
+            let rows = match &lendable {
+                Lendable::Files(reading) => Box::pin(self.add_sources(reading, &mut tree)).await?,
+                Lendable::Stream(read) => self.add_topics(&read.options, &mut tree)?,
+                Lendable::Function(function) => {
+                    Box::pin(self.add_function(&name, function)).await?;
+                    continue;
+                }
+                other => return Err(refused(other)),
+            };
+            files.insert(name, rows);
         }
         for id in tree.tables(root) {
             let Plan::Table { name, version, mut is_stream } = tree[id].clone() else { continue };
@@ -218,22 +253,49 @@ impl Queries<'_> {
         unite(tree, plans).ok_or_else(|| Fault::internal("a reader has no path"))
     }
 
+    /// Makes topics sources of the job, and gives the plan that reads these with Spark's columns.
+    fn add_topics(&mut self, options: &Options, tree: &mut Tree) -> Result<PlanId, Fault> {
+        let target = self.open.last().ok_or_else(|| Fault::internal("a query of a pipeline fills nothing"))?;
+        let mut plans = Vec::new();
+        for topic in Topic::subscribed(options)? {
+            // Not by its brokers, whose addresses may change.
+            let name = format!("topic_{}", job::name_of(&format!("{}/{target}", topic.name)));
+            let name = free_name(&self.sources.topics, &name, &topic);
+            let query = topic.query(&name, options)?;
+            plans.push(tree.graft_plan(&query.tree, query.root));
+            if self.sources.topics.insert(name.clone(), topic).is_none() {
+                self.lent.push(self.client.lend(&name, Arc::new(EmptyTable::new(record_columns(true))))?);
+            }
+        }
+        unite(tree, plans).ok_or_else(|| Fault::internal("a reader has no topic"))
+    }
+
+    async fn add_function(&mut self, name: &str, function: &Function) -> Result<(), Fault> {
+        if self.functions.all.iter().all(|known| known.name() != name) {
+            self.functions.lent.push(python::called(self.client, name, function).await?);
+            let function = self.client.session.context().udf(name).map_err(EngineError::from)?;
+            self.functions.all.push(Arc::unwrap_or_clone(function));
+        }
+        Ok(())
+    }
+
     /// What the job calls files: the same in each run, because tables remember by this name which ones they have read.
     fn name_of(&self, source: &FilesSource, target: &TableName) -> String {
         // Neither another table nor a query that reads the same files whole must take the name away.
         let kind = if source.incremental { "new_files" } else { "files" };
-        let name =
-            format!("{kind}_{}", job::name_of(&format!("{}/{target}", source.path))).replace('-', "_").to_lowercase();
-        let others = (2..).map(|number| format!("{name}_{number}"));
-        let is_free = |name: &String| self.sources.files.get(name).is_none_or(|known| known == source);
-        std::iter::once(name.clone()).chain(others).find(is_free).unwrap_or_default()
+        free_name(
+            &self.sources.files,
+            &format!("{kind}_{}", job::name_of(&format!("{}/{target}", source.path))),
+            source,
+        )
     }
 
     /// Whether a query reads something of which it gets only what is new.
     fn has_streams(&self, query: &ast::Query) -> bool {
         query.tree.tables(query.root).into_iter().any(|table| match &query.tree[table] {
             Plan::Table { name, is_stream, .. } => {
-                *is_stream || self.sources.files.get(&name.join(".")).is_some_and(|files| files.incremental)
+                let (Sources { files, topics, .. }, name) = (&self.sources, name.join("."));
+                *is_stream || topics.contains_key(&name) || files.get(&name).is_some_and(|files| files.incremental)
             }
             _ => false,
         })
@@ -262,6 +324,14 @@ impl Queries<'_> {
     }
 }
 
+/// A name that no other source has.
+fn free_name<T: PartialEq>(sources: &BTreeMap<String, T>, wanted: &str, source: &T) -> String {
+    let name = wanted.replace('-', "_").to_lowercase();
+    let others = (2..).map(|number| format!("{name}_{number}"));
+    let is_free = |name: &String| sources.get(name).is_none_or(|known| known == source);
+    std::iter::once(name.clone()).chain(others).find(is_free).unwrap_or_default()
+}
+
 /// The refusal of what a query has from its program, which a job does not have.
 fn refused(lent: &Lendable) -> Fault {
     let (what, instead) = match lent {
@@ -269,11 +339,13 @@ fn refused(lent: &Lendable) -> Fault {
         Lendable::Files(_) => ("files", "read them in a query of their own"),
         Lendable::Database(_) => ("a database", "a job brings its rows into a table, which the pipeline can read"),
         Lendable::Topics(_) | Lendable::Stream(_) | Lendable::Marker(_) => {
-            ("a topic", "a job brings its records into a table, which the pipeline can read")
+            ("spark.read of a topic", "read it with spark.readStream, into a streaming table")
         }
         Lendable::Cached(_) => ("a cached data frame", "leave out cache()"),
         Lendable::Known(_) => ("the history or details of a table", "ask for them beside the pipeline"),
-        Lendable::Function(_) | Lendable::Mapped(_) => ("a function in Python", "write it in SQL"),
+        Lendable::Function(_) | Lendable::Mapped(_) => {
+            ("a function in Python over groups or tables", "use udf() or pandas_udf() for each row, or SQL")
+        }
     };
     unsupported(&format!("{what} in a pipeline"), instead)
 }

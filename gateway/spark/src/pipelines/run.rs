@@ -28,7 +28,7 @@ use tokio_util::task::TaskTracker;
 use super::graph::Graph;
 use super::job::{Job, name_of};
 use super::owner::{Handover, NewTables};
-use super::queries::written;
+use super::queries::{Functions, written};
 use crate::client::Client;
 use crate::files::on_host;
 use crate::operation::Operation;
@@ -98,17 +98,18 @@ impl Place {
 /// What is wrong with the pipeline; `denied` (code `no-right`) for a table that the client may not read or fill; what a run fails
 /// with.
 pub(super) async fn start(client: &Client, operation: &Operation, graph: &Graph, asked: StartRun) -> Result<(), Fault> {
-    let job = job_of(client, graph, asked.storage.as_deref().unwrap_or_default()).await?;
+    let (job, functions) = job_of(client, graph, asked.storage.as_deref().unwrap_or_default()).await?;
     let (mut said, mut filled) = (Said::default(), BTreeSet::new());
     for options in runs(graph, &asked)? {
         let pipeline = job.pipeline(&options)?;
         if asked.dry == Some(true) {
             permitted(client, &pipeline).await?;
-            apart(move || async move { Ok(Box::pin(driver::dry_run(pipeline)).await) }).await??;
+            let functions = functions.all.clone();
+            apart(move || async move { Ok(Box::pin(driver::dry_run_with(pipeline, &functions)).await) }).await??;
             continue;
         }
         filled.extend(pipeline.tables.iter().map(|table| table.name.clone()));
-        Box::pin(fill(client, operation, pipeline, &mut said)).await?;
+        Box::pin(fill(client, operation, pipeline, &functions, &mut said)).await?;
     }
     comment(client, graph, &filled).await?;
     say(operation, "Run is COMPLETED.".to_owned()).await;
@@ -119,13 +120,13 @@ pub(super) async fn start(client: &Client, operation: &Operation, graph: &Graph,
 ///
 /// # Errors
 /// What is wrong with its queries.
-pub(super) async fn job_of(client: &Client, graph: &Graph, storage: &str) -> Result<Job, Fault> {
-    let (steps, sources) = Box::pin(written(client, graph)).await?;
+pub(super) async fn job_of(client: &Client, graph: &Graph, storage: &str) -> Result<(Job, Functions), Fault> {
+    let (steps, sources, functions) = Box::pin(written(client, graph)).await?;
     let (root, time_zone) = (client.warehouse.root().to_owned(), client.time_zone());
-    Ok(Job { name: name_of(storage), root, time_zone, ansi: client.is_ansi(), sources, steps })
+    Ok((Job { name: name_of(storage), root, time_zone, ansi: client.is_ansi(), sources, steps }, functions))
 }
 
-/// Fills the tables of a job once.
+/// Fills the tables of a job once. One with functions runs here, because no driver has them.
 ///
 /// # Errors
 /// `denied` (code `no-right`) for a table that the client may not read or fill; what a run fails with.
@@ -133,12 +134,13 @@ pub(super) async fn fill(
     client: &Client,
     operation: &Operation,
     pipeline: Pipeline,
+    functions: &Functions,
     said: &mut Said,
 ) -> Result<(), Fault> {
     let Some(place) = &client.files.jobs else { return Err(Fault::internal("this gateway runs no pipelines")) };
     let names = permitted(client, &pipeline).await?;
     let new = NewTables { warehouse: client.warehouse.clone(), user: client.user(), names };
-    let (handover, outcome) = match &place.masters {
+    let (handover, outcome) = match place.masters.as_ref().filter(|_| functions.all.is_empty()) {
         Some(masters) => {
             let submitted = Box::pin(submit(masters, &pipeline)).await?;
             let end = Box::pin(end_of(masters.clone(), submitted.driver_id.clone()));
@@ -150,7 +152,7 @@ pub(super) async fn fill(
             let _turn = turn.map_err(|_| Fault::internal("pipelines do not run any more"))?;
             // Here a run ends with its program.
             let handover = Handover::new(new, &place.handovers, Box::pin(std::future::ready(())));
-            (handover, Box::pin(here(place, pipeline, operation, said)).await)
+            (handover, Box::pin(here(place, pipeline, functions, operation, said)).await)
         }
     };
     // Also those of a run that has failed later.
@@ -241,11 +243,17 @@ async fn comment(client: &Client, graph: &Graph, filled: &BTreeSet<TableName>) -
     Ok(())
 }
 
-async fn here(place: &Place, pipeline: Pipeline, operation: &Operation, said: &mut Said) -> Result<(), Fault> {
+async fn here(
+    place: &Place,
+    pipeline: Pipeline,
+    functions: &Functions,
+    operation: &Operation,
+    said: &mut Said,
+) -> Result<(), Fault> {
     let (sender, mut steps) = watch::channel(Vec::new());
-    let (resources, guard) = (place.resources.clone(), place.guard.clone());
+    let (resources, guard, functions) = (place.resources.clone(), place.guard.clone(), functions.all.clone());
     let mut running = Box::pin(apart(move || async move {
-        Ok(Box::pin(driver::run_guarded(pipeline, resources, Some(&guard), sender, &Stop::default())).await)
+        Ok(Box::pin(driver::run_guarded(pipeline, resources, Some(&guard), functions, sender, &Stop::default())).await)
     }));
     let outcome = loop {
         tokio::select! {

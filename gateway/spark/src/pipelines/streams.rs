@@ -92,7 +92,11 @@ async fn begin(
         return Err(unsupported("df.writeStream that goes on, without a cluster,", instead));
     }
     let (graph, storage) = Box::pin(described(client, asked)).await?;
-    let job = job_of(client, &graph, &storage).await?;
+    let (job, functions) = job_of(client, &graph, &storage).await?;
+    if trigger.is_some() && !functions.all.is_empty() {
+        let instead = "add trigger(availableNow=True), or start the program with spark-submit";
+        return Err(unsupported("a function in Python in a stream that outlives its program", instead));
+    }
     // A query that is new to its table begins with all that there is.
     let options = LoadOptions { start_at: Start::Beginning, ..LoadOptions::new(Utc::now().date_naive(), "/") };
     let further = trigger.map(|trigger| {
@@ -103,7 +107,9 @@ async fn begin(
     if let Some(masters) = &masters {
         refuse_second(masters, &job.name).await?;
     }
-    Box::pin(fill(client, operation, job.pipeline(&options)?, &mut Said::default())).await.map_err(with_remedy)?;
+    Box::pin(fill(client, operation, job.pipeline(&options)?, &functions, &mut Said::default()))
+        .await
+        .map_err(with_remedy)?;
     let run_id = match (further, masters) {
         (Some(pipeline), Some(masters)) => {
             let application = submit(&masters, &pipeline).await?.app_id;

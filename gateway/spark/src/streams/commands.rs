@@ -54,9 +54,9 @@ async fn about(handle: &Handle, command: Command) -> Result<Option<ResultType>, 
         }
         Command::ProcessAllAvailable(_) => {
             // A look that is under way may have missed what the program has just written.
-            let looks = handle.status.borrow().looks;
+            let polls = handle.status.borrow().polls;
             let is_idle =
-                |status: &Status| status.end.clone().or_else(|| (status.last_idle_look > looks).then_some(Ok(())));
+                |status: &Status| status.end.clone().or_else(|| (status.last_idle_poll > polls).then_some(Ok(())));
             return handle.wait(is_idle).await.map(|()| None);
         }
         Command::Stop(_) => {

@@ -56,9 +56,9 @@ pub(super) struct Status {
     pub(super) message: String,
     pub(super) is_data_available: bool,
     pub(super) is_trigger_active: bool,
-    /// How often it has begun to look for data, and the last of these looks that found none.
-    pub(super) looks: u64,
-    pub(super) last_idle_look: u64,
+    /// How often it has begun to look for data, and the last of these polls that found none.
+    pub(super) polls: u64,
+    pub(super) last_idle_poll: u64,
     pub(super) progress: VecDeque<String>,
     /// The number and the table of the batch that the program's function is to take.
     pub(super) offered: Option<(u64, String)>,

@@ -26,7 +26,7 @@ const SCHEMA_INFERENCE: &str = "spark.sql.streaming.schemaInference";
 #[derive(Debug, Clone)]
 pub(crate) struct StreamRead {
     kind: Kind,
-    options: Options,
+    pub(crate) options: Options,
     /// The client's number of the data frame. A query that has it twice reads it once.
     pub(crate) plan_id: Option<i64>,
     /// For people.
@@ -66,7 +66,9 @@ impl StreamRead {
             || path.clone().ok_or_else(|| unsupported(&format!("{CALL} of '{format}' without a path"), "name one"));
         let has_schema = source.schema.as_ref().is_some_and(|schema| !schema.is_empty());
         if ["delta", "kafka", "rate", "rate-micro-batch"].contains(&format) {
-            check_stream(format, Direction::Read, &source.options)?;
+            check_stream(format, Direction::Read, &source.options)?
+                .into_iter()
+                .for_each(|warning| client.warn(warning));
             if has_schema {
                 return Err(invalid(format!("the source '{format}' has its own columns: leave out schema()")));
             }
@@ -118,7 +120,9 @@ impl StreamRead {
             }
             Kind::AutoLoader(reading) => {
                 let request = reading.request(client).await?;
-                apart(move || async move { FileSource::auto_loader(request, &options).await.map(boxed) }).await?
+                let schemas =
+                    options.get("cloudFiles.schemaLocation").map(|path| client.files.locate(path, CALL)).transpose()?;
+                apart(move || async move { FileSource::auto_loader(request, &options, schemas.as_deref()).await.map(boxed) }).await?
             }
             Kind::Kafka => boxed(KafkaSource::new(&options)?),
             Kind::Rate => boxed(RateSource::per_second(&options)?),

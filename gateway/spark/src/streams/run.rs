@@ -1,4 +1,4 @@
-//! The loop of a query: when it looks for data, and what it does when a system behind it is away. Edge.
+//! The loop of a query: when it polls for data, and what it does when a system behind it is away. Edge.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use chrono::Utc;
 use futures::FutureExt as _;
 use lake_engine_streaming::source::ReadLimit;
-use lake_engine_streaming::{MicroBatches, iso_timestamp};
+use lake_engine_streaming::{MAX_OUTAGE, MicroBatches, RETRY_PAUSE, iso_timestamp};
 use lake_proto::{ErrorClass, Fault};
 use serde_json::json;
 
@@ -17,14 +17,11 @@ use crate::client::{Client, Lent};
 use crate::lending::lend;
 use crate::part::Lendable;
 
-/// Between two looks that find nothing. Within these bounds looks take a tenth of the time.
+/// Between two polls that find nothing. Within these bounds polls take a tenth of the time.
 const MIN_IDLE_PAUSE: Duration = Duration::from_millis(10);
 const MAX_IDLE_PAUSE: Duration = Duration::from_secs(2);
 /// How often an idle query reports that.
 const IDLE_REPORT_INTERVAL: Duration = Duration::from_secs(10);
-/// For so long a query that has started tries again while brokers or a store are unavailable.
-const MAX_OUTAGE: Duration = Duration::from_secs(300);
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// When batches begin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +72,7 @@ impl Run {
             let has_run = match outcome {
                 Err(fault)
                     if fault.class == ErrorClass::Unavailable
-                        && away_since.get_or_insert(began).elapsed() < MAX_OUTAGE =>
+                        && away_since.get_or_insert_with(Instant::now).elapsed() < MAX_OUTAGE =>
                 {
                     tracing::warn!(query = handle.id, "a stream tries again: {}", fault.message);
                     handle.set_message(&format!("Trying again: {}", fault.message));
@@ -113,7 +110,7 @@ impl Run {
         let (client, handle) = (self.client.as_ref(), self.handle.as_ref());
         client.warehouse.check_not_killed()?;
         handle.status.send_modify(|status| {
-            (status.looks, status.is_trigger_active) = (status.looks + 1, true);
+            (status.polls, status.is_trigger_active) = (status.polls + 1, true);
             "Getting offsets".clone_into(&mut status.message);
         });
         let limit = if self.trigger == Trigger::Once { ReadLimit::AllAvailable } else { ReadLimit::Options };
@@ -121,7 +118,7 @@ impl Run {
         let Some(mut batch) = next.flatten() else {
             handle
                 .status
-                .send_modify(|status| (status.last_idle_look, status.is_data_available) = (status.looks, false));
+                .send_modify(|status| (status.last_idle_poll, status.is_data_available) = (status.polls, false));
             return Ok(false);
         };
         handle.status.send_modify(|status| {

@@ -83,7 +83,7 @@ pub(super) async fn start(
     let handle: Arc<Handle> = answer.await.map_err(|_| Fault::internal("the thread of a stream has ended"))??;
     let _ = tokio::time::timeout(
         SOURCE_WAIT,
-        handle.wait(|status| (status.looks > 0 || status.end.is_some()).then_some(())),
+        handle.wait(|status| (status.polls > 0 || status.end.is_some()).then_some(())),
     )
     .await;
     let query_id = Some(StreamingQueryInstanceId { id: handle.id.clone(), run_id: handle.run_id.clone() });
@@ -137,6 +137,7 @@ async fn prepare(client: Arc<Client>, request: Request) -> Result<Run, Fault> {
     let is_max = is_set("spark.sql.streaming.multipleWatermarkPolicy", "max");
     let query = StreamQuery {
         query: pinned,
+        source_names: names.clone(),
         stream_tables,
         mode,
         policy: if is_max { WatermarkPolicy::Max } else { WatermarkPolicy::Min },

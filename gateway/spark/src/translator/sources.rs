@@ -26,6 +26,7 @@ use crate::problem::{syntax_error, unsupported};
 use crate::rows::Rows;
 use crate::settings::{PATH_WITHOUT_FORMAT, PATH_WITHOUT_SCHEME};
 use crate::stream_limits::{check_table_option, source_refusal};
+use crate::streams::StreamRead;
 use crate::streams::{needs_start, topics};
 use crate::tables::{by_path, dotted};
 use crate::words::name;
@@ -148,6 +149,10 @@ impl Translator<'_> {
         self.paths.extend(paths.iter().cloned());
         let is_stream = streams == Streams::NewRows;
         let lendable = match (format.as_str(), paths.as_slice()) {
+            ("kafka", _) if is_stream && self.client.files.is_private() => {
+                let read = ReadType::DataSource(source.clone());
+                Lendable::Stream(Box::new(StreamRead::new(self.client, &read, &format, self.step.plan_id)?))
+            }
             (_, [] | [_, _, ..]) if is_stream => return Err(source_refusal(&format)),
             ("kafka", _) => Lendable::Topics(topics::options(self.client, Direction::Read, &source.options)?),
             ("jdbc", _) => Lendable::Database(Box::new(Database::of(source)?)),

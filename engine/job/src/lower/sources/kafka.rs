@@ -54,6 +54,7 @@ pub(super) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
         lowering.refuse("rescue_offsets", node, "source", message);
     }
     Some(KafkaSource {
+        has_timestamp_type: false,
         connection: connection.clone(),
         topic: topic.clone(),
         format,

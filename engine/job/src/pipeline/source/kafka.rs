@@ -43,6 +43,9 @@ pub struct KafkaSource {
     /// Debezium: whether `_sequence` rises with the offset, also where changes have a position in the database's log.
     #[serde(default, skip_serializing_if = "is_default")]
     pub order_by_offset: bool,
+    /// Bytes: whether rows have Spark's column `timestampType`, too. Only pipelines of Spark set it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_timestamp_type: bool,
 }
 
 /// What the values of a topic's records are.

@@ -81,6 +81,12 @@ impl Resolver<'_> {
             let window = self.window_spec(node, window, scope)?;
             return self.seeded_call(node, name, arguments, window);
         }
+        if let ("window", Some(time)) = (name, arguments.first_mut())
+            && matches!(self.data_type(time)?, DataType::Struct(_))
+        {
+            // Windows of windows.
+            *time = self.function(node, "window_time", vec![std::mem::take(time)])?;
+        }
         if let ("assert_true", [condition]) = (name, call.arguments.as_slice()) {
             arguments.push(lit(format!("'{}' is not true!", self.output_name(*condition, scope))));
         }

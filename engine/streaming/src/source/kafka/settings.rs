@@ -63,7 +63,8 @@ impl Subscription {
     pub(super) fn has(&self, topic: &str, partition: i32) -> bool {
         match self {
             Self::Partitions(all) => all.get(topic).is_some_and(|partitions| partitions.contains(&partition)),
-            Self::Topics(_) | Self::Pattern(_) => true,
+            Self::Topics(topics) => topics.iter().any(|known| known == topic),
+            Self::Pattern(pattern) => pattern.is_match(topic),
         }
     }
 }

@@ -13,6 +13,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt as _;
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::plain_columns;
+use lake_engine_base::dialect::STREAM_BATCH;
 use lake_engine_kafka::spark::Writer;
 use lake_engine_streaming::{Checkpoint, FileSink, Options, Output, OutputMode, StreamPlan};
 use lake_engine_warehouse::{Creation, SaveMode, TableWrite};
@@ -24,6 +25,7 @@ use serde_json::{Value, json};
 use self::memory::MemorySink;
 pub(super) use self::request::SinkRequest;
 pub(crate) use self::request::check_sink_format;
+use self::request::transactions;
 use super::handle::Handle;
 use super::{topics, views};
 use crate::client::{Client, LocalCheckpoint};
@@ -61,6 +63,15 @@ impl Sink {
                 return refused("a Delta table does not take the output mode update: merge in foreachBatch()");
             }
             SinkRequest::Table(name, mut write) => {
+                // The table would skip every batch up to its last one.
+                let written = Box::pin(transactions(client, &name)).await?.remove(&checkpoint.id);
+                if let Some(batch) = written.filter(|_| written > checkpoint.last_batch().map(u64::cast_signed)) {
+                    let message = format!(
+                        "{name} has batch {batch} of this query, which its checkpoint has not reached: restore the newest \
+                         checkpoint, or remove all of its folder to begin again"
+                    );
+                    return Err(EngineError::invalid("stream-checkpoint", message).into());
+                }
                 if write.creation == Creation::InCatalog {
                     let empty = Arc::new(datafusion::datasource::empty::EmptyTable::new(numbered(&columns)));
                     let create = TableWrite { mode: SaveMode::Ignore, is_streaming: false, ..write.as_ref().clone() };
@@ -77,7 +88,7 @@ impl Sink {
             }
             SinkRequest::Files(target) => {
                 let stores = client.warehouse.stores().clone();
-                Kind::Files(Box::new(FileSink::open(stores, target, checkpoint.last_batch()).await?))
+                Kind::Files(Box::new(FileSink::open(stores, target, checkpoint).await?))
             }
             SinkRequest::Kafka(options) => {
                 topics::check_rows(&options, &columns)?;
@@ -239,5 +250,5 @@ fn numbered(columns: &Schema) -> SchemaRef {
 }
 
 fn batch_name() -> String {
-    format!("_lake_batch_{}", uuid::Uuid::new_v4().simple())
+    format!("{STREAM_BATCH}{}", uuid::Uuid::new_v4().simple())
 }

@@ -1,5 +1,7 @@
 //! The sink that `df.writeStream` names. Edge: looks at the session, and at the sink's table.
 
+use std::collections::BTreeMap;
+
 use lake_engine_connectors::export::FolderTarget;
 use lake_engine_streaming::Options;
 use lake_engine_warehouse::{Creation, SaveMode, TableWrite};
@@ -118,11 +120,9 @@ impl SinkRequest {
         asked: &WriteStreamOperationStart,
     ) -> Result<bool, Fault> {
         let Self::Table(name, _) = self else { return Ok(false) };
-        let name = table(&client.table_name(name).await?, &client.schema());
-        let prefix = format!("lake/{}/", stream_job(client, &name, &asked.options));
-        let Some(found) = apart::table(&client.warehouse, name, client.user()).await? else { return Ok(false) };
-        let transactions = apart(move || async move { found.transactions().await }).await?;
-        Ok(transactions.keys().any(|id| id.starts_with(&prefix)))
+        let job = stream_job(client, &table(&client.table_name(name).await?, &client.schema()), &asked.options);
+        let prefix = format!("lake/{job}/");
+        Ok(transactions(client, name).await?.keys().any(|id| id.starts_with(&prefix)))
     }
 
     /// The URL of a checkpoint for a query that names none, where Spark takes that.
@@ -135,6 +135,13 @@ impl SinkRequest {
         let folder = program.directory.join(format!("checkpoint-{}", uuid::Uuid::new_v4().simple()));
         client.files.locate(&folder.display().to_string(), CALL)
     }
+}
+
+/// The last version that each writer has committed to a table, which may not be there yet.
+pub(super) async fn transactions(client: &Client, name: &str) -> Result<BTreeMap<String, i64>, Fault> {
+    let name = table(&client.table_name(name).await?, &client.schema());
+    let Some(found) = apart::table(&client.warehouse, name, client.user()).await? else { return Ok(BTreeMap::new()) };
+    Ok(apart(move || async move { found.transactions().await }).await?)
 }
 
 /// # Errors
