@@ -275,6 +275,72 @@ services:
       worker: {condition: service_healthy}
       postgres: {condition: service_healthy}
 
+  # The profile cdc is examples/cdc: this program, the two services that feed it, and customers who buy.
+  cdc:
+    <<: *lake
+    profiles: [cdc]
+    command: [spark-submit, --master, "local[2]", /jobs/cdc/pipeline.py, "kafka:9092", "s3a://lakehouse/cdc"]
+    working_dir: /tmp
+    healthcheck: {disable: true}
+    environment: {<<: *store, HOME: /tmp}
+    volumes: ["../examples:/jobs:ro,z"]
+    depends_on:
+      kafka: {condition: service_healthy}
+      buckets: {condition: service_completed_successfully}
+
+  kafka:
+    image: ${KAFKA_IMAGE:-apache/kafka:4.0.0}
+    profiles: [cdc]
+    restart: ${LAKE_RESTART:-on-failure:5}
+    logging: *logging
+    environment:
+      KAFKA_NODE_ID: "1"
+      KAFKA_PROCESS_ROLES: broker,controller
+      KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092
+      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
+      KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: "1"
+      KAFKA_LOG_DIRS: /var/lib/kafka/data
+    volumes: ["kafka:/var/lib/kafka/data"]
+    healthcheck:
+      test: [CMD, bash, -c, "exec 3<>/dev/tcp/127.0.0.1/9092"]
+      interval: 5s
+      timeout: 10s
+      retries: 5
+      start_period: 120s
+
+  debezium:
+    image: ${DEBEZIUM_IMAGE:-debezium/server:3.0.0.Final}
+    profiles: [cdc]
+    restart: ${LAKE_RESTART:-on-failure:5}
+    logging: *logging
+    environment:
+      QUARKUS_CONFIG_LOCATIONS: /jobs/cdc/debezium.properties
+      CRM_USER: ${CRM_USER:-lake}
+      CRM_PASSWORD: ${CRM_PASSWORD}
+      CRM_DATABASE: ${CRM_DATABASE:-crm}
+    volumes: ["../examples:/jobs:ro,z", "debezium:/debezium/data"]
+    depends_on:
+      kafka: {condition: service_healthy}
+      postgres: {condition: service_healthy}
+
+  customers:
+    image: ${POSTGRES_IMAGE:-postgres:17.5-bookworm}
+    profiles: [cdc]
+    restart: ${LAKE_RESTART:-on-failure:5}
+    init: true
+    logging: *logging
+    entrypoint: [pgbench, --no-vacuum, --rate, "20", --time, "1000000", --file, /jobs/live/load.sql]
+    environment:
+      PGHOST: postgres
+      PGUSER: ${CRM_USER:-lake}
+      PGPASSWORD: ${CRM_PASSWORD}
+      PGDATABASE: ${CRM_DATABASE:-crm}
+    volumes: ["../examples:/jobs:ro,z"]
+    depends_on:
+      postgres: {condition: service_healthy}
+
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
     profiles: [monitoring]
@@ -330,5 +396,7 @@ volumes:
   postgres:
   s3:
   airflow:
+  kafka:
+  debezium:
   prometheus:
   grafana:

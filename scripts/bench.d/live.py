@@ -75,7 +75,7 @@ def followed(folder: pathlib.Path, mode: str, change: str, rows: int, minutes: i
                                       stdout=subprocess.PIPE, text=True)
             assert reader.stdout
             reader.stdout.readline()
-            with memory_by_minute(cluster) as memory_mb:
+            with memory_by_minute([daemon.process.pid for daemon in cluster.daemons]) as memory_mb:
                 if load.wait():
                     sys.exit(f"pgbench ended with exit code {load.returncode}")
             answer, _ = reader.communicate(postgres.sql("SELECT max(n) FROM events") + "\n")
@@ -159,15 +159,14 @@ def server(folder: pathlib.Path, rows: int) -> Iterator[Postgres]:
 
 
 @contextlib.contextmanager
-def memory_by_minute(cluster: Cluster) -> Iterator[list[float]]:
-    """The median of what masters, workers and drivers have in memory together, for each minute."""
+def memory_by_minute(daemons: list[int]) -> Iterator[list[float]]:
+    """The median of what these processes and their descendants have in memory together, for each minute."""
     is_over, began = threading.Event(), time.monotonic()
     minutes: list[float] = []
 
     def look() -> None:
         seen: list[float] = []
         while not is_over.wait(1):
-            daemons = [daemon.process.pid for daemon in cluster.daemons]
             seen.append(sum(resident_mb(pid) for daemon in daemons for pid in [daemon, *descendants(daemon)]))
             if time.monotonic() - began >= 60 * (len(minutes) + 1):
                 minutes.append(statistics.median(seen))

@@ -156,13 +156,13 @@ class Daemon:
 
 
 @contextlib.contextmanager
-def server(command: list[object], log: pathlib.Path, environment: dict[str, str] | None = None) -> Iterator[None]:
+def server(command: list[object], log: pathlib.Path, environment: dict[str, str] | None = None) -> Iterator[subprocess.Popen[bytes]]:
     """A program of others, which writes to `log` and is ended with its children. A failure shows the end of the log."""
     with log.open("a") as file:
         process = subprocess.Popen([str(part) for part in command], stdin=subprocess.DEVNULL, stdout=file, stderr=file,
                                    env=environment, cwd=log.parent, start_new_session=True)
     try:
-        yield
+        yield process
     except BaseException:
         print(f"the end of {log.name}:", *log.read_text(errors="replace").splitlines()[-10:], sep="\n  ", file=sys.stderr)
         raise
@@ -391,8 +391,8 @@ class Proxy:
 class Kafka:
     """A broker in memory with one topic (tests/src/bin/kafka_broker.rs), which sends records to itself and crashes on demand."""
 
-    def __init__(self, topic, log, partitions=4):
-        self.daemon = Daemon([BIN / "kafka-broker", "--partitions", partitions, topic], log, stdin=subprocess.PIPE)
+    def __init__(self, topic, log, partitions=4, other_topics=()):
+        self.daemon = Daemon([BIN / "kafka-broker", "--partitions", partitions, topic, *other_topics], log, stdin=subprocess.PIPE)
         self.topic, self.url = topic, f"kafka://{self.daemon.listening('kafka')['kafka']}"
 
     def tell(self, *words):

@@ -5,7 +5,7 @@
 # packages. Default: local where they have been made.
 
 script=$(basename "$0")
-profiles=(airflow gateway monitoring grafana)
+profiles=(airflow cdc gateway monitoring grafana)
 # Compose reads all input, which may be the rest of a caller's script or the values of its loop.
 if ! [ -t 0 ]; then exec </dev/null; fi
 

@@ -8,7 +8,7 @@ import subprocess
 import sys
 import tempfile
 
-PROFILES = "airflow,gateway,monitoring,grafana"
+PROFILES = "airflow,cdc,gateway,monitoring,grafana"
 # What local overrides is in the other one.
 FILES = [["compose.yaml"], ["compose.yaml", "compose.local.yaml"]]
 

@@ -1,4 +1,4 @@
-"""Topics as sources and sinks, over the broker of the tests. The suite kafka has records of another client."""
+"""Topics as sources and sinks, over the broker of the tests. The suite streams has records of another client."""
 import json
 import pathlib
 
