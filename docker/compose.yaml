@@ -281,7 +281,6 @@ services:
     profiles: [cdc]
     command: [spark-submit, --master, "local[2]", /jobs/cdc/pipeline.py, "kafka:9092", "s3a://lakehouse/cdc"]
     working_dir: /tmp
-    healthcheck: {disable: true}
     environment: {<<: *store, HOME: /tmp}
     volumes: ["../examples:/jobs:ro,z"]
     depends_on:

@@ -5,7 +5,7 @@
 import sys
 
 from delta.tables import DeltaTable
-from pyspark.sql import DataFrame, SparkSession, Window
+from pyspark.sql import Column, DataFrame, SparkSession, Window
 from pyspark.sql import functions as F
 
 # The first column is the key.
@@ -40,7 +40,7 @@ def merge(changes: DataFrame, path: str) -> None:
     """A batch that comes again after a failure leaves the same rows."""
     rows, key = changes.drop("op"), changes.columns[0]
     target = DeltaTable.createIfNotExists(spark).location(path).addColumns(rows.schema).execute()
-    values = {column: f"s.{column}" for column in rows.columns}
+    values: dict[str, str | Column] = {column: f"s.{column}" for column in rows.columns}
     (target.alias("t").merge(changes.alias("s"), f"t.{key} = s.{key}")
         .whenMatchedDelete("s.op = 'd'")
         .whenMatchedUpdate(set=values)
