@@ -1,6 +1,6 @@
 """The streams of the section streams, in classic PySpark. Those that end print their seconds from `start()` on.
 
-    spark-submit stream_programs.py append|merge|backlog BROKERS FOLDER
+    spark-submit stream_programs.py append|merge|backlog|sink BROKERS FOLDER
     spark-submit stream_programs.py files FILES FOLDER
 """
 import sys
@@ -37,7 +37,9 @@ else:
     # As in stream-events.toml.
     events = events.selectExpr("bigint(note) * 7919 % 100000 AS id", "bigint(note) AS n", "at", "note")
     writer = events.writeStream.foreachBatch(merge if kind == "merge" else append)
-if kind in ("files", "backlog"):
+    if kind == "sink":
+        writer = events.writeStream.format("delta").option("path", table)
+if kind in ("files", "backlog", "sink"):
     writer = writer.trigger(availableNow=True)
 started = time.monotonic()
 writer.option("checkpointLocation", f"{folder}/checkpoint").start().awaitTermination()

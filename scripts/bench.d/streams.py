@@ -29,9 +29,9 @@ print(rows.num_rows, pc.sum(rows["id"]), pc.sum(rows["amount"]), pc.max(rows["da
 def streams(arguments: argparse.Namespace, scratch: pathlib.Path, spark: pathlib.Path | None) -> Figures:
     """`spark` is a Python that has Apache Spark."""
     os.environ["PYSPARK_PYTHON"] = str(PYTHON)
+    runs = {**records_a_second(arguments, scratch / "backlog"), **file_seconds(arguments, scratch / "files", spark)}
     followed = {name: latency(scratch / name, name, arguments.minutes if name == "append" else 1)
                 for name in ["append", "job_append", "merge", "job_merge"]}
-    runs = {**records_a_second(arguments, scratch / "backlog"), **file_seconds(arguments, scratch / "files", spark)}
     figures = {f"{name}_{part}_ms": value for name, found in followed.items() for part, value in zip(("p50", "p99"), found["all"])}
     figures |= {name: statistics.median(values) for name, values in runs.items()}
     return {"what": f"streams of PySpark: milliseconds from Kafka to the table at {RECORDS_A_SECOND:,} records a second; backlogs",
@@ -87,17 +87,18 @@ def latency(folder: pathlib.Path, name: str, minutes: int) -> Figures:
 
 def records_a_second(arguments: argparse.Namespace, folder: pathlib.Path) -> dict[str, list[float]]:
     """Runs that find a topic full of records. The program's time is without the start of Python."""
-    count, tables = arguments.rows // 5, folder / "tables"
-    rates: dict[str, list[float]] = {"records_per_s": [], "job_records_per_s": []}
+    count, tables = arguments.rows // 10, folder / "tables"
+    rates: dict[str, list[float]] = {"records_per_s": [], "sink_records_per_s": [], "job_records_per_s": []}
     folder.mkdir()
     with Kafka("records", folder / "kafka.log") as kafka, Cluster(folder / "cluster") as cluster:
         kafka.send(count, RECORD_BYTES)
         for _ in range(arguments.runs):
             rates["job_records_per_s"].append(count / cluster.submit(JOB, *job_options(kafka, tables)))
             shutil.rmtree(tables)
-            done = run(submit("backlog", kafka.url.removeprefix("kafka://"), tables), cwd=folder, capture_output=True)
-            rates["records_per_s"].append(count / float(done.stdout))
-            shutil.rmtree(tables)
+            for kind, name in [("backlog", "records_per_s"), ("sink", "sink_records_per_s")]:
+                done = run(submit(kind, kafka.url.removeprefix("kafka://"), tables), cwd=folder, capture_output=True)
+                rates[name].append(count / float(done.stdout))
+                shutil.rmtree(tables)
     return rates
 
 

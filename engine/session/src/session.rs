@@ -51,7 +51,7 @@ use lake_engine_stores::Stores;
 use lake_job::Language;
 use lake_proto::{QueryId, v1};
 
-pub use crate::worker_cores::for_workers;
+pub use crate::worker_cores::{for_workers, has_same_cores};
 
 /// `config` with the settings of a query as they travelled.
 pub fn with_settings(config: SessionConfig, settings: &[v1::Setting]) -> SessionConfig {

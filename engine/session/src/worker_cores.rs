@@ -25,6 +25,12 @@ pub fn for_workers(session: &SessionContext, cluster: &ConfigOptions) -> Session
     session
 }
 
+/// Whether [`for_workers`] makes the same plans for both.
+pub fn has_same_cores(one: &ConfigOptions, other: &ConfigOptions) -> bool {
+    let cores = |options: &ConfigOptions| (options.execution.target_partitions, WorkerCores::from_options(options).0);
+    cores(one) == cores(other)
+}
+
 pub(crate) fn worker_count(options: &ConfigOptions) -> usize {
     options.execution.target_partitions.div_ceil(WorkerCores::from_options(options).0.max(1) as usize)
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
-use datafusion::prelude::SessionContext;
+use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine_base::Result;
 use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_operators::python::{Need, is_refusal, need, opened};
@@ -17,7 +17,7 @@ use lake_engine_session::codec;
 use lake_engine_session::functions::functions;
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_engine_session::runner::{Application, Query, QueryRunner, fresh_query_id};
-use lake_engine_session::session::{for_cluster, for_workers, task_context};
+use lake_engine_session::session::{for_cluster, for_workers, has_same_cores, task_context};
 use lake_engine_stores::Stores;
 use lake_proto::pools::Pool;
 use lake_proto::{ErrorClass, quantity};
@@ -34,6 +34,8 @@ pub(super) struct Cluster {
     /// Where pools are defined, each is an application of its own, with its limit of cores.
     by_pool: Mutex<BTreeMap<String, Arc<Application>>>,
     pub(super) above_bytes: u64,
+    /// The cores that the last query was planned for.
+    last_config: Mutex<Option<SessionConfig>>,
 }
 
 impl Cluster {
@@ -42,6 +44,7 @@ impl Cluster {
         Self {
             application: Application::new(masters, name, warehouse, stores, certified),
             by_pool: Mutex::default(),
+            last_config: Mutex::default(),
             above_bytes,
         }
     }
@@ -63,8 +66,9 @@ impl Cluster {
         if read <= self.above_bytes {
             return Ok(None);
         }
-        // What must stay here has its answer without masters, too.
-        let trial = for_cluster(session, 1);
+        // What must stay here has its answer without masters, too. The cluster is mostly as it was, and then the trial is the plan.
+        let last = self.last_config.lock().clone();
+        let trial = last.as_ref().map_or_else(|| for_cluster(session, 1), |last| for_workers(session, last.options()));
         let tried = opened(Box::pin(physical_plan(&trial, query)).await?)?;
         let needed = need(&tried)?;
         if needed == Need::Gateway || !can_travel(&tried, &trial)? {
@@ -86,8 +90,12 @@ impl Cluster {
                 return Err(error.within(why));
             }
         };
-        let session = for_workers(session, runner.session_config().options());
-        let plan = opened(Box::pin(physical_plan(&session, query)).await?)?;
+        let config = self.last_config.lock().insert(runner.session_config()).clone();
+        let session = for_workers(session, config.options());
+        let plan = match last.filter(|last| has_same_cores(last.options(), config.options())) {
+            Some(_) => tried,
+            None => opened(Box::pin(physical_plan(&session, query)).await?)?,
+        };
         // Only a plan for several cores has shuffles.
         if needed == Need::Python && need(&plan)? == Need::Gateway {
             return Ok(stays("a function is among the keys of a shuffle"));

@@ -323,7 +323,7 @@ async fn a_stream_adds_what_is_new_to_a_table() {
     }
     let orders = relation(table("landing.orders", true));
     let plan = encode(&Plan { op_type: Some(OpType::Root(orders.clone())) });
-    assert!(is_streaming(Some(&plan)).unwrap());
+    assert!(is_streaming(&program.client, Some(&plan)).await.unwrap());
     assert_eq!(columns(&program.client, Some(plan)).await.unwrap().fields().len(), 1);
 
     let start = |trigger| {
