@@ -18,8 +18,8 @@ use crate::checkpoint::{BatchMetadata, Checkpoint, Commit, Offsets, SourceLog, m
 use crate::operators::{BatchExecution, Effects};
 use crate::plan::{OutputMode, StreamPlan};
 use crate::progress::{Progress, SourceProgress};
+use crate::segments::StateTable;
 use crate::source::{Input, ReadLimit, Source};
-use crate::state::StateTable;
 use crate::watermark::{WatermarkPolicy, WatermarkTracker};
 
 const POLICY: &str = "spark.sql.streaming.multipleWatermarkPolicy";

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use url::Url;
 
-use crate::state::StateTable;
+use crate::segments::StateTable;
 
 const OFFSETS: &str = "offsets";
 const COMMITS: &str = "commits";

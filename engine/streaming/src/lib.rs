@@ -13,6 +13,7 @@ mod operators;
 mod options;
 mod plan;
 mod progress;
+mod segments;
 mod sink;
 pub mod source;
 mod state;

@@ -34,21 +34,25 @@ impl Options {
     /// `invalid-job` (code `stream-option`) for another value than true or false.
     pub fn flag(&self, name: &str, default: bool) -> Result<bool> {
         let Some(value) = self.get(name) else { return Ok(default) };
-        value.trim().to_lowercase().parse().map_err(|_| self.invalid(name, "true or false"))
+        value.trim().to_lowercase().parse().map_err(|_| self.invalid_value(name, "true or false"))
     }
 
     /// # Errors
     /// `invalid-job` (code `stream-option`) for what is no positive number.
     pub fn positive<T: FromStr + PartialOrd + Default>(&self, name: &str) -> Result<Option<T>> {
         let parse = |value: &str| value.trim().parse().ok().filter(|number| *number > T::default());
-        self.get(name).map(|value| parse(value).ok_or_else(|| self.invalid(name, "a positive number"))).transpose()
+        self.get(name)
+            .map(|value| parse(value).ok_or_else(|| self.invalid_value(name, "a positive number")))
+            .transpose()
     }
 
     /// A size such as `10m` or `1gb`, in bytes.
     pub(crate) fn size(&self, name: &str) -> Result<Option<u64>> {
         let units = [("", 0), ("k", 10), ("m", 20), ("g", 30), ("t", 40)].map(|(unit, bits)| (unit, 1_u64 << bits));
         let parse = |value: &str| scaled(value.to_lowercase().trim_end_matches('b'), &units);
-        self.get(name).map(|value| parse(value).ok_or_else(|| self.invalid(name, "a size such as 10m"))).transpose()
+        self.get(name)
+            .map(|value| parse(value).ok_or_else(|| self.invalid_value(name, "a size such as 10m")))
+            .transpose()
     }
 
     /// A time such as `7d` or `15m`, in milliseconds.
@@ -56,11 +60,13 @@ impl Options {
         let (minute, hour, day) = (60_000, 3_600_000, 86_400_000);
         let units = [("", 1), ("ms", 1), ("s", 1_000), ("m", minute), ("min", minute), ("h", hour), ("d", day)];
         let parse = |value: &str| scaled(&value.to_lowercase(), &units);
-        self.get(name).map(|value| parse(value).ok_or_else(|| self.invalid(name, "a time such as 7d"))).transpose()
+        self.get(name)
+            .map(|value| parse(value).ok_or_else(|| self.invalid_value(name, "a time such as 7d")))
+            .transpose()
     }
 
     /// The error for the value of an option.
-    pub fn invalid(&self, name: &str, expected: &str) -> EngineError {
+    pub fn invalid_value(&self, name: &str, expected: &str) -> EngineError {
         invalid(format!("the option {name} is '{}': write {expected}", self.get(name).unwrap_or_default()))
     }
 }

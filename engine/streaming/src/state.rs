@@ -3,14 +3,12 @@
 //! A file never changes, and counts once a commit names it. Its name begins with the number of its batch.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::buffer::Buffer;
 use arrow::datatypes::SchemaRef;
 use arrow::ipc::reader::StreamDecoder;
 use arrow::ipc::writer::StreamWriter;
-use datafusion::catalog::TableProvider;
 use datafusion::error::DataFusionError;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
@@ -22,36 +20,12 @@ use lake_engine_stores::if_there;
 use object_store::ObjectStoreExt as _;
 use object_store::buffered::BufWriter;
 use object_store::path::Path;
-use serde::{Deserialize, Serialize};
 use tokio::io::AsyncWriteExt as _;
 
 use crate::checkpoint::Checkpoint;
+use crate::segments::{Segment, StateTable};
 
 const FOLDER: &str = "lake-state";
-
-/// What one operator, or one side of a join, remembers.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct StateTable {
-    /// What the rows mean, and their types. A query that has changed them cannot go on.
-    pub(crate) signature: String,
-    pub(crate) segments: Vec<Segment>,
-}
-
-/// One file.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Segment {
-    pub(crate) file: String,
-    pub(crate) rows: u64,
-    /// The same rows in this process, once they were needed.
-    #[serde(skip)]
-    pub(crate) table: Option<Arc<dyn TableProvider>>,
-}
-
-impl StateTable {
-    pub(crate) fn rows(&self) -> u64 {
-        self.segments.iter().map(|segment| segment.rows).sum()
-    }
-}
 
 impl Checkpoint {
     /// Writes rows into a new file, and gives its name.

@@ -12,7 +12,8 @@ use crate::files::{file_format, supported_scheme};
 use crate::options::{self, Direction, Verdict};
 use crate::saved::of_tables;
 use crate::settings::{self, PATH_WITHOUT_SCHEME, Triggers};
-use crate::streams::{check_sink_format, check_source_format};
+use crate::stream_sources::check_source_format;
+use crate::streams::check_sink_format;
 use crate::translator::refused;
 
 const READ: &str = "spark.read";

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use crate::client::{Client, Lent};
 use crate::part::{Lendable, Query};
 use crate::rows::Rows;
-use crate::streams::topics;
+use crate::topics;
 use crate::{known, python, shown};
 
 /// Rows of the client and files become tables of its session, for as long as what is returned lives.

@@ -13,7 +13,7 @@ use super::databases::Database;
 use super::files::Reading;
 use super::python::{Function, Mapped};
 use super::rows::Rows;
-use super::streams::StreamRead;
+use super::stream_sources::StreamRead;
 
 /// A data frame, or a statement in SQL.
 #[derive(Debug, Default)]

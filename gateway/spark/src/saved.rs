@@ -18,8 +18,8 @@ use super::options::Direction;
 use super::part::Query;
 use super::problem::unsupported;
 use super::statement::is_format;
-use super::streams::topics;
 use super::tables::{by_path, dotted};
+use super::topics;
 use super::translator::Translator;
 use super::write_options;
 

@@ -10,7 +10,7 @@ use super::lending::lend;
 use super::part::Query;
 use super::problem::unsupported;
 use super::saved::{Save, Target, of_tables};
-use super::streams::topics;
+use super::topics;
 
 /// The format of a writer that names none.
 const DEFAULT_FORMAT: &str = "spark.sql.sources.default";

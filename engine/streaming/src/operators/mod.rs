@@ -32,7 +32,7 @@ use self::relations::{filter, numbered, project, rename};
 use crate::checkpoint::Checkpoint;
 use crate::plan::{Operator, Step, Watermark, micros};
 use crate::progress::OperatorProgress;
-use crate::state::StateTable;
+use crate::segments::StateTable;
 use crate::watermark::EventTimes;
 
 /// What a batch leaves behind, if it is committed.

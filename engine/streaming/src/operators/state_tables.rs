@@ -9,7 +9,7 @@ use lake_engine_base::{EngineError, Result};
 use super::relations::{filter, union};
 use super::{BatchExecution, MaterializedRows, scan};
 use crate::checkpoint::mismatch;
-use crate::state::{Segment, StateTable};
+use crate::segments::{Segment, StateTable};
 
 const MAX_SEGMENTS: usize = 32;
 const MAX_REWRITTEN_ROWS: u64 = 50_000;

@@ -395,12 +395,12 @@ fn start(options: &Options, time_zone: &str) -> Result<Start> {
             let version = version.trim().parse().ok().filter(|version| *version >= 0);
             version
                 .map(Start::Version)
-                .ok_or_else(|| options.invalid("startingVersion", "a number from 0 on, or latest"))
+                .ok_or_else(|| options.invalid_value("startingVersion", "a number from 0 on, or latest"))
         }
         (None, Some(text)) => {
             match text.parse::<AsOf>().ok().map(|then| Wanted::of(then, Some(time_zone))).transpose()? {
                 Some(Wanted::At(ms)) => Ok(Start::Timestamp { ms }),
-                _ => Err(options.invalid("startingTimestamp", "one such as 2026-12-01 08:00:00")),
+                _ => Err(options.invalid_value("startingTimestamp", "one such as 2026-12-01 08:00:00")),
             }
         }
         (Some(_), Some(_)) => Err(invalid("both startingVersion and startingTimestamp are set: leave one out".into())),

@@ -67,7 +67,9 @@ impl RateSource {
         let rows = options.positive::<i32>("rowsPerBatch")?;
         let rows = rows.map(i64::from).ok_or_else(|| invalid("the source has no size: set rowsPerBatch".to_owned()))?;
         let number = |name: &str, default: i64| match options.get(name) {
-            Some(text) => text.parse().ok().filter(|ms| *ms >= 0).ok_or_else(|| options.invalid(name, "milliseconds")),
+            Some(text) => {
+                text.parse().ok().filter(|ms| *ms >= 0).ok_or_else(|| options.invalid_value(name, "milliseconds"))
+            }
             None => Ok(default),
         };
         let pace = Pace::Batches { rows, step_ms: number("advanceMillisPerBatch", 1_000)? };

@@ -73,7 +73,7 @@ impl Job {
             }
             if let (Some(topic), SourceInput::Kafka(input)) = (self.sources.topics.get(&source.name), &mut source.input)
             {
-                (input.start, input.has_timestamp_type) = (topic.start.clone(), true);
+                (input.start, input.has_timestamp_type) = (topic.start, true);
                 let brokers = ConnectionProfile::Kafka(Box::new(topic.brokers.clone()));
                 pipeline.connections.insert(source.name.clone(), brokers);
             }

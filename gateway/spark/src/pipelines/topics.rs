@@ -35,7 +35,7 @@ impl Topic {
         let (brokers, start) = (profile(options)?, start(options)?);
         let names = options.get("subscribe").unwrap_or_default().split(',').map(str::trim);
         let names: std::collections::BTreeSet<_> = names.filter(|name| !name.is_empty()).collect();
-        let topic = |name: &str| Self { name: name.to_owned(), brokers: brokers.clone(), start: start.clone() };
+        let topic = |name: &str| Self { name: name.to_owned(), brokers: brokers.clone(), start };
         Ok(names.into_iter().map(topic).collect())
     }
 

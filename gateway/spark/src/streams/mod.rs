@@ -1,9 +1,9 @@
 //! The streaming queries of a program that has a private gateway. Each runs here, on a thread of its own, and ends with its
 //! session. Edge.
 //!
-//! `reading` opens what `spark.readStream` names, and `views` has temporary views of it. `start` makes a query, `run` is its loop,
+//! `views` has temporary views of what `spark.readStream` names. `start` makes a query, `run` is its loop,
 //! and `sinks` writes its batches. `handle` is what the session knows of it, `commands` what programs ask about it, and `calls`
-//! how `lake_spark` takes batches and events. `topics` reads and writes Kafka without a stream.
+//! how `lake_spark` takes batches and events.
 //!
 //! Never here: positions, state and the checkpoint folder, which are the engine's (`lake_engine_streaming`). The streams of a
 //! shared gateway outlive their programs, so they are jobs (`crate::pipelines`).
@@ -11,11 +11,9 @@
 mod calls;
 mod commands;
 mod handle;
-mod reading;
 mod run;
 mod sinks;
 mod start;
-pub(crate) mod topics;
 mod views;
 
 use std::sync::Arc;
@@ -28,9 +26,8 @@ use lake_spark_proto::plan::OpType;
 use lake_spark_proto::{Command, ExecutePlanResponse, Plan};
 
 pub(crate) use self::handle::Queries;
-pub(crate) use self::reading::{StreamRead, check_source_format};
 pub(crate) use self::sinks::check_sink_format;
-pub(crate) use self::views::{is_stream, needs_start};
+pub(crate) use self::views::is_stream;
 use crate::client::Client;
 use crate::messages::decode;
 use crate::operation::Operation;

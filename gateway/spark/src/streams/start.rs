@@ -19,13 +19,13 @@ use serde_json::json;
 use tokio::sync::{oneshot, watch};
 
 use super::handle::{Handle, Status};
-use super::reading::invalid;
 use super::run::{Run, Trigger};
 use super::sinks::{Sink, SinkRequest};
 use crate::client::{Client, Lent};
 use crate::lending::lend;
 use crate::part::{Lendable, Query};
 use crate::problem::unsupported;
+use crate::stream_sources::invalid;
 use crate::translator::{Streams, Translator, numbered_names};
 
 const DEFAULT_FOLDER: &str = "spark.sql.streaming.checkpointLocation";

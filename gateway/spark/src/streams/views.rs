@@ -11,7 +11,6 @@ use bytes::Bytes;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
-use lake_engine_base::EngineError;
 use lake_engine_warehouse::TreeStatement;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_proto::Fault;
@@ -21,6 +20,7 @@ use crate::client::{Client, Lent};
 use crate::lending::columns_of_query;
 use crate::part::Lendable;
 use crate::problem::unsupported;
+use crate::stream_sources::needs_start;
 use crate::translator::{Streams, Translator, has_streams};
 
 /// Whether a data frame reads a stream, itself or through a view.
@@ -95,11 +95,4 @@ impl TableProvider for Unreadable {
     ) -> datafusion::error::Result<Arc<dyn ExecutionPlan>> {
         Err(needs_start().into())
     }
-}
-
-/// The refusal of an action on a stream. Programs know it by Spark's words.
-pub(crate) fn needs_start() -> EngineError {
-    let message = "Queries with streaming sources must be executed with writeStream.start(); a view of one is made with \
-                   createOrReplaceTempView()";
-    EngineError::invalid("stream-query", message)
 }

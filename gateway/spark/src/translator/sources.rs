@@ -26,9 +26,9 @@ use crate::problem::{syntax_error, unsupported};
 use crate::rows::Rows;
 use crate::settings::{PATH_WITHOUT_FORMAT, PATH_WITHOUT_SCHEME};
 use crate::stream_limits::{check_table_option, source_refusal};
-use crate::streams::StreamRead;
-use crate::streams::{needs_start, topics};
+use crate::stream_sources::{StreamRead, needs_start};
 use crate::tables::{by_path, dotted};
+use crate::topics;
 use crate::words::name;
 
 /// How the names of lent tables begin.

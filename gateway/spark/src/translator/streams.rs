@@ -15,7 +15,7 @@ use super::{Streams, Translated, Translator};
 use crate::messages::decode;
 use crate::part::Lendable;
 use crate::statement::parts;
-use crate::streams::StreamRead;
+use crate::stream_sources::StreamRead;
 
 impl Translator<'_> {
     /// `spark.readStream`

@@ -38,16 +38,16 @@ impl Subscription {
             [Some(list), None, None] => {
                 let topics: Vec<_> = list.split(',').map(str::trim).filter(|name| !name.is_empty()).collect();
                 if topics.is_empty() {
-                    return Err(options.invalid("subscribe", "topics, with commas between them"));
+                    return Err(options.invalid_value("subscribe", "topics, with commas between them"));
                 }
                 Ok(Self::Topics(topics.into_iter().map(str::to_owned).collect()))
             }
             [None, Some(pattern), None] => Regex::new(&format!("^(?:{pattern})$"))
                 .map(Self::Pattern)
-                .map_err(|_| options.invalid("subscribePattern", "a regular expression without look-around")),
+                .map_err(|_| options.invalid_value("subscribePattern", "a regular expression without look-around")),
             [None, None, Some(json)] => serde_json::from_str(json)
                 .map(Self::Partitions)
-                .map_err(|_| options.invalid("assign", r#"JSON such as {"orders": [0, 1]}"#)),
+                .map_err(|_| options.invalid_value("assign", r#"JSON such as {"orders": [0, 1]}"#)),
             _ => Err(invalid("the topics are not clear: set one of subscribe, subscribePattern and assign".to_owned())),
         }
     }
@@ -76,10 +76,16 @@ impl Bound {
             ["Timestamp", "OffsetsByTimestamp", "Offsets"].map(|name| format!("{side}{name}"));
         let example = r#"JSON such as {"orders": {"0": 23}}"#;
         if let Some(ms) = options.get(&timestamp) {
-            return ms.trim().parse().map(Self::Timestamp).map_err(|_| options.invalid(&timestamp, "milliseconds"));
+            return ms
+                .trim()
+                .parse()
+                .map(Self::Timestamp)
+                .map_err(|_| options.invalid_value(&timestamp, "milliseconds"));
         }
         if let Some(json) = options.get(&timestamps) {
-            return serde_json::from_str(json).map(Self::Timestamps).map_err(|_| options.invalid(&timestamps, example));
+            return serde_json::from_str(json)
+                .map(Self::Timestamps)
+                .map_err(|_| options.invalid_value(&timestamps, example));
         }
         match options.get(&offsets).map(str::trim) {
             None => Ok(Self::All(default)),
@@ -87,7 +93,7 @@ impl Bound {
             Some(word) if word.eq_ignore_ascii_case("latest") => Ok(Self::All(LATEST)),
             Some(json) => serde_json::from_str(json)
                 .map(Self::Offsets)
-                .map_err(|_| options.invalid(&offsets, &format!("earliest, latest, or {example}"))),
+                .map_err(|_| options.invalid_value(&offsets, &format!("earliest, latest, or {example}"))),
         }
     }
 }
@@ -103,7 +109,7 @@ pub fn brokers(options: &Options) -> Result<Brokers> {
     let servers: Vec<_> = servers.split(',').filter_map(|server| server.trim().rsplit("://").next()).collect();
     let protocol = options.get("kafka.security.protocol").unwrap_or("PLAINTEXT").to_uppercase();
     if !["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&protocol.as_str()) {
-        return Err(options.invalid("kafka.security.protocol", "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"));
+        return Err(options.invalid_value("kafka.security.protocol", "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"));
     }
     Ok(Brokers {
         servers: servers.join(","),
@@ -117,7 +123,7 @@ fn login(options: &Options) -> Result<Login> {
         "PLAIN" => Mechanism::Plain,
         "SCRAM-SHA-256" => Mechanism::ScramSha256,
         "SCRAM-SHA-512" => Mechanism::ScramSha512,
-        _ => return Err(options.invalid("kafka.sasl.mechanism", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")),
+        _ => return Err(options.invalid_value("kafka.sasl.mechanism", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")),
     };
     let config = options.get("kafka.sasl.jaas.config").unwrap_or_default();
     let missing = || invalid(r#"kafka.sasl.jaas.config names no user: end it with username="…" password="…";"#.into());
@@ -139,7 +145,8 @@ fn trusted(options: &Options) -> Result<Trusted> {
     }
     let Some(path) = options.get(LOCATION) else { return Ok(Trusted::Public) };
     let text = std::fs::read_to_string(path).ok().filter(|text| text.contains("-----BEGIN"));
-    text.map(Trusted::These).ok_or_else(|| options.invalid(LOCATION, "a file of PEM, as keytool -list -rfc prints it"))
+    text.map(Trusted::These)
+        .ok_or_else(|| options.invalid_value(LOCATION, "a file of PEM, as keytool -list -rfc prints it"))
 }
 
 #[cfg(test)]

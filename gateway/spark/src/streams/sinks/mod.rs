@@ -27,9 +27,10 @@ pub(super) use self::request::SinkRequest;
 pub(crate) use self::request::check_sink_format;
 use self::request::transactions;
 use super::handle::Handle;
-use super::{topics, views};
+use super::views;
 use crate::client::{Client, LocalCheckpoint};
 use crate::part::Query;
+use crate::topics;
 use crate::translator::numbered_names;
 
 /// An open sink.
@@ -43,7 +44,7 @@ enum Kind {
     Table(String, Box<TableWrite>),
     Files(Box<FileSink>),
     /// It connects at its first batch.
-    Kafka(Options, Option<Writer>),
+    Kafka(Options, Option<Box<Writer>>),
     Memory(Arc<MemorySink>),
     Function(String),
     Discard,
@@ -138,7 +139,7 @@ impl Sink {
             Kind::Kafka(options, writer) => {
                 let writer = match writer {
                     Some(writer) => writer,
-                    None => writer.insert(Box::pin(topics::writer(options)).await?),
+                    None => writer.insert(Box::new(Box::pin(topics::writer(options)).await?)),
                 };
                 Some(writer.write(rows(Vec::new()).await?).await?)
             }

@@ -16,7 +16,7 @@ use crate::options::{Direction, Verdict, check_stream, verdict};
 use crate::pipelines::stream_job;
 use crate::problem::unsupported;
 use crate::statement::{parts, table};
-use crate::streams::reading::invalid;
+use crate::stream_sources::invalid;
 use crate::tables::{by_path, dotted, whole_name};
 use crate::write_options;
 

@@ -48,12 +48,12 @@ pub(crate) async fn write(options: Options, rows: SendableRecordBatchStream) -> 
     Ok(apart(move || async move { writer(&options).await?.write(rows).await.map(drop) }).await?)
 }
 
-pub(super) fn check_rows(options: &Options, columns: &Schema) -> Result<(), EngineError> {
+pub(crate) fn check_rows(options: &Options, columns: &Schema) -> Result<(), EngineError> {
     brokers(options)?;
     check_columns(columns, options.get("topic").is_some())
 }
 
-pub(super) async fn writer(options: &Options) -> Result<Writer, EngineError> {
+pub(crate) async fn writer(options: &Options) -> Result<Writer, EngineError> {
     let (topic, max_bytes) =
         (options.get("topic").map(|topic| topic.trim().to_owned()), options.positive("kafka.max.request.size")?);
     Writer::new(&Connection::open(&brokers(options)?).await?, topic, max_bytes).await

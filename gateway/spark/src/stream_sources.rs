@@ -166,6 +166,13 @@ fn files(client: &Client, format: &str, path: String, source: &DataSource) -> Re
     Reading::new(format, &[path], &DataSource { options: options.into_iter().collect(), ..source.clone() })
 }
 
-pub(super) fn invalid(message: String) -> Fault {
+pub(crate) fn invalid(message: String) -> Fault {
     EngineError::invalid("stream-option", message).into()
+}
+
+/// The refusal of an action on a stream. Programs know it by Spark's words.
+pub(crate) fn needs_start() -> EngineError {
+    let message = "Queries with streaming sources must be executed with writeStream.start(); a view of one is made with \
+                   createOrReplaceTempView()";
+    EngineError::invalid("stream-query", message)
 }
