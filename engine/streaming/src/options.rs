@@ -1,40 +1,44 @@
 //! The values of the options of a source or sink. Pure. Which names are taken is for the caller to check.
 
-use std::collections::BTreeMap;
 use std::fmt;
+use std::hash::{BuildHasher as _, RandomState};
 use std::str::FromStr;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use lake_engine_base::{EngineError, Result};
+use lake_engine_files::spark::Options as ReaderOptions;
 use lake_engine_functions::length_of_time;
 
-/// Values by their names, in any case of letters.
+/// Values by their names, in any case of letters. They are read as those of files are, but may hold secrets.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Options(BTreeMap<String, String>);
+pub struct Options(ReaderOptions);
 
-/// Without values, which may be passwords.
+/// A hash with a key of this process: values may be passwords, and `sameSemantics` tells readers apart by this text.
 impl fmt::Debug for Options {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.0.keys()).finish()
+        static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+        write!(f, "Options({:x})", KEY.hash_one(format!("{:?}", self.0)))
     }
 }
 
 impl Options {
     /// Options as a program has written them.
     pub fn new<'a>(options: impl IntoIterator<Item = (&'a String, &'a String)>) -> Self {
-        Self(options.into_iter().map(|(name, value)| (name.to_lowercase(), value.clone())).collect())
+        let mut values = ReaderOptions::default();
+        options.into_iter().for_each(|(name, value)| values.set(name, value));
+        Self(values)
     }
 
     /// The value of one.
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(&name.to_lowercase()).map(String::as_str)
+        self.0.get(name)
     }
 
     /// # Errors
     /// `invalid-job` (code `stream-option`) for another value than true or false.
     pub fn flag(&self, name: &str, default: bool) -> Result<bool> {
-        let Some(value) = self.get(name) else { return Ok(default) };
-        value.trim().to_lowercase().parse().map_err(|_| self.invalid_value(name, "true or false"))
+        self.0.flag(name, default).map_err(|_| self.invalid_value(name, "true or false"))
     }
 
     /// # Errors
@@ -103,6 +107,12 @@ mod tests {
 
     fn option(value: &str) -> Options {
         Options::new([(&"Limit".to_owned(), &value.to_owned())])
+    }
+
+    #[test]
+    fn printed_options_differ_by_their_values_and_show_none() {
+        let [one, same, other] = ["secret", "secret", "other"].map(|value| format!("{:?}", option(value)));
+        assert!(one == same && one != other && !one.contains("secret"));
     }
 
     #[test]

@@ -34,7 +34,8 @@ use super::view::{self, Behind};
 use super::{Upkeep, Work};
 
 /// Aggregates whose result depends on the order in which rows arrive.
-const ORDER_SENSITIVE: [&str; 4] = ["first_value", "last_value", "spark_collect_list", "spark_collect_set"];
+pub const ORDER_SENSITIVE: [&str; 6] =
+    ["first_value", "last_value", "spark_collect_list", "spark_collect_set", "array_agg", "string_agg"];
 
 /// What a session has cached under one name.
 pub(super) struct CacheEntry {

@@ -102,6 +102,7 @@ use lake_proto::Fault;
 use lake_proto::channel::Way;
 use lake_proto::v1::RowChanges;
 
+pub use self::cache::ORDER_SENSITIVE;
 pub use self::changes::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 pub use self::char_types::string_type;
 pub use self::copying::CopyTarget;

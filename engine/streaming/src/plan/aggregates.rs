@@ -3,6 +3,8 @@
 //! Counts, sums, extremes and averages keep one row for each group. For any other aggregate the state has the input rows of the
 //! open groups, so each function of a query also works in a stream, and no state depends on the insides of an accumulator.
 
+use std::sync::Arc;
+
 use arrow::datatypes::DataType;
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode as _};
@@ -12,12 +14,9 @@ use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::{Aggregate, AggregateUDF, Expr, ExprSchemable as _, Volatility, cast, ident};
 use lake_engine_base::Result;
 use lake_engine_sql::spark::{SESSION_WINDOW, WINDOW};
-use std::sync::Arc;
+use lake_engine_warehouse::ORDER_SENSITIVE;
 
 use super::{Flow, Operator, OutputMode, Planner, micros, refused};
-
-/// Aggregates whose result follows the order of their rows.
-const ORDER_SENSITIVE: [&str; 5] = ["first_value", "last_value", "spark_collect_list", "array_agg", "string_agg"];
 
 pub(crate) struct Aggregation {
     pub(crate) node: Aggregate,
