@@ -2,19 +2,19 @@
 //!
 //! They are in `_schemas/lake-N` at the schema location, as an Arrow stream without rows. Types never change there.
 
-use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
-use datafusion::catalog::TableProvider as _;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_files::spark::file_log::damaged;
-use lake_engine_files::spark::{Format, Listing, ReadRequest, open_listed};
+use lake_engine_files::spark::{Format, Listing, Options, ReadRequest};
 use lake_engine_stores::{Stores, parse_url};
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _};
+
+use super::file_groups::{FileGroup, by_header, inferred};
 
 const PREFIX: &str = "lake-";
 /// The first inference looks at no more files.
@@ -43,31 +43,39 @@ impl SchemaLog {
         }
         let (mut listing, mut count) = (Box::pin(Listing::new(request)).await?, 0..);
         listing.retain(|_| count.next() < Some(MAX_SAMPLED_FILES));
-        let columns = self.widened(&Schema::empty(), request, listing).await?;
+        let groups = Box::pin(by_header(request, listing)).await?;
+        let columns = self.widened(&Schema::empty(), request, &groups).await?;
         self.write(&columns).await.map(|()| Arc::new(columns))
     }
 
     /// Stores the columns that these files have besides the known ones, and then fails: a running query cannot get them.
-    pub(super) async fn check(&self, request: &ReadRequest, listing: Listing) -> Result<()> {
+    pub(super) async fn check(&self, request: &ReadRequest, groups: &[FileGroup]) -> Result<()> {
         let known = request.schema.clone().unwrap_or_else(|| Arc::new(Schema::empty()));
-        let columns = self.widened(&known, request, listing).await?;
+        let columns = self.widened(&known, request, groups).await?;
         let Some(new) = columns.fields().get(known.fields().len()) else { return Ok(()) };
         self.write(&columns).await?;
         let message = format!("files have the new column '{}': start the query again, or name a schema", new.name());
         Err(EngineError::invalid("columns-changed", message))
     }
 
-    async fn widened(&self, known: &Schema, request: &ReadRequest, listing: Listing) -> Result<Schema> {
-        let mut fields: Vec<Field> = known.fields().iter().map(|field| field.as_ref().clone()).collect();
+    /// The known columns, and behind them the new ones, each with a type that takes its values in all groups.
+    async fn widened(&self, known: &Schema, request: &ReadRequest, groups: &[FileGroup]) -> Result<Schema> {
+        let is_known = |name: &String| known.fields().iter().any(|field| field.name().eq_ignore_ascii_case(name));
         let is_text = !self.has_types && request.format == Format::Json;
-        for (_, files) in by_header(request, listing).await? {
-            for field in inferred(request, files).await?.fields() {
-                if fields.iter().all(|known| !known.name().eq_ignore_ascii_case(field.name())) {
-                    let kind = if is_text { DataType::Utf8View } else { field.data_type().clone() };
-                    fields.push(Field::new(field.name(), kind, true));
+        let mut added: Vec<Field> = Vec::new();
+        for group in groups.iter().filter(|group| group.header.is_empty() || !group.header.iter().all(is_known)) {
+            let found = inferred(request, group.listing.clone()).await?;
+            for field in found.fields().iter().filter(|field| !is_known(field.name())) {
+                let kind = if is_text { DataType::Utf8View } else { field.data_type().clone() };
+                match added.iter_mut().find(|added| added.name().eq_ignore_ascii_case(field.name())) {
+                    Some(added) => {
+                        *added = Field::new(added.name(), common_type(added.data_type(), &kind, &request.options), true)
+                    }
+                    None => added.push(Field::new(field.name(), kind, true)),
                 }
             }
         }
+        let fields: Vec<Field> = known.fields().iter().map(|field| field.as_ref().clone()).chain(added).collect();
         Ok(Schema::new(fields))
     }
 
@@ -87,26 +95,17 @@ impl SchemaLog {
     }
 }
 
-/// The files of CSV in groups with the same column names, because a scan reads by position. Other formats are one group.
-pub(super) async fn by_header(request: &ReadRequest, listing: Listing) -> Result<Vec<(Vec<String>, Listing)>> {
-    if request.format != Format::Csv || listing.files().next().is_none() {
-        return Ok(vec![(Vec::new(), listing)]);
+/// The type for the values of one column in two groups of CSV. Those that have nothing in common are strings.
+fn common_type(one: &DataType, other: &DataType, options: &Options) -> DataType {
+    use DataType::{Date32, Decimal128, Float64, Int32, Int64, Timestamp, Utf8View};
+    // With a pattern, dates would not parse as timestamps.
+    let has_pattern = options.get("dateFormat").or(options.get("timestampFormat")).is_some();
+    match (one, other) {
+        _ if one == other => one.clone(),
+        (Int32 | Int64, Int32 | Int64) => Int64,
+        (Int32 | Int64 | Decimal128(_, 0), Int32 | Int64 | Decimal128(_, 0)) => Decimal128(DECIMAL128_MAX_PRECISION, 0),
+        _ if one.is_numeric() && other.is_numeric() => Float64,
+        (Date32, time @ Timestamp(..)) | (time @ Timestamp(..), Date32) if !has_pattern => time.clone(),
+        _ => Utf8View,
     }
-    let mut request = request.clone();
-    request.options.set("inferSchema", "false");
-    let mut groups = BTreeMap::<Vec<String>, HashSet<String>>::new();
-    for (url, file) in listing.each_file() {
-        let names = inferred(&request, file).await?.fields().iter().map(|field| field.name().clone()).collect();
-        groups.entry(names).or_default().insert(url);
-    }
-    let group = |(names, urls): (Vec<String>, HashSet<String>)| {
-        let mut files = listing.clone();
-        files.retain(|url| urls.contains(url));
-        (names, files)
-    };
-    Ok(groups.into_iter().map(group).collect())
-}
-
-async fn inferred(request: &ReadRequest, listing: Listing) -> Result<SchemaRef> {
-    Ok(Box::pin(open_listed(ReadRequest { schema: None, ..request.clone() }, listing)).await?.0.schema())
 }

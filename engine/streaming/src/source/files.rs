@@ -5,12 +5,9 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
+use arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
 use datafusion::catalog::TableProvider;
-use datafusion::datasource::{ViewTable, provider_as_source};
-use datafusion::logical_expr::{Expr, LogicalPlanBuilder, cast, ident, lit};
-use datafusion::scalar::ScalarValue;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_files::spark::file_log::{FileLog, damaged};
 use lake_engine_files::spark::{Format, Listing, ReadRequest, open_listed};
@@ -18,14 +15,13 @@ use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::auto_loader::{SchemaLog, by_header};
+use super::auto_loader::SchemaLog;
+use super::file_groups::{FileGroup, by_header, table};
 use super::{Input, ReadLimit, Source, SourceLog, position};
 use crate::checkpoint::mismatch;
 use crate::options::{Options, invalid};
 
 const WILDCARDS: [char; 4] = ['*', '?', '[', '{'];
-/// The column that Auto Loader adds to those that it has inferred.
-const RESCUED: &str = "_rescued_data";
 
 /// `spark.readStream` of plain files, also as `cloudFiles`.
 pub struct FileSource {
@@ -119,7 +115,7 @@ impl FileSource {
     }
 
     async fn new(request: ReadRequest, selection: FileSelection, schemas: Option<SchemaLog>) -> Result<Self> {
-        let empty = Box::pin(table(&request, Listing::default(), schemas.is_some())).await?;
+        let empty = Box::pin(table(&request, FileGroup::whole(Listing::default()), schemas.is_some())).await?;
         let (log, last_entry, seen, available, listing) = (None, None, HashMap::new(), None, None);
         let (pending, newest_ms) = (BTreeMap::new(), 0);
         Ok(Self { request, empty, selection, schemas, log, last_entry, seen, pending, newest_ms, available, listing })
@@ -271,10 +267,15 @@ impl Source for FileSource {
             );
             return Err(EngineError::not_found("source-files", message));
         }
-        if let Some(schemas) = self.schemas.as_ref().filter(|_| listing.files().next().is_some()) {
-            Box::pin(schemas.check(&self.request, listing.clone())).await?;
-        }
-        Ok(Input::Table(Box::pin(table(&self.request, listing, self.schemas.is_some())).await?, None))
+        let groups = match self.schemas.as_ref().filter(|_| listing.files().next().is_some()) {
+            Some(schemas) => {
+                let groups = Box::pin(by_header(&self.request, listing)).await?;
+                Box::pin(schemas.check(&self.request, &groups)).await?;
+                groups
+            }
+            None => FileGroup::whole(listing),
+        };
+        Ok(Input::Table(Box::pin(table(&self.request, groups, self.schemas.is_some())).await?, None))
     }
 }
 
@@ -308,40 +309,6 @@ async fn first_columns(request: &ReadRequest) -> Result<SchemaRef> {
         listing.retain(|_| false);
     }
     Ok(Box::pin(open_listed(request.clone(), listing)).await?.0.schema())
-}
-
-/// The files with the columns of the request, although partition folders that came later move or add some. Where these were
-/// inferred, CSV is read by the names in each header.
-async fn table(request: &ReadRequest, listing: Listing, is_inferred: bool) -> Result<Arc<dyn TableProvider>> {
-    let wanted = request.schema.clone().unwrap_or_else(|| Arc::new(Schema::empty()));
-    let groups = if is_inferred { by_header(request, listing).await? } else { vec![(Vec::new(), listing)] };
-    let mut plans = Vec::new();
-    for (header, listing) in groups {
-        let field =
-            |name: &String| wanted.fields().iter().find(|field| field.name().eq_ignore_ascii_case(name)).cloned();
-        let own = Arc::new(Schema::new(header.iter().filter_map(field).collect::<Fields>()));
-        let schema = Some(if header.is_empty() { wanted.clone() } else { own });
-        let files = Arc::new(Box::pin(open_listed(ReadRequest { schema, ..request.clone() }, listing)).await?.0);
-        let found = files.schema();
-        if !is_inferred
-            && found.fields().iter().map(|field| field.name()).eq(wanted.fields().iter().map(|field| field.name()))
-        {
-            return Ok(files);
-        }
-        let null = |name: &str, kind: &DataType| cast(lit(ScalarValue::Null), kind.clone()).alias(name);
-        let column = |field: &Arc<Field>| match found.column_with_name(field.name()) {
-            Some(_) => ident(field.name()),
-            None => null(field.name(), field.data_type()),
-        };
-        let rescued =
-            (is_inferred && wanted.column_with_name(RESCUED).is_none()).then(|| null(RESCUED, &DataType::Utf8View));
-        let columns: Vec<Expr> = wanted.fields().iter().map(column).chain(rescued).collect();
-        plans.push(LogicalPlanBuilder::scan("files", provider_as_source(files), None)?.project(columns)?.build()?);
-    }
-    let mut plans = plans.into_iter();
-    let first = plans.next().ok_or_else(|| EngineError::internal("a batch has no group of files"))?;
-    let all = plans.try_fold(LogicalPlanBuilder::from(first), LogicalPlanBuilder::union)?;
-    Ok(Arc::new(ViewTable::new(all.build()?, None)))
 }
 
 /// One form for the ways in which Spark and Lake spell a URL.

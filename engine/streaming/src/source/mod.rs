@@ -4,6 +4,7 @@
 
 mod auto_loader;
 mod delta;
+mod file_groups;
 mod files;
 mod kafka;
 mod rate;
