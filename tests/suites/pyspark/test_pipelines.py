@@ -71,6 +71,15 @@ def test_a_topic_passes_through_functions_once(pipeline, kafka, tmp_path):
     assert (rows(tmp_path, "silver"), rows(tmp_path, "gold")) == ([(1,), (2,), (3,)], [(10,), (20,), (30,)])
 
 
+def test_a_pipeline_does_not_promise_to_pass_over_lost_records(pipeline, kafka):
+    done = pipeline(f"""
+        @dp.table
+        def bronze():
+            return spark.readStream.format("kafka").options(**{kafka.options}, subscribe="orders", failOnDataLoss=False).load()
+    """)
+    assert done.returncode != 0 and "failOnDataLoss=false in a pipeline" in done.stderr, done.stderr
+
+
 def test_changes_count_in_their_order_however_they_arrive(pipeline, tmp_path):
     options = """["id"], F.struct("day", "n"), apply_as_deletes="op = 'd'", except_column_list=["op", "day", "n"]"""
     # Each is id, town, op, day and n.

@@ -2,6 +2,7 @@
 import os
 import shutil
 
+import delta_reader
 import pytest
 from pyspark import errors
 from pyspark.sql import functions as F
@@ -99,6 +100,15 @@ def test_auto_loader_reads_subfolders_by_header_and_keeps_its_types(spark):
         drain(frame())
 
 
+def test_auto_loader_infers_a_type_from_the_files_of_all_headers(spark):
+    put("in/one.csv", "a,b,c,d\n1,1,1,1\n")
+    put("in/other.csv", "d,c,b,a\n2,x,0.5,5000000000\n")
+    options = {"cloudFiles.format": "csv", "cloudFiles.schemaLocation": "s", "cloudFiles.inferColumnTypes": True}
+    frame = spark.readStream.format("cloudFiles").options(**options).load("in").drop("_rescued_data")
+    assert frame.dtypes == [("a", "bigint"), ("b", "double"), ("c", "string"), ("d", "int")]
+    assert drain(frame) == [(0, [(1, 1.0, "1", 1), (5_000_000_000, 0.5, "x", 2)])]
+
+
 def test_a_table_is_read_file_by_file_from_any_start(spark):
     append(spark, 0, 1, 2)
     assert flat(drain(table(spark, maxFilesPerTrigger=2))) == [[0, 1], [2]]
@@ -162,6 +172,58 @@ def test_unread_rows_do_not_lose_a_column_in_silence(spark):
     assert drain(table(spark, allowSourceColumnDrop="always")) == [(1, [(2, None)])]
     with pytest.raises(errors.StreamingQueryException, match="startingTimestamp is in the future"):
         drain(table(spark, startingTimestamp="2999-01-01"), "future")
+
+
+COLUMN_CHANGES = {"Drop": ("DROP COLUMN s", "s", [(2,), (3,)]), "Rename": ("RENAME COLUMN s TO r", "s", [(2, "b"), (3, "c")]),
+                  "TypeChange": ("ALTER COLUMN n TYPE BIGINT", "n", [(2, "b"), (3, "c")])}
+
+
+def mapped_table(spark):
+    spark.sql("""CREATE TABLE t (n INT, s STRING) USING DELTA LOCATION './t' TBLPROPERTIES ('delta.columnMapping.mode' = 'name',
+                 'delta.enableChangeDataFeed' = 'true', 'delta.enableTypeWidening' = 'true')""")
+    spark.sql("INSERT INTO t VALUES (1, 'a')")
+
+
+@pytest.mark.parametrize("is_feed", [False, True])
+@pytest.mark.parametrize("kind", COLUMN_CHANGES)
+def test_a_change_of_columns_is_allowed_only_by_its_own_option(spark, kind, is_feed):
+    def read(*allowed):
+        frame = table(spark, readChangeFeed=is_feed, **{f"allowSourceColumn{name}": "always" for name in allowed})
+        return drain(frame.drop("_change_type", "_commit_version", "_commit_timestamp"))
+
+    change, column, expected = COLUMN_CHANGES[kind]
+    mapped_table(spark)
+    read()
+    spark.sql("INSERT INTO t VALUES (2, 'b')")
+    spark.sql(f"ALTER TABLE t {change}")
+    spark.sql("INSERT INTO t VALUES (3)" if kind == "Drop" else "INSERT INTO t VALUES (3, 'c')")
+    for others in [], COLUMN_CHANGES.keys() - {kind}:
+        with pytest.raises(errors.StreamingQueryException, match=f"version 2 .* column '{column}'.* allowSourceColumn{kind} "):
+            read(*others)
+    assert read(kind) == [(1, expected)]
+
+
+def test_a_batch_of_changes_that_ends_before_a_column_is_replaced_does_not_lose_it(spark):
+    mapped_table(spark)
+    for statement in ["INSERT INTO t VALUES (2, 'b')", "ALTER TABLE t DROP COLUMN s", "ALTER TABLE t ADD COLUMN s STRING"]:
+        spark.sql(statement)
+    with pytest.raises(errors.StreamingQueryException, match="version 1 .* column 's'.* allowSourceColumnDrop"):
+        drain(table(spark, readChangeFeed=True, startingVersion=1, maxFilesPerTrigger=1))
+
+
+@pytest.mark.parametrize("is_feed", [False, True])
+def test_a_gap_in_the_log_is_passed_over_only_on_request(spark, is_feed):
+    spark.sql("CREATE TABLE t USING DELTA LOCATION './t' TBLPROPERTIES (delta.enableChangeDataFeed = true) AS SELECT 0 AS n")
+    drain(table(spark, readChangeFeed=is_feed))
+    append(spark, 1, 2)
+    delta_reader.DeltaTable("t").create_checkpoint()
+    append(spark, 3)
+    for version in 0, 1:
+        os.remove(f"t/_delta_log/{version:020}.json")
+    with pytest.raises(errors.StreamingQueryException, match="has lost version 1"):
+        drain(table(spark, readChangeFeed=is_feed))
+    assert flat(drain(table(spark, readChangeFeed=is_feed, failOnDataLoss=False))) == [[2, 3]]
+    assert drain(table(spark, readChangeFeed=is_feed)) == []
 
 
 def test_a_rate_counts_on_after_a_restart(spark):

@@ -1,27 +1,38 @@
 //! The rows that a Delta table gets, or its change data feed. Edge.
 //!
 //! A stream begins with the files of one version, unless the program names a start, and goes on with those of each commit.
+//! `settings` has its options, `offset` its positions, and `columns` compares the columns of two versions.
 
+mod columns;
+mod offset;
+mod settings;
+
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use datafusion::catalog::TableProvider;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{
     Appended, ChangesProvider, DeltaTableProvider, Feed, LiveFile, Snapshot, Wanted, appended, version_of,
 };
 use lake_engine_warehouse::{User, Warehouse};
-use lake_job::{AsOf, TableName};
+use lake_job::TableName;
 use lake_proto::ErrorClass;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use self::columns::{column_changes, has_same_partitions};
+use self::offset::{Offset, ReadBudget};
+use self::settings::{OnChange, Settings, Start};
 use super::{Input, ReadLimit, Source, SourceLog, position};
 use crate::checkpoint::mismatch;
 use crate::options::{Options, invalid};
 
 /// Commits that are looked at in one go.
 const VERSIONS_AT_ONCE: i64 = 64;
+/// Entries that are asked for at once where the log has a gap.
+const PARALLEL_ENTRIES: usize = 16;
 const KIND: &str = "a Delta table";
 
 /// `spark.readStream` of a Delta table.
@@ -32,66 +43,15 @@ pub struct DeltaSource {
     /// As it was when the query started.
     first: Snapshot,
     empty: Arc<dyn TableProvider>,
-    start: Start,
+    settings: Settings,
     /// Where the first batch begins.
     origin: Option<Offset>,
     /// From [`Source::fix_end`] on.
     last_version: Option<i64>,
-    on_change: OnChange,
-    max_files: usize,
-    max_bytes: u64,
-    /// Whether rows of earlier versions may be read without the values of columns that have changed since.
-    allows_lost_columns: bool,
     /// Whether the columns of the version that is read next were compared with those of `first`.
     is_checked: bool,
     /// The sorted files of the version that the stream begins with.
     snapshot: Option<(Snapshot, Arc<[LiveFile]>)>,
-}
-
-#[derive(Clone, Copy)]
-enum Start {
-    Snapshot,
-    Latest,
-    Version(i64),
-    Timestamp { ms: i64 },
-}
-
-/// What becomes of a commit that changes or deletes rows.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum OnChange {
-    Fail,
-    IgnoreDeletes,
-    /// Its files are read, with the old rows that they have.
-    IgnoreChanges,
-    Skip,
-    Feed,
-}
-
-/// All before `reservoir_version` was read, and of that version the files up to `index`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Offset {
-    source_version: i64,
-    reservoir_id: String,
-    reservoir_version: i64,
-    index: i64,
-    /// Whether the files are all of that version, by time and path, and not those of its commit.
-    is_starting_version: bool,
-}
-
-impl Offset {
-    fn files_read(&self) -> usize {
-        usize::try_from(self.index.saturating_add(1)).unwrap_or(0)
-    }
-
-    /// Behind so many of the `total` files of its version.
-    fn after(&self, count: usize, total: usize) -> Self {
-        if count >= total {
-            let reservoir_version = self.reservoir_version + 1;
-            return Self { reservoir_version, index: -1, is_starting_version: false, ..self.clone() };
-        }
-        Self { index: i64::try_from(count).unwrap_or(i64::MAX) - 1, ..self.clone() }
-    }
 }
 
 impl DeltaSource {
@@ -106,45 +66,13 @@ impl DeltaSource {
         time_zone: &str,
     ) -> Result<Self> {
         let first = newest(&warehouse, &name, &user).await?;
-        let flags = [
-            ("readChangeFeed", OnChange::Feed),
-            ("readChangeData", OnChange::Feed),
-            ("skipChangeCommits", OnChange::Skip),
-            ("ignoreChanges", OnChange::IgnoreChanges),
-            ("ignoreFileDeletion", OnChange::IgnoreChanges),
-            ("ignoreDeletes", OnChange::IgnoreDeletes),
-        ];
-        let mut on_change = OnChange::Fail;
-        for (flag, choice) in flags.into_iter().rev() {
-            on_change = if options.flag(flag, false)? { choice } else { on_change };
-        }
-        let empty: Arc<dyn TableProvider> = match on_change {
+        let settings = Settings::parse(options, time_zone)?;
+        let empty: Arc<dyn TableProvider> = match settings.on_change {
             OnChange::Feed => Arc::new(ChangesProvider::with_commit_columns(&first, Feed::default())?),
             _ => Arc::new(DeltaTableProvider::over(first.clone(), Vec::new())),
         };
-        let max_bytes = options.size("maxBytesPerTrigger")?;
-        let max_files = options.positive("maxFilesPerTrigger")?;
-        let max_files = max_files.unwrap_or(if max_bytes.is_some() { usize::MAX } else { 1_000 });
-        let (start, max_bytes) = (start(options, time_zone)?, max_bytes.unwrap_or(u64::MAX));
         let (origin, last_version, snapshot) = (None, None, None);
-        Ok(Self {
-            warehouse,
-            name,
-            user,
-            first,
-            empty,
-            start,
-            origin,
-            last_version,
-            on_change,
-            max_files,
-            max_bytes,
-            allows_lost_columns: ["Drop", "Rename", "TypeChange"]
-                .iter()
-                .any(|change| options.get(&format!("allowSourceColumn{change}")).is_some()),
-            is_checked: false,
-            snapshot,
-        })
+        Ok(Self { warehouse, name, user, first, empty, settings, origin, last_version, is_checked: false, snapshot })
     }
 
     /// The table as it is now, if the query can still read it.
@@ -154,7 +82,10 @@ impl DeltaSource {
             return Err(self.replaced());
         }
         let layout = |table: &Snapshot| (table.scan_schema().fields().clone(), table.partition_columns().to_vec());
-        if layout(&table) != layout(&self.first) {
+        // A column that is dropped and added again differs only by its name in files.
+        let (then, now) = (self.first.columns(), table.columns());
+        let is_replaced = then.physical != now.physical && !column_changes(then, now).is_empty();
+        if is_replaced || layout(&table) != layout(&self.first) {
             let message = format!("the columns of '{}' have changed: start the query again", table.location());
             return Err(EngineError::new(ErrorClass::Conflict, "columns-changed", message));
         }
@@ -171,7 +102,7 @@ impl DeltaSource {
         if offset.reservoir_id != self.first.id() {
             return Err(self.replaced());
         }
-        if self.on_change == OnChange::Feed && offset.index >= 0 && !offset.is_starting_version {
+        if self.settings.on_change == OnChange::Feed && offset.index >= 0 && !offset.is_starting_version {
             let problem =
                 "ends within a commit of the change feed (Spark can finish that with trigger(availableNow=True))";
             return Err(mismatch(problem));
@@ -182,7 +113,7 @@ impl DeltaSource {
     /// Where a stream begins. Spark does not store that, so `first_end` has to say it for its unfinished first batch.
     async fn find_origin(&self, first_end: Option<Offset>) -> Result<Offset> {
         let table = self.table().await?;
-        let (reservoir_version, is_starting_version) = match (self.start, first_end) {
+        let (reservoir_version, is_starting_version) = match (self.settings.start, first_end) {
             (Start::Snapshot, Some(end)) => (end.reservoir_version - i64::from(!end.is_starting_version), true),
             (Start::Snapshot, None) => (table.version(), true),
             (Start::Latest, Some(end)) => (end.reservoir_version - i64::from(end.index < 0), false),
@@ -216,25 +147,92 @@ impl DeltaSource {
 
     /// Refuses to read the files of a version from before the start with columns that they do not have.
     async fn check_columns(&mut self, version: i64) -> Result<()> {
-        if self.is_checked || self.allows_lost_columns || version >= self.first.version() {
+        if self.is_checked || version >= self.first.version() {
             return Ok(());
         }
-        if let Some(column) = Box::pin(self.first.as_of(version)).await?.lost_column(&self.first) {
-            let message = format!(
-                "the stream has not read version {version} of '{}', whose column '{column}' was dropped, renamed or changed \
-                 since: set allowSourceColumnDrop to always to read its rows with today's columns, or begin again with a new \
-                 checkpointLocation",
-                self.first.location()
-            );
-            return Err(EngineError::new(ErrorClass::Conflict, "columns-changed", message));
+        let older = Box::pin(self.first.as_of(version)).await?;
+        let (then, now) = (older.columns(), self.first.columns());
+        let mut changes = column_changes(then, now);
+        changes.retain(|(_, change)| !self.settings.allowed_changes.contains(change));
+        let problem = match changes.first() {
+            _ if !has_same_partitions(then, now) => "which had other partition columns:".to_owned(),
+            Some((column, change)) => format!(
+                "whose column '{column}' {} since: set {} to always to read its rows with today's columns, or",
+                change.description(),
+                change.option()
+            ),
+            None => {
+                self.is_checked = true;
+                return Ok(());
+            }
+        };
+        let message = format!(
+            "the stream has not read version {version} of '{}', {problem} begin again with a new checkpointLocation",
+            self.first.location()
+        );
+        Err(EngineError::new(ErrorClass::Conflict, "columns-changed", message))
+    }
+
+    /// One for each version; `None` for one that the log has lost, if the stream may pass over it.
+    async fn commits(&self, table: &Snapshot, versions: RangeInclusive<i64>) -> Result<Vec<Option<Appended>>> {
+        match appended(table, versions.clone()).await {
+            Err(error) if error.code() == "history-gone" && !self.settings.fails_on_loss => {}
+            commits => return Ok(commits?.into_iter().map(Some).collect()),
         }
-        self.is_checked = true;
-        Ok(())
+        let commit = |version: i64| async move {
+            match appended(table, version..=version).await {
+                Err(error) if error.code() == "history-gone" => Ok(None),
+                commits => commits.map(|mut commits| commits.pop()),
+            }
+        };
+        stream::iter(versions).map(commit).buffered(PARALLEL_ENTRIES).try_collect().await
+    }
+
+    /// The same for a batch that reads them, which reports a loss.
+    async fn commits_to_read(&self, table: &Snapshot, versions: RangeInclusive<i64>) -> Result<Vec<Option<Appended>>> {
+        let commits = self.commits(table, versions).await?;
+        let lost = commits.iter().filter(|commit| commit.is_none()).count();
+        if lost > 0 {
+            tracing::warn!(
+                "rows may be lost, because the log of '{}' has lost {lost} unread versions",
+                table.location()
+            );
+        }
+        Ok(commits)
+    }
+
+    /// The changes of these versions.
+    async fn changes(&mut self, table: &Snapshot, versions: RangeInclusive<i64>) -> Result<Feed> {
+        // A feed is read in ranges without a change of columns, because it refuses one that an option may allow.
+        let mut ranges: Vec<(i64, i64)> = Vec::new();
+        for commit in self.commits_to_read(table, versions).await? {
+            let Some(Appended { version, files, removes_rows, has_metadata }) = commit else {
+                self.is_checked = false;
+                continue;
+            };
+            if has_metadata && removes_rows {
+                // The rows that it removes have the columns of the version before it.
+                self.check_columns(version - 1).await?;
+            }
+            self.is_checked &= !has_metadata;
+            if removes_rows || !files.is_empty() {
+                self.check_columns(version).await?;
+            }
+            match ranges.last_mut() {
+                Some((_, last)) if *last + 1 == version && !has_metadata => *last = version,
+                _ => ranges.push((version, version)),
+            }
+        }
+        let mut feed = Feed::default();
+        for (first, last) in ranges {
+            feed.extend(Box::pin(Feed::between(table, Wanted::Version(first), Some(Wanted::Version(last)))).await?.1);
+        }
+        Ok(feed)
     }
 
     /// The files of a commit that the stream reads.
     fn files(&self, commit: Appended) -> Result<Vec<LiveFile>> {
-        match self.on_change {
+        match self.settings.on_change {
             OnChange::Skip if commit.removes_rows => return Ok(Vec::new()),
             OnChange::IgnoreDeletes if commit.files.is_empty() => {}
             OnChange::Fail | OnChange::IgnoreDeletes if commit.removes_rows => {
@@ -286,7 +284,7 @@ impl Source for DeltaSource {
             return Err(mismatch(&format!("has read versions that '{}' has lost", table.location())));
         }
         let mut budget = match limit {
-            ReadLimit::Options => ReadBudget { files: self.max_files, bytes: self.max_bytes },
+            ReadLimit::Options => ReadBudget { files: self.settings.max_files, bytes: self.settings.max_bytes },
             ReadLimit::AllAvailable => ReadBudget { files: usize::MAX, bytes: u64::MAX },
         };
         if start.is_starting_version {
@@ -301,8 +299,13 @@ impl Source for DeltaSource {
         let (last, mut has_rows) = (self.last_version.unwrap_or(table.version()), start.is_starting_version);
         'commits: while end.reservoir_version <= last {
             let versions = end.reservoir_version..=last.min(end.reservoir_version + VERSIONS_AT_ONCE - 1);
-            for commit in appended(&table, versions).await? {
-                has_rows |= self.on_change == OnChange::Feed && commit.removes_rows;
+            for commit in self.commits(&table, versions).await? {
+                let Some(commit) = commit else {
+                    // A batch takes the position behind the gap, so that the gap is reported once.
+                    (end, has_rows) = (end.after(0, 0), true);
+                    continue;
+                };
+                has_rows |= self.settings.on_change == OnChange::Feed && commit.removes_rows;
                 let files = match self.files(commit) {
                     // The rows before it are delivered first.
                     Err(_) if has_rows => break 'commits,
@@ -310,7 +313,8 @@ impl Source for DeltaSource {
                 };
                 let count = budget.take(&files, end.files_read());
                 has_rows |= count > end.files_read();
-                end = end.after(if self.on_change == OnChange::Feed { files.len() } else { count }, files.len());
+                end =
+                    end.after(if self.settings.on_change == OnChange::Feed { files.len() } else { count }, files.len());
                 if budget.is_used_up() {
                     break 'commits;
                 }
@@ -332,7 +336,7 @@ impl Source for DeltaSource {
             let (then, all) = self.snapshot(&table, at.reservoir_version).await?;
             files = between(&all, &at);
             self.check_columns(at.reservoir_version).await?;
-            if self.on_change == OnChange::Feed {
+            if self.settings.on_change == OnChange::Feed {
                 feed = Feed::from_files(&then, std::mem::take(&mut files)).await?;
             }
             at = at.after(0, 0);
@@ -340,14 +344,15 @@ impl Source for DeltaSource {
             self.snapshot = None;
         }
         let last = end.reservoir_version - i64::from(end.index < 0);
-        if self.on_change == OnChange::Feed {
-            if at.reservoir_version <= last {
-                let (first, last) = (Wanted::Version(at.reservoir_version), Wanted::Version(last));
-                feed.extend(Box::pin(Feed::between(&table, first, Some(last))).await?.1);
-            }
+        if self.settings.on_change == OnChange::Feed {
+            feed.extend(Box::pin(self.changes(&table, at.reservoir_version..=last)).await?);
             return Ok(Input::Table(Arc::new(ChangesProvider::with_commit_columns(&table, feed)?), None));
         }
-        for commit in appended(&table, at.reservoir_version..=last).await? {
+        for commit in self.commits_to_read(&table, at.reservoir_version..=last).await? {
+            let Some(commit) = commit else {
+                (self.is_checked, at) = (false, at.after(0, 0));
+                continue;
+            };
             self.is_checked &= !commit.has_metadata;
             let (version, new) = (commit.version, between(&self.files(commit)?, &at));
             if !new.is_empty() {
@@ -360,49 +365,9 @@ impl Source for DeltaSource {
     }
 }
 
-/// What a batch may still take. The file that fills it is taken whole.
-struct ReadBudget {
-    files: usize,
-    bytes: u64,
-}
-
-impl ReadBudget {
-    const fn is_used_up(&self) -> bool {
-        self.files == 0 || self.bytes == 0
-    }
-
-    /// Takes files behind the first `read` ones, and gives how many are read then.
-    fn take(&mut self, files: &[LiveFile], mut read: usize) -> usize {
-        while let Some(file) = files.get(read).filter(|_| !self.is_used_up()) {
-            (self.files, self.bytes, read) = (self.files - 1, self.bytes.saturating_sub(file.size), read + 1);
-        }
-        read
-    }
-}
-
 async fn newest(warehouse: &Warehouse, name: &TableName, user: &User) -> Result<Snapshot> {
     Box::pin(warehouse.table(name, user)).await?.ok_or_else(|| {
         let message = format!("there is no Delta table {name}: a stream reads a table that is there, and no view");
         EngineError::not_found("table", message)
     })
-}
-
-fn start(options: &Options, time_zone: &str) -> Result<Start> {
-    match (options.get("startingVersion"), options.get("startingTimestamp")) {
-        (None, None) => Ok(Start::Snapshot),
-        (Some(version), None) if version.eq_ignore_ascii_case("latest") => Ok(Start::Latest),
-        (Some(version), None) => {
-            let version = version.trim().parse().ok().filter(|version| *version >= 0);
-            version
-                .map(Start::Version)
-                .ok_or_else(|| options.invalid_value("startingVersion", "a number from 0 on, or latest"))
-        }
-        (None, Some(text)) => {
-            match text.parse::<AsOf>().ok().map(|then| Wanted::of(then, Some(time_zone))).transpose()? {
-                Some(Wanted::At(ms)) => Ok(Start::Timestamp { ms }),
-                _ => Err(options.invalid_value("startingTimestamp", "one such as 2026-12-01 08:00:00")),
-            }
-        }
-        (Some(_), Some(_)) => Err(invalid("both startingVersion and startingTimestamp are set: leave one out".into())),
-    }
 }

@@ -32,6 +32,10 @@ impl Topic {
         if let Some(option) = REFUSED.into_iter().find(|option| options.get(option).is_some()) {
             return Err(unsupported(&format!("the option {option} in a pipeline"), REMEDY));
         }
+        if !options.flag("failOnDataLoss", true)? {
+            let remedy = "leave it out, and go on with --full-refresh when records are lost";
+            return Err(unsupported("failOnDataLoss=false in a pipeline", remedy));
+        }
         let (brokers, start) = (profile(options)?, start(options)?);
         let names = options.get("subscribe").unwrap_or_default().split(',').map(str::trim);
         let names: std::collections::BTreeSet<_> = names.filter(|name| !name.is_empty()).collect();
