@@ -77,6 +77,8 @@ pub struct Output {
     pub context: SessionContext,
     /// Its columns are those of the query.
     pub plan: LogicalPlan,
+    /// Whether all new rows are records of topics.
+    pub(crate) reads_only_records: bool,
     effects: Effects,
     uses_watermark: bool,
 }
@@ -205,7 +207,9 @@ impl MicroBatches {
         };
         let rows = execution.run(&plan.root).await?;
         let effects = execution.effects;
-        Ok(Output { context, plan: rows, effects, uses_watermark: plan.uses_watermark })
+        let reads_only_records =
+            batch.inputs.iter().all(|input| matches!(input, Input::Records(_) | Input::Table(_, Some(0))));
+        Ok(Output { context, plan: rows, reads_only_records, effects, uses_watermark: plan.uses_watermark })
     }
 
     /// Notes that the sink has the batch. Gives Spark's progress of it, without the query's names and its sink.

@@ -101,6 +101,31 @@ def test_a_query_outlasts_a_broker_that_is_away(spark, kafka):
     assert rows(spark.table("out")) == [(number,) for number in range(5)]
 
 
+def test_a_backlog_has_the_same_rows_and_true_counts_however_it_is_read(spark, kafka):
+    def run(frame, function):
+        query = frame.writeStream.foreachBatch(lambda batch, _: function(batch)).trigger(availableNow=True).start()
+        query.awaitTermination()
+        return [progress["numInputRows"] for progress in query.recentProgress]
+
+    def read_often(batch):
+        first = batch.limit(3).collect()
+        batch.write.format("delta").save("t")
+        everything = batch.select("n", "id").collect()
+        assert [row[:2] for row in first] == [tuple(row) for row in everything[:3]]
+        assert sorted(map(tuple, everything)) == sorted(map(tuple, spark.read.format("delta").load("t").select("n", "id").collect()))
+        assert batch.select("id").join(batch.select("id"), "id").count() == len(everything) == count
+
+    count = 60_000
+    kafka.send(count, 100)
+    records = orders(spark.readStream, kafka, startingOffsets="earliest").selectExpr("bigint(string(value)) AS n", "uuid() AS id", "value")
+    for function in lambda batch: None, lambda batch: batch.isEmpty(), read_often:
+        assert run(records, function) == [count]
+    for function in lambda batch: None, lambda batch: batch.count():
+        with pytest.raises(errors.StreamingQueryException, match="(?i)by.zero") as failure:
+            run(records.withColumn("bad", F.expr(f"1 div ({count - 1} - n)")), function)
+        assert "the function has failed" not in str(failure.value)
+
+
 ORDER = json.dumps({"type": "record", "name": "Order", "namespace": "shop", "fields": [
     {"name": "id", "type": "long"}, {"name": "note", "type": ["null", "string"]},
     {"name": "price", "type": {"type": "bytes", "logicalType": "decimal", "precision": 8, "scale": 2}},

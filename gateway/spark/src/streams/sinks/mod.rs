@@ -11,11 +11,12 @@ use arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident};
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt as _;
+use futures::future::{Either, select};
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::plain_columns;
 use lake_engine_base::dialect::STREAM_BATCH;
 use lake_engine_kafka::spark::Writer;
-use lake_engine_streaming::{Checkpoint, FileSink, Options, Output, OutputMode, StreamPlan};
+use lake_engine_streaming::{BatchRows, Checkpoint, FileSink, Options, Output, OutputMode, StreamPlan};
 use lake_engine_warehouse::{Creation, SaveMode, TableWrite};
 use lake_gateway_base::schemas::PUBLIC;
 use lake_proto::{ErrorClass, Fault};
@@ -189,7 +190,7 @@ async fn write_table(
     client.write(target, &query, write).await
 }
 
-/// Stores the rows, so that they are the same each time they are read, and waits for the program's function.
+/// Stores the rows, so that they are the same each time they are read, and waits for them and for the program's function.
 async fn call_function(
     client: &Client,
     handle: &Handle,
@@ -203,18 +204,27 @@ async fn call_function(
             self.0.local_checkpoints.lock().remove(&self.1);
         }
     }
-    let table = client.session.store_rows(execute(client, handle, output).await?, numbered(columns)).await?;
+    let rows = execute(client, handle, output).await?;
+    let BatchRows { table, rest } =
+        Box::pin(BatchRows::store(&client.session, output, rows, numbered(columns))).await?;
     let offer = Offer(client, batch_name());
     let stored = LocalCheckpoint { names: names(columns), _table: client.lend(&offer.1, table)? };
     client.local_checkpoints.lock().insert(offer.1.clone(), stored);
     handle.status.send_modify(|status| (status.offered, status.outcome) = (Some((batch, offer.1.clone())), None));
-    handle.wait(|status| status.outcome.clone()).await.map_err(|error| {
-        Fault::new(
-            ErrorClass::InvalidJob,
-            "python-exception",
-            format!("the function has failed on batch {batch}: {error}"),
-        )
-    })
+    let function = Box::pin(async move {
+        let outcome = handle.wait(|status| status.outcome.clone()).await;
+        drop(offer);
+        outcome.map_err(|error| {
+            let message = format!("the function has failed on batch {batch}: {error}");
+            Fault::new(ErrorClass::InvalidJob, "python-exception", message)
+        })
+    });
+    match select(rest, function).await {
+        // An error of the rows is the cause of the function's, and its class decides whether the batch is tried again.
+        Either::Left((stored, function)) => stored.map_err(Fault::from).and(function.await),
+        Either::Right((Ok(()), rest)) => Ok(rest.await?),
+        Either::Right((failure, _)) => failure,
+    }
 }
 
 async fn execute(client: &Client, handle: &Handle, output: &Output) -> Result<SendableRecordBatchStream, EngineError> {
