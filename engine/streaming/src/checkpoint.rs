@@ -213,3 +213,84 @@ pub(crate) fn mismatch(problem: &str) -> EngineError {
     let message = format!("the checkpoint {problem}: undo the change, or begin again with a new checkpointLocation");
     EngineError::invalid("stream-checkpoint", message)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fmt;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use async_trait::async_trait;
+    use futures::stream::BoxStream;
+    use object_store::memory::InMemory;
+    use object_store::{
+        CopyOptions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, PutMultipartOptions, PutOptions,
+        PutPayload, PutResult, Result,
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_commit_is_tried_until_the_store_answers_and_another_one_is_refused() {
+        let store = Arc::new(Unreliable::default());
+        let checkpoint =
+            Checkpoint { id: "id".to_owned(), store: store.clone(), folder: "c".into(), last_planned: Some(0) };
+        let commit = |next_batch_watermark_ms| Commit { next_batch_watermark_ms, lake_state: Some(Vec::new()) };
+        checkpoint.write_commit(0, &commit(7)).await.unwrap();
+        assert_eq!(store.puts.load(Ordering::Relaxed), 3);
+        assert_eq!(checkpoint.write_commit(0, &commit(8)).await.unwrap_err().code(), "stream-conflict");
+        assert_eq!(checkpoint.commit(0).await.unwrap().unwrap().next_batch_watermark_ms, 7);
+    }
+
+    /// Loses the first write, and the answer to the second.
+    #[derive(Debug, Default)]
+    struct Unreliable {
+        inner: InMemory,
+        puts: AtomicUsize,
+    }
+
+    impl fmt::Display for Unreliable {
+        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("Unreliable")
+        }
+    }
+
+    #[async_trait]
+    impl ObjectStore for Unreliable {
+        async fn put_opts(&self, path: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
+            let reset = object_store::Error::Generic { store: "test", source: "connection reset".into() };
+            match self.puts.fetch_add(1, Ordering::Relaxed) {
+                0 => Err(reset),
+                1 => self.inner.put_opts(path, payload, options).await.and(Err(reset)),
+                _ => self.inner.put_opts(path, payload, options).await,
+            }
+        }
+
+        async fn put_multipart_opts(
+            &self,
+            path: &Path,
+            options: PutMultipartOptions,
+        ) -> Result<Box<dyn MultipartUpload>> {
+            self.inner.put_multipart_opts(path, options).await
+        }
+
+        async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
+            self.inner.get_opts(path, options).await
+        }
+
+        fn delete_stream(&self, paths: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
+            self.inner.delete_stream(paths)
+        }
+
+        fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
+            self.inner.list(prefix)
+        }
+
+        async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
+            self.inner.list_with_delimiter(prefix).await
+        }
+
+        async fn copy_opts(&self, from: &Path, to: &Path, options: CopyOptions) -> Result<()> {
+            self.inner.copy_opts(from, to, options).await
+        }
+    }
+}

@@ -196,6 +196,23 @@ def test_a_stream_is_no_data_frame_of_rows(spark):
         spark.range(1).writeStream.format("noop").start()
 
 
+def test_months_are_no_bound_of_a_join_because_their_length_differs(spark):
+    def joined(how):
+        offers, orders = (spark.readStream.schema("id string, at timestamp").csv(name).withWatermark("at", "0 seconds").alias(name)
+                          for name in ("offers", "orders"))
+        condition = "offers.id = orders.id AND orders.at >= offers.at AND orders.at <= offers.at + INTERVAL 12 MONTHS"
+        return offers.join(orders, F.expr(condition), how).select("offers.id")
+
+    # This year has 366 days, and both watermarks pass the 365th.
+    put("offers/0.csv", "a,2024-01-01 00:00:00\nb,2024-12-31 06:00:00\n")
+    put("orders/0.csv", "c,2024-12-31 06:00:00\n")
+    assert [found for _, found in drain(joined("inner"))] == [[], []]
+    put("orders/1.csv", "a,2024-12-31 12:00:00\n")
+    assert drain(joined("inner"))[0] == (2, [("a",)])
+    with pytest.raises(errors.AnalysisException, match="rows wait for ever"):
+        drain(joined("left"), "other")
+
+
 def test_functions_over_rows_get_each_batch(spark):
     def double(parts):
         for part in parts:

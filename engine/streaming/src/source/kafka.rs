@@ -373,7 +373,44 @@ fn limit_ends(start: &Positions, ends: &mut Positions, max: u64) {
 
 #[cfg(test)]
 mod tests {
+    use arrow::array::AsArray as _;
+    use arrow::datatypes::DataType;
+    use datafusion::prelude::SessionContext;
+    use krafka::Record;
+    use krafka::testing::FakeBroker;
+    use object_store::memory::InMemory;
+
     use super::*;
+
+    #[tokio::test]
+    async fn a_position_of_spark_within_an_open_transaction_is_no_loss() {
+        let broker = FakeBroker::start().await.unwrap();
+        assert!(broker.create_topic("orders", 1));
+        let kafka = Box::pin(broker.kafka().connect()).await.unwrap();
+        let producer = Box::pin(kafka.producer().build_transactional("t")).await.unwrap();
+        let record = |value: &str| Record::new("orders", value.to_owned()).partition(0);
+        producer.begin().unwrap();
+        let _offset = Box::pin(producer.send(record("read by Spark"))).await.unwrap();
+
+        let options = [("kafka.bootstrap.servers", broker.bootstrap_servers()), ("subscribe", "orders".to_owned())];
+        let options = options.map(|(name, value)| (name.to_owned(), value));
+        let mut source = KafkaSource::new(&Options::new(options.iter().map(|(name, value)| (name, value)))).unwrap();
+        let (log, taken_over) =
+            (SourceLog { store: Arc::new(InMemory::new()), folder: "0".into() }, json!({"orders": {"0": 1}}));
+        source.start(log, Some(&taken_over)).await.unwrap();
+        assert_eq!(source.next(Some(&taken_over), ReadLimit::Options).await.unwrap(), None);
+        assert_eq!(source.latest(), Some(json!({"orders": {"0": 0}})));
+
+        let _offset = Box::pin(producer.send(record("new"))).await.unwrap();
+        Box::pin(producer.commit()).await.unwrap();
+        let end = source.next(Some(&taken_over), ReadLimit::Options).await.unwrap().unwrap();
+        let input = source.read(Some(&taken_over), &end).await.unwrap();
+        let batches = Box::pin(SessionContext::new().read_table(input.table()).unwrap().collect()).await.unwrap();
+        let records = arrow::compute::concat_batches(&columns(false), &batches).unwrap();
+        let values = arrow::compute::cast(&records["value"], &DataType::Utf8).unwrap();
+        assert_eq!((values.as_string::<i32>().iter().collect::<Vec<_>>(), input.rows()), (vec![Some("new")], 1));
+        Box::pin(producer.close()).await.unwrap();
+    }
 
     #[test]
     fn a_limit_is_shared_by_backlog_and_starves_no_partition() {
