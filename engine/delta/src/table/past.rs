@@ -10,7 +10,6 @@ use lake_engine_base::{EngineError, Result};
 use serde_json::Value;
 
 use super::{Inner, Snapshot};
-use crate::columns::PHYSICAL_NAME;
 use crate::metadata::{Reshaping, damaged};
 use crate::protocol::is_true;
 use crate::replay::{self, Removed};
@@ -105,12 +104,6 @@ impl Snapshot {
         self.duration("delta.deletedFileRetentionDuration", found, DAY * 7)
     }
 
-    /// A column of this version that `newer` has dropped, renamed, replaced, or given another type. New fields of structs are none.
-    pub fn lost_column(&self, newer: &Self) -> Option<String> {
-        let schema = |table: &Self| serde_json::from_str::<Value>(table.inner.kernel.metadata().schema_string()).ok();
-        lost_field(&schema(self)?, &schema(newer)?)
-    }
-
     /// How long the table wants entries of its log to stay; `None` = for ever, also when its properties are not understood.
     pub(crate) fn keeps_log(&self) -> Option<Duration> {
         let properties = self.inner.kernel.table_properties();
@@ -123,26 +116,6 @@ impl Snapshot {
     fn duration(&self, key: &str, found: Option<Duration>, default: Duration) -> Option<Duration> {
         if self.properties().contains_key(key) { found } else { Some(default) }
     }
-}
-
-/// The first field of a struct that the newer one does not have in the same way.
-fn lost_field(older: &Value, newer: &Value) -> Option<String> {
-    fn is_same_type(older: &Value, newer: &Value) -> bool {
-        if older.get("fields").is_some() {
-            return newer.get("fields").is_some() && lost_field(older, newer).is_none();
-        }
-        let parts = ["elementType", "keyType", "valueType"];
-        older == newer || (older.is_object() && parts.iter().all(|part| is_same_type(&older[part], &newer[part])))
-    }
-    let stored_name = |field: &Value| field["metadata"].get(PHYSICAL_NAME).unwrap_or(&field["name"]).clone();
-    let is_kept = |old: &Value| {
-        newer["fields"].as_array().into_iter().flatten().any(|new| {
-            new["name"] == old["name"]
-                && stored_name(new) == stored_name(old)
-                && is_same_type(&old["type"], &new["type"])
-        })
-    };
-    older["fields"].as_array()?.iter().find(|old| !is_kept(old))?["name"].as_str().map(str::to_owned)
 }
 
 /// The `older` metadata with the high-water marks that its identity columns have in the `newest`, so that no id is given out twice.

@@ -21,8 +21,7 @@ pub(super) const STREAM_OPTIONS: &[OptionRow] = &[
         "withEventTimeOrder",
         Only("false", "set maxFilesPerTrigger above the number of the table's files"),
     ),
-    // A query fails where the log has a gap, whatever this says.
-    row(DELTA, READ, "failOnDataLoss", NoEffect),
+    row(DELTA, READ, "failOnDataLoss", Honoured),
     row(
         DELTA,
         READ,
