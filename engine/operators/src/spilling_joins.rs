@@ -3,6 +3,8 @@
 //! This node collects that side itself. When it fits, DataFusion's hash, nested-loop or cross join gets it. Otherwise both sides
 //! are divided into files by their keys, and each pair of files is joined by itself. What keys cannot divide is joined block by block.
 //!
+//! Where the condition has inequalities, rows in memory are sorted and searched instead: see `range_join`.
+//!
 //! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
 
 mod blocks;
@@ -10,6 +12,8 @@ mod buckets;
 mod condition;
 mod joining;
 mod kept;
+mod method;
+mod range_join;
 mod spilled;
 mod table;
 #[cfg(test)]

@@ -9,6 +9,7 @@ use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode};
 
+use super::range_join::RangeCondition;
 use super::{Plan, keeps_order, passes_order};
 
 pub(super) struct Join {
@@ -17,6 +18,7 @@ pub(super) struct Join {
     pub(super) left: Plan,
     pub(super) right: Plan,
     pub(super) kind: JoinType,
+    pub(super) ranges: Option<Arc<RangeCondition>>,
 }
 
 impl Join {
@@ -28,7 +30,8 @@ impl Join {
         let kind = node.downcast_ref::<HashJoinExec>().map(HashJoinExec::join_type);
         let kind = kind.or(node.downcast_ref::<NestedLoopJoinExec>().map(NestedLoopJoinExec::join_type));
         let kind = kind.copied().unwrap_or(JoinType::Inner);
-        Ok(Self { node, left, right, kind })
+        let ranges = RangeCondition::find(&node).map(Arc::new);
+        Ok(Self { node, left, right, kind, ranges })
     }
 
     /// A join with the same condition, for sides that begin with the same columns. It has no projection and no limit, and

@@ -17,14 +17,15 @@ use super::Batches;
 use super::blocks::numbered;
 use super::buckets::Buckets;
 use super::condition::{Join, marks_left};
+use super::method::{AnyProbe, AnyTable};
 use super::spilled::GraceJoin;
-use super::table::{Block, Probe, Table};
+use super::table::Block;
 use crate::spill_files::with_schema;
 
 /// A broadcast side, which the tasks of a stage on one worker fetch once. It keeps its memory or files until it is dropped. When
 /// a task fails or is cancelled while it fetches, the next one tries for itself.
 #[derive(Debug, Default)]
-pub struct BroadcastTable(OnceCell<BuildSide<Arc<Table>>>);
+pub struct BroadcastTable(OnceCell<BuildSide<AnyTable>>);
 
 #[derive(Debug, Clone)]
 enum BuildSide<T> {
@@ -32,7 +33,7 @@ enum BuildSide<T> {
     Spilled(Buckets),
 }
 
-type Building = BoxFuture<'static, Result<BuildSide<Arc<Probe>>, Arc<DataFusionError>>>;
+type Building = BoxFuture<'static, Result<BuildSide<AnyProbe>, Arc<DataFusionError>>>;
 
 pub(super) struct Joining {
     grace: GraceJoin,
@@ -119,7 +120,7 @@ fn open_left(grace: &GraceJoin, partition: usize) -> Result<SendableRecordBatchS
     Ok(with_schema(schema, timed))
 }
 
-async fn fetch(grace: GraceJoin, table: Arc<BroadcastTable>) -> Result<BuildSide<Arc<Table>>> {
+async fn fetch(grace: GraceJoin, table: Arc<BroadcastTable>) -> Result<BuildSide<AnyTable>> {
     let fetching = async move {
         let left = open_left(&grace, 0)?;
         collect(grace, left).await
@@ -128,20 +129,20 @@ async fn fetch(grace: GraceJoin, table: Arc<BroadcastTable>) -> Result<BuildSide
     table.0.get_or_try_init(move || fetching).await.cloned()
 }
 
-async fn collect(grace: GraceJoin, mut left: SendableRecordBatchStream) -> Result<BuildSide<Arc<Table>>> {
+async fn collect(grace: GraceJoin, mut left: SendableRecordBatchStream) -> Result<BuildSide<AnyTable>> {
     let block = Block::read(&grace.join, &mut left, &grace.context).await?;
     if block.is_last && (grace.join.is_ordered() || block.has_room_for_copy(&grace.context)) {
-        return Table::new(&grace.join, block).map(BuildSide::InMemory);
+        return AnyTable::new(&grace.join, block, &grace.context).await.map(BuildSide::InMemory);
     }
     Buckets::write(&grace, JoinSide::Left, block.unread(left), 0).await.map(BuildSide::Spilled)
 }
 
 async fn prepare(
     grace: GraceJoin,
-    collected: BoxFuture<'static, Result<BuildSide<Arc<Table>>>>,
-) -> Result<BuildSide<Arc<Probe>>> {
+    collected: BoxFuture<'static, Result<BuildSide<AnyTable>>>,
+) -> Result<BuildSide<AnyProbe>> {
     match collected.await? {
-        BuildSide::InMemory(table) => Probe::new(&grace.join, table, &grace.context).map(BuildSide::InMemory),
+        BuildSide::InMemory(table) => table.probe(&grace.join, &grace.context).await.map(BuildSide::InMemory),
         BuildSide::Spilled(buckets) => Ok(BuildSide::Spilled(buckets)),
     }
 }

@@ -18,7 +18,9 @@ use super::Batches;
 use super::blocks::{self, ROW_NUMBER, assemble, with_row_number};
 use super::buckets::Buckets;
 use super::condition::Join;
-use super::table::{Block, Probe, Table};
+use super::method::AnyTable;
+use super::range_join::COMPARED_PAIRS;
+use super::table::Block;
 use crate::coalesce::coalesced;
 use crate::spill_files::{SpilledRows, with_schema};
 use crate::spilling_sorts::sort;
@@ -120,11 +122,13 @@ impl GraceJoin {
         left: Block,
         right: SendableRecordBatchStream,
     ) -> Result<Batches> {
-        let join = self.join.plain(kind, self.join.left.schema(), right.schema())?;
-        let (rows, metrics) = Probe::new(&join, Table::new(&join, left)?, &self.context)?.rows(0, right).await?;
+        let join = Arc::new(self.join.plain(kind, self.join.left.schema(), right.schema())?);
+        let table = AnyTable::new(&join, left, &self.context).boxed().await?;
+        let (rows, metrics) = table.probe(&join, &self.context).await?.rows(0, right).await?;
         for metric in metrics {
             // Its rows are not yet those of the answer.
-            if matches!(metric.value(), MetricValue::Time { .. } | MetricValue::ElapsedCompute(_)) {
+            let is_time = matches!(metric.value(), MetricValue::Time { .. } | MetricValue::ElapsedCompute(_));
+            if is_time || metric.value().name() == COMPARED_PAIRS {
                 self.metrics.register(metric);
             }
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
+use arrow::compute::concat_batches;
 use arrow::datatypes::SchemaRef;
 use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::error::Result;
@@ -18,6 +19,7 @@ use datafusion::physical_plan::{
 use datafusion::prelude::SessionConfig;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::memory::has_room;
+use lake_kernels::range_index;
 use parking_lot::Mutex;
 
 use super::condition::Join;
@@ -57,7 +59,7 @@ impl Block {
         let (schema, batches) = (left.schema(), Vec::new());
         let mut block = Self { schema, batches, memory, copy_bytes: 0, rows: 0, is_last: false };
         let (mut counter, guaranteed) = (RecordBatchMemoryCounter::new(), guaranteed_bytes(context));
-        let (row_bytes, is_ordered) = (if join.hash().is_some() { ROW_BYTES } else { 0 }, join.is_ordered());
+        let (row_bytes, is_ordered) = (table_row_bytes(join), join.is_ordered());
         while let Some(batch) = left.try_next().await? {
             let batch = compact(batch)?;
             let bytes = counter.count_batch(&batch) + batch.num_rows() * row_bytes;
@@ -86,10 +88,41 @@ impl Block {
         self.copy_bytes <= guaranteed_bytes(context) || self.copy_bytes + limit / SPARE_PARTS <= free_bytes(context)
     }
 
+    pub(super) fn batches(&self) -> &[RecordBatch] {
+        &self.batches
+    }
+
+    /// Reserves what an index of ranges takes beyond what the block has for its table. False when that is refused.
+    pub(super) fn reserve_index(&self, join: &Join, context: &TaskContext) -> bool {
+        let bytes = self.rows * range_index::ROW_BYTES.saturating_sub(table_row_bytes(join));
+        if bytes <= guaranteed_bytes(context) {
+            self.memory.grow(bytes);
+            return true;
+        }
+        has_room(self.copy_bytes + bytes) && self.memory.try_grow(bytes).is_ok()
+    }
+
+    /// The rows in one batch, their usual width, and their memory.
+    pub(super) fn concat(self) -> Result<(RecordBatch, usize, MemoryReservation)> {
+        let copy = self.memory.new_empty();
+        copy.grow(self.copy_bytes);
+        let rows = concat_batches(&self.schema, &self.batches)?;
+        Ok((rows, sampled_row_bytes(&self.batches).unwrap_or(0), self.memory))
+    }
+
     /// The stream as it was before this block was read from it.
     pub(super) fn unread(self, rest: SendableRecordBatchStream) -> SendableRecordBatchStream {
         let read = holding(stream::iter(self.batches).map(Ok).boxed(), self.memory);
         if self.is_last { with_schema(self.schema, read) } else { with_schema(self.schema, read.chain(rest)) }
+    }
+}
+
+/// Without keys, all pairs are the only other way. So such a block has room for its index from the start.
+fn table_row_bytes(join: &Join) -> usize {
+    match (join.hash(), &join.ranges) {
+        (Some(_), _) => ROW_BYTES,
+        (None, Some(_)) => range_index::ROW_BYTES,
+        (None, None) => 0,
     }
 }
 
@@ -119,7 +152,7 @@ pub(super) struct Table {
 impl Table {
     pub(super) fn new(join: &Join, block: Block) -> Result<Arc<Self>> {
         let Block { schema, batches, memory, copy_bytes, .. } = block;
-        let row_bytes = batches.iter().step_by(batches.len() / SAMPLED_BATCHES + 1).filter_map(row_bytes).max();
+        let row_bytes = sampled_row_bytes(&batches);
         let copy = memory.new_empty();
         if memory.size() > MAX_INLINE_BYTES {
             copy.grow(copy_bytes);
@@ -205,7 +238,11 @@ impl Probe {
     }
 }
 
-fn row_bytes(batch: &RecordBatch) -> Option<usize> {
+fn sampled_row_bytes(batches: &[RecordBatch]) -> Option<usize> {
+    batches.iter().step_by(batches.len() / SAMPLED_BATCHES + 1).filter_map(row_bytes).max()
+}
+
+pub(super) fn row_bytes(batch: &RecordBatch) -> Option<usize> {
     let rows = batch.num_rows().min(SAMPLED_ROWS);
     value_bytes(&batch.slice(0, rows)).checked_div(rows)
 }
@@ -219,6 +256,17 @@ fn after_build(table: Arc<Table>, right: SendableRecordBatchStream) -> SendableR
         right
     };
     with_schema(schema, stream::once(opened).flatten())
+}
+
+/// Gives the scans below a join that DataFusion does not run the keys of `left`, by a hash join with no right rows.
+pub(super) async fn fill_dynamic_filter(join: &Join, left: RecordBatch, config: &SessionConfig) -> Result<()> {
+    let (Some(hash), Some(filter)) = (join.hash(), dynamic_filter(join)) else { return Ok(()) };
+    let empty: Plan = Arc::new(EmptyExec::new(join.left.schema()));
+    let left = Side::of(&empty, with_schema(left.schema(), stream::iter([Ok(left)])));
+    let right = Side::of(&join.right, with_schema(join.right.schema(), stream::empty()));
+    let filling = hash.builder().reset_state().recompute_properties().with_new_children(vec![left, right])?.build()?;
+    let mut rows = filling.with_dynamic_filter_expr(filter)?.execute(0, unlimited(config))?;
+    rows.try_next().await.map(drop)
 }
 
 /// What the join fills in for the scans below it. Only one that has all keys may do that.

@@ -1,3 +1,4 @@
+mod ranges;
 mod seeded;
 
 use std::path::Path;

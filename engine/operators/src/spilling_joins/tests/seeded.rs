@@ -13,7 +13,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 
 use super::*;
 
-const KINDS: [JoinType; 10] = {
+pub(super) const KINDS: [JoinType; 10] = {
     use JoinType::{Full, Inner, Left, LeftAnti, LeftMark, LeftSemi, Right, RightAnti, RightMark, RightSemi};
     [Inner, Left, Right, Full, LeftSemi, LeftAnti, LeftMark, RightSemi, RightAnti, RightMark]
 };
@@ -82,7 +82,7 @@ impl Fixture {
     }
 }
 
-async fn lines(session: &SessionContext, plan: &Plan) -> Vec<String> {
+pub(super) async fn lines(session: &SessionContext, plan: &Plan) -> Vec<String> {
     let mut lines = Vec::new();
     for batch in collect_partitioned(Arc::clone(plan), session.task_ctx()).await.unwrap().concat() {
         assert_eq!(batch.schema(), plan.schema());
