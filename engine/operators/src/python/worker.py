@@ -66,6 +66,9 @@ try:
 except Exception as error:
     refuse(f"{error}: install pyspark-client and pandas for {sys.executable}")
 
+# Spark's client leaves the values of these types to Arrow, in both directions.
+UNCONVERTED = (pa.bool_(), pa.int8(), pa.int16(), pa.int32(), pa.int64(), pa.float32(), pa.float64(), pa.date32())
+
 
 def limit(memory: int) -> None:
     """Bounds what functions may take beyond what this program has. More than can be addressed is no limit."""
@@ -129,7 +132,11 @@ class Function:
         """Plain Python values, as Spark's client makes them of Arrow."""
         if rows == 0:
             return pa.array([], type=self.schema.field(0).type)
-        return from_python([(self.called(row),) for row in to_python(columns, rows)], self.schema).column(0)
+        arguments = to_python(columns, rows)
+        if self.names in ([], [None] * len(columns)):
+            call = self.call
+            return column_from_python([call(*row) for row in arguments], self.schema)
+        return column_from_python([self.called(row) for row in arguments], self.schema)
 
     def total(self, rows: pa.StructArray) -> Any:
         """One value for the rows of a group."""
@@ -282,6 +289,8 @@ def checked_row(row: Any, width: int) -> Any:
 def to_python(columns: list[pa.Array], rows: int) -> Any:
     if not columns:
         return itertools.repeat((), rows)
+    if all(column.type in UNCONVERTED or pa.types.is_string(column.type) or pa.types.is_decimal128(column.type) for column in columns):
+        return zip(*(column.to_pylist() for column in columns))
     table = pa.table(columns, names=[f"_{at}" for at in range(len(columns))])
     return conversion.ArrowTableToRowsConversion.convert(table, with_vectors(from_arrow_schema(table.schema, True)))
 
@@ -291,6 +300,15 @@ def from_python(rows: list[Any], schema: pa.Schema) -> pa.RecordBatch:
     more = [False] if "use_large_var_types" in inspect.signature(to_arrow).parameters else []
     found = to_arrow(rows, with_vectors(from_arrow_schema(schema, True)), *more)
     return pa.record_batch([joined(column.cast(field.type)) for column, field in zip(found.columns, schema)], schema=schema)
+
+
+def column_from_python(values: list[Any], schema: pa.Schema) -> pa.Array:
+    """As `from_python` for one column, without a tuple for each value where Spark would convert none."""
+    field = schema.field(0)
+    are_strings = pa.types.is_string(field.type) and set(map(type, values)) <= {str, type(None)}
+    if field.nullable and (are_strings or field.type in UNCONVERTED):
+        return joined(pa.array(values, type=field.type))
+    return from_python([(value,) for value in values], schema).column(0)
 
 
 def with_vectors(kind: Any) -> Any:
