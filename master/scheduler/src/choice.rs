@@ -47,6 +47,11 @@ pub(crate) const fn python_bytes(scan_bytes: u64) -> u64 {
     scan_bytes.saturating_mul(15)
 }
 
+/// The scan that is as much work as parsing or exploding the values of so many bytes.
+pub(crate) const fn costly_bytes(scan_bytes: u64) -> u64 {
+    scan_bytes.saturating_mul(3)
+}
+
 /// What [`choose`] is to take for the scan. On a lone worker, extra work gets a query more cores, but is no reason for shuffle files.
 pub(crate) fn work_bytes(scan_bytes: u64, extra_bytes: u64, cluster: Cluster, settings: &SchedulerSettings) -> u64 {
     let most = if cluster.total > cluster.largest { u64::MAX } else { settings.small_query_bytes.saturating_sub(1) };

@@ -19,12 +19,13 @@ use lake_engine_session::codec;
 use lake_engine_session::effects::calls_python;
 use lake_engine_session::functions::functions;
 use lake_engine_session::partition_settings::PartitionSettings;
+use lake_engine_session::planning::has_costly_rows;
 use lake_engine_session::session::{task_context, with_settings};
 use lake_engine_session::shared_rows::has_shared_rows;
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, v1};
 use lake_scheduler_core::{QueryDefinition, Sizing, StageDefinition, StageId};
 
-use crate::choice::{Choice, Cluster, cap, choose, divides_joins, join_bytes, python_bytes, work_bytes};
+use crate::choice::{Choice, Cluster, cap, choose, costly_bytes, divides_joins, join_bytes, python_bytes, work_bytes};
 use crate::join_filters::{self, Filters};
 use crate::layout::{AdaptiveStage, adaptive_stages};
 use crate::operators::operators;
@@ -70,6 +71,7 @@ impl Planner {
         let mut plan = codec::decode_plan(&request.plan, &context, self.codec.as_ref()).map_err(within)?;
         let (scan_bytes, join_bytes) = (request.estimated_scan_bytes, join_bytes(request.estimated_join_pairs));
         let extra_bytes = join_bytes.max(if calls_python(&plan) { python_bytes(scan_bytes) } else { 0 });
+        let extra_bytes = extra_bytes.max(if has_costly_rows(&plan) { costly_bytes(scan_bytes) } else { 0 });
         let mut choice = choose(work_bytes(scan_bytes, extra_bytes, cluster, settings), cores_cap, cluster, settings);
         let most_cores = cluster.largest.min(cap(cores_cap)).max(1);
         if choice == Choice::Cut && has_shared_rows(&plan) {

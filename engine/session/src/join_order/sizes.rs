@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::physical_expr::{PhysicalExprRef, ScalarFunctionExpr};
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec};
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
+use datafusion::physical_plan::unnest::UnnestExec;
 use lake_engine_base::origins::is_scan;
 
 use super::Plan;
@@ -18,6 +21,8 @@ const TEXT_BYTES: usize = 32;
 /// A join explodes when it compares at least so many pairs of rows, and so many for each row that it reads.
 const MIN_PAIRS: f64 = 8e6;
 const MIN_PAIRS_PER_ROW: f64 = 16.0;
+/// A function with one of these in its name parses or encrypts each value, which takes several times as long as reading it.
+const COSTLY_NAMES: [&str; 9] = ["json", "xml", "xpath", "csv", "regexp", "rlike", "parse_url", "sha2", "aes_"];
 
 /// Bytes the plan's scans are expected to read. Unknown sizes count as large, so that they are not run as one task.
 pub fn estimated_scan_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
@@ -48,6 +53,14 @@ pub fn estimated_sort_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
         [input] if plan.is::<SortExec>() => whole_number(output_bytes(input, &mut Estimates::default())),
         inputs => inputs.iter().copied().map(estimated_sort_bytes).fold(0, u64::saturating_add),
     }
+}
+
+/// Whether the plan explodes the rows of a scan or calls a costly function for them. Behind an aggregate or a limit, rows are
+/// taken to be few.
+pub fn has_costly_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
+    let is_costly = |node: &Plan| node.is::<UnnestExec>() || calls_costly_function(node);
+    let has_many_rows = |node: &Plan| is_scan(node) || node.children().into_iter().any(gives_scanned_rows);
+    plan.exists(|node| Ok(is_costly(node) && has_many_rows(node))).unwrap_or(false)
 }
 
 /// Bytes that a row of the node is taken to have in memory.
@@ -85,6 +98,24 @@ pub(super) fn exploding_pairs(node: &Plan, estimates: &mut Estimates) -> Option<
     (pairs >= MIN_PAIRS && pairs >= (left.rows + right.rows) * MIN_PAIRS_PER_ROW).then_some(pairs)
 }
 
+fn calls_costly_function(node: &Plan) -> bool {
+    let is_costly = |part: &PhysicalExprRef| {
+        let call = part.downcast_ref::<ScalarFunctionExpr>();
+        call.is_some_and(|call| COSTLY_NAMES.iter().any(|name| call.name().contains(name)))
+    };
+    let mut found = false;
+    let visited = node.apply_expressions(&mut |expression| {
+        found |= expression.exists(|part| Ok(is_costly(part)))?;
+        Ok(TreeNodeRecursion::Continue)
+    });
+    found && visited.is_ok()
+}
+
+fn gives_scanned_rows(node: &Plan) -> bool {
+    let reduces = node.fetch().is_some() || node.is::<AggregateExec>();
+    !reduces && (is_scan(node) || node.children().into_iter().any(gives_scanned_rows))
+}
+
 /// The product of the rows of all scans.
 fn max_rows(node: &Plan) -> f64 {
     if is_scan(node) {
@@ -101,4 +132,28 @@ fn stated_bytes(node: &Plan) -> Option<u64> {
 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "an estimate, and the cast saturates")]
 fn whole_number(estimate: f64) -> u64 {
     estimate as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use datafusion::prelude::SessionContext;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn parsing_and_exploding_are_costly_only_for_the_rows_of_a_scan() {
+        let session = SessionContext::new();
+        for (sql, expected) in [
+            ("SELECT upper(t) FROM texts", false),
+            ("SELECT upper(regexp_replace(t, '1+', '')) FROM texts", true),
+            ("SELECT count(*) FROM texts GROUP BY regexp_replace(t, '1+', '')", true),
+            ("SELECT unnest(string_to_array(t, '1')) FROM texts", true),
+            ("SELECT regexp_replace(max(t), '1+', '') FROM texts", false),
+            ("SELECT unnest(string_to_array(t, '1')) FROM (SELECT t FROM texts ORDER BY t LIMIT 3)", false),
+        ] {
+            let query = format!("WITH texts AS (SELECT CAST(value AS VARCHAR) AS t FROM range(100)) {sql}");
+            let plan = session.sql(&query).await.unwrap().create_physical_plan().await.unwrap();
+            assert_eq!(has_costly_rows(&plan), expected, "{sql}");
+        }
+    }
 }

@@ -186,6 +186,18 @@ async fn a_small_query_is_not_cut() {
 }
 
 #[tokio::test]
+async fn a_query_that_parses_its_rows_is_cut_at_fewer_bytes() {
+    for (key, scan_bytes, is_whole) in [
+        ("upper(item)", 20 << 20, true),
+        ("regexp_replace(item, '[0-9]', '')", 20 << 20, false),
+        ("regexp_replace(item, '[0-9]', '')", 8 << 20, true),
+    ] {
+        let plan = plan(&format!("SELECT {key}, count(*) FROM orders GROUP BY 1"), scan_bytes).await;
+        assert_eq!(plan.stages.values().any(|stage| stage.shape == Shape::Whole), is_whole, "{key} {scan_bytes}");
+    }
+}
+
+#[tokio::test]
 async fn masters_of_one_build_cut_a_query_alike_and_see_when_they_do_not() {
     let cluster = Cluster::start(&[]).await;
     let sql = "SELECT c.country, count(*) FROM orders o JOIN customers c ON o.customer_id = c.id GROUP BY c.country";
