@@ -10,8 +10,7 @@ import processes
 from processes import ROOT, Cluster, run
 from versions import link
 
-# Each in the position that it usually does not have. Without `enable_window_topn` and `spill_compression`: no query of TPC-H
-# has a window, and only large scales spill.
+# Each in the position that it usually does not have. Without `spill_compression`: only large scales of TPC-H spill.
 SWITCHES = ["join_filters=false", "shared_stages=false", "early_keys=false",
             "short_decimals=false", "divided_joins=true", "chained_join_filters=true",
             "plain_not_in=true", "pushdown_filters=true",

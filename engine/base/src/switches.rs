@@ -11,8 +11,7 @@ use datafusion::prelude::SessionConfig;
 use crate::EngineError;
 
 /// Switches of DataFusion and their keys there.
-const OF_DATAFUSION: [(&str, &str); 5] = [
-    ("enable_window_topn", "datafusion.optimizer.enable_window_topn"),
+const OF_DATAFUSION: [(&str, &str); 4] = [
     ("hash_join_buffering_capacity", "datafusion.execution.hash_join_buffering_capacity"),
     ("pushdown_filters", "datafusion.execution.parquet.pushdown_filters"),
     ("reorder_filters", "datafusion.execution.parquet.reorder_filters"),
@@ -20,7 +19,7 @@ const OF_DATAFUSION: [(&str, &str); 5] = [
 ];
 
 /// Keys that jobs may set, and that switch nothing.
-pub const RETIRED: [&str; 3] = ["cheap_conditions", "early_semi_joins", "plain_comparisons"];
+pub const RETIRED: [&str; 4] = ["cheap_conditions", "early_semi_joins", "enable_window_topn", "plain_comparisons"];
 
 /// Our own switches. They are part of a session's settings and travel with its queries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -170,7 +169,6 @@ mod tests {
     #[test]
     fn every_switch_can_be_set_and_travels() {
         let all = switches(&[
-            ("enable_window_topn", "true"),
             ("hash_join_buffering_capacity", "1048576"),
             ("pushdown_filters", "true"),
             ("reorder_filters", "true"),
@@ -190,7 +188,7 @@ mod tests {
         ]);
         let config = switched(cluster_config(2), &all).unwrap();
         let there = cluster_config(1).update_from_key_value_pair(&config.to_key_value_pairs());
-        assert!(there.options().execution.parquet.pushdown_filters && there.options().optimizer.enable_window_topn);
+        assert!(there.options().execution.parquet.pushdown_filters);
         assert_eq!(there.options().execution.hash_join_buffering_capacity, 1 << 20);
         let set = Switches {
             adapted_stages: false,

@@ -6,6 +6,7 @@
 //! Never here: plans, files, async.
 
 pub mod aggregates;
+pub mod best_rows;
 pub mod blocks;
 pub mod calendar;
 pub mod csv;
@@ -13,10 +14,18 @@ pub mod decimals;
 pub mod distinct;
 pub mod first_rows;
 pub mod frames;
+pub mod json;
+pub mod group_lists;
+pub mod grouped_numbers;
 pub mod numerals;
 pub mod pages;
 pub mod partitions;
+pub mod range_index;
+pub mod sort;
+pub mod top_rows;
+pub mod value_counts;
 pub mod views;
+pub mod windows;
 
 /// A view of Arrow holds so many bytes of text itself, behind four bytes of length.
 const INLINE_BYTES: usize = arrow::array::MAX_INLINE_VIEW_LEN as usize;

@@ -2,6 +2,7 @@
 //!
 //! DataFusion's window has a state for each key, which is slow when most keys have one row. Our node gives out only the first
 //! row of each key. It takes them from the sorted rows, or from a hash table where nothing above can rely on their order.
+//! For a higher limit, and for `rank()`, the window stays and its sort drops the rows beyond the limit early.
 //!
 //! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
 
@@ -31,6 +32,7 @@ use lake_engine_base::switches::Switches;
 use lake_engine_base::volatile::{calls_volatile, window_function};
 
 use self::choosing::Choosing;
+use crate::spilling_sorts::{RankLimit, with_rank_limit};
 
 /// Whether a node writes its rows into a table, which takes them in any order.
 pub type IsWriter = fn(&Arc<dyn ExecutionPlan>) -> bool;
@@ -39,8 +41,8 @@ pub type IsWriter = fn(&Arc<dyn ExecutionPlan>) -> bool;
 #[derive(Debug, Default)]
 struct Above {
     takes_any_order: bool,
-    /// Rows are dropped when one of these columns has an integer above 1.
-    limited: Vec<usize>,
+    /// Columns of integers, each with the value above which rows are dropped.
+    limited: Vec<(usize, usize)>,
 }
 
 /// The plan, with our node in the place of each window of which only the first rows are kept.
@@ -59,9 +61,32 @@ fn put_below(
     let for_inputs = for_inputs(&node, above, is_writer);
     let changed = node.map_children(|input| put_below(input, &for_inputs, is_writer))?;
     let last = changed.data.schema().fields().len().checked_sub(1);
-    let is_limited = last.is_some_and(|last| above.limited.contains(&last));
-    let ours = if is_limited { LatestRowsExec::of(&changed.data, above.takes_any_order) } else { None };
-    Ok(ours.map_or(changed, Transformed::yes))
+    let limits = above.limited.iter().filter(|(column, _)| Some(*column) == last);
+    let Some(limit) = limits.map(|(_, limit)| *limit).min() else { return Ok(changed) };
+    if let Some(ours) = LatestRowsExec::of(&changed.data, above.takes_any_order).filter(|_| limit == 1) {
+        return Ok(Transformed::yes(ours));
+    }
+    match limited_sort(&changed.data, limit) {
+        Some(sort) => over(&changed.data, vec![sort]).map(Transformed::yes),
+        None => Ok(changed),
+    }
+}
+
+/// The sort below a window of one rank, of which only those up to `rows` are needed.
+fn limited_sort(node: &Arc<dyn ExecutionPlan>, rows: usize) -> Option<Arc<dyn ExecutionPlan>> {
+    let window = node.downcast_ref::<BoundedWindowAggExec>()?;
+    let ([call], input) = (window.window_expr(), window.input()) else { return None };
+    let (keys, order) = (call.partition_by().to_vec(), call.order_by().to_vec());
+    let has_type = |key: &Arc<dyn PhysicalExpr>, is_taken: fn(&DataType) -> bool| {
+        key.data_type(&input.schema()).is_ok_and(|kind| is_taken(&kind))
+    };
+    let is_covered = matches!(window_function(call.as_ref())?.fun().name(), "row_number" | "rank")
+        && !keys.is_empty()
+        && !order.is_empty()
+        && keys.iter().all(|key| has_type(key, is_key_type))
+        && order.iter().all(|key| has_type(&key.expr, |kind| is_key_type(kind) || kind.is_floating()))
+        && !calls_volatile(node);
+    with_rank_limit(input, RankLimit { keys, order, rows }).filter(|_| is_covered)
 }
 
 fn for_inputs(node: &Arc<dyn ExecutionPlan>, above: &Above, is_writer: IsWriter) -> Above {
@@ -70,7 +95,8 @@ fn for_inputs(node: &Arc<dyn ExecutionPlan>, above: &Above, is_writer: IsWriter)
         return Above { takes_any_order: above.takes_any_order && node.fetch().is_none(), limited };
     }
     if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
-        let limited = above.limited.iter().filter_map(|index| column(&projection.expr().get(*index)?.expr)).collect();
+        let below = |(index, limit): &(usize, usize)| Some((column(&projection.expr().get(*index)?.expr)?, *limit));
+        let limited = above.limited.iter().filter_map(below).collect();
         return Above { takes_any_order: above.takes_any_order, limited };
     }
     if let Some(repartition) = node.downcast_ref::<RepartitionExec>() {
@@ -84,8 +110,8 @@ fn for_inputs(node: &Arc<dyn ExecutionPlan>, above: &Above, is_writer: IsWriter)
     Above { takes_any_order, limited: Vec::new() }
 }
 
-/// The column of `column = 1`, `column <= 1` or `column < 2`.
-fn limited_column(condition: &Arc<dyn PhysicalExpr>) -> Option<usize> {
+/// The column and the `n` of `column = n`, `column <= n` or `column < n + 1`, where it is positive.
+fn limited_column(condition: &Arc<dyn PhysicalExpr>) -> Option<(usize, usize)> {
     let comparison = condition.downcast_ref::<BinaryExpr>()?;
     let (value, operator, bound) = if comparison.left().is::<Literal>() {
         (comparison.right(), comparison.op().swap()?, comparison.left())
@@ -93,12 +119,13 @@ fn limited_column(condition: &Arc<dyn PhysicalExpr>) -> Option<usize> {
         (comparison.left(), *comparison.op(), comparison.right())
     };
     let bound = Some(bound.downcast_ref::<Literal>()?.value()).filter(|bound| bound.data_type().is_integer())?;
-    match (operator, bound.cast_to(&DataType::Int64).ok()?) {
-        (Operator::Eq | Operator::LtEq, ScalarValue::Int64(Some(1))) | (Operator::Lt, ScalarValue::Int64(Some(2))) => {
-            column(value)
-        }
-        _ => None,
-    }
+    let ScalarValue::Int64(Some(bound)) = bound.cast_to(&DataType::Int64).ok()? else { return None };
+    let limit = match operator {
+        Operator::Eq | Operator::LtEq => bound,
+        Operator::Lt => bound.checked_sub(1)?,
+        _ => return None,
+    };
+    column(value).zip(usize::try_from(limit).ok().filter(|limit| *limit > 0))
 }
 
 /// The column that the value is, in whatever type of integers.

@@ -1,11 +1,13 @@
 //! Sorts that go on whenever memory is refused. Pure; `spilling_sorts/` reads and writes.
 //!
 //! DataFusion's sort asks for more memory while it spills and while it merges, and fails without. Its top-k and its merge of
-//! partitions cannot spill. Here they work without a limit, on as many rows as this node has reserved.
+//! partitions cannot spill. Here these two work without a limit, on as many rows as this node has reserved. A whole sort is ours.
 
+mod buffer;
 mod sorter;
 #[cfg(test)]
 mod tests;
+mod top_rows;
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,7 +17,9 @@ use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::{LexOrdering, PhysicalExpr};
 use datafusion::physical_plan::limit::LimitStream;
-use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, SpillMetrics};
+use datafusion::physical_plan::metrics::{
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet, SpillMetrics,
+};
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{
@@ -25,6 +29,7 @@ use datafusion::physical_plan::{
 use futures::{FutureExt, TryStreamExt, stream};
 
 use self::sorter::Sorter;
+pub(crate) use self::top_rows::RankLimit;
 use crate::side::Side;
 use crate::spill_files::{unlimited, with_schema};
 use crate::yielding::time_sliced;
@@ -44,10 +49,17 @@ pub fn put(plan: Plan) -> Result<Plan> {
         if !sorts || node.downcast_delegate().is_some() {
             return Ok(Transformed::no(node));
         }
-        let ours: Plan = Arc::new(SpillingSortExec { node, metrics: ExecutionPlanMetricsSet::new() });
+        let ours: Plan = Arc::new(SpillingSortExec { node, rank_limit: None, metrics: ExecutionPlanMetricsSet::new() });
         Ok(Transformed::yes(ours))
     });
     changed.data()
+}
+
+/// The sort, which may leave out the rows beyond the limit. `None` for other nodes.
+pub(crate) fn with_rank_limit(node: &Plan, limit: RankLimit) -> Option<Plan> {
+    let is_plain_sort = node.is::<SortExec>() && node.fetch().is_none() && node.downcast_delegate().is_none();
+    let (node, metrics) = (Arc::clone(node), ExecutionPlanMetricsSet::new());
+    is_plain_sort.then(|| Arc::new(SpillingSortExec { node, rank_limit: Some(limit), metrics }) as Plan)
 }
 
 /// The rows in this order. Equal rows come in any order.
@@ -66,6 +78,7 @@ pub(crate) fn sort(
 #[derive(Debug)]
 struct SpillingSortExec {
     node: Plan,
+    rank_limit: Option<RankLimit>,
     metrics: ExecutionPlanMetricsSet,
 }
 
@@ -73,6 +86,9 @@ impl SpillingSortExec {
     fn sort(&self, sort: &SortExec, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let mut rows = sort.input().execute(partition, Arc::clone(&context))?;
         if !sort.input().equivalence_properties().ordering_satisfy(sort.expr().clone())? {
+            if let Some(limit) = &self.rank_limit {
+                rows = limit.filter(rows, &context, MetricBuilder::new(&self.metrics).elapsed_compute(partition))?;
+            }
             let (order, spilled) = (sort.expr().clone(), SpillMetrics::new(&self.metrics, partition));
             let sorter = Sorter::new(rows.schema(), order, sort.fetch(), context, &spilled, self.metrics.clone());
             let sorted = match sort.fetch() {
@@ -140,7 +156,7 @@ impl ExecutionPlan for SpillingSortExec {
     /// It shares the metrics, as DataFusion's sort does.
     fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {
         let node = Arc::clone(&self.node).replace_children(children, options)?;
-        Ok(Arc::new(Self { node, metrics: self.metrics.clone() }))
+        Ok(Arc::new(Self { node, rank_limit: self.rank_limit.clone(), metrics: self.metrics.clone() }))
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
@@ -148,7 +164,8 @@ impl ExecutionPlan for SpillingSortExec {
     }
 
     fn reset_state(self: Arc<Self>) -> Result<Plan> {
-        Ok(Arc::new(Self { node: Arc::clone(&self.node).reset_state()?, metrics: ExecutionPlanMetricsSet::new() }))
+        let (node, rank_limit) = (Arc::clone(&self.node).reset_state()?, self.rank_limit.clone());
+        Ok(Arc::new(Self { node, rank_limit, metrics: ExecutionPlanMetricsSet::new() }))
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {

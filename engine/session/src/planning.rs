@@ -19,7 +19,9 @@ use lake_engine_base::{EngineError, Result, dialect};
 use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, passes_order, spills_cheaply};
 use lake_engine_sql::repeated_plans::align_repetitions;
 
-pub use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, row_bytes};
+pub use crate::join_order::sizes::{
+    estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, has_costly_rows, row_bytes,
+};
 use crate::session::is_for_cluster;
 use crate::shared_rows;
 
@@ -42,10 +44,6 @@ pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Res
     let query = rewritten.as_deref().unwrap_or(query);
     if let Some(query) = shared_scans::with_scans(session, query)? {
         return Box::pin(physical_plan(session, &query)).await;
-    }
-    if is_for_cluster(state.config()) {
-        // The node that this rule makes cannot travel, so workers apply the rule to the plans of their tasks.
-        state.config_mut().options_mut().optimizer.enable_window_topn = false;
     }
     let account = Account::current();
     let plan = account.scope(Box::pin(barriers::create_physical_plan(&state, query))).await?;

@@ -15,7 +15,7 @@ MOST_ANSWERED = 12_000
 SWITCHES = {"engine.divided_joins=true": 45, "engine.cached_columns=false": 25, "engine.fused_stages=false": 25,
             "engine.plain_not_in=true": 25, "engine.chained_join_filters=true": 15, "engine.ordered_joins=false": 10,
             "engine.pushdown_filters=true": 5,
-            "engine.enable_window_topn=true": 5, "engine.quick_aggregates=false": 5, "join_filters=false": 5}
+            "engine.quick_aggregates=false": 5, "join_filters=false": 5}
 SUMS = {"id": "sum(id % 1000003)", "k": "sum(k)", "n": "sum(n)", "d": "sum(d)", "t": "sum(day(t))", "s": "sum(length(s))",
         "l": "sum(length(l) + ascii(right(l, 1)))", "f": "sum(least(abs(f), 5000))", "m": "sum(day(m) + minute(m))",
         "p": "sum(p.a)"}

@@ -9,8 +9,6 @@ use bytes::Bytes;
 use datafusion::common::config::ConfigOptions;
 use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
-use datafusion::physical_optimizer::PhysicalOptimizerRule;
-use datafusion::physical_optimizer::window_topn::WindowTopN;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::EngineError;
 use lake_engine_operators::python::Task;
@@ -92,10 +90,6 @@ async fn execute(attempt: &Attempt, watch: &Arc<Watch>) -> Result<Output, Failed
     let python = attempt.query.python().map(|pool| Task { pool, ended: attempt.stop.clone() });
     let codec = codec::of_task(python);
     let plan = codec::decode_plan(&attempt.launch.plan, &context, codec.as_ref()).map_err(undecodable)?;
-    // It does nothing unless the job has turned it on.
-    let plan = WindowTopN::new()
-        .optimize(plan, context.session_config().options())
-        .map_err(|error| undecodable(error.into()))?;
     let (plan, swapped) =
         build_sides::put(plan, context.session_config().options()).map_err(|error| undecodable(error.into()))?;
     let context = match retry::batch_size(&plan, context.session_config().batch_size(), attempt.launch.memory_failures)

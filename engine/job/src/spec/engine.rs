@@ -50,8 +50,7 @@ pub struct Engine {
     pub short_decimals: Option<bool>,
     /// Shuffle files are compressed. Without a value, they are when the workers are on several hosts.
     pub shuffle_compression: Option<bool>,
-    /// The first rows of each key are found without a sort.
-    #[schemars(extend("default" = false))]
+    /// Has no effect.
     pub enable_window_topn: Option<bool>,
     /// Bytes of the larger side of a join that are read while the smaller side is.
     #[schemars(extend("default" = 0))]

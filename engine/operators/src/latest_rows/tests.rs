@@ -103,6 +103,32 @@ async fn the_rows_are_those_of_the_window() {
 }
 
 #[tokio::test]
+async fn the_top_rows_of_each_key_are_those_of_the_window_and_few_others_are_sorted() {
+    fn sorted_rows(plan: &Arc<dyn ExecutionPlan>) -> usize {
+        let own = plan.metrics().filter(|_| plan.name() == "SortExec").and_then(|metrics| metrics.output_rows());
+        own.unwrap_or(0) + plan.children().into_iter().map(sorted_rows).sum::<usize>()
+    }
+    let folder = tempfile::tempdir().unwrap();
+    for (seed, partitions) in [(0, 1), (0, 2), (1, 1), (2, 2)] {
+        let session = session_of(session::local_config(partitions).with_batch_size(16), MUCH, folder.path());
+        register(&session, "t", vec![rows(seed)]);
+        for (call, condition) in [
+            ("row_number() OVER (PARTITION BY k ORDER BY id DESC)", "rn <= 3"),
+            ("row_number() OVER (PARTITION BY k ORDER BY f NULLS FIRST, o DESC, id)", "rn = 2"),
+            ("rank() OVER (PARTITION BY k ORDER BY o)", "rn = 1"),
+            ("rank() OVER (PARTITION BY s, k ORDER BY f DESC)", "5 > rn AND o > 0"),
+            ("rank() OVER (PARTITION BY k ORDER BY s)", "rn <= 20"),
+        ] {
+            let sql = format!("SELECT * FROM (SELECT *, {call} AS rn FROM t) WHERE {condition}");
+            let expected = sorted(lines(&session, &planned(&session, &sql).await).await);
+            let plan = put_for(planned(&session, &sql).await, false);
+            assert_eq!(sorted(lines(&session, &plan).await), expected, "seed {seed}: {sql}");
+            assert!(seed > 0 || (1..200).contains(&sorted_rows(&plan)), "{sql}: {}", sorted_rows(&plan));
+        }
+    }
+}
+
+#[tokio::test]
 async fn an_order_that_comes_from_the_sort_of_the_window_stays() {
     let folder = tempfile::tempdir().unwrap();
     let session = session_of(session::local_config(1), MUCH, folder.path());

@@ -7,28 +7,31 @@ use std::task::Poll;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool, MemoryReservation, UnboundedMemoryPool};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::LexOrdering;
 use datafusion::physical_plan::empty::EmptyExec;
-use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricValue, SpillMetrics};
+use datafusion::physical_plan::metrics::{
+    BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricValue, SpillMetrics,
+};
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::streaming_merge::StreamingMergeBuilder;
 use datafusion::physical_plan::{ChildrenPropertiesMode, ExecutionPlan, ReplaceChildrenOptions};
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use lake_engine_base::large_values::MAX_BATCH_BYTES;
 use lake_kernels::views::compact;
 use tokio::sync::oneshot;
 
+use super::buffer::SortBuffer;
 use super::{MAX_TOP_K_ROWS, Plan};
 use crate::side::Side;
 use crate::spill_files::{
     SpilledRows, guaranteed_bytes, holding, max_batch_bytes, unlimited, value_bytes, with_schema,
 };
-use crate::yielding::{start_blocking, time_sliced};
+use crate::yielding::time_sliced;
 
 /// Of the batches in a file.
 const RUN_BATCH_BYTES: usize = 256 << 10;
@@ -36,8 +39,6 @@ const RUN_BATCH_BYTES: usize = 256 << 10;
 const BATCHES_PER_RUN: usize = 4;
 /// Runs that are merged at once. Twice as many may wait, each with an open file.
 const MAX_FAN_IN: usize = 64;
-/// A sort that has reserved more may take more than a time slice to start.
-const MAX_INLINE_BYTES: usize = 16 << 20;
 
 type Batches = BoxStream<'static, Result<RecordBatch>>;
 
@@ -71,21 +72,18 @@ impl Sorter {
 
     pub(super) async fn sort(mut self, input: SendableRecordBatchStream) -> Result<Batches> {
         let mut input = sliced(input, max_batch_bytes(self.context.session_config()));
-        let (mut batches, mut bytes, mut held) = (Vec::new(), 0, 0);
+        let time = MetricBuilder::new(&self.metrics).elapsed_compute(0);
+        let mut buffer = SortBuffer::new(&self.order, time.clone());
         while let Some(batch) = input.try_next().await? {
-            let values = value_bytes(&batch);
-            bytes += values;
-            held += values.min(get_record_batch_memory_size(&batch));
-            batches.push(batch);
-            // The other half is for the keys and the sorted copy.
-            if !self.memory.resize(2 * held) {
-                let sorted = self.sort_in_memory(mem::take(&mut batches), bytes)?;
+            buffer.push(&batch)?;
+            if !self.memory.resize(buffer.bytes()) {
+                let full = mem::replace(&mut buffer, SortBuffer::new(&self.order, time.clone()));
+                let sorted = self.sort_in_memory(full).await?;
                 self.spill(sorted).await?;
-                (bytes, held) = (0, 0);
             }
         }
         drop(input);
-        let sorted = self.sort_in_memory(batches, bytes)?;
+        let sorted = self.sort_in_memory(buffer).await?;
         self.finish(sorted).await
     }
 
@@ -134,12 +132,9 @@ impl Sorter {
         (with_schema(schema, rows), rest)
     }
 
-    fn sort_in_memory(&self, batches: Vec<RecordBatch>, bytes: usize) -> Result<Batches> {
-        let rows = self.batch_rows(batches.iter().map(RecordBatch::num_rows).sum(), bytes);
-        let context = unlimited(&self.context.session_config().clone().with_batch_size(rows));
-        let sort = self.plan(with_schema(self.empty_run.schema(), stream::iter(batches).map(Ok)));
-        let sorted = self.execute(&sort, 0, context)?;
-        Ok(if self.memory.reservation.size() > MAX_INLINE_BYTES { start_blocking(sorted) } else { sorted })
+    fn sort_in_memory(&self, buffer: SortBuffer) -> BoxFuture<'static, Result<Batches>> {
+        let batch_rows = self.batch_rows(buffer.rows, buffer.value_bytes);
+        buffer.sort(self.empty_run.schema(), batch_rows).boxed()
     }
 
     fn plan(&self, rows: SendableRecordBatchStream) -> Plan {

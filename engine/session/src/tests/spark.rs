@@ -18,6 +18,8 @@ use tempfile::TempDir;
 use crate::codec::{codec, decode_plan, encode_plan};
 use crate::session;
 
+mod json_paths;
+mod range_joins;
 mod spills;
 mod tpch;
 
@@ -207,15 +209,18 @@ async fn conditions_on_days_are_compared_with_the_column_itself() {
 #[tokio::test]
 async fn the_first_rows_of_each_key_are_found_without_sorting_all_of_them() {
     let spark = Spark::new(None).await;
-    let query =
-        "SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY customer ORDER BY ordered DESC) AS n FROM orders)
-                 WHERE n <= 1";
-    let mut state = spark.session.state();
-    state.config_mut().options_mut().optimizer.enable_window_topn = true;
+    let query = "SELECT * FROM (SELECT id, row_number() OVER (PARTITION BY id % 10 ORDER BY id * 7919 % 10007) AS n
+                 FROM range(10000)) WHERE n <= 3";
     let query = spark_sql::query(&spark.session, query).await.unwrap();
-    let plan = state.create_physical_plan(query.logical_plan()).await.unwrap();
-    let plan = datafusion::physical_plan::displayable(plan.as_ref()).indent(false).to_string();
-    assert!(plan.contains("PartitionedTopKExec"), "{plan}");
+    let plan = spark.session.state().create_physical_plan(query.logical_plan()).await.unwrap();
+    let mut plan = crate::operators::substitute(plan).unwrap();
+    let batches = datafusion::physical_plan::collect(plan.clone(), spark.session.task_ctx()).await.unwrap();
+    assert_eq!(batches.iter().map(|batch| batch.num_rows()).sum::<usize>(), 30);
+    while plan.name() != "SortExec" {
+        plan = plan.children()[0].clone();
+    }
+    let sorted = plan.metrics().unwrap().output_rows().unwrap();
+    assert!((30..1000).contains(&sorted), "{sorted}");
 }
 
 #[tokio::test]

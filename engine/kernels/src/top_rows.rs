@@ -1,0 +1,68 @@
+//! Drops rows that cannot be among the first few of their group. Pure.
+
+use arrow::array::ArrayRef;
+use arrow::buffer::BooleanBuffer;
+use arrow::error::ArrowError;
+use arrow::row::{RowConverter, SortField};
+
+/// A row is dropped when `limit` earlier rows of its group sort strictly before it. Only the first bytes of keys are compared,
+/// which may keep more rows than needed.
+#[derive(Debug)]
+pub struct TopRows {
+    converter: RowConverter,
+    limit: usize,
+    /// For each group a heap of `limit` keys, the greatest first.
+    heaps: Vec<u128>,
+}
+
+impl TopRows {
+    /// No rows yet. There must be at least one key.
+    ///
+    /// # Errors
+    /// When Arrow's row format does not have one of the types.
+    pub fn new(order: Vec<SortField>, limit: usize) -> Result<Self, ArrowError> {
+        Ok(Self { converter: RowConverter::new(order)?, limit: limit.max(1), heaps: Vec::new() })
+    }
+
+    /// The memory that it takes for so many groups.
+    pub fn bytes(&self, groups: usize) -> usize {
+        groups.saturating_mul(self.limit).saturating_mul(2 * size_of::<u128>())
+    }
+
+    /// Which rows stay. `groups` has the group of each, below `count`.
+    ///
+    /// # Errors
+    /// When the columns are not those given to [`Self::new`].
+    pub fn select(&mut self, order: &[ArrayRef], groups: &[usize], count: usize) -> Result<BooleanBuffer, ArrowError> {
+        let keys = self.converter.convert_columns(order)?;
+        let keys: Vec<u128> = keys.iter().map(|key| prefix(key.data())).collect();
+        self.heaps.resize(count * self.limit, u128::MAX);
+        Ok(BooleanBuffer::collect_bool(keys.len(), |row| {
+            let heap = &mut self.heaps[groups[row] * self.limit..][..self.limit];
+            let stays = keys[row] <= heap[0];
+            if stays {
+                replace_greatest(heap, keys[row]);
+            }
+            stays
+        }))
+    }
+}
+
+fn prefix(key: &[u8]) -> u128 {
+    let mut bytes = [0; size_of::<u128>()];
+    let length = key.len().min(bytes.len());
+    bytes[..length].copy_from_slice(&key[..length]);
+    u128::from_be_bytes(bytes)
+}
+
+fn replace_greatest(heap: &mut [u128], key: u128) {
+    let mut at = 0;
+    while let Some(child) = (2 * at + 1..heap.len().min(2 * at + 3)).max_by_key(|child| heap[*child]) {
+        if heap[child] <= key {
+            break;
+        }
+        heap[at] = heap[child];
+        at = child;
+    }
+    heap[at] = key;
+}

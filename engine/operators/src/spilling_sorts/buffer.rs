@@ -1,0 +1,101 @@
+//! The rows that a sort holds in memory. Edge.
+
+use std::iter;
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
+use arrow::compute::interleave;
+use arrow::datatypes::SchemaRef;
+use arrow::error::ArrowError;
+use datafusion::common::utils::memory::get_record_batch_memory_size;
+use datafusion::error::Result;
+use datafusion::physical_expr::{LexOrdering, PhysicalExprRef};
+use datafusion::physical_plan::metrics::Time;
+use futures::{StreamExt, stream};
+use lake_kernels::sort::{MAX_BATCH_ROWS, SortKeys};
+
+use crate::spill_files::value_bytes;
+use crate::spilling::{Batches, evaluate, offload};
+
+/// More rows may take longer than a time slice to sort.
+const MAX_INLINE_ROWS: usize = 100_000;
+
+pub(super) struct SortBuffer {
+    order: Vec<PhysicalExprRef>,
+    keys: SortKeys,
+    batches: Vec<RecordBatch>,
+    time: Time,
+    pub(super) rows: usize,
+    /// Those of a copy of the rows.
+    pub(super) value_bytes: usize,
+    held_bytes: usize,
+}
+
+impl SortBuffer {
+    pub(super) fn new(order: &LexOrdering, time: Time) -> Self {
+        let keys = SortKeys::new(order.iter().map(|key| key.options).collect());
+        let order = order.iter().map(|key| key.expr.clone()).collect();
+        Self { order, keys, batches: Vec::new(), time, rows: 0, value_bytes: 0, held_bytes: 0 }
+    }
+
+    pub(super) fn push(&mut self, batch: &RecordBatch) -> Result<()> {
+        let _timer = self.time.timer();
+        let (rows, bytes) = (batch.num_rows(), value_bytes(batch));
+        for start in (0..rows).step_by(MAX_BATCH_ROWS) {
+            let slice = batch.slice(start, MAX_BATCH_ROWS.min(rows - start));
+            self.keys.add(&evaluate(&self.order, &slice)?)?;
+            self.batches.push(slice);
+        }
+        self.rows += rows;
+        self.value_bytes += bytes;
+        self.held_bytes += bytes.min(get_record_batch_memory_size(batch));
+        Ok(())
+    }
+
+    /// The memory that it takes until its last row has left.
+    pub(super) fn bytes(&self) -> usize {
+        self.held_bytes + self.keys.bytes()
+    }
+
+    /// The rows in their order. Each batch is gathered when it is asked for.
+    pub(super) async fn sort(self, schema: SchemaRef, mut batch_rows: usize) -> Result<Batches> {
+        let Self { keys, batches, time, rows, .. } = self;
+        let sort_time = time.clone();
+        let sort = move || {
+            let _timer = sort_time.timer();
+            Ok(keys.sort())
+        };
+        let sorted = if rows > MAX_INLINE_ROWS { offload(sort).await? } else { sort()? };
+        let mut start = 0;
+        let next = move || {
+            let _timer = time.timer();
+            while start < rows {
+                let end = rows.min(start + batch_rows);
+                match gather(&schema, &batches, &sorted.positions(start..end)) {
+                    // The longest values may all be neighbours.
+                    Err(ArrowError::OffsetOverflowError(_)) if batch_rows > 1 => batch_rows /= 2,
+                    gathered => {
+                        start = end;
+                        return Some(gathered.map_err(Into::into));
+                    }
+                }
+            }
+            None
+        };
+        Ok(stream::iter(iter::from_fn(next)).boxed())
+    }
+}
+
+fn gather(
+    schema: &SchemaRef,
+    batches: &[RecordBatch],
+    positions: &[(usize, usize)],
+) -> Result<RecordBatch, ArrowError> {
+    let column = |at: usize| {
+        let parts: Vec<&dyn Array> = batches.iter().map(|batch| batch.column(at).as_ref()).collect();
+        interleave(&parts, positions)
+    };
+    let columns: Vec<ArrayRef> = (0..schema.fields().len()).map(column).collect::<Result<_, _>>()?;
+    let options = RecordBatchOptions::new().with_row_count(Some(positions.len()));
+    RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)
+}

@@ -1,0 +1,94 @@
+//! The top n of each key: rows that cannot get a low enough rank never reach the sort. Edge.
+
+use std::sync::Arc;
+
+use arrow::array::{BooleanArray, RecordBatch};
+use arrow::compute::filter_record_batch;
+use arrow::datatypes::{Field, Schema};
+use arrow::row::SortField;
+use datafusion::error::Result;
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::{PhysicalExprRef, PhysicalSortExpr};
+use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
+use datafusion::physical_plan::aggregates::order::GroupOrdering;
+use datafusion::physical_plan::metrics::Time;
+use futures::StreamExt;
+use lake_kernels::top_rows::TopRows;
+
+use crate::coalesce::coalesced;
+use crate::spill_files::with_schema;
+use crate::spilling::evaluate;
+use crate::yielding::time_sliced;
+
+/// With more keys than fit, few rows would be dropped.
+const MAX_BYTES: usize = 64 << 20;
+
+/// Only the rows are needed that have at most the rank `rows` among those with the same keys.
+#[derive(Debug, Clone)]
+pub(crate) struct RankLimit {
+    /// Neither is empty.
+    pub(crate) keys: Vec<PhysicalExprRef>,
+    pub(crate) order: Vec<PhysicalSortExpr>,
+    pub(crate) rows: usize,
+}
+
+impl RankLimit {
+    /// The needed rows and some others, in their order. Once memory is refused, all rows pass.
+    pub(super) fn filter(
+        &self,
+        input: SendableRecordBatchStream,
+        context: &TaskContext,
+        time: Time,
+    ) -> Result<SendableRecordBatchStream> {
+        let (schema, mut keys, mut order) = (input.schema(), Vec::new(), Vec::new());
+        for key in &self.keys {
+            keys.push(Field::new("key", key.data_type(&schema)?, true));
+        }
+        for key in &self.order {
+            order.push(SortField::new_with_options(key.expr.data_type(&schema)?, key.options));
+        }
+        let mut filter = Some(Filter {
+            keys: self.keys.clone(),
+            order: self.order.iter().map(|key| Arc::clone(&key.expr)).collect(),
+            groups: new_group_values(Arc::new(Schema::new(keys)), &GroupOrdering::None)?,
+            top: TopRows::new(order, self.rows)?,
+            memory: MemoryConsumer::new("TopRows").with_can_spill(true).register(context.memory_pool()),
+        });
+        let rows = input.map(move |batch| -> Result<RecordBatch> {
+            let (batch, _timer) = (batch?, time.timer());
+            let Some(active) = &mut filter else { return Ok(batch) };
+            let Some(stays) = active.select(&batch)? else {
+                filter = None;
+                return Ok(batch);
+            };
+            Ok(filter_record_batch(&batch, &stays)?)
+        });
+        // The coalescer reads many batches for one, and must yield between them.
+        let rows = time_sliced(with_schema(Arc::clone(&schema), rows));
+        let rows = coalesced(rows, context.session_config().batch_size());
+        Ok(with_schema(schema, rows))
+    }
+}
+
+struct Filter {
+    keys: Vec<PhysicalExprRef>,
+    order: Vec<PhysicalExprRef>,
+    groups: Box<dyn GroupValues>,
+    top: TopRows,
+    memory: MemoryReservation,
+}
+
+impl Filter {
+    /// `None` when there is no memory for the keys.
+    fn select(&mut self, batch: &RecordBatch) -> Result<Option<BooleanArray>> {
+        let mut groups = Vec::with_capacity(batch.num_rows());
+        self.groups.intern(&evaluate(&self.keys, batch)?, &mut groups)?;
+        let bytes = self.groups.size().saturating_add(self.top.bytes(self.groups.len()));
+        if bytes > MAX_BYTES || self.memory.try_resize(bytes).is_err() {
+            return Ok(None);
+        }
+        let stays = self.top.select(&evaluate(&self.order, batch)?, &groups, self.groups.len())?;
+        Ok(Some(BooleanArray::new(stays, None)))
+    }
+}
