@@ -1,7 +1,7 @@
 //! Windows over partitions of any size ([decision 91](../../../docs/adr/0091-aggregations-and-windows-spill.md)). Edge.
 //!
 //! DataFusion has two operators. One copies its whole input into one batch, and is replaced here. The other holds only the rows of
-//! open frames; here they are reserved.
+//! open frames, but works row by row. It is replaced where all calls are vectorized, and otherwise its rows are reserved.
 
 mod buffer;
 mod calls;
@@ -10,6 +10,8 @@ mod frames;
 mod partitions;
 #[cfg(test)]
 mod tests;
+mod vectorized;
+mod whole_arrays;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,11 +23,12 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
-use datafusion::physical_plan::{ChildrenPropertiesMode, ReplaceChildrenOptions};
+use datafusion::physical_plan::{ChildrenPropertiesMode, InputOrderMode, ReplaceChildrenOptions};
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::large_values::MAX_BATCH_BYTES;
 use parking_lot::Mutex;
 
+use self::whole_arrays::WholeArrays;
 use crate::side::Side;
 use crate::spill_files::{value_bytes, with_schema};
 use crate::spilling::{Batches, Operator, Plan, Resources, SpillingExec};
@@ -43,7 +46,12 @@ fn choose(node: &Plan) -> Option<Operator> {
     if node.is::<WindowAggExec>() {
         return Some(partitions::execute);
     }
-    node.is::<BoundedWindowAggExec>().then_some(execute_bounded as Operator)
+    let window = node.downcast_ref::<BoundedWindowAggExec>()?;
+    let key_count = window.window_expr().first().map_or(0, |call| call.partition_by().len());
+    let is_vectorized = window.input_order_mode == InputOrderMode::Sorted
+        && window.partition_by_sort_keys().is_ok_and(|keys| keys.len() == key_count)
+        && WholeArrays::new(window.window_expr(), node.schema()).is_some();
+    Some(if is_vectorized { partitions::execute } else { execute_bounded })
 }
 
 /// DataFusion's operator, with memory reserved for the rows that wait for their results.

@@ -33,15 +33,10 @@ impl PartitionBuffer {
     }
 
     pub(super) async fn push(&mut self, batch: RecordBatch) -> Result<()> {
-        self.rows += batch.num_rows();
-        if self.file.is_none()
-            && self.resources.reserve(&self.memory, self.memory.size() + value_bytes(&batch)).is_err()
-        {
+        if self.file.is_none() && !self.reserve(&batch, usize::MAX) {
             self.file = Some(self.resources.create_file(Arc::clone(&self.schema))?);
         }
-        for slice in slices(batch, self.resources.batch_rows(), MAX_BATCH_BYTES) {
-            self.batches.push(compact(&slice)?);
-        }
+        self.keep(batch)?;
         let Some(file) = &mut self.file else { return Ok(()) };
         let mut time_slice = TimeSlice::start();
         for batch in mem::take(&mut self.batches) {
@@ -49,6 +44,28 @@ impl PartitionBuffer {
             time_slice.checkpoint().await?;
         }
         self.memory.free();
+        Ok(())
+    }
+
+    /// Never spills: says whether the rows were taken, which needs memory for them and at most `max_bytes` in all.
+    pub(super) fn try_push(&mut self, batch: &RecordBatch, max_bytes: usize) -> Result<bool> {
+        let fits = self.reserve(batch, max_bytes);
+        if fits {
+            self.keep(batch.clone())?;
+        }
+        Ok(fits)
+    }
+
+    fn reserve(&self, batch: &RecordBatch, max_bytes: usize) -> bool {
+        let bytes = self.memory.size() + value_bytes(batch);
+        bytes <= max_bytes && self.resources.reserve(&self.memory, bytes).is_ok()
+    }
+
+    fn keep(&mut self, batch: RecordBatch) -> Result<()> {
+        self.rows += batch.num_rows();
+        for slice in slices(batch, self.resources.batch_rows(), MAX_BATCH_BYTES) {
+            self.batches.push(compact(&slice)?);
+        }
         Ok(())
     }
 
@@ -60,7 +77,7 @@ impl PartitionBuffer {
             rows: mem::take(&mut self.rows),
             batches: mem::take(&mut self.batches),
             file: self.file.take().map(SpillWriter::finish).transpose()?,
-            _memory: self.memory.take(),
+            memory: self.memory.take(),
         }))
     }
 }
@@ -72,10 +89,15 @@ pub(super) struct Partition {
     pub(super) rows: usize,
     batches: Vec<RecordBatch>,
     file: Option<SpilledRows>,
-    _memory: MemoryReservation,
+    memory: MemoryReservation,
 }
 
 impl Partition {
+    /// What it has in memory.
+    pub(super) fn bytes(&self) -> usize {
+        self.memory.size()
+    }
+
     /// `None` when it was spilled.
     pub(super) fn batches(&self) -> Option<&[RecordBatch]> {
         self.file.is_none().then_some(self.batches.as_slice())

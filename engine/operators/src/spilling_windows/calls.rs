@@ -234,12 +234,12 @@ fn copy(batch: &RecordBatch) -> Result<RecordBatch> {
 }
 
 /// DataFusion shows the `FILTER` of an aggregate nowhere else. Should the text change, calls are only computed in memory.
-fn has_filter(call: &dyn WindowExpr) -> bool {
+pub(super) fn has_filter(call: &dyn WindowExpr) -> bool {
     window_aggregate(call).is_some() && !format!("{call:?}").ends_with("filter: None }")
 }
 
 /// An integer argument other than zero.
-fn constant(function: &WindowUDFExpr, at: usize) -> Option<isize> {
+pub(super) fn constant(function: &WindowUDFExpr, at: usize) -> Option<isize> {
     let value = function.args().get(at)?.downcast_ref::<Literal>()?.value().cast_to(&DataType::Int64).ok()?;
     isize::try_from(i64::try_from(value).ok()?).ok().filter(|value| *value != 0)
 }

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::{iter, mem};
 
 use arrow::array::{ArrayRef, RecordBatch};
 use arrow::compute::concat_batches;
@@ -9,14 +10,15 @@ use arrow::datatypes::SchemaRef;
 use datafusion::common::internal_err;
 use datafusion::error::Result;
 use datafusion::execution::SendableRecordBatchStream;
-use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::windows::WindowAggExec;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::large_values::{MAX_BATCH_BYTES, logical_bytes};
 
 use super::buffer::PartitionBuffer;
 use super::calls::Call;
 use super::cursors::{Cursor, concatenate};
+use super::execute_bounded;
+use super::whole_arrays::{MAX_PARTITION_BYTES, WholeArrays, append};
 use crate::coalesce::coalesced;
 use crate::spill_files::with_schema;
 use crate::spilling::{Batches, KeyChanges, Plan, Resources};
@@ -26,30 +28,41 @@ use crate::yielding::{TimeSlice, time_sliced};
 const MAX_SMALL_ROWS: usize = 256;
 
 pub(super) fn execute(node: &Plan, input: SendableRecordBatchStream, resources: Resources) -> Result<Batches> {
-    let Some(window) = node.downcast_ref::<WindowAggExec>() else { return internal_err!("expected a window") };
-    let keys = window.window_expr().first().map(|call| call.partition_by().to_vec()).unwrap_or_default();
-    if window.partition_by_sort_keys()?.len() != keys.len() {
+    let (calls, origin, sorted_keys) =
+        match (node.downcast_ref::<WindowAggExec>(), node.downcast_ref::<BoundedWindowAggExec>()) {
+            (Some(window), _) => (window.window_expr(), window.input(), window.partition_by_sort_keys()?),
+            (_, Some(window)) => (window.window_expr(), window.input(), window.partition_by_sort_keys()?),
+            _ => return internal_err!("expected a window"),
+        };
+    let keys = calls.first().map(|call| call.partition_by().to_vec()).unwrap_or_default();
+    if sorted_keys.len() != keys.len() {
         return internal_err!("the input of a window is not sorted by all keys of its partitions");
     }
-    let calls = window.window_expr().iter().map(|call| Call::new(call, window.input())).collect::<Result<_>>()?;
     let batch_rows = resources.batch_rows();
     let partitions = Partitions {
-        calls,
-        schema: window.schema(),
+        calls: calls.iter().map(|call| Call::new(call, origin)).collect::<Result<_>>()?,
+        whole_arrays: WholeArrays::new(calls, node.schema()),
+        is_batch_declined: false,
+        streaming: node.is::<BoundedWindowAggExec>().then(|| Arc::clone(node)),
+        schema: node.schema(),
         changes: KeyChanges::new(keys),
-        batch: RecordBatch::new_empty(window.input().schema()),
+        batch: RecordBatch::new_empty(origin.schema()),
         row: 0,
         ends: VecDeque::new(),
-        open: PartitionBuffer::new(window.input().schema(), resources.clone()),
+        open: PartitionBuffer::new(origin.schema(), resources.clone()),
         input: input.boxed(),
         resources,
     };
     let rows = stream::try_unfold(Box::new(partitions), next_part).try_flatten();
-    Ok(coalesced(time_sliced(with_schema(window.schema(), rows)), batch_rows))
+    Ok(coalesced(time_sliced(with_schema(node.schema(), rows)), batch_rows))
 }
 
 struct Partitions {
     calls: Vec<Call>,
+    whole_arrays: Option<WholeArrays>,
+    is_batch_declined: bool,
+    /// The node, if it needs no whole partitions. It takes over when one does not fit memory.
+    streaming: Option<Plan>,
     schema: SchemaRef,
     resources: Resources,
     input: Batches,
@@ -67,24 +80,60 @@ async fn next_part(mut partitions: Box<Partitions>) -> Result<Option<(Batches, B
 }
 
 impl Partitions {
-    /// The next partition, or several small ones.
+    /// The next partition, or several that end in one batch.
     async fn advance(&mut self) -> Result<Option<Batches>> {
-        while self.open.rows > 0 || self.small_end().is_none() {
+        loop {
+            if let Some(rows) = self.ended_partitions().await? {
+                return Ok(Some(stream::iter([Ok(rows)]).boxed()));
+            }
             let end = self.ends.pop_front();
             let rows = self.take_until(end.unwrap_or(self.batch.num_rows()));
-            self.open.push(rows).await?;
+            match self.streaming.clone() {
+                Some(node) if !self.open.try_push(&rows, MAX_PARTITION_BYTES)? => {
+                    return self.stream_rest(&node, rows).map(Some);
+                }
+                Some(_) => {}
+                None => self.open.push(rows).await?,
+            }
+            if end.is_some() && self.open.rows > 0 {
+                return self.close().await.map(Some);
+            }
             if end.is_some() {
-                return self.close().map(Some);
+                continue;
             }
             let Some(batch) = self.input.try_next().await? else {
                 self.input = stream::empty().boxed();
-                return (self.open.rows > 0).then(|| self.close()).transpose();
+                return if self.open.rows > 0 { self.close().await.map(Some) } else { Ok(None) };
             };
             self.ends = self.changes.find(&batch)?.into();
-            (self.batch, self.row) = (batch, 0);
+            (self.batch, self.row, self.is_batch_declined) = (batch, 0, false);
         }
-        let rows = self.small_partitions().await?;
-        Ok(Some(stream::iter([Ok(rows)]).boxed()))
+    }
+
+    /// Partitions that begin and end in this batch, if they can be computed together.
+    async fn ended_partitions(&mut self) -> Result<Option<RecordBatch>> {
+        let Some(last) = self.ends.back().copied().filter(|last| self.open.rows == 0 && *last > self.row) else {
+            return Ok(None);
+        };
+        if let Some(calls) = self.whole_arrays.as_ref().filter(|_| !self.is_batch_declined) {
+            let bounds: Vec<usize> = iter::once(0).chain(self.ends.iter().map(|end| end - self.row)).collect();
+            if let Some(rows) = calls.batch(&self.batch.slice(self.row, last - self.row), &bounds, &self.resources)? {
+                self.ends.clear();
+                self.row = last;
+                return Ok(Some(rows));
+            }
+            self.is_batch_declined = true;
+        }
+        if self.small_end().is_some() { self.small_partitions().await.map(Some) } else { Ok(None) }
+    }
+
+    /// The results of the open partition, of `rows`, and of all that follows.
+    fn stream_rest(&mut self, node: &Plan, rows: RecordBatch) -> Result<Batches> {
+        let unread = [rows, self.take_until(self.batch.num_rows())];
+        self.ends.clear();
+        let input = mem::replace(&mut self.input, stream::empty().boxed());
+        let rest = self.open.finish()?.read().chain(stream::iter(unread).map(Ok)).chain(input);
+        execute_bounded(node, with_schema(self.batch.schema(), rest), self.resources.clone())
     }
 
     fn small_end(&self) -> Option<usize> {
@@ -119,8 +168,13 @@ impl Partitions {
         self.calls.iter().map(|call| call.expression.evaluate(partition)).collect()
     }
 
-    fn close(&mut self) -> Result<Batches> {
+    async fn close(&mut self) -> Result<Batches> {
         let partition = self.open.finish()?;
+        if let Some(calls) = self.whole_arrays.clone()
+            && let Some(rows) = calls.partition(&partition).await?
+        {
+            return Ok(rows);
+        }
         if let Some(batches) = partition.batches().filter(|_| partition.rows <= MAX_SMALL_ROWS) {
             let rows = concat_batches(&partition.schema, batches)?;
             return Ok(stream::iter([append(&self.schema, &rows, self.evaluate(&rows)?)]).boxed());
@@ -158,8 +212,4 @@ impl Zip {
         let results = self.results.iter_mut().map(|cursor| cursor.take(rows)).collect::<Result<_>>()?;
         Ok(Some((append(&self.schema, &batch.slice(0, rows), results)?, self)))
     }
-}
-
-fn append(schema: &SchemaRef, rows: &RecordBatch, results: Vec<ArrayRef>) -> Result<RecordBatch> {
-    Ok(RecordBatch::try_new(Arc::clone(schema), rows.columns().iter().cloned().chain(results).collect())?)
 }
