@@ -2,29 +2,25 @@
 
 use std::sync::Arc;
 
-use arrow::array::ArrayRef;
-use arrow::compute::sum;
 use arrow::datatypes::DataType;
-use datafusion::common::cast::{as_boolean_array, as_int64_array};
-use datafusion::common::{ScalarValue, internal_err};
-use datafusion::error::Result;
 use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
 use datafusion::functions_aggregate::first_last::{first_value_udaf, last_value_udaf};
 use datafusion::functions_aggregate::stddev::stddev_udaf;
 use datafusion::functions_aggregate::variance::var_samp_udaf;
-use datafusion::logical_expr::function::AccumulatorArgs;
-use datafusion::logical_expr::{Accumulator, AggregateUDF};
+use datafusion::logical_expr::AggregateUDF;
 use datafusion_spark::function::aggregate as spark;
 
-use self::aggregate::{Aggregate, gives};
+use self::aggregate::Aggregate;
 use super::arguments::{Kind, takes};
 
 mod aggregate;
 mod array_items;
 mod bitmaps;
 mod correlation;
+mod count_if;
 mod count_min;
 mod extreme;
+mod fixed_states;
 mod frequent;
 mod histogram;
 mod joined;
@@ -55,7 +51,7 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         also(last_value_udaf(), &["last"]),
         collected("collect_list array_agg", spark::collect_list),
         collected("collect_set", spark::collect_set),
-        count_if(),
+        count_if::count_if(),
         total::approx_count_distinct(),
         extreme::by_key("max_by", std::cmp::Ordering::Greater),
         extreme::by_key("min_by", std::cmp::Ordering::Less),
@@ -102,54 +98,4 @@ fn collected(names: &str, function: fn() -> Arc<AggregateUDF>) -> Arc<AggregateU
     )
     .with_empty(move |kind| function().default_value(kind))
     .build()
-}
-
-fn count_if() -> Arc<AggregateUDF> {
-    let start = |_: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> { Ok(Box::new(CountIf(0))) };
-    Aggregate::new("count_if", takes(1, &[Kind::Flag]), gives(DataType::Int64), |_| vec![DataType::Int64], start)
-        .with_empty(|_| Ok(ScalarValue::Int64(Some(0))))
-        .build()
-}
-
-#[derive(Debug)]
-struct CountIf(i64);
-
-impl Accumulator for CountIf {
-    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        self.0 += count_true(values)?;
-        Ok(())
-    }
-
-    fn retract_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        self.0 -= count_true(values)?;
-        Ok(())
-    }
-
-    fn supports_retract_batch(&self) -> bool {
-        true
-    }
-
-    fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        Ok(vec![self.evaluate()?])
-    }
-
-    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        for counts in states {
-            self.0 += sum(as_int64_array(counts)?).unwrap_or_default();
-        }
-        Ok(())
-    }
-
-    fn evaluate(&mut self) -> Result<ScalarValue> {
-        Ok(ScalarValue::Int64(Some(self.0)))
-    }
-
-    fn size(&self) -> usize {
-        size_of_val(self)
-    }
-}
-
-fn count_true(values: &[ArrayRef]) -> Result<i64> {
-    let Some(values) = values.first() else { return internal_err!("count_if has no values") };
-    Ok(as_boolean_array(values)?.true_count() as i64)
 }

@@ -6,6 +6,7 @@
 
 mod aggregator;
 mod buckets;
+mod choices;
 mod chunked;
 mod lists;
 mod table;
@@ -41,6 +42,11 @@ pub fn put(plan: Plan) -> Result<Plan> {
 /// As [`put`], for one node without its input. `None` when it stays as it is.
 pub(crate) fn wrap(node: &Plan) -> Option<Plan> {
     SpillingExec::wrap(node, choose)
+}
+
+/// Whether the function keeps the states of all groups in arrays. Otherwise it has an accumulator for each group.
+pub fn is_vectorized(function: &AggregateFunctionExpr) -> bool {
+    function.groups_accumulator_supported() || table::own_accumulator(function).is_ok_and(|own| own.is_some())
 }
 
 fn choose(node: &Plan) -> Option<Operator> {

@@ -13,6 +13,7 @@ mod python;
 mod short_decimals;
 mod short_times;
 mod spark;
+mod vectorized_aggregates;
 mod window_calls;
 mod written_decimals;
 mod zoned_times;

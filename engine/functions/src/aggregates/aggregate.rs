@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef};
-use datafusion::common::ScalarValue;
+use datafusion::common::{ScalarValue, internal_datafusion_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::{AggregateFunctionParams, WindowFunctionParams};
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::utils::AggregateOrderSensitivity;
 use datafusion::logical_expr::{
-    Accumulator, AggregateUDF, AggregateUDFImpl, Signature, Volatility, udaf_default_schema_name,
+    Accumulator, AggregateUDF, AggregateUDFImpl, GroupsAccumulator, Signature, Volatility, udaf_default_schema_name,
     udaf_default_window_function_schema_name,
 };
 use datafusion::physical_expr::expressions::Literal;
@@ -18,6 +18,7 @@ use super::sliding::{Start, sliding};
 use crate::function::{Names, known_by_name};
 
 type Types<T> = Box<dyn Fn(&[DataType]) -> T + Send + Sync>;
+type StartGroups = Box<dyn Fn(AccumulatorArgs<'_>) -> Result<Option<Box<dyn GroupsAccumulator>>> + Send + Sync>;
 type Empty = Box<dyn Fn(&DataType) -> Result<ScalarValue> + Send + Sync>;
 
 pub(super) struct Aggregate {
@@ -28,6 +29,7 @@ pub(super) struct Aggregate {
     /// What the parts of a group send to where they are put together.
     state: Types<Vec<DataType>>,
     start: Start,
+    start_groups: StartGroups,
     empty: Empty,
 }
 
@@ -64,6 +66,7 @@ impl Aggregate {
             gives: Box::new(gives),
             state: Box::new(state),
             start: Arc::new(start),
+            start_groups: Box::new(|_| Ok(None)),
             empty: Box::new(ScalarValue::try_new_null),
         }
     }
@@ -74,6 +77,15 @@ impl Aggregate {
         empty: impl Fn(&DataType) -> Result<ScalarValue> + Send + Sync + 'static,
     ) -> Self {
         self.empty = Box::new(empty);
+        self
+    }
+
+    /// `start` makes what counts many groups at once, with the same states. It may have none for some arguments.
+    pub(super) fn with_groups(
+        mut self,
+        start: impl Fn(AccumulatorArgs<'_>) -> Result<Option<Box<dyn GroupsAccumulator>>> + Send + Sync + 'static,
+    ) -> Self {
+        self.start_groups = Box::new(start);
         self
     }
 
@@ -126,6 +138,14 @@ impl AggregateUDFImpl for Aggregate {
 
     fn accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
         (self.start)(arguments)
+    }
+
+    fn groups_accumulator_supported(&self, arguments: AccumulatorArgs<'_>) -> bool {
+        !arguments.is_distinct && (self.start_groups)(arguments).is_ok_and(|groups| groups.is_some())
+    }
+
+    fn create_groups_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn GroupsAccumulator>> {
+        (self.start_groups)(arguments)?.ok_or_else(|| internal_datafusion_err!("{} counts one group", self.name()))
     }
 
     fn create_sliding_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {

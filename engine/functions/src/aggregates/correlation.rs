@@ -11,12 +11,15 @@ use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{Accumulator, AggregateUDF};
 
 use super::aggregate::{Aggregate, gives};
+use super::fixed_states::{FixedState, FixedStates};
 use crate::arguments::{Kind, takes};
 
 pub(super) fn correlation() -> Arc<AggregateUDF> {
     let start = |_: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> { Ok(Box::new(Pairs::default())) };
     let state = |_: &[DataType]| vec![DataType::Float64; 6];
-    Aggregate::new("corr", takes(2, &[Kind::Double, Kind::Double]), gives(DataType::Float64), state, start).build()
+    Aggregate::new("corr", takes(2, &[Kind::Double, Kind::Double]), gives(DataType::Float64), state, start)
+        .with_groups(|_| Ok(Some(FixedStates::<Pairs, 6>::groups(Pairs::correlation))))
+        .build()
 }
 
 /// How many pairs there are, their means, and the sums of the products of the distances from these.
@@ -32,16 +35,6 @@ struct Pairs {
 }
 
 impl Pairs {
-    fn add(&mut self, x: f64, y: f64) {
-        self.count += 1.0;
-        let (from_x, from_y) = (x - self.mean_x, y - self.mean_y);
-        self.mean_x += from_x / self.count;
-        self.mean_y += from_y / self.count;
-        self.both += from_x * (y - self.mean_y);
-        self.square_x += from_x * (x - self.mean_x);
-        self.square_y += from_y * (y - self.mean_y);
-    }
-
     /// Takes back what [`Self::add`] has done.
     fn remove(&mut self, x: f64, y: f64) {
         let count = self.count - 1.0;
@@ -56,6 +49,35 @@ impl Pairs {
         self.square_x -= (x - self.mean_x) * to_x;
         self.square_y -= (y - self.mean_y) * to_y;
         self.count = count;
+    }
+
+    /// Where one side is always the same, nothing is correlated.
+    fn correlation(&self) -> Option<f64> {
+        let spread = (self.square_x * self.square_y).sqrt();
+        (self.count > 1.0 && spread != 0.0).then(|| self.both / spread)
+    }
+
+    /// Pairs of which one side is NULL do not count.
+    fn each(&mut self, columns: &[ArrayRef], change: fn(&mut Self, f64, f64)) -> Result<()> {
+        let [x, y] = columns else { return internal_err!("corr takes two numbers") };
+        for pair in as_float64_array(x)?.iter().zip(as_float64_array(y)?.iter()) {
+            if let (Some(x), Some(y)) = pair {
+                change(self, x, y);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl FixedState<6> for Pairs {
+    fn add(&mut self, x: f64, y: f64) {
+        self.count += 1.0;
+        let (from_x, from_y) = (x - self.mean_x, y - self.mean_y);
+        self.mean_x += from_x / self.count;
+        self.mean_y += from_y / self.count;
+        self.both += from_x * (y - self.mean_y);
+        self.square_x += from_x * (x - self.mean_x);
+        self.square_y += from_y * (y - self.mean_y);
     }
 
     fn merge(&mut self, other: &Self) {
@@ -74,18 +96,16 @@ impl Pairs {
         self.count = count;
     }
 
-    /// Pairs of which one side is NULL do not count.
-    fn each(&mut self, columns: &[ArrayRef], change: fn(&mut Self, f64, f64)) -> Result<()> {
-        let [x, y] = columns else { return internal_err!("corr takes two numbers") };
-        for pair in as_float64_array(x)?.iter().zip(as_float64_array(y)?.iter()) {
-            if let (Some(x), Some(y)) = pair {
-                change(self, x, y);
-            }
-        }
-        Ok(())
+    fn to_parts(self) -> [f64; 6] {
+        [self.count, self.mean_x, self.mean_y, self.both, self.square_x, self.square_y]
+    }
+
+    fn from_parts([count, mean_x, mean_y, both, square_x, square_y]: [f64; 6]) -> Self {
+        Self { count, mean_x, mean_y, both, square_x, square_y }
     }
 }
 
+/// For one group, whose rows can leave a moving frame.
 impl Accumulator for Pairs {
     fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
         self.each(columns, Self::add)
@@ -101,32 +121,17 @@ impl Accumulator for Pairs {
 
     fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
         let parts = states.iter().map(|part| as_float64_array(part)).collect::<Result<Vec<&Float64Array>>>()?;
-        let [count, mean_x, mean_y, both, square_x, square_y] = parts.as_slice() else {
-            return internal_err!("its state is six numbers");
-        };
-        for row in 0..count.len() {
-            self.merge(&Self {
-                count: count.value(row),
-                mean_x: mean_x.value(row),
-                mean_y: mean_y.value(row),
-                both: both.value(row),
-                square_x: square_x.value(row),
-                square_y: square_y.value(row),
-            });
-        }
+        let Ok(parts) = <[&Float64Array; 6]>::try_from(parts) else { return internal_err!("its state is six numbers") };
+        (0..parts[0].len()).for_each(|row| self.merge(&Self::from_parts(parts.map(|part| part.value(row)))));
         Ok(())
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        let Self { count, mean_x, mean_y, both, square_x, square_y } = *self;
-        let parts = [count, mean_x, mean_y, both, square_x, square_y];
-        Ok(parts.into_iter().map(|part| ScalarValue::Float64(Some(part))).collect())
+        Ok(self.to_parts().map(ScalarValue::from).into())
     }
 
-    /// Where one side is always the same, nothing is correlated.
     fn evaluate(&mut self) -> Result<ScalarValue> {
-        let spread = (self.square_x * self.square_y).sqrt();
-        Ok(ScalarValue::Float64((self.count > 1.0 && spread != 0.0).then(|| self.both / spread)))
+        Ok(ScalarValue::Float64(self.correlation()))
     }
 
     fn size(&self) -> usize {

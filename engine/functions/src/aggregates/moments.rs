@@ -2,31 +2,29 @@
 
 use std::sync::Arc;
 
-use arrow::array::ArrayRef;
 use arrow::datatypes::DataType;
-use datafusion::common::cast::as_float64_array;
-use datafusion::common::{ScalarValue, internal_err};
-use datafusion::error::Result;
-use datafusion::logical_expr::function::AccumulatorArgs;
-use datafusion::logical_expr::{Accumulator, AggregateUDF};
+use datafusion::logical_expr::AggregateUDF;
 
 use super::aggregate::{Aggregate, gives};
+use super::fixed_states::{FixedState, FixedStates};
 use crate::arguments::{Kind, takes};
 
-pub(super) fn moment(names: &str, measure: fn(&Moments) -> f64) -> Arc<AggregateUDF> {
-    let start = move |_: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> {
-        Ok(Box::new(Measure { moments: Moments::default(), measure }))
-    };
+/// Values that are all the same have no `measure`.
+pub(super) fn moment(names: &str, measure: fn(&Moments) -> Option<f64>) -> Arc<AggregateUDF> {
     let state = |_: &[DataType]| vec![DataType::Float64; 5];
-    Aggregate::new(names, takes(1, &[Kind::Double]), gives(DataType::Float64), state, start).build()
+    Aggregate::new(names, takes(1, &[Kind::Double]), gives(DataType::Float64), state, move |_| {
+        Ok(FixedStates::<Moments, 5>::one_group(measure))
+    })
+    .with_groups(move |_| Ok(Some(FixedStates::<Moments, 5>::groups(measure))))
+    .build()
 }
 
-pub(super) fn skewness(moments: &Moments) -> f64 {
-    moments.count.sqrt() * moments.third / moments.second.powf(1.5)
+pub(super) fn skewness(moments: &Moments) -> Option<f64> {
+    (moments.second > 0.0).then(|| moments.count.sqrt() * moments.third / moments.second.powf(1.5))
 }
 
-pub(super) fn kurtosis(moments: &Moments) -> f64 {
-    moments.count * moments.fourth / (moments.second * moments.second) - 3.0
+pub(super) fn kurtosis(moments: &Moments) -> Option<f64> {
+    (moments.second > 0.0).then(|| moments.count * moments.fourth / (moments.second * moments.second) - 3.0)
 }
 
 /// Count, mean, and the sums of the second to fourth powers of the distances from the mean.
@@ -67,49 +65,20 @@ impl Moments {
     }
 }
 
-#[derive(Debug)]
-struct Measure {
-    moments: Moments,
-    measure: fn(&Moments) -> f64,
-}
-
-impl Accumulator for Measure {
-    fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        let [values] = values else { return internal_err!("it takes one value") };
-        let values = as_float64_array(values)?.iter().flatten();
-        self.moments = values.fold(self.moments, |moments, value| moments.with(&Moments::of(value)));
-        Ok(())
+impl FixedState<5> for Moments {
+    fn add(&mut self, value: f64, _: f64) {
+        self.merge(&Self::of(value));
     }
 
-    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        let [count, mean, second, third, fourth] = states else { return internal_err!("moments are five numbers") };
-        let (count, mean) = (as_float64_array(count)?, as_float64_array(mean)?);
-        let (second, third, fourth) = (as_float64_array(second)?, as_float64_array(third)?, as_float64_array(fourth)?);
-        for row in 0..count.len() {
-            let other = Moments {
-                count: count.value(row),
-                mean: mean.value(row),
-                second: second.value(row),
-                third: third.value(row),
-                fourth: fourth.value(row),
-            };
-            self.moments = self.moments.with(&other);
-        }
-        Ok(())
+    fn merge(&mut self, other: &Self) {
+        *self = self.with(other);
     }
 
-    fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        let Moments { count, mean, second, third, fourth } = self.moments;
-        Ok([count, mean, second, third, fourth].into_iter().map(|part| ScalarValue::Float64(Some(part))).collect())
+    fn to_parts(self) -> [f64; 5] {
+        [self.count, self.mean, self.second, self.third, self.fourth]
     }
 
-    /// Values that are all the same have no measure.
-    fn evaluate(&mut self) -> Result<ScalarValue> {
-        let measured = (self.moments.second > 0.0).then(|| (self.measure)(&self.moments));
-        Ok(ScalarValue::Float64(measured))
-    }
-
-    fn size(&self) -> usize {
-        size_of_val(self)
+    fn from_parts([count, mean, second, third, fourth]: [f64; 5]) -> Self {
+        Self { count, mean, second, third, fourth }
     }
 }

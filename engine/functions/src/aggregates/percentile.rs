@@ -11,9 +11,12 @@ use datafusion::error::Result;
 use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{Accumulator, AggregateUDF};
 
+use self::groups::{ApproximateGroups, ExactGroups};
 use super::aggregate::{self, Aggregate, list};
 use super::summary::{Sample, Summary};
 use crate::arguments::{Kind, cast_type, takes};
+
+mod groups;
 
 /// How exact Spark is where nothing says it.
 const ACCURACY: i64 = 10_000;
@@ -39,7 +42,12 @@ pub(super) fn exact() -> Arc<AggregateUDF> {
         }
         Ok(Box::new(Exact { values: Vec::new(), parts, find: between }))
     };
-    Aggregate::new("percentile percentile_cont", takes, gives, state, start).build()
+    Aggregate::new("percentile percentile_cont", takes, gives, state, start)
+        .with_groups(|arguments| {
+            let parts = Parts::of(&arguments)?;
+            Ok((arguments.exprs.len() == 2).then(|| ExactGroups::boxed(parts, between)))
+        })
+        .build()
 }
 
 /// The same from the greatest value on: `percentile_cont(part) WITHIN GROUP (ORDER BY value DESC)`.
@@ -75,21 +83,21 @@ fn by_part(names: &str, find: Find) -> Arc<AggregateUDF> {
             Ok(Box::new(Exact { values: Vec::new(), parts, find }))
         },
     )
+    .with_groups(move |arguments| Ok(Some(ExactGroups::boxed(Parts::of(&arguments)?, find))))
     .build()
 }
 
 pub(super) fn median() -> Arc<AggregateUDF> {
     let gives = |_: &[DataType]| Ok(DataType::Float64);
+    let half = || Parts { parts: vec![0.5], is_array: false };
     Aggregate::new(
         "median",
         takes(1, &[Kind::Double]),
         gives,
         |_| vec![list_of_doubles()],
-        |_| {
-            let parts = Parts { parts: vec![0.5], is_array: false };
-            Ok(Box::new(Exact { values: Vec::new(), parts, find: between }))
-        },
+        move |_| Ok(Box::new(Exact { values: Vec::new(), parts: half(), find: between })),
     )
+    .with_groups(move |_| Ok(Some(ExactGroups::boxed(half(), between))))
     .build()
 }
 
@@ -106,16 +114,9 @@ pub(super) fn approximate(names: &str) -> Arc<AggregateUDF> {
         [] => plan_err!("it takes a number"),
     };
     let state = |_: &[DataType]| vec![list_of_doubles(), list_of_longs(), list_of_longs()];
-    Aggregate::new(names, takes, gives, state, |arguments| {
-        let accuracy = match arguments.exprs.get(2) {
-            Some(_) => constant(&arguments, 2)?,
-            None => ScalarValue::Int64(Some(ACCURACY)),
-        };
-        let ScalarValue::Int64(Some(accuracy)) = accuracy else { return plan_err!("the accuracy must be a number") };
-        let (parts, kind) = (Parts::of(&arguments)?, arguments.return_type().clone());
-        Ok(Box::new(Approximate { summary: Summary::new(accuracy), parts, kind }))
-    })
-    .build()
+    Aggregate::new(names, takes, gives, state, |arguments| Ok(Box::new(Approximate::new(&arguments)?)))
+        .with_groups(|arguments| Ok(Some(ApproximateGroups::boxed(Approximate::new(&arguments)?))))
+        .build()
 }
 
 fn list_of_doubles() -> DataType {
@@ -299,6 +300,18 @@ struct Approximate {
     summary: Summary,
     parts: Parts,
     kind: DataType,
+}
+
+impl Approximate {
+    fn new(arguments: &AccumulatorArgs<'_>) -> Result<Self> {
+        let accuracy = match arguments.exprs.get(2) {
+            Some(_) => constant(arguments, 2)?,
+            None => ScalarValue::Int64(Some(ACCURACY)),
+        };
+        let ScalarValue::Int64(Some(accuracy)) = accuracy else { return plan_err!("the accuracy must be a number") };
+        let (parts, kind) = (Parts::of(arguments)?, arguments.return_type().clone());
+        Ok(Self { summary: Summary::new(accuracy), parts, kind })
+    }
 }
 
 impl Accumulator for Approximate {

@@ -2,49 +2,40 @@
 
 use std::sync::Arc;
 
-use arrow::array::ArrayRef;
 use arrow::datatypes::DataType;
-use datafusion::common::cast::as_float64_array;
-use datafusion::common::{ScalarValue, internal_err};
-use datafusion::error::Result;
-use datafusion::logical_expr::function::AccumulatorArgs;
-use datafusion::logical_expr::{Accumulator, AggregateUDF};
+use datafusion::logical_expr::AggregateUDF;
 
 use super::aggregate::{Aggregate, gives};
+use super::fixed_states::{FixedState, FixedStates};
 use crate::arguments::{Kind, takes};
 
 pub(super) fn product() -> Arc<AggregateUDF> {
-    let start = |_: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> { Ok(Box::new(Product(None))) };
-    let state = |_: &[DataType]| vec![DataType::Float64];
-    Aggregate::new("product", takes(1, &[Kind::Double]), gives(DataType::Float64), state, start).build()
+    let (state, result) = (|_: &[DataType]| vec![DataType::Float64; 2], |product: &Product| product.0);
+    Aggregate::new("product", takes(1, &[Kind::Double]), gives(DataType::Float64), state, move |_| {
+        Ok(FixedStates::<Product, 2>::one_group(result))
+    })
+    .with_groups(move |_| Ok(Some(FixedStates::<Product, 2>::groups(result))))
+    .build()
 }
 
 /// Nothing until there is a value.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy, Default)]
 struct Product(Option<f64>);
 
-impl Accumulator for Product {
-    fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
-        let [values] = columns else { return internal_err!("it takes one value") };
-        for value in as_float64_array(values)?.iter().flatten() {
-            self.0 = Some(self.0.unwrap_or(1.0) * value);
-        }
-        Ok(())
+impl FixedState<2> for Product {
+    fn add(&mut self, value: f64, _: f64) {
+        self.0 = Some(self.0.unwrap_or(1.0) * value);
     }
 
-    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        self.update_batch(states)
+    fn merge(&mut self, other: &Self) {
+        other.0.into_iter().for_each(|value| self.add(value, value));
     }
 
-    fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        Ok(vec![self.evaluate()?])
+    fn to_parts(self) -> [f64; 2] {
+        self.0.map_or([0.0, 0.0], |product| [1.0, product])
     }
 
-    fn evaluate(&mut self) -> Result<ScalarValue> {
-        Ok(ScalarValue::Float64(self.0))
-    }
-
-    fn size(&self) -> usize {
-        size_of_val(self)
+    fn from_parts([is_set, product]: [f64; 2]) -> Self {
+        Self((is_set != 0.0).then_some(product))
     }
 }

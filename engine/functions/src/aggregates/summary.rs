@@ -39,8 +39,13 @@ impl Summary {
 
     /// Takes the samples of another summary.
     pub(super) fn merge(&mut self, samples: impl IntoIterator<Item = Sample>) {
+        let samples: Vec<Sample> = samples.into_iter().collect();
+        // Taking samples costs as much as there are already, however few come.
+        if samples.iter().all(|sample| sample.weight == 1 && sample.slack == 0) {
+            return samples.into_iter().for_each(|sample| self.add(sample.value));
+        }
         self.settle();
-        self.take(&samples.into_iter().collect::<Vec<_>>());
+        self.take(&samples);
     }
 
     /// Puts the fresh numbers among the samples.

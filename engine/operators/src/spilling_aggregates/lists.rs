@@ -6,10 +6,10 @@
 use std::mem;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, BinaryViewArray, BooleanArray, ListArray, UInt64Array, new_empty_array};
+use arrow::array::{Array, ArrayRef, BooleanArray, ListArray, UInt64Array, new_empty_array};
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::{cast, interleave, take};
-use arrow::datatypes::{ArrowNativeType, DataType, Field, FieldRef, Schema};
+use arrow::datatypes::{ArrowNativeType, DataType, FieldRef};
 use arrow::row::{RowConverter, SortField};
 use datafusion::common::cast::as_list_array;
 use datafusion::common::utils::take_function_args;
@@ -17,8 +17,7 @@ use datafusion::common::{internal_err, resources_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
+use lake_kernels::value_counts::ValueCounts;
 use lake_kernels::views::copy_strings;
 
 /// Whether the state of the function is one list, and merging appends to it.
@@ -40,8 +39,8 @@ pub(super) struct ListAccumulator {
     item: FieldRef,
     ignores_nulls: bool,
     is_null_when_empty: bool,
-    /// For a set: the pairs of group and value so far, in Arrow's row format.
-    seen: Option<Box<dyn GroupValues>>,
+    /// For a set: the values of each group so far, in Arrow's row format.
+    seen: Option<(RowConverter, ValueCounts)>,
     /// Values, and the group of each.
     chunks: Vec<(ArrayRef, Vec<usize>)>,
     chunk_bytes: usize,
@@ -53,13 +52,13 @@ impl ListAccumulator {
     pub(super) fn try_new(function: &AggregateFunctionExpr) -> Result<Option<Self>> {
         let (name, result) = (function.fun().name(), function.field());
         let (true, DataType::List(item)) = (is_list(function), result.data_type()) else { return Ok(None) };
-        let pairs = Arc::new(Schema::new(vec![Field::new("pair", DataType::BinaryView, false)]));
+        let converter = || RowConverter::new(vec![SortField::new(item.data_type().clone())]);
         let is_set = function.is_distinct() || name == "spark_collect_set";
         Ok(Some(Self {
             item: Arc::clone(item),
             ignores_nulls: name != "array_agg" || function.ignore_nulls(),
             is_null_when_empty: name == "array_agg",
-            seen: is_set.then(|| new_group_values(pairs, &GroupOrdering::None)).transpose()?,
+            seen: is_set.then(converter).transpose()?.map(|converter| (converter, ValueCounts::default())),
             chunks: Vec::new(),
             chunk_bytes: 0,
             groups: 0,
@@ -78,8 +77,8 @@ impl ListAccumulator {
     /// `groups` has the group of each of `rows`.
     fn append(&mut self, values: &ArrayRef, rows: &[usize], mut groups: Vec<usize>) -> Result<()> {
         let mut values = self.select(values, rows)?;
-        if let Some(seen) = &mut self.seen {
-            let new = first_occurrences(seen.as_mut(), &values, &groups)?;
+        if let Some((converter, seen)) = &mut self.seen {
+            let new = seen.add_rows(&converter.convert_columns(&[Arc::clone(&values)])?, &groups, None, None)?;
             groups = new.iter().map(|row| groups[*row]).collect();
             values = self.select(&values, &new)?;
         }
@@ -165,25 +164,8 @@ impl GroupsAccumulator for ListAccumulator {
     }
 
     fn size(&self) -> usize {
-        self.chunk_bytes + self.seen.as_ref().map_or(0, |seen| seen.size())
+        self.chunk_bytes + self.seen.as_ref().map_or(0, |(_, seen)| seen.bytes())
     }
-}
-
-/// The rows whose pair of group and value is new.
-fn first_occurrences(seen: &mut dyn GroupValues, values: &ArrayRef, groups: &[usize]) -> Result<Vec<usize>> {
-    let columns: [ArrayRef; 2] = [Arc::new(indices(groups)), Arc::clone(values)];
-    let converter =
-        RowConverter::new(columns.iter().map(|column| SortField::new(column.data_type().clone())).collect())?;
-    let pairs = converter.convert_columns(&columns)?;
-    let pairs: ArrayRef = Arc::new(BinaryViewArray::from_iter_values(pairs.iter().map(|pair| pair.data())));
-    let (known, mut numbers, mut new) = (seen.len(), Vec::new(), Vec::new());
-    seen.intern(&[pairs], &mut numbers)?;
-    for (row, number) in numbers.into_iter().enumerate() {
-        if number == known + new.len() {
-            new.push(row);
-        }
-    }
-    Ok(new)
 }
 
 fn indices(rows: &[usize]) -> UInt64Array {

@@ -13,6 +13,7 @@ use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggregate_expressions, evaluate_group_by};
 
+use super::choices::ChoiceAccumulator;
 use super::chunked::ChunkedAdapter;
 use super::lists::ListAccumulator;
 use crate::spilling::evaluate;
@@ -172,9 +173,17 @@ fn merges(plan: &AggregateExec) -> bool {
     matches!(plan.mode(), AggregateMode::Final | AggregateMode::FinalPartitioned)
 }
 
-fn create_accumulator(plan: &AggregateExec, call: &Arc<AggregateFunctionExpr>) -> Result<Box<dyn GroupsAccumulator>> {
+/// Ours for the function, if there is one. It emits only all groups at once.
+pub(super) fn own_accumulator(call: &AggregateFunctionExpr) -> Result<Option<Box<dyn GroupsAccumulator>>> {
     if let Some(lists) = ListAccumulator::try_new(call)? {
-        return Ok(Box::new(lists));
+        return Ok(Some(Box::new(lists)));
+    }
+    Ok(ChoiceAccumulator::try_new(call)?.map(|choices| Box::new(choices) as _))
+}
+
+fn create_accumulator(plan: &AggregateExec, call: &Arc<AggregateFunctionExpr>) -> Result<Box<dyn GroupsAccumulator>> {
+    if let Some(own) = own_accumulator(call)? {
+        return Ok(own);
     }
     // For one group the plain accumulators are faster.
     if call.groups_accumulator_supported() && !plan.group_expr().is_true_no_grouping() {

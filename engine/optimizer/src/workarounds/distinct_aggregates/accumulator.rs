@@ -2,23 +2,23 @@
 //!
 //! Arguments are kept in Arrow's row format, so one kind of set serves all types. The state of a group is a list of such rows.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, BooleanArray, LargeBinaryBuilder, ListBuilder, new_empty_array};
+use arrow::array::{ArrayRef, BooleanArray, Int64Array, LargeBinaryArray, new_empty_array};
 use arrow::buffer::NullBuffer;
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Field};
+use arrow::datatypes::{ArrowNativeType, DataType, Field};
 use arrow::row::{RowConverter, Rows, SortField};
 use datafusion::common::cast::{as_generic_binary_array, as_list_array};
 use datafusion::common::utils::normalize_float_zero;
-use datafusion::common::{HashSet, ScalarValue, internal_err};
+use datafusion::common::{ScalarValue, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{Accumulator, AggregateUDF, EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFunctionExpr};
-
-/// The allocator hands out multiples of so many bytes.
-const ALLOCATION_STEP: usize = 16;
+use lake_kernels::group_lists::{flatten, lists, selection, singletons};
+use lake_kernels::value_counts::{GroupedCounts, ValueCounts};
 
 pub(super) fn state_item() -> Field {
     Field::new_list_field(DataType::LargeBinary, true)
@@ -30,9 +30,8 @@ pub(super) struct DistinctRows {
     inner: AggregateFunctionExpr,
     types: Vec<DataType>,
     converter: RowConverter,
-    groups: Vec<RowSet>,
-    /// The sum of the sizes of `groups`.
-    heap_bytes: usize,
+    rows: ValueCounts,
+    groups: usize,
 }
 
 impl DistinctRows {
@@ -46,7 +45,7 @@ impl DistinctRows {
         inner.create_accumulator()?;
         let types: Vec<DataType> = arguments.expr_fields.iter().map(|field| field.data_type().clone()).collect();
         let converter = RowConverter::new(types.iter().cloned().map(SortField::new).collect())?;
-        Ok(Self { inner, types, converter, groups: Vec::new(), heap_bytes: 0 })
+        Ok(Self { inner, types, converter, rows: ValueCounts::default(), groups: 0 })
     }
 
     /// A count is the size of a set without NULL, so its rows are never decoded.
@@ -61,37 +60,40 @@ impl DistinctRows {
 
     /// Has NULL for the rows that are left out.
     fn selection(&self, values: &[ArrayRef], filter: Option<&BooleanArray>) -> Option<NullBuffer> {
-        let nulls = values.first().filter(|_| self.is_count()).and_then(|values| values.logical_nulls());
-        let passing = filter
-            .and_then(|filter| NullBuffer::union(Some(&NullBuffer::new(filter.values().clone())), filter.nulls()));
-        NullBuffer::union(nulls.as_ref(), passing.as_ref())
+        selection(filter, values.first().filter(|_| self.is_count()))
     }
 
-    fn insert(&mut self, group: usize, row: &[u8]) -> Result<()> {
-        let Some(set) = self.groups.get_mut(group) else { return internal_err!("there is no group {group}") };
-        if !set.rows.contains(row) {
-            self.heap_bytes -= set.size();
-            set.rows.insert(row.into());
-            set.row_bytes += row.len().next_multiple_of(ALLOCATION_STEP);
-            self.heap_bytes += set.size();
-        }
-        Ok(())
+    /// What `read` makes of the first groups, which are forgotten then.
+    fn emit<T>(&mut self, emitted: EmitTo, read: impl FnOnce(&Self, usize) -> Result<T>) -> Result<T> {
+        let count = if let EmitTo::First(count) = emitted { count } else { self.groups };
+        let read = read(self, count)?;
+        self.rows.remove_first(count)?;
+        self.groups -= count;
+        Ok(read)
     }
 
-    fn take(&mut self, emitted: EmitTo) -> Vec<RowSet> {
-        let sets = emitted.take_needed(&mut self.groups);
-        self.heap_bytes -= sets.iter().map(RowSet::size).sum::<usize>();
-        sets
+    fn states(&self, count: usize) -> Result<ArrayRef> {
+        let GroupedCounts { offsets, values, .. } = self.rows.by_group(count)?;
+        Ok(Arc::new(lists(offsets, Arc::new(values))?))
     }
 
-    fn result(&self, set: &RowSet) -> Result<ScalarValue> {
+    fn results(&self, count: usize) -> Result<ArrayRef> {
         if self.is_count() {
-            return Ok(ScalarValue::Int64(i64::try_from(set.rows.len()).ok()));
+            return Ok(Arc::new(Int64Array::from(self.rows.sizes(count))));
         }
+        if count == 0 {
+            return Ok(new_empty_array(self.inner.field().data_type()));
+        }
+        let GroupedCounts { offsets, values, .. } = self.rows.by_group(count)?;
+        let result = |group: &[i32]| self.result(&values, group[0].as_usize()..group[1].as_usize());
+        ScalarValue::iter_to_array(offsets.windows(2).map(result).collect::<Result<Vec<ScalarValue>>>()?)
+    }
+
+    fn result(&self, all: &LargeBinaryArray, group: Range<usize>) -> Result<ScalarValue> {
         let mut accumulator = self.inner.create_accumulator()?;
-        if !set.rows.is_empty() {
-            // The order of a hash set differs from run to run, and with it would the rounding of doubles.
-            let mut rows: Vec<&[u8]> = set.iter().collect();
+        if !group.is_empty() {
+            // The order of arrival differs from run to run, and with it would the rounding of doubles.
+            let mut rows: Vec<&[u8]> = group.map(|at| all.value(at)).collect();
             rows.sort_unstable();
             let parser = self.converter.parser();
             let mut values = self.converter.convert_rows(rows.into_iter().map(|row| parser.parse(row)))?;
@@ -113,49 +115,34 @@ impl GroupsAccumulator for DistinctRows {
         filter: Option<&BooleanArray>,
         count: usize,
     ) -> Result<()> {
-        self.groups.resize_with(count, RowSet::default);
+        self.groups = count;
         let (rows, selection) = (self.encode(values)?, self.selection(values, filter));
-        for (at, (row, group)) in rows.iter().zip(groups).enumerate() {
-            if selection.as_ref().is_none_or(|selection| selection.is_valid(at)) {
-                self.insert(*group, row.data())?;
-            }
-        }
+        self.rows.add_rows(&rows, groups, selection.as_ref(), None)?;
         Ok(())
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef], groups: &[usize], count: usize) -> Result<()> {
         let [lists] = states else { return internal_err!("the state of distinct rows is one list") };
-        self.groups.resize_with(count, RowSet::default);
-        for (list, group) in as_list_array(lists)?.iter().zip(groups) {
-            let Some(rows) = list else { continue };
-            for row in as_generic_binary_array::<i64>(&rows)?.iter().flatten() {
-                self.insert(*group, row)?;
-            }
-        }
-        Ok(())
+        self.groups = count;
+        let (rows, groups) = flatten(as_list_array(lists)?, groups)?;
+        Ok(self.rows.add_bytes(as_generic_binary_array::<i64>(&rows)?, &groups)?)
     }
 
     fn state(&mut self, emitted: EmitTo) -> Result<Vec<ArrayRef>> {
-        Ok(vec![to_lists(self.take(emitted).into_iter().map(|set| set.rows))])
+        Ok(vec![self.emit(emitted, Self::states)?])
     }
 
     fn convert_to_state(&self, values: &[ArrayRef], filter: Option<&BooleanArray>) -> Result<Vec<ArrayRef>> {
-        let (rows, selection) = (self.encode(values)?, self.selection(values, filter));
-        let is_selected = |at: usize| selection.as_ref().is_none_or(|selection| selection.is_valid(at));
-        Ok(vec![to_lists(rows.iter().enumerate().map(|(at, row)| is_selected(at).then_some(row)))])
+        let rows: ArrayRef = Arc::new(LargeBinaryArray::from_iter_values(self.encode(values)?.iter()));
+        Ok(vec![Arc::new(singletons(&rows, self.selection(values, filter).as_ref())?)])
     }
 
     fn evaluate(&mut self, emitted: EmitTo) -> Result<ArrayRef> {
-        let sets = self.take(emitted);
-        if sets.is_empty() {
-            return Ok(new_empty_array(self.inner.field().data_type()));
-        }
-        let results: Vec<ScalarValue> = sets.into_iter().map(|set| self.result(&set)).collect::<Result<_>>()?;
-        ScalarValue::iter_to_array(results)
+        self.emit(emitted, Self::results)
     }
 
     fn size(&self) -> usize {
-        self.groups.capacity() * size_of::<RowSet>() + self.heap_bytes
+        self.rows.bytes()
     }
 }
 
@@ -165,7 +152,7 @@ pub(super) struct OneGroup(DistinctRows);
 
 impl OneGroup {
     pub(super) fn new(mut rows: DistinctRows) -> Self {
-        rows.groups.push(RowSet::default());
+        rows.groups = 1;
         Self(rows)
     }
 }
@@ -180,47 +167,20 @@ impl Accumulator for OneGroup {
     }
 
     fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        Ok(vec![ScalarValue::try_from_array(&to_lists(self.0.groups.iter().map(RowSet::iter)), 0)?])
+        Ok(vec![ScalarValue::try_from_array(&self.0.states(1)?, 0)?])
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
-        let [set] = self.0.groups.as_slice() else { return internal_err!("expected one group") };
-        self.0.result(set)
+        if self.0.is_count() {
+            return Ok(ScalarValue::Int64(i64::try_from(self.0.rows.pairs()).ok()));
+        }
+        let GroupedCounts { values, counts, .. } = self.0.rows.by_group(1)?;
+        self.0.result(&values, 0..counts.len())
     }
 
     fn size(&self) -> usize {
         size_of_val(self) + self.0.size()
     }
-}
-
-#[derive(Debug, Default)]
-struct RowSet {
-    rows: HashSet<Box<[u8]>>,
-    row_bytes: usize,
-}
-
-impl RowSet {
-    fn iter(&self) -> impl Iterator<Item = &[u8]> {
-        self.rows.iter().map(|row| &**row)
-    }
-
-    fn size(&self) -> usize {
-        self.rows.allocation_size() + self.row_bytes
-    }
-}
-
-fn to_lists<R: AsRef<[u8]>>(groups: impl Iterator<Item = impl IntoIterator<Item = R>>) -> ArrayRef {
-    let mut lists = ListBuilder::new(LargeBinaryBuilder::new()).with_field(state_item());
-    for rows in groups {
-        for row in rows {
-            lists.values().append_value(row);
-        }
-        lists.append(true);
-    }
-    let mut lists = lists.finish();
-    // A spill reserves memory by the capacity of the buffers.
-    lists.shrink_to_fit();
-    Arc::new(lists)
 }
 
 fn all_in_first_group(columns: &[ArrayRef]) -> Vec<usize> {
