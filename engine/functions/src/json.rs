@@ -7,7 +7,6 @@ use arrow::datatypes::{DataType, Int32Type};
 use datafusion::common::{ScalarValue, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
-use datafusion_spark::function::json;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -16,33 +15,26 @@ use super::arguments::{Kind, takes};
 use super::ddl;
 use super::formats::Options;
 use super::function::{function, gives};
-use super::last::Last;
 use super::renamed::renamed;
 
 mod lenient;
 pub(super) mod path;
 pub(super) mod read;
 pub(super) mod schema;
+pub(super) mod shared_paths;
+#[cfg(test)]
+mod tests;
+mod tuple;
 pub(super) mod write;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let text = || gives(DataType::Utf8);
     vec![
-        function("get_json_object", takes(2, &[Kind::Text, Kind::Text]), text(), |call| {
-            let (texts, paths) = (call.texts(0)?, call.texts(1)?);
-            let mut last = Last::new();
-            call.write_texts(|row, text| match (texts.get(row), paths.get(row)) {
-                // A path that is none finds nothing.
-                (Some(json), Some(path)) => {
-                    let steps = last.get(path, |path| Ok(path::steps(path)))?;
-                    Ok(steps.as_ref().and_then(|steps| path::write_found(json, steps, text)))
-                }
-                _ => Ok(None),
-            })
-        }),
+        function("get_json_object", takes(2, &[Kind::Text, Kind::Text]), text(), path::get_json_object),
+        path::get_json_objects(),
         function("from_json", takes_schema, gives_schema, read::from_json),
         function("to_json", takes(1, &[Kind::Any, Kind::Any]), text(), write::to_json),
-        renamed("json_tuple", &json::json_tuple()),
+        renamed("json_tuple", &tuple::json_tuple()),
         function("schema_of_json", takes(1, &[Kind::Text, Kind::Any]), text(), |call| {
             let options = Options::of(call, 1, &[BARE_NAMES, LEADING_ZEROS, "prefersDecimal", "primitivesAsString"])?;
             let texts = call.texts(0)?;

@@ -33,7 +33,7 @@ pub(super) fn parse<T: DeserializeOwned>(json: &str, syntax: Syntax) -> Result<T
 }
 
 /// The same with double quotes around all names and strings.
-fn standard(json: &str, syntax: Syntax) -> String {
+pub(super) fn standard(json: &str, syntax: Syntax) -> String {
     let mut text = String::with_capacity(json.len() + 16);
     let mut rest = json.chars().peekable();
     while let Some(character) = rest.next() {

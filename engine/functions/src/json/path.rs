@@ -1,18 +1,19 @@
-//! Paths such as `$.orders[0].id`, and what is there in a text, read without its other parts. Pure.
+//! Paths such as `$.orders[0].id`, and what they find in texts. Pure.
 
-use std::fmt::{self, Formatter};
+use std::sync::Arc;
 
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use arrow::array::{ArrayRef, StringBuilder, StructArray};
+use arrow::datatypes::{DataType, Field};
+use datafusion::common::{internal_err, plan_err};
+use datafusion::error::Result;
+use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
+use lake_kernels::json::{self, Step};
 use serde_json::Value;
-use serde_json::value::RawValue;
 
+use crate::arguments::{Kind, takes_many};
+use crate::call::Call;
+use crate::function::function;
 use crate::string_casts::write_number;
-
-pub(crate) enum Step {
-    Key(String),
-    Item(usize),
-    AllItems,
-}
 
 /// The steps of a path. `None` when it is none.
 pub(crate) fn steps(path: &str) -> Option<Vec<Step>> {
@@ -51,151 +52,55 @@ pub(crate) fn part<'a>(value: &'a Value, steps: &[Step]) -> Option<&'a Value> {
     })
 }
 
-/// Writes what is at the end of a path: a string without its quotes, all that a `[*]` finds as an array.
-pub(super) fn write_found(json: &str, steps: &[Step], text: &mut String) -> Option<()> {
-    let mut found = Vec::new();
-    find(serde_json::from_str(json).ok()?, steps, &mut found);
-    let is_any = steps.iter().any(|step| matches!(step, Step::AllItems));
-    match found.as_slice() {
-        [] => None,
-        [one] if !is_any => {
-            if let Ok(string) = serde_json::from_str::<String>(one) {
-                text.push_str(&string);
-            } else {
-                write_compact(one, text);
-            }
-            Some(())
-        }
-        [one] => {
-            write_compact(one, text);
-            Some(())
-        }
-        all => {
-            for (at, one) in all.iter().enumerate() {
-                text.push(if at == 0 { '[' } else { ',' });
-                write_compact(one, text);
-            }
-            text.push(']');
-            Some(())
-        }
+/// `get_json_object(text, path)`. A path that is none finds nothing.
+pub(super) fn get_json_object(call: &Call<'_>) -> Result<ArrayRef> {
+    let (texts, paths) = (call.texts(0)?, call.texts(1)?);
+    let texts: Vec<Option<&str>> = (0..call.rows).map(|row| texts.get(row)).collect();
+    let paths: Vec<Option<&str>> = (0..call.rows).map(|row| paths.get(row)).collect();
+    let (mut column, mut start) = (builder(call), 0);
+    for run in paths.chunk_by(|one, other| one == other) {
+        let path = run.first().copied().flatten().and_then(steps);
+        let texts = texts.get(start..start + run.len()).unwrap_or_default();
+        json::append_paths(texts, &[path], write_compact, std::slice::from_mut(&mut column));
+        start += run.len();
     }
+    Ok(Arc::new(column.finish()))
 }
 
-fn find<'a>(json: &'a RawValue, steps: &[Step], found: &mut Vec<&'a str>) {
-    let Some((step, rest)) = steps.split_first() else {
-        if json.get() != "null" {
-            found.push(json.get());
-        }
-        return;
-    };
-    let mut parts = Vec::new();
-    let mut reader = serde_json::Deserializer::from_str(json.get());
-    // What is no object or array has no parts.
-    if (&mut reader).deserialize_any(Parts { step, parts: &mut parts }).is_ok() {
-        parts.into_iter().for_each(|part| find(part, rest, found));
-    }
+/// `get_json_objects(text, path, …)`: a struct, never NULL, of what `get_json_object` gives for each constant path.
+pub(super) fn get_json_objects() -> Arc<ScalarUDF> {
+    function("get_json_objects", takes_many(&[Kind::Text, Kind::Text], Kind::Text), gives_fields, |call| {
+        let DataType::Struct(fields) = call.gives() else { return internal_err!("several paths give a struct") };
+        let texts = call.texts(0)?;
+        let texts: Vec<Option<&str>> = (0..call.rows).map(|row| texts.get(row)).collect();
+        let paths = (1..call.len()).map(|at| Ok(call.texts(at)?.get(0).and_then(steps))).collect::<Result<Vec<_>>>()?;
+        let mut columns: Vec<StringBuilder> = paths.iter().map(|_| builder(call)).collect();
+        json::append_paths(&texts, &paths, write_compact, &mut columns);
+        let columns = columns.iter_mut().map(|column| Arc::new(column.finish()) as ArrayRef).collect();
+        Ok(Arc::new(StructArray::try_new(fields.clone(), columns, None)?))
+    })
 }
 
-/// Takes the parts that a step goes to.
-struct Parts<'a, 'p> {
-    step: &'a Step,
-    parts: &'a mut Vec<&'p RawValue>,
-}
-
-impl<'p> Visitor<'p> for Parts<'_, 'p> {
-    type Value = ();
-
-    fn expecting(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        formatter.write_str("an object or an array")
-    }
-
-    fn visit_map<M: MapAccess<'p>>(self, mut members: M) -> Result<(), M::Error> {
-        let Step::Key(wanted) = self.step else {
-            while members.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
-            return Ok(());
-        };
-        while let Some(is_wanted) = members.next_key_seed(IsKey(wanted))? {
-            // The first one of several.
-            if is_wanted && self.parts.is_empty() {
-                self.parts.push(members.next_value()?);
-            } else {
-                members.next_value::<IgnoredAny>()?;
-            }
-        }
-        Ok(())
-    }
-
-    fn visit_seq<S: SeqAccess<'p>>(self, mut items: S) -> Result<(), S::Error> {
-        let mut at = 0;
-        while let Some(item) = items.next_element::<&RawValue>()? {
-            let is_wanted = match self.step {
-                Step::Item(wanted) => *wanted == at,
-                Step::AllItems => true,
-                Step::Key(_) => false,
-            };
-            if is_wanted {
-                self.parts.push(item);
-            }
-            at += 1;
-        }
-        Ok(())
-    }
-}
-
-/// Whether a key is this one.
-struct IsKey<'a>(&'a str);
-
-impl<'p> DeserializeSeed<'p> for IsKey<'_> {
-    type Value = bool;
-
-    fn deserialize<D: Deserializer<'p>>(self, deserializer: D) -> Result<bool, D::Error> {
-        deserializer.deserialize_str(self)
-    }
-}
-
-impl Visitor<'_> for IsKey<'_> {
-    type Value = bool;
-
-    fn expecting(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        formatter.write_str("a key")
-    }
-
-    fn visit_str<E>(self, key: &str) -> Result<bool, E> {
-        Ok(key == self.0)
-    }
+/// The field of [`get_json_objects`] for a path, counted from 0.
+pub(super) fn field_name(index: usize) -> String {
+    format!("c{index}")
 }
 
 /// JSON as Spark writes it again: without blanks between its parts, and with numbers as Java has them.
-pub(super) fn write_compact(json: &str, text: &mut String) {
-    let is_of_number = |character: char| character.is_ascii_digit() || "+-.eE".contains(character);
-    let mut rest = json;
-    while let Some(first) = rest.chars().next() {
-        let is_number = first == '-' || first.is_ascii_digit();
-        let length = match first {
-            '"' => string_length(rest),
-            _ if is_number => rest.find(|character: char| !is_of_number(character)).unwrap_or(rest.len()),
-            other => other.len_utf8(),
-        };
-        let (part, after) = rest.split_at_checked(length).unwrap_or((rest, ""));
-        match part.parse::<f64>() {
-            Ok(number) if is_number && part.contains(['.', 'e', 'E']) => {
-                let _ = write_number(number, text);
-            }
-            _ if first.is_ascii_whitespace() => {}
-            _ => text.push_str(part),
-        }
-        rest = after;
-    }
+pub(super) fn write_compact(value: &str, text: &mut String) {
+    json::write_compact(value, text, |number, text| {
+        let _ = write_number(number, text);
+    });
 }
 
-/// How long the string is that a text begins with, with its quotes.
-fn string_length(json: &str) -> usize {
-    let mut is_escaped = false;
-    let mut inside = json.char_indices().skip(1);
-    let end = inside.find(|(_, character)| {
-        let is_end = *character == '"' && !is_escaped;
-        is_escaped = *character == '\\' && !is_escaped;
-        is_end
-    });
-    end.map_or(json.len(), |(place, _)| place + 1)
+fn gives_fields(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
+    let paths = arguments.scalar_arguments.get(1..).unwrap_or_default();
+    if paths.iter().any(Option::is_none) {
+        return plan_err!("the paths must be constants; get_json_object also takes a column");
+    }
+    Ok(DataType::Struct((0..paths.len()).map(|index| Field::new(field_name(index), DataType::Utf8, true)).collect()))
+}
+
+fn builder(call: &Call<'_>) -> StringBuilder {
+    StringBuilder::with_capacity(call.rows, call.rows.saturating_mul(16))
 }

@@ -3,23 +3,25 @@
 //! Values stay as they are written until their type is known: a tree of them would have its members in another order, and
 //! would lose digits of decimals.
 
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, AsArray, BinaryArray, BooleanArray, Date32Array, Float64Array, Int64Array, ListArray, MapArray,
-    NullArray, StringArray, StructArray, TimestampMicrosecondArray,
+    Array, ArrayRef, AsArray, BinaryArray, Date32Array, ListArray, MapArray, NullArray, StringArray, StructArray,
+    TimestampMicrosecondArray,
 };
-use arrow::buffer::{NullBuffer, OffsetBuffer};
+use arrow::buffer::NullBuffer;
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Field, Fields, TimeUnit};
+use arrow::datatypes::{DataType, Fields, TimeUnit};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use datafusion::common::{exec_datafusion_err, not_impl_err};
+use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::MICROS_PER_SECOND;
+use lake_kernels::json::{self, Duplicates, Found, Part, Selection};
+use lake_kernels::numerals::plain_decimals;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
@@ -30,30 +32,6 @@ use crate::call::{Call, range};
 use crate::formats::{CORRUPT_RECORD, Options, TimeReader};
 use crate::variant_type;
 
-#[derive(Clone, Copy)]
-struct Rules<'a> {
-    times: &'a TimeReader,
-    /// Whether an array or map is NULL as a whole when one of its values does not fit.
-    is_strict: bool,
-}
-
-impl Rules<'_> {
-    /// The NULLs of arrays or maps whose `written` values have been read as `read`.
-    fn nulls(
-        self,
-        are_there: impl Iterator<Item = bool>,
-        offsets: &[i32],
-        written: &[Option<&RawValue>],
-        read: &ArrayRef,
-    ) -> NullBuffer {
-        let fits = |at: usize| {
-            read.is_valid(at) || written.get(at).copied().flatten().is_none_or(|value| value.get() == "null")
-        };
-        let all_fit = |row: usize| !self.is_strict || range(offsets, row).unwrap_or_default().all(fits);
-        are_there.enumerate().map(|(row, is_there)| is_there && all_fit(row)).collect()
-    }
-}
-
 /// A text that is no JSON is a row of NULLs.
 pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
     let options = Options::of(
@@ -63,28 +41,174 @@ pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
     )?;
     let (texts, times) = (call.texts(0)?, TimeReader::new(call, &options)?);
     let syntax = Syntax::new(&options);
+    let mut selection = Selection::new(Duplicates::Last);
+    let shape = Shape::new(call.gives(), Part::ROOT, &mut selection);
+    // One object is an array of one.
     let is_of_structs = matches!(call.gives(), DataType::List(item) if matches!(item.data_type(), DataType::Struct(_)));
-    let parse = |row| {
-        let value = lenient::parse::<Box<RawValue>>(texts.get(row)?, syntax).ok()?;
-        // One object is an array of one.
-        if is_of_structs && value.get().starts_with('{') { to_raw_value(&[value]).ok() } else { Some(value) }
-    };
-    let parsed: Vec<Option<Box<RawValue>>> = (0..call.rows).map(parse).collect();
-    let rows: Vec<Option<&RawValue>> = parsed.iter().map(Option::as_deref).collect();
-    let rules = Rules { times: &times, is_strict: true };
+    if is_of_structs {
+        selection.wrap_objects();
+    }
+    let rows: Vec<Option<&str>> = (0..call.rows).map(|row| texts.get(row)).collect();
+    let repaired: Vec<OnceCell<String>> = vec![OnceCell::new(); call.rows];
+    let found = json::scan(&rows, &selection, &|row| {
+        let text = texts.get(row)?;
+        Some(repaired.get(row)?.get_or_init(|| lenient::standard(text, syntax)).as_str())
+    });
+    let reader = Reader { found: &found, times: &times, is_strict: true };
     let is_there = |row| texts.get(row).is_some_and(|json| !json.trim().is_empty());
     let values = match call.gives() {
         kind @ DataType::Struct(fields) if *kind != variant_type() => {
-            structs(&rows, fields, Some((0..call.rows).map(is_there).collect()), rules)?
+            reader.structs(&shape, fields, (0..call.rows).map(is_there).collect())?
         }
-        kind => column(&rows, kind, rules)?,
+        kind => reader.column(&shape, kind)?,
     };
-    let is_whole = |row: usize| rows.get(row).copied().flatten().is_some_and(|json| is_read_whole(json, &values, row));
+    let is_whole = |row: usize| {
+        let text = found.values(Part::ROOT).get(row).copied().flatten();
+        let Some(value) = text.and_then(|text| serde_json::from_str::<&RawValue>(text).ok()) else { return false };
+        if is_of_structs && value.get().starts_with('{') {
+            return to_raw_value(&[value]).is_ok_and(|array| is_read_whole(&array, &values, row));
+        }
+        is_read_whole(value, &values, row)
+    };
     options.report_malformed(call, &values, |row| is_there(row) && !is_whole(row))
 }
 
+/// Values that were made of something else as a column.
+pub(crate) fn made(values: &[Option<Value>], kind: &DataType, times: &TimeReader) -> Result<ArrayRef> {
+    let written: Vec<Option<String>> = values.iter().map(|value| value.as_ref().map(Value::to_string)).collect();
+    let rows: Vec<Option<&str>> = written.iter().map(Option::as_deref).collect();
+    let mut selection = Selection::new(Duplicates::Last);
+    let shape = Shape::new(kind, Part::ROOT, &mut selection);
+    let found = json::scan(&rows, &selection, &|_| None);
+    Reader { found: &found, times, is_strict: false }.column(&shape, kind)
+}
+
+/// Where the values of a type are found.
+struct Shape {
+    part: Part,
+    /// One for each field of a struct, and one for the items of an array or the values of a map.
+    inner: Vec<Shape>,
+}
+
+impl Shape {
+    fn new(kind: &DataType, part: Part, selection: &mut Selection) -> Self {
+        let inner = match kind {
+            DataType::Struct(fields) if *kind != variant_type() => {
+                let names: Vec<&str> = fields.iter().map(|field| field.name().as_str()).collect();
+                let members = fields.iter().zip(selection.members(part, &names));
+                members.map(|(field, member)| Self::new(field.data_type(), member, selection)).collect()
+            }
+            DataType::List(item) => vec![Self::new(item.data_type(), selection.items(part, usize::MAX), selection)],
+            DataType::Map(entries, _) => match entries.data_type() {
+                DataType::Struct(sides) => {
+                    let values = sides.iter().skip(1);
+                    values.map(|value| Self::new(value.data_type(), selection.entries(part), selection)).collect()
+                }
+                _ => Vec::new(),
+            },
+            _ => Vec::new(),
+        };
+        Self { part, inner }
+    }
+}
+
+struct Reader<'a> {
+    found: &'a Found<'a>,
+    times: &'a TimeReader,
+    /// Whether an array or map is NULL as a whole when one of its values does not fit.
+    is_strict: bool,
+}
+
+impl Reader<'_> {
+    fn column(&self, shape: &Shape, kind: &DataType) -> Result<ArrayRef> {
+        Ok(match (kind, shape.inner.as_slice()) {
+            (DataType::Struct(fields), _) if *kind != variant_type() => {
+                self.structs(shape, fields, self.found.objects(shape.part))?
+            }
+            (DataType::List(item), [items]) => {
+                let (offsets, read) =
+                    (self.found.offsets(shape.part, items.part), self.column(items, item.data_type())?);
+                let nulls = self.nulls(self.found.arrays(shape.part), &offsets, items.part, &read);
+                Arc::new(ListArray::try_new(item.clone(), offsets, read, Some(nulls))?)
+            }
+            (DataType::Map(entries, is_sorted), [values]) => {
+                let DataType::Struct(sides) = entries.data_type() else { return not_impl_err!("{}", sql_type(kind)) };
+                let [key, value] = &**sides else { return not_impl_err!("{}", sql_type(kind)) };
+                let offsets = self.found.offsets(shape.part, values.part);
+                let read = self.column(values, value.data_type())?;
+                let nulls = self.nulls(self.found.objects(shape.part), &offsets, values.part, &read);
+                let keys = cast(&self.found.keys(values.part), key.data_type())?;
+                let structs = StructArray::try_new(sides.clone(), vec![keys, read], None)?;
+                Arc::new(MapArray::try_new(entries.clone(), offsets, structs, Some(nulls), *is_sorted)?)
+            }
+            _ => self.scalars(self.found.values(shape.part), kind)?,
+        })
+    }
+
+    fn structs(&self, shape: &Shape, fields: &Fields, nulls: NullBuffer) -> Result<ArrayRef> {
+        let columns = fields.iter().zip(&shape.inner).map(|(field, member)| self.column(member, field.data_type()));
+        let (columns, rows) = (columns.collect::<Result<Vec<_>>>()?, nulls.len());
+        Ok(Arc::new(StructArray::try_new_with_length(fields.clone(), columns, Some(nulls), rows)?))
+    }
+
+    /// A column of a type that takes a value as a whole.
+    fn scalars(&self, values: &[Option<&str>], kind: &DataType) -> Result<ArrayRef> {
+        Ok(match kind {
+            DataType::Utf8 => Arc::new(json::texts(values, write_compact)),
+            DataType::Boolean => Arc::new(json::booleans(values)),
+            // A number that does not fit becomes NULL by the cast.
+            DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {
+                cast(&json::integers(values), kind)?
+            }
+            DataType::Float32 | DataType::Float64 => cast(&json::doubles(values), kind)?,
+            DataType::Decimal128(precision, scale) => {
+                let digits = json::digits(values);
+                match plain_decimals(&digits, *precision, *scale) {
+                    Some(decimals) => Arc::new(decimals),
+                    None => cast(&digits, kind)?,
+                }
+            }
+            DataType::Date32 => {
+                Arc::new(json::strings(values).iter().map(|text| self.times.date(text?)).collect::<Date32Array>())
+            }
+            DataType::Time64(_) | DataType::Timestamp(_, None) => self.times.local_times(&json::strings(values), kind),
+            DataType::Timestamp(TimeUnit::Microsecond, zone) => {
+                let strings = json::strings(values);
+                // A number is seconds since 1970.
+                let moments = strings.iter().zip(values).map(|(text, value)| match text {
+                    Some(text) => self.times.time(text),
+                    None => (*value)?.parse::<i64>().ok()?.checked_mul(MICROS_PER_SECOND),
+                });
+                Arc::new(moments.collect::<TimestampMicrosecondArray>().with_timezone_opt(zone.clone()))
+            }
+            DataType::Binary => {
+                Arc::new(json::strings(values).iter().map(|text| STANDARD.decode(text?).ok()).collect::<BinaryArray>())
+            }
+            DataType::Struct(fields) if *kind == variant_type() => {
+                let sorted = |value: &str| Some(serde_json::from_str::<Value>(value).ok()?.to_string());
+                let texts: StringArray = values.iter().map(|value| sorted((*value)?)).collect();
+                let columns: Vec<ArrayRef> = vec![Arc::new(texts.clone()), Arc::new(NullArray::new(texts.len()))];
+                Arc::new(StructArray::try_new(fields.clone(), columns, texts.nulls().cloned())?)
+            }
+            other => return not_impl_err!("{} from JSON", sql_type(other)),
+        })
+    }
+
+    /// The NULLs of arrays or maps whose `inner` values have been read as `read`.
+    fn nulls(&self, given: NullBuffer, offsets: &[i32], inner: Part, read: &ArrayRef) -> NullBuffer {
+        if !self.is_strict || read.null_count() == 0 {
+            return given;
+        }
+        let written = self.found.values(inner);
+        let fits =
+            |at: usize| read.is_valid(at) || written.get(at).copied().flatten().is_none_or(|text| text == "null");
+        let all_fit = |row: usize| range(offsets, row).unwrap_or_default().all(fits);
+        given.iter().enumerate().map(|(row, is_there)| is_there && all_fit(row)).collect()
+    }
+}
+
 /// Whether no part of the JSON has become NULL for not fitting its type.
-fn is_read_whole(json: &RawValue, values: &ArrayRef, row: usize) -> bool {
+pub(super) fn is_read_whole(json: &RawValue, values: &ArrayRef, row: usize) -> bool {
     let members = || serde_json::from_str::<Members<'_>>(json.get()).map(|members| members.0);
     let are_whole = |items: Vec<&RawValue>, read: &ArrayRef| {
         items.into_iter().zip(0..read.len()).all(|(item, index)| is_read_whole(item, read, index))
@@ -105,95 +229,6 @@ fn is_read_whole(json: &RawValue, values: &ArrayRef, row: usize) -> bool {
         }),
         _ => true,
     }
-}
-
-/// Values that were made of something else as a column.
-pub(crate) fn made(values: &[Option<Value>], kind: &DataType, times: &TimeReader) -> Result<ArrayRef> {
-    let written = |value: &Value| to_raw_value(value).map_err(|error| exec_datafusion_err!("{error}"));
-    let written = values.iter().map(|value| value.as_ref().map(written).transpose()).collect::<Result<Vec<_>>>()?;
-    column(&written.iter().map(Option::as_deref).collect::<Vec<_>>(), kind, Rules { times, is_strict: false })
-}
-
-/// The values of all rows as a column.
-fn column(values: &[Option<&RawValue>], kind: &DataType, rules: Rules<'_>) -> Result<ArrayRef> {
-    let there = || values.iter().copied().map(|value| value.filter(|value| value.get() != "null"));
-    Ok(match kind {
-        DataType::Utf8 => Arc::new(there().map(|value| value.map(text)).collect::<StringArray>()),
-        DataType::Boolean => Arc::new(there().map(|value| value?.get().parse::<bool>().ok()).collect::<BooleanArray>()),
-        DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {
-            // A number that does not fit becomes NULL by the cast.
-            cast(&there().map(|value| value?.get().parse::<i64>().ok()).collect::<Int64Array>(), kind)?
-        }
-        DataType::Float32 | DataType::Float64 => {
-            cast(&there().map(|value| double(value?)).collect::<Float64Array>(), kind)?
-        }
-        DataType::Decimal128(..) => cast(&there().map(|value| value.map(digits)).collect::<StringArray>(), kind)?,
-        DataType::Date32 => Arc::new(there().map(|value| rules.times.date(&string(value?)?)).collect::<Date32Array>()),
-        DataType::Time64(_) | DataType::Timestamp(_, None) => {
-            rules.times.local_times(&there().map(|value| string(value?)).collect(), kind)
-        }
-        DataType::Struct(fields) if *kind == variant_type() => {
-            let sorted = |value: &RawValue| Some(serde_json::from_str::<Value>(value.get()).ok()?.to_string());
-            let json: StringArray = values.iter().map(|value| sorted((*value)?)).collect();
-            let columns: Vec<ArrayRef> = vec![Arc::new(json.clone()), Arc::new(NullArray::new(json.len()))];
-            Arc::new(StructArray::try_new(fields.clone(), columns, json.nulls().cloned())?)
-        }
-        DataType::Timestamp(TimeUnit::Microsecond, name) => {
-            // A number is seconds since 1970.
-            let moment = |value: &RawValue| match string(value) {
-                Some(text) => rules.times.time(&text),
-                None => value.get().parse::<i64>().ok()?.checked_mul(MICROS_PER_SECOND),
-            };
-            let moments = there().map(|value| moment(value?));
-            Arc::new(moments.collect::<TimestampMicrosecondArray>().with_timezone_opt(name.clone()))
-        }
-        DataType::Binary => {
-            Arc::new(there().map(|value| STANDARD.decode(string(value?)?).ok()).collect::<BinaryArray>())
-        }
-        DataType::Struct(fields) => structs(&there().collect::<Vec<_>>(), fields, None, rules)?,
-        DataType::List(item) => {
-            let lists: Vec<Option<Vec<&RawValue>>> =
-                there().map(|value| serde_json::from_str(value?.get()).ok()).collect();
-            let items: Vec<Option<&RawValue>> = lists.iter().flatten().flatten().copied().map(Some).collect();
-            let offsets = OffsetBuffer::from_lengths(lists.iter().map(|list| list.as_ref().map_or(0, Vec::len)));
-            let read = column(&items, item.data_type(), rules)?;
-            let nulls = rules.nulls(lists.iter().map(Option::is_some), &offsets, &items, &read);
-            Arc::new(ListArray::try_new(item.clone(), offsets, read, Some(nulls))?)
-        }
-        DataType::Map(entries, is_sorted) => {
-            let DataType::Struct(sides) = entries.data_type() else { return not_impl_err!("{}", sql_type(kind)) };
-            let [key, value] = &**sides else { return not_impl_err!("{}", sql_type(kind)) };
-            let maps: Vec<Option<Members<'_>>> = there().map(|value| serde_json::from_str(value?.get()).ok()).collect();
-            let members = || maps.iter().flatten().flat_map(|map| &map.0);
-            let keys: StringArray = members().map(|(key, _)| Some(key.as_str())).collect();
-            let inner: Vec<Option<&RawValue>> = members().map(|(_, value)| Some(*value)).collect();
-            let read = column(&inner, value.data_type(), rules)?;
-            let offsets = OffsetBuffer::from_lengths(maps.iter().map(|map| map.as_ref().map_or(0, |map| map.0.len())));
-            let nulls = rules.nulls(maps.iter().map(Option::is_some), &offsets, &inner, &read);
-            let structs = StructArray::try_new(sides.clone(), vec![cast(&keys, key.data_type())?, read], None)?;
-            Arc::new(MapArray::try_new(entries.clone(), offsets, structs, Some(nulls), *is_sorted)?)
-        }
-        other => return not_impl_err!("{} from JSON", sql_type(other)),
-    })
-}
-
-/// Objects as structs. Where `nulls` does not say which rows are NULL, those without an object are.
-fn structs(
-    values: &[Option<&RawValue>],
-    fields: &Fields,
-    nulls: Option<NullBuffer>,
-    rules: Rules<'_>,
-) -> Result<ArrayRef> {
-    let objects: Vec<Option<BTreeMap<String, &RawValue>>> =
-        values.iter().copied().map(|value| serde_json::from_str(value?.get()).ok()).collect();
-    let member = |field: &Arc<Field>| {
-        let inner: Vec<Option<&RawValue>> =
-            objects.iter().map(|object| object.as_ref()?.get(field.name()).copied()).collect();
-        column(&inner, field.data_type(), rules)
-    };
-    let columns = fields.iter().map(member).collect::<Result<Vec<_>>>()?;
-    let nulls = nulls.unwrap_or_else(|| objects.iter().map(Option::is_some).collect());
-    Ok(Arc::new(StructArray::try_new_with_length(fields.clone(), columns, Some(nulls), values.len())?))
 }
 
 /// The members of an object in their order.
@@ -220,38 +255,5 @@ impl<'p> Visitor<'p> for InOrder {
             found.push(member);
         }
         Ok(Members(found))
-    }
-}
-
-/// What a value that is a string says.
-fn string(value: &RawValue) -> Option<String> {
-    if value.get().starts_with('"') { serde_json::from_str(value.get()).ok() } else { None }
-}
-
-/// A string as it is, anything else as JSON.
-fn text(value: &RawValue) -> String {
-    string(value).unwrap_or_else(|| {
-        let mut text = String::new();
-        write_compact(value.get(), &mut text);
-        text
-    })
-}
-
-/// The digits of a number, or what a string says. Arrow reads decimals without exponents.
-fn digits(value: &RawValue) -> String {
-    let json = value.get();
-    match json.parse::<f64>() {
-        Ok(number) if json.contains(['e', 'E']) => number.to_string(),
-        _ => string(value).unwrap_or_else(|| json.to_owned()),
-    }
-}
-
-fn double(value: &RawValue) -> Option<f64> {
-    match string(value).as_deref() {
-        Some("NaN") => Some(f64::NAN),
-        Some("Infinity" | "+Infinity") => Some(f64::INFINITY),
-        Some("-Infinity") => Some(f64::NEG_INFINITY),
-        Some(_) => None,
-        None => value.get().parse().ok(),
     }
 }

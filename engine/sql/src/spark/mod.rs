@@ -65,6 +65,7 @@ pub fn session_of(
         .with_extension(Arc::new(Spoken));
     let mut builder = builder(config)
         .with_optimizer_rule(Arc::new(Sums(mode)))
+        .with_optimizer_rule(Arc::new(functions::SharedJsonPaths))
         .with_physical_optimizer_rule(Arc::new(lambda_places::LambdaPlaces));
     let functions = functions::all();
     let known = known::Known::new(&functions.scalar);

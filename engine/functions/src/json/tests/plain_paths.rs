@@ -1,0 +1,158 @@
+//! What a path finds, by `serde_json`, which reads the text again for each step.
+
+use std::fmt::{self, Formatter};
+
+use lake_kernels::json::Step;
+use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
+
+use crate::string_casts::write_number;
+
+/// Writes what is at the end of a path: a string without its quotes, all that a `[*]` finds as an array.
+pub(super) fn write_found(json: &str, steps: &[Step], text: &mut String) -> Option<()> {
+    let mut found = Vec::new();
+    find(serde_json::from_str(json).ok()?, steps, &mut found);
+    let is_any = steps.iter().any(|step| matches!(step, Step::AllItems));
+    match found.as_slice() {
+        [] => None,
+        [one] if !is_any => {
+            if let Ok(string) = serde_json::from_str::<String>(one) {
+                text.push_str(&string);
+            } else {
+                write_compact(one, text);
+            }
+            Some(())
+        }
+        [one] => {
+            write_compact(one, text);
+            Some(())
+        }
+        all => {
+            for (at, one) in all.iter().enumerate() {
+                text.push(if at == 0 { '[' } else { ',' });
+                write_compact(one, text);
+            }
+            text.push(']');
+            Some(())
+        }
+    }
+}
+
+fn find<'a>(json: &'a RawValue, steps: &[Step], found: &mut Vec<&'a str>) {
+    let Some((step, rest)) = steps.split_first() else {
+        if json.get() != "null" {
+            found.push(json.get());
+        }
+        return;
+    };
+    let mut parts = Vec::new();
+    let mut reader = serde_json::Deserializer::from_str(json.get());
+    // What is no object or array has no parts.
+    if (&mut reader).deserialize_any(Parts { step, parts: &mut parts }).is_ok() {
+        parts.into_iter().for_each(|part| find(part, rest, found));
+    }
+}
+
+/// Takes the parts that a step goes to.
+struct Parts<'a, 'p> {
+    step: &'a Step,
+    parts: &'a mut Vec<&'p RawValue>,
+}
+
+impl<'p> Visitor<'p> for Parts<'_, 'p> {
+    type Value = ();
+
+    fn expecting(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object or an array")
+    }
+
+    fn visit_map<M: MapAccess<'p>>(self, mut members: M) -> Result<(), M::Error> {
+        let Step::Key(wanted) = self.step else {
+            while members.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
+            return Ok(());
+        };
+        while let Some(is_wanted) = members.next_key_seed(IsKey(wanted))? {
+            // The first one of several.
+            if is_wanted && self.parts.is_empty() {
+                self.parts.push(members.next_value()?);
+            } else {
+                members.next_value::<IgnoredAny>()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn visit_seq<S: SeqAccess<'p>>(self, mut items: S) -> Result<(), S::Error> {
+        let mut at = 0;
+        while let Some(item) = items.next_element::<&RawValue>()? {
+            let is_wanted = match self.step {
+                Step::Item(wanted) => *wanted == at,
+                Step::AllItems => true,
+                Step::Key(_) => false,
+            };
+            if is_wanted {
+                self.parts.push(item);
+            }
+            at += 1;
+        }
+        Ok(())
+    }
+}
+
+/// Whether a key is this one.
+struct IsKey<'a>(&'a str);
+
+impl<'p> DeserializeSeed<'p> for IsKey<'_> {
+    type Value = bool;
+
+    fn deserialize<D: Deserializer<'p>>(self, deserializer: D) -> Result<bool, D::Error> {
+        deserializer.deserialize_str(self)
+    }
+}
+
+impl Visitor<'_> for IsKey<'_> {
+    type Value = bool;
+
+    fn expecting(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a key")
+    }
+
+    fn visit_str<E>(self, key: &str) -> Result<bool, E> {
+        Ok(key == self.0)
+    }
+}
+
+/// JSON as Spark writes it again: without blanks between its parts, and with numbers as Java has them.
+pub(super) fn write_compact(json: &str, text: &mut String) {
+    let is_of_number = |character: char| character.is_ascii_digit() || "+-.eE".contains(character);
+    let mut rest = json;
+    while let Some(first) = rest.chars().next() {
+        let is_number = first == '-' || first.is_ascii_digit();
+        let length = match first {
+            '"' => string_length(rest),
+            _ if is_number => rest.find(|character: char| !is_of_number(character)).unwrap_or(rest.len()),
+            other => other.len_utf8(),
+        };
+        let (part, after) = rest.split_at_checked(length).unwrap_or((rest, ""));
+        match part.parse::<f64>() {
+            Ok(number) if is_number && part.contains(['.', 'e', 'E']) => {
+                let _ = write_number(number, text);
+            }
+            _ if first.is_ascii_whitespace() => {}
+            _ => text.push_str(part),
+        }
+        rest = after;
+    }
+}
+
+/// How long the string is that a text begins with, with its quotes.
+fn string_length(json: &str) -> usize {
+    let mut is_escaped = false;
+    let mut inside = json.char_indices().skip(1);
+    let end = inside.find(|(_, character)| {
+        let is_end = *character == '"' && !is_escaped;
+        is_escaped = *character == '\\' && !is_escaped;
+        is_end
+    });
+    end.map_or(json.len(), |(place, _)| place + 1)
+}
