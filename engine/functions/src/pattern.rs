@@ -3,9 +3,13 @@
 //! The grammar is `lake_job::pattern_syntax`.
 //! `lake_job::TimePattern` reads columns of files and so wants a whole date; here `HH:mm` is a pattern too.
 
+mod layout;
 pub(crate) mod legacy;
+#[cfg(test)]
+mod tests;
 
 use std::fmt::Write as _;
+use std::sync::OnceLock;
 
 use arrow::datatypes::Date32Type;
 use chrono::{Datelike, Month, NaiveDate, Weekday};
@@ -14,11 +18,13 @@ use datafusion::error::Result;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, time_of};
 use lake_job::pattern_syntax::{self, Alphabet, Item, read_items};
 
+use self::layout::Layout;
 use super::written::{fraction, number};
 use super::zone_names;
 
 /// Letters of a short name.
 const SHORT_NAME: usize = 3;
+const WEEKDAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
 /// A pattern, ready to use.
 #[derive(Debug)]
@@ -26,6 +32,8 @@ pub(super) struct Pattern {
     items: Vec<Item<Part>>,
     /// Set for a pattern that is read in the [`legacy`] way.
     legacy_today: Option<NaiveDate>,
+    layout: Option<Layout>,
+    has_era: bool,
 }
 
 #[derive(Debug)]
@@ -48,8 +56,8 @@ enum Part {
     AlignedWeekday,
     /// Digits of a second's fraction.
     Fraction(usize),
-    /// The letter, and how often it stands there.
-    Offset(char, usize),
+    /// The letter, how often it stands there, and the first offset that was read: most texts of a column have the same one.
+    Offset(char, usize, OnceLock<(String, Zone)>),
     ZoneId,
     ZoneName {
         is_short: bool,
@@ -107,15 +115,16 @@ impl Pattern {
         let alphabet: Alphabet<Part> = if legacy_today.is_some() { legacy::item } else { item };
         let items = pattern_syntax::parse(pattern, alphabet);
         let items = items.map_err(|problem| exec_datafusion_err!("the pattern '{pattern}': {problem}"))?;
-        Ok(Self { items, legacy_today })
+        let has_era = items.iter().any(|item| matches!(item, Item::Letters(Part::Era { .. })));
+        let layout = Layout::new(&items).filter(|_| legacy_today.is_none());
+        Ok(Self { items, legacy_today, layout, has_era })
     }
 
     /// Writes what clocks of `zone` show at a moment. `None` when it is out of range, or the zone's name is not known.
     pub(super) fn write(&self, instant: i64, zone: &Zone, text: &mut String) -> Option<()> {
         let local = zone.local(instant);
         let date = Date32Type::to_naive_date_opt(day_of(local))?;
-        let has_era = self.items.iter().any(|item| matches!(item, Item::Letters(Part::Era { .. })));
-        let year = if has_era && date.year() < 1 { 1 - date.year() } else { date.year() };
+        let year = if self.has_era && date.year() < 1 { 1 - date.year() } else { date.year() };
         write_all(&self.items, &Written { instant, zone, date, year, time: time_of(local) }, text)
     }
 
@@ -126,6 +135,9 @@ impl Pattern {
 
     /// What a clock shows by `text`, and the zone that it names. `None` when it is not written so.
     pub(super) fn read(&self, text: &str) -> Option<(i64, Option<Zone>)> {
+        if let Some(local) = self.layout.as_ref().and_then(|layout| layout.read(text)) {
+            return Some((local, None));
+        }
         if let Some(today) = self.legacy_today {
             let reading = legacy::read(&self.items, text, today)?;
             return Some((reading.local()?, reading.zone));
@@ -231,22 +243,29 @@ impl Written<'_> {
 fn write_all(items: &[Item<Part>], moment: &Written<'_>, text: &mut String) -> Option<()> {
     items.iter().try_for_each(|item| match item {
         Item::Letters(part) => write_part(part, moment, text),
-        Item::Literal(character) => text.write_char(*character).ok(),
+        Item::Literal(character) => {
+            text.push(*character);
+            Some(())
+        }
         Item::Optional(section) => write_all(section, moment, text),
     })
 }
 
 fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()> {
     let written = match part {
-        Part::Number(Field::Year, 2) => write!(text, "{:02}", moment.year.abs() % 100),
+        Part::Number(Field::Year, 2) => return write_digits(i64::from(moment.year.abs() % 100), 2, text),
         Part::Number(Field::Year, letters) if moment.year < 0 || (*letters == 4 && moment.year > 9999) => {
             write!(text, "{:+0width$}", moment.year, width = letters + 1)
         }
-        Part::Number(field, letters) => write!(text, "{:0letters$}", moment.field(*field), letters = *letters),
-        Part::MonthName { is_short: true } => write!(text, "{}", moment.date.format("%b")),
-        Part::MonthName { is_short: false } => write!(text, "{}", moment.date.format("%B")),
-        Part::DayName { is_short: true } => write!(text, "{}", moment.date.format("%a")),
-        Part::DayName { is_short: false } => write!(text, "{}", moment.date.format("%A")),
+        Part::Number(field, letters) => return write_digits(moment.field(*field), *letters, text),
+        Part::MonthName { is_short } => {
+            let month = Month::try_from(u8::try_from(moment.date.month()).ok()?).ok()?;
+            text.write_str(shortened(month.name(), *is_short))
+        }
+        Part::DayName { is_short } => {
+            let name = WEEKDAYS.get(moment.date.weekday().num_days_from_monday() as usize)?;
+            text.write_str(shortened(name, *is_short))
+        }
         Part::HalfDay => text.write_str(if moment.time < MICROS_PER_DAY / 2 { "AM" } else { "PM" }),
         Part::Era { is_short } => text.write_str(eras(*is_short).get(usize::from(moment.date.year() > 0))?),
         Part::QuarterName => {
@@ -255,11 +274,11 @@ fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()
         Part::AlignedWeekday => write!(text, "{}", moment.date.day0() % 7 + 1),
         Part::Fraction(digits) => {
             let length = text.len() + digits;
-            let written = write!(text, "{:06}000", moment.time % MICROS_PER_SECOND);
+            write_digits(moment.time % MICROS_PER_SECOND * 1000, 9, text)?;
             text.truncate(length);
-            written
+            Ok(())
         }
-        Part::Offset(letter, letters) => write_offset(*letter, *letters, moment.zone.offset(moment.instant), text),
+        Part::Offset(letter, letters, _) => write_offset(*letter, *letters, moment.zone.offset(moment.instant), text),
         Part::ZoneId => write!(text, "{}", moment.zone),
         Part::ZoneName { is_short } => {
             let (short, long) = zone_names::names(moment.zone, moment.instant)?;
@@ -267,6 +286,25 @@ fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()
         }
     };
     written.ok()
+}
+
+/// Writes a number that is not negative, with zeros before it up to `width`. `write!` takes several times as long.
+fn write_digits(value: i64, width: usize, text: &mut String) -> Option<()> {
+    let (mut rest, mut digits, mut count) = (u32::try_from(value).ok()?, [b'0'; 10], 0);
+    while rest > 0 {
+        *digits.get_mut(count)? += (rest % 10) as u8;
+        (rest, count) = (rest / 10, count + 1);
+    }
+    count = count.max(width);
+    while count > 0 {
+        count -= 1;
+        text.push(char::from(digits.get(count).copied().unwrap_or(b'0')));
+    }
+    Some(())
+}
+
+fn shortened(name: &str, is_short: bool) -> &str {
+    name.get(..SHORT_NAME).filter(|_| is_short).unwrap_or(name)
 }
 
 fn write_offset(letter: char, letters: usize, seconds: i32, text: &mut String) -> std::fmt::Result {
@@ -355,10 +393,20 @@ fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading:
             let is_part = |character: char| character.is_ascii_alphanumeric() || "+-:/_".contains(character);
             let length = text.find(|character: char| !is_part(character)).unwrap_or(text.len());
             let (name, rest) = text.split_at_checked(length)?;
-            let is_name = matches!(part, Part::ZoneName { .. });
-            reading.zone = Some(if is_name { zone_names::find(name)? } else { Zone::find(name)? });
+            reading.zone = Some(find_zone(part, name)?);
             Some(rest)
         }
+    }
+}
+
+fn find_zone(part: &Part, name: &str) -> Option<Zone> {
+    match part {
+        Part::ZoneName { .. } => zone_names::find(name),
+        Part::Offset(_, _, first) => match first.get() {
+            Some((known, zone)) if known == name => Some(*zone),
+            _ => Zone::find(name).inspect(|zone| _ = first.get_or_init(|| (name.to_owned(), *zone))),
+        },
+        _ => Zone::find(name),
     }
 }
 
@@ -405,7 +453,7 @@ fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
         ('a', 1) => Ok(Part::HalfDay),
         ('G', 1..=4) => Ok(Part::Era { is_short: count <= SHORT_NAME }),
         ('F', 1) => Ok(Part::AlignedWeekday),
-        ('X' | 'x' | 'Z', 1..=5) | ('O', 1 | 4) => Ok(Part::Offset(letter, count)),
+        ('X' | 'x' | 'Z', 1..=5) | ('O', 1 | 4) => Ok(Part::Offset(letter, count, OnceLock::new())),
         ('V', 2) => Ok(Part::ZoneId),
         ('z', 1..=4) => Ok(Part::ZoneName { is_short: count <= SHORT_NAME }),
         ('Y' | 'w' | 'W' | 'u' | 'e' | 'c', _) => {
