@@ -2,6 +2,7 @@
 //!
 //! It has no look-around and no references back, so that no text takes it more than linear time.
 
+use std::rc::Rc;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, BooleanBuilder, ListBuilder, StringBuilder, StructArray};
@@ -15,7 +16,7 @@ use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::function::{function, gives};
 use super::items::list_of;
-use super::java_regex;
+use super::java_regex::{self, JavaRegex, group_text};
 use super::last::Last;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
@@ -50,9 +51,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             each(call, |regex, row, from, text| {
                 let Some(group) = groups(row) else { return Ok(None) };
                 check_group(regex, group)?;
-                if let Some(found) = regex.captures(from) {
-                    text.push_str(found.get(group).map_or("", |found| found.as_str()));
-                }
+                text.push_str(regex.extract(from, group));
                 Ok(Some(()))
             })
         }),
@@ -61,8 +60,10 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             lists(call, |regex, row, from, found| {
                 let Some(group) = groups(row) else { return Ok(false) };
                 check_group(regex, group)?;
-                for captures in java_regex::captures(regex, from) {
-                    found.append_value(captures.get(group).map_or("", |part| part.as_str()));
+                if group == 0 {
+                    java_regex::matches(regex, from).for_each(|own| found.append_value(own.as_str()));
+                } else {
+                    regex.for_each_match(from, |_, groups| found.append_value(group_text(groups, group, from)));
                 }
                 Ok(true)
             })
@@ -86,8 +87,8 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
 }
 
 /// The expression that a pattern of Java means.
-pub(super) fn regex(pattern: &str) -> Result<Regex> {
-    Regex::new(&java_regex::translated(pattern)).map_err(|error| {
+pub(super) fn regex(pattern: &str) -> Result<Rc<JavaRegex>> {
+    JavaRegex::compile(pattern).map_err(|error| {
         exec_datafusion_err!(
             "the pattern '{pattern}' is not understood (look-around and \\1 are not supported): {error}"
         )
@@ -97,7 +98,7 @@ pub(super) fn regex(pattern: &str) -> Result<Regex> {
 /// Writes a text for each row whose first argument and pattern are there.
 fn each(
     call: &Call<'_>,
-    mut write: impl FnMut(&Regex, usize, &str, &mut String) -> Result<Option<()>>,
+    mut write: impl FnMut(&JavaRegex, usize, &str, &mut String) -> Result<Option<()>>,
 ) -> Result<ArrayRef> {
     let (texts, patterns) = (call.texts(0)?, call.texts(1)?);
     let mut last = Last::new();
@@ -110,7 +111,7 @@ fn each(
 /// Lists of texts; `write` says whether a row has one.
 fn lists(
     call: &Call<'_>,
-    mut write: impl FnMut(&Regex, usize, &str, &mut StringBuilder) -> Result<bool>,
+    mut write: impl FnMut(&JavaRegex, usize, &str, &mut StringBuilder) -> Result<bool>,
 ) -> Result<ArrayRef> {
     let (texts, patterns) = (call.texts(0)?, call.texts(1)?);
     let mut last = Last::new();
@@ -234,7 +235,7 @@ fn replace(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 /// Writes a text with other pieces in the place of each match.
-fn write_replaced(regex: &Regex, from: &str, pieces: &[Piece], text: &mut String) {
+fn write_replaced(regex: &JavaRegex, from: &str, pieces: &[Piece], text: &mut String) {
     let mut end = 0;
     // Where groups are takes much longer to find than where a match is.
     if let [Piece::Text(other)] = pieces {
@@ -244,17 +245,16 @@ fn write_replaced(regex: &Regex, from: &str, pieces: &[Piece], text: &mut String
             end = found.end();
         }
     } else {
-        for captures in java_regex::captures(regex, from) {
-            let found = captures.get(0).map_or(0..0, |found| found.range());
-            text.push_str(from.get(end..found.start).unwrap_or(""));
-            end = found.end;
+        regex.for_each_match(from, |found, groups| {
+            text.push_str(from.get(end..found.start()).unwrap_or(""));
+            end = found.end();
             for piece in pieces {
                 text.push_str(match piece {
                     Piece::Text(other) => other.as_str(),
-                    Piece::Group(group) => captures.get(*group).map_or("", |found| found.as_str()),
+                    Piece::Group(group) => group_text(groups, *group, from),
                 });
             }
-        }
+        });
     }
     text.push_str(from.get(end..).unwrap_or(""));
 }
