@@ -7,7 +7,9 @@ use arrow::array::RecordBatch;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::execution_plan::EmissionType;
-use datafusion::physical_plan::metrics::{BaselineMetrics, Count, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet};
+use datafusion::physical_plan::metrics::{
+    BaselineMetrics, Count, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet, SpillMetrics,
+};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::TryStreamExt;
@@ -105,7 +107,12 @@ impl ExecutionPlan for DeltaWriteExec {
         let task = Task {
             alignment: self.alignment.clone(),
             checks: Checks::new(self.spec.checks.clone()),
-            sink: Sink::new(self.spec.target.clone(), &context, partition)?,
+            sink: Sink::new(
+                self.spec.target.clone(),
+                &context,
+                partition,
+                SpillMetrics::new(&self.metrics, partition),
+            )?,
             quarantine: self.quarantine(&context, partition)?,
             target: self.spec.target.clone(),
             input: self.input.clone(),

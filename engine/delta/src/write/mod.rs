@@ -4,11 +4,13 @@
 //! `align` turns a query's columns into the table's, `checks` evaluates expectations and constraints, `samples` keeps some
 //! rows that violate them, `layout` says how rows lie in files, `partitions` tells rows of different partitions apart, `sink`
 //! owns the open files of one task, `uploads` their way to the store and `statistics` what the log says of them,
+//! `deferred` keeps the rows of partitions that have no open file,
 //! `dictionaries` says which columns have none, `quarantine` writes rows that are not good enough for the table, `outcome` is
 //! what a task answers. `writer` gives rows to our own writer of files, `flat`, or to that of delta-rs.
 
 mod align;
 mod checks;
+mod deferred;
 mod dictionaries;
 mod exec;
 mod flat;

@@ -9,6 +9,7 @@ use arrow::array::{Array, ArrayRef, RecordBatch, StringArray, TimestampMicroseco
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
 use chrono::{DateTime, Utc};
 use datafusion::execution::TaskContext;
+use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, SpillMetrics};
 use deltalake_core::kernel::Add;
 use lake_engine_base::{EngineError, Result};
 use serde::{Deserialize, Serialize};
@@ -135,7 +136,8 @@ impl Quarantine {
     pub(super) async fn write(&mut self, found: &Quarantined) -> Result<()> {
         let rows = self.alignment.align(&self.rows(found)?)?;
         if self.sink.is_none() {
-            self.sink = Some(Sink::new(self.spec.target.clone(), &self.context, self.partition)?);
+            let spills = SpillMetrics::new(&ExecutionPlanMetricsSet::new(), self.partition);
+            self.sink = Some(Sink::new(self.spec.target.clone(), &self.context, self.partition, spills)?);
         }
         match &mut self.sink {
             Some(sink) => sink.write(&rows).await,

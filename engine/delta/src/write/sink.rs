@@ -2,15 +2,20 @@
 //!
 //! Every file is named by a fresh uuid, so attempts of a task never meet. Files are streamed to the store while they
 //! are written; what is not committed is an orphan, and what is not finished is aborted when the sink is dropped.
+//!
+//! A task may meet more partitions than it keeps files open. Where rows come partition by partition, it closes the files that get no
+//! more of them. Otherwise the rows of further partitions are deferred, so that no partition gets a file for each batch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
 use arrow::compute::take_record_batch;
+use datafusion::common::runtime::SpawnedTask;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
+use datafusion::physical_plan::metrics::SpillMetrics;
 use deltalake_core::kernel::Add;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
@@ -18,6 +23,7 @@ use lake_kernels::pages::value_bytes;
 use object_store::ObjectStore;
 
 use super::Target;
+use super::deferred::Deferred;
 use super::layout::Layout;
 use super::partitions::Partitions;
 use super::statistics::NaNs;
@@ -25,8 +31,12 @@ use super::uploads::{Failure, Uploads};
 use super::writer::Writer;
 use crate::stats::sketches::Sketches;
 
-/// Files open at once in one task; the one that waited longest is closed first.
+/// Files open at once in one task.
 const OPEN_FILES: usize = 128;
+/// Files that one task finishes at once, beside the open ones.
+const MAX_CLOSING_FILES: usize = 32;
+/// A file makes way for another partition when so many batches, counted with the present one, have had no row for it.
+const IDLE_BATCHES: u64 = 2;
 /// What an open file holds at most, in row groups: the one being filled, the encoded one before it, and its parts on
 /// their way to the store.
 const ROW_GROUPS_HELD: usize = 3;
@@ -40,9 +50,21 @@ pub(super) struct Sink {
     /// `None` for a table without partitions: all its rows are of partition 0.
     partitions: Option<Partitions>,
     open: BTreeMap<usize, OpenFile>,
+    closing: VecDeque<ClosingFile>,
+    deferred: Deferred,
+    /// The partitions whose files have made way; `None` once rows are known to come in no order of partitions.
+    evicted: Option<BTreeSet<usize>>,
     adds: Vec<Add>,
     memory: MemoryReservation,
+    /// The number of the batch at hand.
     clock: u64,
+}
+
+struct ClosingFile {
+    task: SpawnedTask<Result<Vec<Add>>>,
+    held: usize,
+    nans: NaNs,
+    sketches: Sketches,
 }
 
 struct OpenFile {
@@ -57,7 +79,7 @@ struct OpenFile {
 impl Sink {
     /// # Errors
     /// As [`Stores::rooted`].
-    pub(super) fn new(target: Target, context: &TaskContext, partition: usize) -> Result<Self> {
+    pub(super) fn new(target: Target, context: &TaskContext, partition: usize, spills: SpillMetrics) -> Result<Self> {
         let stores = Stores::of(context)?;
         let failure = Arc::new(Failure::default());
         let store = stores.rooted(&target.location)?;
@@ -73,6 +95,9 @@ impl Sink {
             layout,
             partitions,
             open: BTreeMap::new(),
+            closing: VecDeque::new(),
+            deferred: Deferred::new(context.runtime_env(), spills),
+            evicted: Some(BTreeSet::new()),
             adds: Vec::new(),
             memory,
             clock: 0,
@@ -82,17 +107,29 @@ impl Sink {
     /// Takes the rows of `batch`, which has the table's columns.
     ///
     /// # Errors
-    /// The store's class; `resource` (code `memory`) when not even one file's buffer fits the memory pool.
+    /// The store's class; `resource` (code `memory`) when not even one file's buffer fits the memory pool; those of the
+    /// disk for deferred rows.
     pub(super) async fn write(&mut self, batch: &RecordBatch) -> Result<()> {
         if batch.num_rows() == 0 {
             return Ok(());
         }
+        self.clock += 1;
         let rows = self.layout.rows(batch)?;
         let keys = self.layout.keys(batch);
         let Some(partitions) = &mut self.partitions else {
             return self.write_partition(0, &[], 0, &rows).await;
         };
-        for (partition, members) in partitions.split(&keys)? {
+        let split = partitions.split(&keys)?;
+        for (partition, _) in &split {
+            if let Some(file) = self.open.get_mut(partition) {
+                file.used = self.clock;
+            }
+        }
+        for (partition, members) in split {
+            if !self.make_room(partition).await? {
+                self.deferred.add(partition, &members);
+                continue;
+            }
             let first = members.values().first().map_or(0, |row| *row as usize);
             if members.len() == rows.num_rows() {
                 self.write_partition(partition, &keys, first, &rows).await?;
@@ -100,7 +137,26 @@ impl Sink {
                 self.write_partition(partition, &keys, first, &take_record_batch(&rows, &members)?).await?;
             }
         }
-        Ok(())
+        self.deferred.spill(batch)
+    }
+
+    /// Whether the partition has a file, or may open one.
+    async fn make_room(&mut self, partition: usize) -> Result<bool> {
+        if self.deferred.has(partition) {
+            return Ok(false);
+        }
+        if self.evicted.as_ref().is_some_and(|evicted| evicted.contains(&partition)) {
+            self.evicted = None;
+        }
+        if self.open.len() < OPEN_FILES || self.open.contains_key(&partition) {
+            return Ok(true);
+        }
+        let Some(evicted) = &mut self.evicted else { return Ok(false) };
+        let idle = self.open.iter().find(|(_, file)| file.used + IDLE_BATCHES <= self.clock);
+        let Some(idle) = idle.map(|(partition, _)| *partition) else { return Ok(false) };
+        evicted.insert(idle);
+        self.close_file(idle).await?;
+        Ok(true)
     }
 
     /// `rows` are all of `partition`; its values stand in row `first` of `keys`.
@@ -120,7 +176,7 @@ impl Sink {
             let count = room.min(rows.num_rows() - done);
             self.append(partition, keys, first, &rows.slice(done, count)).await?;
             if count == room {
-                self.close_file(Some(partition)).await?;
+                self.close_file(partition).await?;
             }
             done += count;
         }
@@ -128,19 +184,14 @@ impl Sink {
     }
 
     async fn append(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
-        self.clock += 1;
         let mut nans = self.open.get(&partition).map(|file| file.nans.clone()).unwrap_or_default();
         nans.look(rows);
         // The writer of delta-rs has to know the columns with NaN before its first row.
         if self.open.get(&partition).is_some_and(|file| matches!(file.writer, Writer::General(..)) && file.nans != nans)
         {
-            self.close_file(Some(partition)).await?;
+            self.close_file(partition).await?;
         }
         if !self.open.contains_key(&partition) {
-            if self.open.len() >= OPEN_FILES {
-                let oldest = self.open.iter().min_by_key(|(_, file)| file.used).map(|(partition, _)| *partition);
-                self.close_file(oldest).await?;
-            }
             self.open_file(partition, keys, first, rows, &nans)?;
         }
         let bytes: usize = rows.columns().iter().map(|column| value_bytes(column.as_ref())).sum();
@@ -190,19 +241,38 @@ impl Sink {
                 file.held += growth;
                 return Ok(());
             };
+            if !self.closing.is_empty() {
+                self.await_closed().await?;
+                continue;
+            }
             let fullest = self.open.iter().filter(|(_, file)| file.held > 0).max_by_key(|(_, file)| file.held);
             match fullest.map(|(partition, _)| *partition) {
-                Some(fullest) => self.close_file(Some(fullest)).await?,
+                Some(fullest) => self.close_file(fullest).await?,
                 None => return Err(EngineError::from(error).within("a data file's buffer does not fit")),
             }
         }
     }
 
-    async fn close_file(&mut self, partition: Option<usize>) -> Result<()> {
-        let Some(file) = partition.and_then(|partition| self.open.remove(&partition)) else { return Ok(()) };
-        let closed = file.writer.close().await;
+    /// Begins to finish the partition's file, if it has one.
+    async fn close_file(&mut self, partition: usize) -> Result<()> {
+        if self.closing.len() >= MAX_CLOSING_FILES {
+            self.await_closed().await?;
+        }
+        if let Some(OpenFile { writer, held, nans, sketches, .. }) = self.open.remove(&partition) {
+            self.closing.push_back(ClosingFile { task: SpawnedTask::spawn(writer.close()), held, nans, sketches });
+        }
+        Ok(())
+    }
+
+    /// Waits for the file that has been closing longest.
+    async fn await_closed(&mut self) -> Result<()> {
+        // The task stays here meanwhile. If it went with a dropped query, its upload would be neither completed nor aborted.
+        let Some(file) = self.closing.front_mut() else { return Ok(()) };
+        let closed = (&mut file.task).await;
+        let file = self.closing.pop_front().ok_or_else(|| EngineError::internal("a closing data file was lost"))?;
         self.memory.shrink(file.held);
         self.check()?;
+        let closed = closed.map_err(|error| EngineError::internal(error.to_string()))?;
         let mut closed = closed.map_err(|error| within(error, &self.layout.target))?;
         file.sketches.tag(&mut closed);
         for mut add in closed {
@@ -212,40 +282,55 @@ impl Sink {
         Ok(())
     }
 
-    /// Finishes every file.
+    /// Writes the deferred rows, and finishes every file.
     ///
     /// # Errors
-    /// The store's class.
+    /// As [`Self::write`].
     pub(super) async fn close(mut self) -> Result<Vec<Add>> {
-        let partitions: Vec<usize> = self.open.keys().copied().collect();
-        for partition in partitions {
-            self.close_file(Some(partition)).await?;
+        self.evicted = None;
+        let mut buckets = Vec::new();
+        loop {
+            for partition in Vec::from_iter(self.open.keys().copied()) {
+                self.close_file(partition).await?;
+            }
+            buckets.extend(self.deferred.take_buckets()?);
+            let Some(bucket) = buckets.pop() else { break };
+            let mut rows = bucket.open()?;
+            while let Some(batch) = rows.next_batch().await? {
+                Box::pin(self.write(&batch)).await?;
+            }
+        }
+        while !self.closing.is_empty() {
+            self.await_closed().await?;
         }
         Ok(mem::take(&mut self.adds))
     }
 
     /// Gives up what is not finished; finished files stay behind as orphans.
     pub(super) async fn abort(mut self) {
-        abort_files(mem::take(&mut self.open)).await;
+        abort_files(mem::take(&mut self.open), mem::take(&mut self.closing)).await;
     }
 }
 
-async fn abort_files(open: BTreeMap<usize, OpenFile>) {
+async fn abort_files(open: BTreeMap<usize, OpenFile>, closing: VecDeque<ClosingFile>) {
     for (_, file) in open {
         if let Err(error) = file.writer.abort().await {
             tracing::warn!(%error, "upload of a data file could not be aborted");
         }
     }
+    for file in closing {
+        // It completes its upload, or takes it back.
+        let _ = file.task.await;
+    }
 }
 
 impl Drop for Sink {
     fn drop(&mut self) {
-        let open = mem::take(&mut self.open);
-        if open.is_empty() {
+        if self.open.is_empty() && self.closing.is_empty() {
             return;
         }
         // A dropped query cannot wait.
-        self.stores.clean_up(abort_files(open));
+        self.stores.clean_up(abort_files(mem::take(&mut self.open), mem::take(&mut self.closing)));
     }
 }
 
