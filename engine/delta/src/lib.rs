@@ -103,7 +103,7 @@ pub use paths::elsewhere;
 pub use read_versions::{reads_metric, reads_of};
 pub use readable::readable_since;
 pub use replace::{Replacement, split_replace};
-pub use scan::{ChangesProvider, DeltaFilesScanExec, DeltaTableProvider, FILE, ROW_NUMBER, with_changes};
+pub use scan::{ChangesProvider, DeltaFilesScanExec, DeltaTableProvider, FILE, ROW_NUMBER, UsedFields, with_changes};
 pub use state::Memory;
 pub use table::{COLUMN_METADATA, DeltaTable, NewTable, OVERTAKEN, Snapshot};
 pub use types::table_schema;

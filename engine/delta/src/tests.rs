@@ -1,10 +1,13 @@
 //! Tables on disk, written and read through the plan nodes, each plan sent through the codec first.
 
+mod bucket;
 mod cached;
+mod decoding;
 mod estimates;
 mod features;
 mod fixture;
 mod hiding;
+mod many_partitions;
 mod partitions;
 mod reads;
 mod writes;

@@ -37,7 +37,7 @@ use super::listing::{Listing, display_name};
 use super::pieces::{Part, Piece};
 use super::spark::{self, SparkScan};
 use super::text::{TextPlan, column_names};
-use super::{avro, encoding, json, parquet, xlsx};
+use super::{ahead, avro, encoding, json, parquet, xlsx};
 
 /// Everything a scan is, but for its schema and predicate, which have their own encoding.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -312,13 +312,20 @@ impl Reader {
             .map(|list| worklist::pieces::<Piece>(&list?))
             .map_ok(|pieces| stream::iter(pieces).map(Ok::<Piece, EngineError>))
             .try_flatten();
-        pieces
-            .and_then(move |piece| {
-                let reader = self.clone();
-                async move { reader.open(piece).await }
-            })
-            .try_flatten()
-            .boxed()
+        let reader = self.clone();
+        let open = move |piece: Piece| {
+            let reader = reader.clone();
+            async move { reader.open(piece).await }
+        };
+        if self.reads_ahead() {
+            return ahead::rows(pieces.boxed(), |piece| piece, open, &self.context);
+        }
+        pieces.and_then(open).try_flatten().boxed()
+    }
+
+    /// Not with a limit, for which the first piece may have all the rows.
+    pub(super) fn reads_ahead(&self) -> bool {
+        self.scan.spec.fetch.is_none() && self.stores.requests(&self.scan.spec.base).is_some()
     }
 
     /// The rows of a piece, with what its folders say.
@@ -374,6 +381,7 @@ impl Reader {
                     table: &assembly.files,
                     projection: &assembly.projection,
                     footer: &self.footer,
+                    requests: self.stores.requests(&spec.base),
                     predicate: self.scan.predicate.as_ref(),
                     has_other_case: spec.has_other_case,
                 };

@@ -10,6 +10,7 @@
 //! `spark` reads files by the rules of `spark.read`.
 //! Never here: databases, Delta tables, writing.
 
+mod ahead;
 pub mod avro;
 mod bounds;
 pub mod columns;

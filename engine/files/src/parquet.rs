@@ -31,6 +31,7 @@ use lake_engine_base::error::{damage, find_classed, words};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
 use lake_engine_optimizer::workarounds::old_dates::OldDates;
+use lake_engine_stores::requests::{MAX_SMALL_FILE_BYTES, Requests, slice_of};
 use lake_proto::ErrorClass;
 use object_store::{OBJECT_STORE_COALESCE_DEFAULT, ObjectMeta, coalesce_ranges};
 use parking_lot::Mutex;
@@ -39,6 +40,7 @@ use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::arrow::parquet_to_arrow_schema;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
+use tokio::sync::OnceCell;
 
 use super::input::OpenFile;
 use super::listing::SourceFile;
@@ -65,7 +67,7 @@ pub(super) struct Footer {
 /// # Errors
 /// `data-quality` (code `bad-file`) when it is no Parquet file; `conflict` when it changed.
 pub(super) async fn footer(file: OpenFile, files_of_source: usize) -> Result<Footer> {
-    let mut reader = ListedReader { file, footer: Arc::default() };
+    let mut reader = ListedReader { file, footer: Arc::default(), requests: None, whole: Arc::default() };
     let metadata = reader.get_metadata(None).await;
     let metadata = metadata.map_err(|error| damaged(&reader.file, error.into()))?;
     let schema = columns(&metadata).map_err(|error| damaged(&reader.file, error.into()))?;
@@ -79,20 +81,17 @@ pub(super) async fn footer(file: OpenFile, files_of_source: usize) -> Result<Foo
     })
 }
 
-/// The footer that was read last: a task's pieces come file by file.
+/// The footer that was asked for last: a task's pieces come file by file. Pieces that are read ahead wait for one request.
 #[derive(Debug, Default)]
-pub(crate) struct LastFooter(Mutex<Option<(SourceFile, PageIndexPolicy, Arc<ParquetMetaData>)>>);
+pub(crate) struct LastFooter(Mutex<Option<(SourceFile, PageIndexPolicy, FooterCell)>>);
+
+type FooterCell = Arc<OnceCell<Arc<ParquetMetaData>>>;
 
 impl LastFooter {
-    fn get(&self, file: &SourceFile, page_indexes: PageIndexPolicy) -> Option<Arc<ParquetMetaData>> {
-        let last = self.0.lock();
-        last.as_ref()
-            .filter(|(known, with, _)| known == file && *with == page_indexes)
-            .map(|(.., footer)| footer.clone())
-    }
-
-    fn put(&self, file: &SourceFile, page_indexes: PageIndexPolicy, footer: Arc<ParquetMetaData>) {
-        *self.0.lock() = Some((file.clone(), page_indexes, footer));
+    fn cell(&self, file: &SourceFile, page_indexes: PageIndexPolicy) -> FooterCell {
+        let mut last = self.0.lock();
+        last.take_if(|(known, with, _)| *known != *file || *with != page_indexes);
+        last.get_or_insert_with(|| (file.clone(), page_indexes, Arc::default())).2.clone()
     }
 }
 
@@ -102,6 +101,47 @@ impl LastFooter {
 struct ListedReader {
     file: OpenFile,
     footer: Arc<LastFooter>,
+    /// For the rows of a file in an object store.
+    requests: Option<Requests>,
+    /// All bytes of such a file, if it is small.
+    whole: Arc<OnceCell<Bytes>>,
+}
+
+impl ListedReader {
+    async fn ranges(&self, ranges: &[Range<u64>]) -> Result<Vec<Bytes>> {
+        let file = &self.file;
+        let Some(requests) = &self.requests else {
+            return coalesce_ranges(ranges, |range| file.range(range), OBJECT_STORE_COALESCE_DEFAULT).await;
+        };
+        if file.file.size > MAX_SMALL_FILE_BYTES {
+            return requests.ranges(ranges, &|range| self.request(range)).await;
+        }
+        let whole = self.whole.get_or_try_init(|| requests.clone().send(self.request(0..file.file.size))).await?;
+        let cut = |range: &Range<u64>| {
+            slice_of(whole, 0, range).map_err(|_| file.bad("its footer names bytes beyond its end"))
+        };
+        ranges.iter().map(cut).collect()
+    }
+
+    fn request(&self, range: Range<u64>) -> BoxFuture<'static, Result<Bytes>> {
+        let file = self.file.clone();
+        async move { file.range(range).await }.boxed()
+    }
+
+    async fn load_footer(&mut self, page_indexes: PageIndexPolicy) -> Result<Arc<ParquetMetaData>, ParquetError> {
+        let reader = ParquetMetaDataReader::new().with_prefetch_hint(Some(FOOTER_BYTES));
+        let (reader, size) = (reader.with_page_index_policy(page_indexes), self.file.file.size);
+        let loaded = reader.load_and_finish(&mut *self, size).await;
+        let footer = match loaded {
+            Ok(footer) => footer,
+            Err(error @ ParquetError::General(_)) => {
+                let repaired = repaired_footer(&self.file).await;
+                repaired.map_err(|cause| ParquetError::External(Box::new(cause)))?.ok_or(error)?
+            }
+            Err(error) => return Err(error),
+        };
+        Ok(Arc::new(repair::with_counted_rows(footer)))
+    }
 }
 
 impl ParquetFileReaderFactory for ListedReader {
@@ -118,16 +158,11 @@ impl ParquetFileReaderFactory for ListedReader {
 
 impl AsyncFileReader for ListedReader {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, Result<Bytes, ParquetError>> {
-        async move { self.file.range(range).await.map_err(|error| ParquetError::External(Box::new(error))) }.boxed()
+        async move { Ok(self.get_byte_ranges(Vec::from([range])).await?.pop().unwrap_or_default()) }.boxed()
     }
 
     fn get_byte_ranges(&mut self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, Result<Vec<Bytes>, ParquetError>> {
-        async move {
-            let file = &self.file;
-            let bytes = coalesce_ranges(&ranges, |range| file.range(range), OBJECT_STORE_COALESCE_DEFAULT).await;
-            bytes.map_err(|error| ParquetError::External(Box::new(error)))
-        }
-        .boxed()
+        async move { self.ranges(&ranges).await.map_err(|error| ParquetError::External(Box::new(error))) }.boxed()
     }
 
     fn get_metadata<'a>(
@@ -136,23 +171,8 @@ impl AsyncFileReader for ListedReader {
     ) -> BoxFuture<'a, Result<Arc<ParquetMetaData>, ParquetError>> {
         async move {
             let page_indexes = options.map_or(PageIndexPolicy::Skip, ArrowReaderOptions::column_index_policy);
-            if let Some(footer) = self.footer.get(&self.file.file, page_indexes) {
-                return Ok(footer);
-            }
-            let reader = ParquetMetaDataReader::new().with_prefetch_hint(Some(FOOTER_BYTES));
-            let (reader, size) = (reader.with_page_index_policy(page_indexes), self.file.file.size);
-            let loaded = reader.load_and_finish(&mut *self, size).await;
-            let footer = match loaded {
-                Ok(footer) => footer,
-                Err(error @ ParquetError::General(_)) => {
-                    let repaired = repaired_footer(&self.file).await;
-                    repaired.map_err(|cause| ParquetError::External(Box::new(cause)))?.ok_or(error)?
-                }
-                Err(error) => return Err(error),
-            };
-            let footer = Arc::new(repair::with_counted_rows(footer));
-            self.footer.put(&self.file.file, page_indexes, footer.clone());
-            Ok(footer)
+            let cell = self.footer.cell(&self.file.file, page_indexes);
+            cell.get_or_try_init(|| self.load_footer(page_indexes)).await.cloned()
         }
         .boxed()
     }
@@ -194,6 +214,8 @@ pub(super) struct Read<'a> {
     pub projection: &'a [usize],
     /// The task's last footer.
     pub footer: &'a Arc<LastFooter>,
+    /// `None` for a local file.
+    pub requests: Option<Requests>,
     /// What rows must fulfil; used to leave out row groups and pages.
     pub predicate: Option<&'a Arc<dyn PhysicalExpr>>,
     /// Files may spell the table's names in another case.
@@ -202,8 +224,7 @@ pub(super) struct Read<'a> {
 
 impl Read<'_> {
     /// The table's columns with the file's own names.
-    async fn named_as_in_the_file(&self) -> Result<SchemaRef> {
-        let mut reader = ListedReader { file: self.file.clone(), footer: self.footer.clone() };
+    async fn named_as_in_the_file(&self, mut reader: ListedReader) -> Result<SchemaRef> {
         let metadata = reader.get_metadata(None).await.map_err(|error| damaged(self.file, error.into()))?;
         let own = columns(&metadata).map_err(|error| damaged(self.file, error.into()))?;
         let renamed = |field: &Arc<Field>| match schema::column_of(&own, field.name()) {
@@ -222,7 +243,10 @@ pub(super) async fn read(
     read: &Read<'_>,
     context: &Arc<TaskContext>,
 ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
-    let table = if read.has_other_case { read.named_as_in_the_file().await? } else { read.table.clone() };
+    let (footer, requests) = (read.footer.clone(), read.requests.clone());
+    let factory = ListedReader { file: read.file.clone(), footer, requests, whole: Arc::default() };
+    let table =
+        if read.has_other_case { read.named_as_in_the_file(factory.clone()).await? } else { read.table.clone() };
     let is_renamed = table != *read.table;
     let (groups, of) = read.groups;
     let access = (0..of).map(|group| if groups.contains(&group) { RowGroupAccess::Scan } else { RowGroupAccess::Skip });
@@ -241,7 +265,6 @@ pub(super) async fn read(
     };
     options.global.coerce_int96 = Some("us".to_owned());
     options.global.coerce_int96_tz = Some(schema::UTC.to_owned());
-    let factory = ListedReader { file: read.file.clone(), footer: read.footer.clone() };
     let mut source = ParquetSource::new(table)
         .with_table_parquet_options(options)
         .with_parquet_file_reader_factory(Arc::new(factory));

@@ -14,6 +14,7 @@ use super::provider;
 
 mod bad_input;
 mod binary;
+mod bucket;
 mod fixture;
 mod folders;
 mod plans;

@@ -19,6 +19,7 @@ pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, 
 use lake_engine_base::dialect::{EvalMode, ExpressionPlanner, SparkExpressionPlanner};
 use lake_engine_base::large_values;
 use lake_engine_base::moment::Moment;
+use lake_engine_delta::UsedFields;
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models as models;
 use lake_engine_optimizer::clock_changes;
@@ -192,6 +193,7 @@ pub fn builder(
         .with_optimizer_rule(Arc::new(ComputedKeys))
         .with_physical_optimizer_rules(physical_rules)
         .with_physical_optimizer_rule(Arc::new(EarlyKeys::default()))
+        .with_physical_optimizer_rule(Arc::new(UsedFields))
         .with_physical_optimizer_rule(Arc::new(WholeBatches));
     let functions = builder.scalar_functions().get_or_insert_default();
     *functions = std::mem::take(functions).into_iter().map(large_values::reserving).collect();

@@ -17,6 +17,8 @@ mod local;
 mod long_logs;
 mod probe;
 mod program;
+pub mod read_ahead;
+pub mod requests;
 mod retry_limit;
 mod s3;
 #[cfg(test)]
@@ -46,6 +48,7 @@ pub use self::brokers::{Brokers, Login, Trusted};
 pub use self::cluster::ClusterProfiles;
 pub use self::guard::{Guard, Purpose};
 pub use self::holders::{Entry, Holders};
+use self::requests::Requests;
 pub use self::retry_limit::RetryLimit;
 
 /// How long an unfinished upload is tried to be taken back; afterwards the store's own clean-up remains.
@@ -73,6 +76,8 @@ pub struct Stores {
     access: Access,
     places: Places,
     open: Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>,
+    /// By origin.
+    requests: Mutex<BTreeMap<String, Requests>>,
     /// The origins that have passed the probe.
     probed: Mutex<BTreeSet<String>>,
     clean_ups: TaskTracker,
@@ -160,6 +165,12 @@ impl Stores {
     pub fn origin(&self, url: &Url) -> String {
         let endpoint = self.profile(url).1.and_then(|profile| profile.options.get("endpoint").cloned());
         format!("{}://{} {endpoint:?}", url.scheme(), url.host_str().unwrap_or_default())
+    }
+
+    /// The way for scans to the store that holds `url`; `None` for local files, whose reads are not worth a task each.
+    pub fn requests(&self, url: &Url) -> Option<Requests> {
+        let origin = (url.scheme() != "file").then(|| self.origin(url))?;
+        Some(self.requests.lock().entry(origin).or_insert_with(Requests::new).clone())
     }
 
     fn whole_store(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {

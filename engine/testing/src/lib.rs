@@ -4,6 +4,7 @@
 
 #![expect(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a fixture fails its test by a panic")]
 
+pub mod bucket;
 pub mod codec;
 pub mod counted;
 pub mod http;

@@ -1,7 +1,7 @@
 //! Row groups from the cache of columns, and into it. Edge.
 //!
 //! Chunks are loaded once scans have read about as many bytes of them as they have. So one pass over a table loads nothing, and
-//! lookups, which read a page each, load a row group when they have cost as much. All else goes to [`Reader::scan`]. Rows come
+//! lookups, which read a page each, load a row group when they have cost as much. All else goes to [`PlainScan`]. Rows come
 //! in the order of the files either way.
 
 use std::sync::Arc;
@@ -9,27 +9,27 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::SchemaRef;
 use datafusion::datasource::listing::PartitionedFile;
-use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::coop::make_cooperative;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use lake_engine_base::EngineError;
 use lake_engine_base::column_cache::{Chunk, ColumnCache};
 use lake_engine_base::switches::Switches;
 use lake_engine_optimizer::workarounds::old_dates::has_old_bounds;
+use lake_engine_stores::read_ahead::Part;
 use lake_kernels::blocks::{Block, Rows, gather};
 use lake_proto::ErrorClass;
-use object_store::ObjectStore;
 use parquet::file::metadata::PageIndexPolicy;
 
 use super::conditions::{Conditions, Ranges};
 use super::known::{Known, number};
 use super::layout::Layout;
+use super::plain::{Batches, Parts, PlainScan, ahead};
 use super::reader::{PREPARED_AT_ONCE, Reader};
-use super::readers::{Readers, explained, footer, opened};
+use super::readers::{Readers, explained, opened};
 use crate::columns::Mapping;
 
 /// The share of their bytes in percent that scans must have read of chunks before these are loaded.
@@ -40,7 +40,10 @@ pub(super) struct CachedScan {
     reader: Reader,
     context: Arc<TaskContext>,
     cache: ColumnCache,
-    store: Arc<dyn ObjectStore>,
+    /// For loads, whose reads the cache is not told of.
+    readers: Readers,
+    /// For what is not worth a load yet.
+    plain: Arc<PlainScan>,
     /// What distinguishes the store from all others.
     origin: String,
     /// Of the rows that it gives.
@@ -68,12 +71,8 @@ struct Group {
 
 impl CachedScan {
     /// `None` for scans that do not use the cache.
-    pub(super) fn new(
-        reader: &Reader,
-        store: Arc<dyn ObjectStore>,
-        origin: String,
-        context: &Arc<TaskContext>,
-    ) -> Option<Arc<Self>> {
+    pub(super) fn new(plain: &PlainScan, origin: String) -> Option<Arc<Self>> {
+        let PlainScan { reader, readers, context, .. } = plain;
         let layout = &reader.layout;
         let is_on = Switches::of(context.session_config().options()).cached_columns;
         if !is_on || reader.limit.is_some() || layout.row_number.is_some() || layout.mapping == Mapping::Id {
@@ -88,17 +87,44 @@ impl CachedScan {
         }
         let schema = Arc::new(layout.source_schema().project(&layout.projection).ok()?);
         let conditions = Conditions::new(reader.predicate.as_ref(), columns.clone());
-        let (reader, context) = (reader.clone(), context.clone());
-        Some(Arc::new(Self { reader, context, cache, store, origin, schema, read, columns, conditions }))
+        let (reader, readers, context) = (reader.clone(), readers.clone(), context.clone());
+        let noting = readers.clone().noting(cache.clone());
+        let plain =
+            Arc::new(PlainScan { reader: reader.clone(), readers: noting, julian: None, context: context.clone() });
+        Some(Arc::new(Self { reader, context, cache, readers, plain, origin, schema, read, columns, conditions }))
     }
 
-    /// The rows of `files`, as [`Reader::scan`] gives them, but for some that the predicate is not true for.
-    pub(super) fn rows(self: Arc<Self>, files: Vec<PartitionedFile>) -> SendableRecordBatchStream {
-        let schema = self.schema.clone();
-        Box::pin(RecordBatchStreamAdapter::new(schema, stream::once(self.open(files)).try_flatten()))
+    /// The rows of `files`, as [`PlainScan::rows`] gives them, but for some that the predicate is not true for.
+    pub(super) fn rows(self: Arc<Self>, files: Vec<PartitionedFile>) -> Batches {
+        let Some(requests) = self.readers.requests().cloned() else {
+            return self.in_turn(files).try_flatten_stream().boxed();
+        };
+        let context = self.context.clone();
+        ahead(files, requests, &context, move |file| self.clone().parts(file).boxed())
     }
 
-    async fn open(self: Arc<Self>, files: Vec<PartitionedFile>) -> Result<SendableRecordBatchStream> {
+    /// The parts of a file in an object store.
+    async fn parts(self: Arc<Self>, file: PartitionedFile) -> lake_engine_base::Result<Parts> {
+        let mut parts: Vec<Parts> = Vec::new();
+        for step in self.clone().steps(file).await? {
+            match step {
+                Step::Plain(files) => {
+                    for file in files {
+                        parts.push(self.plain.clone().parts(file).await?);
+                    }
+                }
+                Step::Cached(known, group) => {
+                    let is_loaded = known.keys(group).iter().all(|key| self.cache.has(key));
+                    let bytes = (!is_loaded).then(|| self.plain.held_bytes(known.footer.row_group(group)));
+                    let rows = self.clone().run(Step::Cached(known, group)).try_flatten_stream().boxed();
+                    parts.push(stream::iter([Part { rows, bytes }]).boxed());
+                }
+            }
+        }
+        Ok(stream::iter(parts).flatten().boxed())
+    }
+
+    async fn in_turn(self: Arc<Self>, files: Vec<PartitionedFile>) -> Result<Batches> {
         let planned: Vec<_> = files.into_iter().map(|file| self.clone().steps(file)).collect();
         let planned: Vec<Vec<Step>> = stream::iter(planned).buffered(PREPARED_AT_ONCE).try_collect().await?;
         let mut steps: Vec<Step> = Vec::new();
@@ -108,9 +134,7 @@ impl CachedScan {
                 (_, step) => steps.push(step),
             }
         }
-        let schema = self.schema.clone();
-        let rows = stream::iter(steps).then(move |step| self.clone().run(step)).try_flatten();
-        Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
+        Ok(stream::iter(steps).then(move |step| self.clone().run(step)).try_flatten().boxed())
     }
 
     async fn steps(self: Arc<Self>, file: PartitionedFile) -> Result<Vec<Step>> {
@@ -143,18 +167,15 @@ impl CachedScan {
             return Ok(None);
         }
         // The store decides whether this job may read the file, and says whether it is still the same one.
-        let found = match opened(self.store.as_ref(), meta).await {
+        let found = match opened(self.readers.store(), meta).await {
             Ok(found) if found.size == meta.size => found,
             // A store that is away is not waited for twice.
             Err(error) if error.class() == ErrorClass::Unavailable => {
-                return Err(explained(self.store.as_ref(), meta, error).await.into());
+                return Err(explained(self.readers.store(), meta, error).await.into());
             }
             _ => return Ok(None),
         };
-        let wanted = DFParquetMetadata::new(self.store.as_ref(), meta)
-            .with_file_metadata_cache(Some(self.context.runtime_env().cache_manager.get_file_metadata_cache()))
-            .with_page_index_policy(Some(PageIndexPolicy::Skip));
-        let footer = Box::pin(footer(wanted, self.store.as_ref(), meta)).await?;
+        let footer = self.readers.footer(meta, PageIndexPolicy::Skip).await?;
         if has_old_bounds(&footer) {
             return Ok(None);
         }
@@ -176,24 +197,19 @@ impl CachedScan {
         read.saturating_mul(100) >= size.saturating_mul(READ_PERCENT)
     }
 
-    async fn run(self: Arc<Self>, step: Step) -> Result<SendableRecordBatchStream> {
+    async fn run(self: Arc<Self>, step: Step) -> Result<Batches> {
         let (known, group) = match step {
-            Step::Plain(files) => return self.plain(files),
+            Step::Plain(files) => return Ok(self.plain.clone().in_turn(files)),
             Step::Cached(known, group) => (known, group),
         };
         let ranges = self.conditions.ranges();
         if !known.may_hold(group, &ranges) {
-            let none = stream::empty::<Result<RecordBatch>>();
-            return Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema.clone(), none)));
+            return Ok(stream::empty().boxed());
         }
         match self.chunks(&known, group).await? {
-            Some(found) => Ok(self.batches(known, group, found, ranges)),
-            None => self.plain(vec![known.only(&[group])]),
+            Some(found) => Ok(self.batches(known, group, found, ranges).boxed()),
+            None => Ok(self.plain.clone().in_turn(vec![known.only(&[group])])),
         }
-    }
-
-    fn plain(&self, files: Vec<PartitionedFile>) -> Result<SendableRecordBatchStream> {
-        Ok(self.reader.scan(self.readers().noting(self.cache.clone()), files, None, &self.context)?)
     }
 
     /// A chunk for each column; `None` when there is no room for those that the cache lacks.
@@ -233,8 +249,8 @@ impl CachedScan {
     ) -> Result<Option<Vec<Vec<Block>>>> {
         let projection = places.iter().filter_map(|place| self.read.get(*place).copied()).collect();
         let layout = Arc::new(Layout { projection, ..self.reader.layout.as_ref().clone() });
-        let reader = Reader { layout, predicate: None, ..self.reader.clone() };
-        let mut batches = reader.scan(self.readers(), vec![known.whole(group)], None, &self.context)?;
+        let reader = Reader { layout, predicate: None, row_filter: None, ..self.reader.clone() };
+        let mut batches = reader.scan(self.readers.renewed(), vec![known.whole(group)], None, &self.context)?;
         let schema = self.columns.project(places)?;
         let mut loaded: Vec<Vec<Block>> = places.iter().map(|_| Vec::new()).collect();
         let rows = known.rows(group);
@@ -310,11 +326,6 @@ impl CachedScan {
             columns.push(gather(&blocks.ok_or_else(lacking)?)?);
         }
         Ok(RecordBatch::try_new(self.schema.clone(), columns)?)
-    }
-
-    fn readers(&self) -> Readers {
-        let footers = self.context.runtime_env().cache_manager.get_file_metadata_cache();
-        Readers::new(self.store.clone(), footers, self.reader.bytes.clone())
     }
 
     /// A block is a batch of the plain reader.

@@ -180,7 +180,7 @@ fn operands(
 }
 
 /// Whether it can neither fail nor depend on chance.
-fn cannot_fail(part: &Arc<dyn PhysicalExpr>, columns: &Schema) -> bool {
+pub(super) fn cannot_fail(part: &Arc<dyn PhysicalExpr>, columns: &Schema) -> bool {
     if let Some(cast) = part.downcast_ref::<CastExpr>() {
         // Numbers are widened to be compared with those of another type. A far date would not fit into a time.
         let found = cast.expr().downcast_ref::<Column>().and_then(|column| columns.fields().find(column.name()));

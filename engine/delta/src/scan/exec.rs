@@ -24,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use super::layout::Layout;
 use super::pieces::Piece;
 use super::reader::{Reader, is_dynamic};
+use super::row_filter::RowFilter;
 use crate::{Snapshot, wire};
 
 /// Reads the data files named by its child's rows. Partition `i` reads the pieces of the child's partition `i`, so
@@ -33,8 +34,8 @@ pub struct DeltaFilesScanExec {
     layout: Arc<Layout>,
     /// Over the layout's source schema. Prunes row groups, pages and cached rows; the node that pushed it down still filters.
     predicate: Option<Arc<dyn PhysicalExpr>>,
-    /// The predicate is expected to be true for few rows.
-    leaves_few: bool,
+    /// Whether single rows may be left out while files are decoded: see [`super::row_filter::may_drop_rows`].
+    may_drop_rows: bool,
     limit: Option<usize>,
     statistics: Arc<Statistics>,
     /// Known where the scan was planned, unless it reads chosen files.
@@ -58,7 +59,7 @@ pub struct ScannedFiles {
 struct Header {
     layout: Layout,
     #[serde(default)]
-    leaves_few: bool,
+    may_drop_rows: bool,
     limit: Option<usize>,
     rows: Option<usize>,
     bytes: Option<usize>,
@@ -79,13 +80,13 @@ impl DeltaFilesScanExec {
     ) -> Self {
         let properties = Arc::new(properties(layout.output.clone(), &input));
         let metrics = ExecutionPlanMetricsSet::new();
-        let (statistics, leaves_few, limit) = (Arc::new(statistics), false, None);
-        Self { layout, predicate, leaves_few, limit, statistics, table: None, files, input, properties, metrics }
+        let (statistics, may_drop_rows, limit) = (Arc::new(statistics), false, None);
+        Self { layout, predicate, may_drop_rows, limit, statistics, table: None, files, input, properties, metrics }
     }
 
-    /// The same scan, of which the predicate is expected to be true for few rows, or not.
-    pub(super) fn leaving_few(self, leaves_few: bool) -> Self {
-        Self { leaves_few, ..self }
+    /// The same scan, which may leave out single rows while it decodes them, or not.
+    pub(super) fn dropping_rows(self, may_drop_rows: bool) -> Self {
+        Self { may_drop_rows, ..self }
     }
 
     /// The same scan, which knows its table.
@@ -112,6 +113,25 @@ impl DeltaFilesScanExec {
         Self { input, properties, metrics: ExecutionPlanMetricsSet::new(), ..self.clone() }
     }
 
+    pub(super) fn layout(&self) -> &Layout {
+        &self.layout
+    }
+
+    /// The same scan with a layout of the same output.
+    pub(super) fn with_layout(&self, layout: Layout) -> Self {
+        Self { layout: Arc::new(layout), ..self.clone() }
+    }
+
+    /// A new one for each task, which measures by itself.
+    fn row_filter(&self, context: &TaskContext) -> Result<Option<RowFilter>> {
+        // With this setting the reader evaluates all conditions anyway.
+        let is_set = context.session_config().options().execution.parquet.pushdown_filters;
+        // The numbers of rows are not in the file, and a limit counts the rows before the conditions.
+        let is_possible = self.may_drop_rows && self.layout.row_number.is_none() && self.limit.is_none();
+        let predicate = self.predicate.as_ref().filter(|_| is_possible && !is_set);
+        predicate.map_or(Ok(None), |predicate| RowFilter::new(predicate, &self.layout))
+    }
+
     /// The predicates it was given, one by one.
     fn conjuncts(&self) -> Vec<&Arc<dyn PhysicalExpr>> {
         self.predicate.as_ref().map(split_conjunction).unwrap_or_default()
@@ -130,6 +150,9 @@ impl DisplayAs for DeltaFilesScanExec {
     fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let columns: Vec<&str> = self.layout.output.fields().iter().map(|field| field.name().as_str()).collect();
         write!(f, "DeltaFilesScanExec: table={}, columns=[{}]", self.layout.location, columns.join(", "))?;
+        if let Some(fields) = self.layout.narrowed_fields() {
+            write!(f, ", fields=[{}]", fields.join(", "))?;
+        }
         if let Some(predicate) = &self.predicate {
             write!(f, ", predicate={predicate}")?;
         }
@@ -149,7 +172,7 @@ impl ExecutionPlan for DeltaFilesScanExec {
         let reader = Reader {
             layout: self.layout.clone(),
             predicate: self.predicate.clone(),
-            leaves_few: self.leaves_few,
+            row_filter: self.row_filter(&context)?.map(Arc::new),
             limit: self.limit,
             bytes: MetricBuilder::new(&self.metrics).counter(flow::READ_BYTES, partition),
             hits: MetricBuilder::new(&self.metrics).counter("cache_hits", partition),
@@ -238,7 +261,7 @@ impl WireNode for DeltaFilesScanExec {
         let blobs = fixed.map(|filter| expressions.encode(filter)).collect::<Result<Vec<_>>>()?;
         let header = Header {
             layout: self.layout.as_ref().clone(),
-            leaves_few: self.leaves_few,
+            may_drop_rows: self.may_drop_rows,
             limit: self.limit,
             rows: self.statistics.num_rows.get_value().copied(),
             bytes: self.statistics.total_byte_size.get_value().copied(),
@@ -256,6 +279,6 @@ impl WireNode for DeltaFilesScanExec {
         statistics.total_byte_size = header.bytes.map_or(Precision::Absent, Precision::Inexact);
         let (layout, predicate) = (Arc::new(header.layout), conjunction_opt(filters));
         let node = Self::new(layout, predicate, statistics, ScannedFiles::default(), input);
-        Ok(Self { leaves_few: header.leaves_few, limit: header.limit, ..node })
+        Ok(Self { may_drop_rows: header.may_drop_rows, limit: header.limit, ..node })
     }
 }

@@ -22,7 +22,7 @@ use lake_engine_base::EngineError;
 use parquet::arrow::is_virtual_column;
 
 use crate::columns::FIELD_ID;
-use crate::fit::fit;
+use crate::fit::{fit, place_of};
 use crate::rename::retype;
 
 /// Makes adapters between the columns of a file and those of the table.
@@ -54,7 +54,7 @@ impl PhysicalExprAdapterFactory for FileFields {
 }
 
 /// Whether DataFusion would cast such a column wrongly or not at all: inside maps it takes fields of structs by their
-/// places, and a struct of which no field is left it refuses.
+/// places, a struct of which no field is left it refuses, and a field whose name has another case it takes for missing.
 fn is_cast_wrongly(file: &DataType, table: &DataType) -> bool {
     match (file, table) {
         (DataType::Map(_, _), DataType::Map(_, _)) => file != table,
@@ -62,7 +62,10 @@ fn is_cast_wrongly(file: &DataType, table: &DataType) -> bool {
         (DataType::Struct(fields), DataType::Struct(known)) => {
             let pairs = known.iter().filter_map(|known| Some((fields.find(known.name())?.1, known)));
             let pairs: Vec<(&FieldRef, &FieldRef)> = pairs.collect();
-            pairs.is_empty() || pairs.iter().any(|(file, table)| is_cast_wrongly(file.data_type(), table.data_type()))
+            let found = known.iter().filter(|known| place_of(fields, known.name()).is_some()).count();
+            pairs.is_empty()
+                || pairs.len() < found
+                || pairs.iter().any(|(file, table)| is_cast_wrongly(file.data_type(), table.data_type()))
         }
         _ => false,
     }

@@ -25,11 +25,31 @@ pub(super) fn number(meta: &ObjectMeta) -> u64 {
     hasher.finish()
 }
 
+/// The row groups of a piece that have rows.
+pub(super) fn groups_to_read(file: &PartitionedFile, footer: &ParquetMetaData) -> Vec<usize> {
+    let is_read = |group: &usize| footer.row_group(*group).num_rows() > 0 && access(file, *group).should_scan();
+    (0..footer.num_row_groups()).filter(is_read).collect()
+}
+
+/// A piece with these row groups alone, of the `total` that its file has. Deleted rows stay out.
+pub(super) fn with_groups(file: &PartitionedFile, total: usize, groups: &[usize]) -> PartitionedFile {
+    let mut plan = ParquetAccessPlan::new_none(total);
+    for group in groups {
+        plan.set(*group, access(file, *group).clone());
+    }
+    file.clone().with_extension(plan)
+}
+
+fn access(file: &PartitionedFile, group: usize) -> &RowGroupAccess {
+    static SCAN: RowGroupAccess = RowGroupAccess::Scan;
+    file.extension::<ParquetAccessPlan>().and_then(|plan| plan.inner().get(group)).unwrap_or(&SCAN)
+}
+
 /// A piece with its footer. Columns are named by their places among those that the scan reads of files.
 pub(super) struct Known {
     pub(super) file: PartitionedFile,
     pub(super) number: u64,
-    footer: Arc<ParquetMetaData>,
+    pub(super) footer: Arc<ParquetMetaData>,
     columns: SchemaRef,
     /// For each column: its place in the row groups of this file, which may lack it.
     leaves: Vec<Option<usize>>,
@@ -51,8 +71,7 @@ impl Known {
 
     /// The row groups of the piece that have rows.
     pub(super) fn groups(&self) -> Vec<usize> {
-        let is_read = |group: &usize| self.rows(*group) > 0 && self.access(*group).should_scan();
-        (0..self.footer.num_row_groups()).filter(is_read).collect()
+        groups_to_read(&self.file, &self.footer)
     }
 
     /// Deleted ones included.
@@ -89,7 +108,7 @@ impl Known {
 
     /// A bit for each row that is not deleted; `None` when none is.
     pub(super) fn live(&self, group: usize) -> Option<BooleanBuffer> {
-        let RowGroupAccess::Selection(selection) = self.access(group) else { return None };
+        let RowGroupAccess::Selection(selection) = access(&self.file, group) else { return None };
         let mut live = BooleanBufferBuilder::new(self.rows(group));
         for run in selection.iter() {
             live.append_n(run.row_count, !run.skip);
@@ -100,11 +119,7 @@ impl Known {
 
     /// The piece with these row groups alone.
     pub(super) fn only(&self, groups: &[usize]) -> PartitionedFile {
-        let mut access = ParquetAccessPlan::new_none(self.footer.num_row_groups());
-        for group in groups {
-            access.set(*group, self.access(*group).clone());
-        }
-        self.file.clone().with_extension(access)
+        with_groups(&self.file, self.footer.num_row_groups(), groups)
     }
 
     /// One row group with its deleted rows, which another version of the table may want.
@@ -112,11 +127,6 @@ impl Known {
         let mut access = ParquetAccessPlan::new_none(self.footer.num_row_groups());
         access.scan(group);
         self.file.clone().with_extension(access)
-    }
-
-    fn access(&self, group: usize) -> &RowGroupAccess {
-        static SCAN: RowGroupAccess = RowGroupAccess::Scan;
-        self.file.extension::<ParquetAccessPlan>().and_then(|plan| plan.inner().get(group)).unwrap_or(&SCAN)
     }
 
     fn chunk(&self, group: usize, place: usize) -> Option<&ColumnChunkMetaData> {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
-use arrow::datatypes::{Field, FieldRef, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_expr::PhysicalExpr;
@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 
 use crate::columns::{Columns, Mapping, TableColumn};
+use crate::fit::fit;
 use crate::rename::retype;
 
 /// Schemas and projection of one scan.
@@ -23,6 +24,9 @@ pub(super) struct Layout {
     pub(super) location: Url,
     /// Columns of the data files: physical names, scan types, all nullable.
     pub(super) file: SchemaRef,
+    /// As `file`, with only the fields of structs that are read, when these are not all. The scan gives NULL for the others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) narrowed: Option<SchemaRef>,
     /// Partition columns: physical names, scan types.
     pub(super) partitions: Vec<FieldRef>,
     /// How columns are found in files.
@@ -74,6 +78,7 @@ impl Layout {
         Ok(Self {
             location: location.clone(),
             file: Arc::new(Schema::new(file)),
+            narrowed: None,
             partitions,
             mapping: columns.mapping,
             projection: source,
@@ -144,13 +149,36 @@ impl Layout {
         Schema::new(self.file.fields().iter().chain(&self.partitions).cloned().collect::<Vec<_>>())
     }
 
-    /// A batch under physical names as a batch of the output schema.
+    /// The fields that are read of the structs that are not read whole, by their physical names.
+    pub(super) fn narrowed_fields(&self) -> Option<Vec<String>> {
+        let mut paths = Vec::new();
+        for (read, whole) in self.narrowed.as_ref()?.fields().iter().zip(self.file.fields()) {
+            if read != whole {
+                add_paths(read.name().clone(), read.data_type(), &mut paths);
+            }
+        }
+        Some(paths)
+    }
+
+    /// A batch as it is read, under physical names, as a batch of the output schema.
     pub(super) fn rename(&self, batch: &RecordBatch) -> Result<RecordBatch> {
-        let columns = batch.columns().iter().zip(self.output.fields());
-        let columns =
-            columns.map(|(column, field)| retype(column, field.data_type())).collect::<Result<Vec<_>, _>>()?;
+        let mut columns = Vec::with_capacity(batch.num_columns());
+        for ((column, field), source) in batch.columns().iter().zip(self.output.fields()).zip(&self.projection) {
+            let whole = match self.file.fields().get(*source).filter(|_| self.narrowed.is_some()) {
+                Some(stored) => fit(column, stored.data_type(), field.name())?,
+                None => column.clone(),
+            };
+            columns.push(retype(&whole, field.data_type())?);
+        }
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
         Ok(RecordBatch::try_new_with_options(self.output.clone(), columns, &options)?)
+    }
+}
+
+fn add_paths(path: String, kind: &DataType, paths: &mut Vec<String>) {
+    let DataType::Struct(fields) = kind else { return paths.push(path) };
+    for field in fields {
+        add_paths(format!("{path}.{}", field.name()), field.data_type(), paths);
     }
 }
 
@@ -160,8 +188,6 @@ fn no_column(index: usize) -> datafusion::error::DataFusionError {
 
 #[cfg(test)]
 mod tests {
-    use arrow::datatypes::DataType;
-
     use super::*;
 
     #[test]

@@ -16,7 +16,7 @@ use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::readers::footer;
+use super::readers::{TAIL_BYTES, footer};
 use crate::columns::Columns;
 use crate::files::LiveFile;
 use crate::paths::locate;
@@ -99,6 +99,7 @@ impl Footers<'_> {
         let meta = object_meta(path, piece);
         let wanted = DFParquetMetadata::new(store.as_ref(), &meta)
             .with_file_metadata_cache(Some(self.cache.clone()))
+            .with_metadata_size_hint((root.scheme() != "file").then_some(TAIL_BYTES))
             .with_page_index_policy(Some(PageIndexPolicy::Skip));
         footer(wanted, store.as_ref(), &meta).await
     }

@@ -19,7 +19,7 @@ use url::Url;
 use super::exec::{DeltaFilesScanExec, ScannedFiles};
 use super::layout::Layout;
 use super::pieces::{Footers, plan};
-use super::{file_columns, share};
+use super::{file_columns, row_filter};
 use crate::columns::Columns;
 use crate::files::LiveFile;
 use crate::stats;
@@ -260,11 +260,11 @@ impl TableProvider for DeltaTableProvider {
         let every: Vec<usize> = (0..columns.list.len()).collect();
         let projection = projection.unwrap_or(&every);
         let layout = Layout::new(&self.location, columns, projection, self.is_numbered.then_some(ROW_NUMBER))?;
-        let on_rows = filters.iter().filter(|filter| !stats::is_over_partitions(columns, filter));
-        let on_rows = on_rows.map(|filter| layout.to_source(filter, columns)).collect::<Result<Vec<_>>>()?;
+        let on_rows: Vec<_> = filters.iter().filter(|filter| !stats::is_over_partitions(columns, filter)).collect();
+        let may_drop_rows = row_filter::may_drop_rows(&on_rows, &layout, columns)?;
+        let on_rows = on_rows.iter().map(|filter| layout.to_source(filter, columns)).collect::<Result<Vec<_>>>()?;
         let predicate = conjunction_opt(on_rows.into_iter().flatten());
         let statistics = stats::estimate(columns, &files, projection);
-        let leaves_few = share::is_lookup(conditions, &layout.output, &statistics);
         let footers = Footers {
             stores: &self.stores,
             table: &self.location,
@@ -274,6 +274,6 @@ impl TableProvider for DeltaTableProvider {
         let work = worklist::sized_leaf(&pieces, |piece| piece.bytes)?;
         let files = ScannedFiles { read: files.len(), total: all.len() };
         let scan = DeltaFilesScanExec::new(Arc::new(layout), predicate, statistics, files, work);
-        Ok(Arc::new(scan.leaving_few(leaves_few).of_table(self.table().cloned())))
+        Ok(Arc::new(scan.dropping_rows(may_drop_rows).of_table(self.table().cloned())))
     }
 }

@@ -15,12 +15,11 @@ use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::DynamicFilterTracking;
-use datafusion::physical_expr::utils::{conjunction, split_conjunction};
 use datafusion::physical_expr_adapter::{DefaultPhysicalExprAdapterFactory, PhysicalExprAdapterFactory};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::Count;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryStreamExt, future, stream};
 use lake_engine_base::error::{BAD_FILE, damage};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
@@ -35,14 +34,16 @@ use super::cached::CachedScan;
 use super::fields::FileFields;
 use super::layout::Layout;
 use super::pieces::{Footers, Piece, object_meta};
+use super::plain::{Batches, PlainScan};
 use super::readers::Readers;
+use super::row_filter::RowFilter;
 use crate::columns::Mapping;
 use crate::dv;
 use crate::files::partition_value;
 use crate::paths::locate;
 
 /// Deletion vectors and footers loaded at once before a task's first row.
-pub(super) const PREPARED_AT_ONCE: usize = 8;
+pub(super) const PREPARED_AT_ONCE: usize = 32;
 
 /// The store of a file, its root, the file, and its calendar when rows are numbered.
 type Located<T> = (Arc<dyn ObjectStore>, Url, T, Option<Julian>);
@@ -53,8 +54,8 @@ pub(super) struct Reader {
     pub(super) layout: Arc<Layout>,
     /// Over the layout's source schema; used for pruning, never for correctness.
     pub(super) predicate: Option<Arc<dyn PhysicalExpr>>,
-    /// It is expected to be true for few rows, and other columns are decoded for these alone.
-    pub(super) leaves_few: bool,
+    /// Stands in for the predicate while it leaves few rows.
+    pub(super) row_filter: Option<Arc<RowFilter>>,
     /// Rows wanted at most.
     pub(super) limit: Option<usize>,
     /// Bytes read of data files; footers are not among them.
@@ -69,11 +70,7 @@ impl Reader {
     /// # Errors
     /// The store's class; `data-quality` (code `bad-file`) for a damaged data file, also while rows are read;
     /// `internal` for a damaged deletion vector or partition value.
-    pub(super) async fn open(
-        &self,
-        pieces: Vec<Piece>,
-        context: &Arc<TaskContext>,
-    ) -> Result<Vec<SendableRecordBatchStream>> {
+    pub(super) async fn open(&self, pieces: Vec<Piece>, context: &Arc<TaskContext>) -> Result<Vec<Batches>> {
         let stores = Stores::of(context)?;
         let cache = context.runtime_env().cache_manager.get_file_metadata_cache();
         let footers = Footers { stores: &stores, table: &self.layout.location, cache: cache.clone() };
@@ -88,7 +85,7 @@ impl Reader {
             };
             Ok::<_, EngineError>((stores.store(&root)?, root, file, julian))
         };
-        let prepared = futures::stream::iter(pieces).map(prepare).buffered(PREPARED_AT_ONCE);
+        let prepared = stream::iter(pieces).map(prepare).buffered(PREPARED_AT_ONCE);
         let prepared: Vec<Located<PartitionedFile>> = prepared.try_collect().await?;
         // One scan per object store and calendar; only shallow clones have files in more than one store.
         let mut scans: Vec<Located<Vec<PartitionedFile>>> = Vec::new();
@@ -100,9 +97,11 @@ impl Reader {
         }
         let mut streams = Vec::with_capacity(scans.len());
         for (store, root, files, julian) in scans {
-            streams.push(match CachedScan::new(self, store.clone(), stores.origin(&root), context) {
+            let readers = Readers::new(store, stores.requests(&root), cache.clone(), self.bytes.clone());
+            let plain = PlainScan { reader: self.clone(), readers, julian, context: context.clone() };
+            streams.push(match CachedScan::new(&plain, stores.origin(&root)) {
                 Some(cached) => cached.rows(files),
-                None => self.scan(Readers::new(store, cache.clone(), self.bytes.clone()), files, julian, context)?,
+                None => Arc::new(plain).rows(files),
             });
         }
         Ok(streams)
@@ -163,21 +162,18 @@ impl Reader {
         let number = |name: &String| -> FieldRef {
             Arc::new(Field::new(name, DataType::Int64, true).with_extension_type(RowNumber))
         };
-        let table = TableSchema::builder(self.layout.file.clone())
+        let table = TableSchema::builder(self.layout.narrowed.as_ref().unwrap_or(&self.layout.file).clone())
             .with_table_partition_cols(self.layout.partitions.clone())
             .with_virtual_columns(self.layout.row_number.iter().map(number).collect::<Vec<_>>())
             .build();
         let mut source = ParquetSource::new(table)
             .with_table_parquet_options(options)
             .with_parquet_file_reader_factory(Arc::new(readers));
-        if let Some(predicate) = &self.predicate {
-            let predicate = lossy_casts::keep(predicate, &self.layout.source_schema())?;
-            // The numbers of rows are not in the file, so they cannot be looked at while it is decoded.
-            let is_numbered = self.layout.row_number.is_some();
-            source = match !is_numbered && self.leaves_few {
-                true => source.with_predicate(dynamic_first(&predicate)).with_pushdown_filters(true),
-                false => source.with_predicate(predicate),
-            };
+        let row_filter = self.row_filter.clone().filter(|filter| filter.is_worthwhile());
+        if let Some(filter) = &row_filter {
+            source = source.with_predicate(filter.predicate.clone()).with_pushdown_filters(true);
+        } else if let Some(predicate) = &self.predicate {
+            source = source.with_predicate(lossy_casts::keep(predicate, &self.layout.source_schema())?);
         }
         let source: Arc<dyn FileSource> = Arc::new(source);
         let by_id = self.layout.mapping == Mapping::Id;
@@ -191,9 +187,16 @@ impl Reader {
             .with_limit(self.limit)
             .with_expr_adapter(Some(Arc::new(OldDates { inner, known: julian })))
             .build();
-        let rows = DataSourceExec::from_data_source(config).execute(0, context.clone())?;
+        let node = DataSourceExec::from_data_source(config);
+        let rows = node.execute(0, context.clone())?;
         let (schema, location) = (rows.schema(), self.layout.location.clone());
-        let rows = rows.map_err(move |error| damaged(&location, error));
+        let measure = async move {
+            if let Some(filter) = row_filter {
+                filter.measure(&node.metrics().unwrap_or_default());
+            }
+        };
+        let end = stream::once(measure).filter_map(|()| future::ready(None));
+        let rows = rows.map_err(move |error| damaged(&location, error)).chain(end);
         Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
     }
 }
@@ -201,12 +204,6 @@ impl Reader {
 /// Whether a part of the filter is only known while the query runs, such as the keys of a join.
 pub(super) fn is_dynamic(filter: &Arc<dyn PhysicalExpr>) -> bool {
     DynamicFilterTracking::classify(filter).contains_dynamic_filter()
-}
-
-/// The same filter, but such parts are looked at first: they leave few rows for the others.
-fn dynamic_first(filter: &Arc<dyn PhysicalExpr>) -> Arc<dyn PhysicalExpr> {
-    let (dynamic, fixed): (Vec<_>, Vec<_>) = split_conjunction(filter).into_iter().cloned().partition(is_dynamic);
-    conjunction(dynamic.into_iter().chain(fixed))
 }
 
 /// What the Parquet reader complains about is the file, of which it does not tell the name.

@@ -1,5 +1,5 @@
-//! DataFusion's cached Parquet readers, but an error keeps its type, and names the file: theirs turns a store that is
-//! away while a footer is read into text, and then nobody can tell it from a broken file. Edge.
+//! The readers of data files. Unlike DataFusion's, an error keeps its type, and names the file: theirs turn a store that is away
+//! while a footer is read into text, and then nobody can tell it from a broken file. Edge.
 
 use std::ops::Range;
 use std::panic::AssertUnwindSafe;
@@ -9,7 +9,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::ParquetFileReaderFactory;
-use datafusion::datasource::physical_plan::parquet::CachedParquetFileReaderFactory;
 use datafusion::datasource::physical_plan::parquet::metadata::DFParquetMetadata;
 use datafusion::error::Result;
 use datafusion::execution::cache::cache_manager::FileMetadataCache;
@@ -20,12 +19,16 @@ use lake_engine_base::EngineError;
 use lake_engine_base::column_cache::ColumnCache;
 use lake_engine_base::error::BAD_FILE;
 use lake_engine_base::memory;
+use lake_engine_stores::requests::{MAX_SMALL_FILE_BYTES, Requests, slice_of};
 use lake_proto::ErrorClass;
+use object_store::memory::InMemory;
+use object_store::path::Path;
 use object_store::{GetOptions, ObjectMeta, ObjectStore, ObjectStoreExt};
+use parking_lot::Mutex;
 use parquet::arrow::arrow_reader::ArrowReaderOptions;
 use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::errors::{ParquetError, Result as ParquetResult};
-use parquet::file::metadata::ParquetMetaData;
+use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData};
 
 use super::known;
 
@@ -35,68 +38,159 @@ const LOOK: Duration = Duration::from_secs(2);
 const TINY_BYTES: u64 = 64 << 10;
 /// Footers of tiny files stay in a cache that has at most so many. Otherwise they would fill all of it, round by round.
 const MOST_FOOTERS: usize = 2_000;
+/// Asked for at once from the end of a file in an object store. Most footers fit.
+pub(super) const TAIL_BYTES: usize = 64 << 10;
 
 /// Makes readers over one store; footers are kept in the runtime's cache.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Readers {
     store: Arc<dyn ObjectStore>,
+    /// `None` for local files.
+    requests: Option<Requests>,
     cache: Arc<FileMetadataCache>,
-    inner: CachedParquetFileReaderFactory,
     bytes: Count,
     columns: Option<ColumnCache>,
+    /// The small file that was read last. DataFusion makes a second reader of a file when it has a predicate.
+    last: Arc<Mutex<Option<(Path, Bytes)>>>,
 }
 
 impl Readers {
     /// What is read of data files is added to `bytes`.
-    pub(super) fn new(store: Arc<dyn ObjectStore>, cache: Arc<FileMetadataCache>, bytes: Count) -> Self {
-        let inner = CachedParquetFileReaderFactory::new(store.clone(), cache.clone());
-        Self { store, cache, inner, bytes, columns: None }
+    pub(super) fn new(
+        store: Arc<dyn ObjectStore>,
+        requests: Option<Requests>,
+        cache: Arc<FileMetadataCache>,
+        bytes: Count,
+    ) -> Self {
+        Self { store, requests, cache, bytes, columns: None, last: Arc::default() }
+    }
+
+    /// The same for another run of the Parquet reader, which may go on beside this one.
+    pub(super) fn renewed(&self) -> Self {
+        Self { last: Arc::default(), ..self.clone() }
     }
 
     /// The same, but `columns` learns what is read of files that are not tiny.
     pub(super) fn noting(self, columns: ColumnCache) -> Self {
         Self { columns: Some(columns), ..self }
     }
+
+    pub(super) fn store(&self) -> &dyn ObjectStore {
+        self.store.as_ref()
+    }
+
+    /// `None` for local files.
+    pub(super) fn requests(&self) -> Option<&Requests> {
+        self.requests.as_ref()
+    }
+
+    /// The footer of a data file that the log describes by `meta`.
+    ///
+    /// # Errors
+    /// As [`footer`].
+    pub(super) async fn footer(
+        &self,
+        meta: &ObjectMeta,
+        index: PageIndexPolicy,
+    ) -> lake_engine_base::Result<Arc<ParquetMetaData>> {
+        self.footer_in(self.store(), meta, Some(index)).await
+    }
+
+    async fn footer_in(
+        &self,
+        store: &dyn ObjectStore,
+        meta: &ObjectMeta,
+        index: Option<PageIndexPolicy>,
+    ) -> lake_engine_base::Result<Arc<ParquetMetaData>> {
+        let wanted = DFParquetMetadata::new(store, meta)
+            .with_file_metadata_cache(Some(self.cache.clone()))
+            .with_metadata_size_hint(self.requests.is_some().then_some(TAIL_BYTES))
+            .with_page_index_policy(index);
+        Box::pin(footer(wanted, store, meta)).await
+    }
 }
 
 impl ParquetFileReaderFactory for Readers {
     fn create_reader(
         &self,
-        partition: usize,
+        _: usize,
         file: PartitionedFile,
-        size_hint: Option<usize>,
-        metrics: &ExecutionPlanMetricsSet,
+        _: Option<usize>,
+        _: &ExecutionPlanMetricsSet,
     ) -> Result<Box<dyn AsyncFileReader + Send>> {
-        let inner = self.inner.create_reader(partition, file.clone(), size_hint, metrics)?;
-        let (store, cache, read) = (self.store.clone(), self.cache.clone(), self.bytes.clone());
-        let columns = self.columns.clone().filter(|_| file.object_meta.size >= TINY_BYTES);
-        Ok(Box::new(Reader { inner, file, size_hint, store, cache, read, columns }))
+        Ok(Box::new(Reader { readers: self.clone(), meta: file.object_meta }))
     }
 }
 
 struct Reader {
-    inner: Box<dyn AsyncFileReader + Send>,
-    file: PartitionedFile,
-    size_hint: Option<usize>,
-    store: Arc<dyn ObjectStore>,
-    cache: Arc<FileMetadataCache>,
-    read: Count,
-    columns: Option<ColumnCache>,
+    readers: Readers,
+    meta: ObjectMeta,
 }
 
 impl Reader {
-    fn note(&self, ranges: &[Range<u64>]) {
-        if let Some(columns) = &self.columns {
-            columns.note(known::number(&self.file.object_meta), ranges);
+    async fn read(&self, ranges: Vec<Range<u64>>) -> ParquetResult<Vec<Bytes>> {
+        if let Some(columns) = self.readers.columns.as_ref().filter(|_| self.meta.size >= TINY_BYTES) {
+            columns.note(known::number(&self.meta), &ranges);
         }
+        let parts = match self.fetch(&ranges).await {
+            Ok(parts) => parts,
+            Err(error) => return Err(self.failed(error).await),
+        };
+        let bytes = parts.iter().map(Bytes::len).sum();
+        self.readers.bytes.add(bytes);
+        memory::charge(bytes);
+        Ok(parts)
+    }
+
+    async fn fetch(&self, ranges: &[Range<u64>]) -> lake_engine_base::Result<Vec<Bytes>> {
+        if let Some(whole) = self.whole().await? {
+            return ranges.iter().map(|range| slice_of(&whole, 0, range)).collect();
+        }
+        match &self.readers.requests {
+            Some(requests) => requests.ranges(ranges, &|range| self.request(range)).await,
+            None => Ok(self.readers.store.get_ranges(&self.meta.location, ranges).await?),
+        }
+    }
+
+    /// All bytes of a small file in an object store; `None` for other files.
+    async fn whole(&self) -> lake_engine_base::Result<Option<Bytes>> {
+        let is_small = (1..=MAX_SMALL_FILE_BYTES).contains(&self.meta.size);
+        let Some(requests) = self.readers.requests.clone().filter(|_| is_small) else { return Ok(None) };
+        let last = self.readers.last.lock().clone();
+        if let Some((_, bytes)) = last.filter(|(path, _)| *path == self.meta.location) {
+            return Ok(Some(bytes));
+        }
+        let all = 0..self.meta.size;
+        let bytes = slice_of(&requests.send(self.request(all.clone())).await?, 0, &all)?;
+        *self.readers.last.lock() = Some((self.meta.location.clone(), bytes.clone()));
+        Ok(Some(bytes))
+    }
+
+    fn request(&self, range: Range<u64>) -> BoxFuture<'static, lake_engine_base::Result<Bytes>> {
+        let (store, path) = (self.readers.store.clone(), self.meta.location.clone());
+        async move { store.get_range(&path, range).await.map_err(EngineError::from) }.boxed()
+    }
+
+    async fn footer(&self, index: Option<PageIndexPolicy>) -> lake_engine_base::Result<Arc<ParquetMetaData>> {
+        let whole = match self.whole().await {
+            Ok(Some(whole)) => whole,
+            Ok(None) => return self.readers.footer_in(self.readers.store(), &self.meta, index).await,
+            Err(error) => return Err(explained(self.readers.store(), &self.meta, error).await),
+        };
+        let copy = InMemory::new();
+        copy.put(&self.meta.location, whole.into()).await?;
+        self.readers.footer_in(&copy, &self.meta, index).await
+    }
+
+    async fn failed(&self, error: EngineError) -> ParquetError {
+        ParquetError::External(Box::new(explained(self.readers.store(), &self.meta, error).await))
     }
 }
 
 impl Drop for Reader {
     fn drop(&mut self) {
-        let meta = &self.file.object_meta;
-        if meta.size < TINY_BYTES && self.cache.len() > MOST_FOOTERS {
-            self.cache.remove(&meta.location);
+        if self.meta.size < TINY_BYTES && self.readers.cache.len() > MOST_FOOTERS {
+            self.readers.cache.remove(&self.meta.location);
         }
     }
 }
@@ -143,55 +237,21 @@ pub(super) async fn footer(
     }
 }
 
-async fn failed(store: &dyn ObjectStore, meta: &ObjectMeta, error: EngineError) -> ParquetError {
-    ParquetError::External(Box::new(explained(store, meta, error).await))
-}
-
 impl AsyncFileReader for Reader {
     fn get_bytes(&mut self, range: Range<u64>) -> BoxFuture<'_, ParquetResult<Bytes>> {
-        self.note(std::slice::from_ref(&range));
-        async move {
-            match self.inner.get_bytes(range).await {
-                Ok(bytes) => {
-                    self.read.add(bytes.len());
-                    memory::charge(bytes.len());
-                    Ok(bytes)
-                }
-                Err(error) => Err(failed(self.store.as_ref(), &self.file.object_meta, error.into()).await),
-            }
-        }
-        .boxed()
+        async move { Ok(self.read(Vec::from([range])).await?.pop().unwrap_or_default()) }.boxed()
     }
 
     fn get_byte_ranges(&mut self, ranges: Vec<Range<u64>>) -> BoxFuture<'_, ParquetResult<Vec<Bytes>>> {
-        self.note(&ranges);
-        async move {
-            match self.inner.get_byte_ranges(ranges).await {
-                Ok(parts) => {
-                    let bytes = parts.iter().map(Bytes::len).sum();
-                    self.read.add(bytes);
-                    memory::charge(bytes);
-                    Ok(parts)
-                }
-                Err(error) => Err(failed(self.store.as_ref(), &self.file.object_meta, error.into()).await),
-            }
-        }
-        .boxed()
+        self.read(ranges).boxed()
     }
 
     fn get_metadata<'a>(
         &'a mut self,
         options: Option<&'a ArrowReaderOptions>,
     ) -> BoxFuture<'a, ParquetResult<Arc<ParquetMetaData>>> {
-        async move {
-            let (store, meta) = (self.store.as_ref(), &self.file.object_meta);
-            let wanted = DFParquetMetadata::new(store, meta)
-                .with_file_metadata_cache(Some(self.cache.clone()))
-                .with_metadata_size_hint(self.size_hint)
-                .with_page_index_policy(options.map(ArrowReaderOptions::column_index_policy));
-            footer(wanted, store, meta).await.map_err(|error| ParquetError::External(Box::new(error)))
-        }
-        .boxed()
+        let index = options.map(ArrowReaderOptions::column_index_policy);
+        async move { self.footer(index).await.map_err(|error| ParquetError::External(Box::new(error))) }.boxed()
     }
 }
 
@@ -199,8 +259,6 @@ impl AsyncFileReader for Reader {
 mod tests {
     use arrow::array::{ArrayRef, Int64Array, RecordBatch};
     use datafusion::execution::runtime_env::RuntimeEnv;
-    use object_store::memory::InMemory;
-    use object_store::path::Path;
     use parquet::arrow::ArrowWriter;
 
     use super::*;
@@ -214,7 +272,7 @@ mod tests {
         writer.close().unwrap();
         let (written, store) = (Bytes::from(written), Arc::new(InMemory::new()));
         let cache = RuntimeEnv::default().cache_manager.get_file_metadata_cache();
-        let readers = Readers::new(store.clone(), cache.clone(), Count::new());
+        let readers = Readers::new(store.clone(), None, cache.clone(), Count::new());
         for number in 0..MOST_FOOTERS + 10 {
             let name = format!("{number}.parquet");
             store.put(&Path::from(name.as_str()), written.clone().into()).await.unwrap();

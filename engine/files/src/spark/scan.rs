@@ -26,9 +26,9 @@ use super::{Format, Options, types};
 use crate::exec::Reader;
 use crate::input::OpenFile;
 use crate::listing::display_name;
-use crate::parquet;
 use crate::pieces::{Part, Piece};
 use crate::schema::UTC;
+use crate::{ahead, parquet};
 
 /// What tasks must know to read files as Spark does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +66,12 @@ pub(crate) fn read_pieces(reader: Arc<Reader>, lists: SendableRecordBatchStream)
         .map(|list| worklist::pieces::<FilePiece>(&list?))
         .map_ok(|pieces| stream::iter(pieces).map(Ok::<FilePiece, EngineError>))
         .try_flatten();
-    pieces.and_then(move |piece| read_piece(reader.clone(), piece)).try_flatten().boxed()
+    let (reads_ahead, context) = (reader.reads_ahead(), reader.context.clone());
+    let open = move |piece: FilePiece| read_piece(reader.clone(), piece);
+    if reads_ahead {
+        return ahead::rows(pieces.boxed(), |item| &mut item.piece, open, &context);
+    }
+    pieces.and_then(open).try_flatten().boxed()
 }
 
 /// The type of `_metadata`.
@@ -91,7 +96,7 @@ async fn read_piece(reader: Arc<Reader>, piece: FilePiece) -> Result<Batches> {
         constants.push(constant);
     }
     let file = OpenFile { store, name: display_name(&piece.base, &file.key), file };
-    let batches = Box::pin(scan.read_data(&reader, file, &piece.piece.part, &projection)).await?;
+    let batches = Box::pin(scan.read_data(&reader, file, &piece, &projection)).await?;
     let output = Arc::new(table.project(&spec.projection)?);
     let complete = batches.map(move |batch| {
         let batch = batch?;
@@ -108,7 +113,14 @@ async fn read_piece(reader: Arc<Reader>, piece: FilePiece) -> Result<Batches> {
 }
 
 impl SparkScan {
-    async fn read_data(&self, reader: &Reader, file: OpenFile, part: &Part, projection: &[usize]) -> Result<Batches> {
+    async fn read_data(
+        &self,
+        reader: &Reader,
+        file: OpenFile,
+        piece: &FilePiece,
+        projection: &[usize],
+    ) -> Result<Batches> {
+        let part = &piece.piece.part;
         let fields: Fields = reader.scan.table.fields().iter().take(self.data_columns).cloned().collect();
         let (data, options) = (Arc::new(Schema::new(fields)), &self.options);
         match (self.format, part) {
@@ -130,6 +142,7 @@ impl SparkScan {
                     table: &data,
                     projection,
                     footer: &reader.footer,
+                    requests: reader.stores.requests(&piece.base),
                     predicate: reader.scan.predicate.as_ref(),
                     has_other_case: reader.scan.spec.has_other_case,
                 };
