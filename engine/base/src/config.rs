@@ -61,6 +61,8 @@ fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
         .with_option_extension(Switches::default())
         .with_target_partitions(cores.max(1))
         .with_information_schema(false)
+        // Planning a scan waits for the log of its table, not for a core.
+        .set_usize("datafusion.execution.planning_concurrency", 16)
         .set_usize("datafusion.execution.perfect_hash_join_small_build_threshold", ARRAY_KEYS)
         // Inputs of a repartition that spill at once write several files. Its reader waits for the end of the first, while they
         // wait for the reader. So each file ends with its first batch.

@@ -275,7 +275,16 @@ pub(super) async fn register_for(
     let mut pinned = Pinned::default();
     let target = reader.table;
     let opening = streams::Opening { pipeline, table, stores, session, planned, logs, usage, reader, needed };
-    for read in table.reads.iter().filter(|read| !is_only_older(table, read)) {
+    let reads: Vec<&Read> = table.reads.iter().filter(|read| !is_only_older(table, read)).collect();
+    let mut opening_tables = Vec::new();
+    for read in &reads {
+        if let (Read::Table(name) | Read::External(name), None) = (*read, streamed(table, read)) {
+            opening_tables.push(Box::pin(open_table(pipeline, name, stores, planned)));
+        }
+    }
+    // Each waits for several answers of its store. Their errors come in the order of the reads.
+    let mut tables = futures::future::join_all(opening_tables).await.into_iter();
+    for read in reads {
         if let Some(found) = streamed(table, read) {
             Box::pin(opening.register(read, found, &mut pinned)).await?;
             continue;
@@ -287,7 +296,7 @@ pub(super) async fn register_for(
                 (TableReference::bare(name.to_lowercase()), kept::as_taken(table, target, opened))
             }
             Read::Table(name) | Read::External(name) => {
-                (reference(name), open_table(pipeline, name, stores, planned).await?)
+                (reference(name), tables.next().ok_or_else(|| EngineError::internal("a table was not opened"))??)
             }
         };
         pinned.add(session, reference, opened)?;

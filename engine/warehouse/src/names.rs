@@ -176,6 +176,26 @@ impl Names {
         }
     }
 
+    /// Has the stored tables that a query seems to read opened side by side. A wrong guess only costs requests.
+    ///
+    /// # Errors
+    /// `unavailable` when their store is away.
+    pub(super) async fn open_ahead(&self, query: &Query, default_schema: &str) -> Result<()> {
+        let mut names = Vec::new();
+        for id in query.tree.tables(query.root) {
+            let Plan::Table { name, version: None, is_stream: false } = &query.tree[id] else { continue };
+            let [above @ .., table] = name.as_slice() else { continue };
+            let schema = above.last().map_or(default_schema, String::as_str).to_lowercase();
+            let schema = if schema == PUBLIC { String::new() } else { schema };
+            let name = TableName { schema, table: table.to_lowercase() };
+            let is_view = self.sight.objects.views.contains_key(&name) || self.temporary_view(&name.table).is_some();
+            if !is_view && !self.is_own(&name) && self.held(&name).is_none() && self.check(&name).is_ok() {
+                names.push(name);
+            }
+        }
+        self.warehouse.tables.open_ahead(&self.sight.objects, &names).await
+    }
+
     /// The temporary view that a client of Spark means by a name without a schema.
     pub(super) fn temporary_view(&self, table: &str) -> Option<TableName> {
         let name = TableName { schema: self.own.view_schema.clone()?, table: table.to_owned() };

@@ -94,6 +94,9 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     Moment(names.moment).set_for_expressions(&context);
     let mut state = context.state();
     state.config_mut().set_extension(names.own.routines.visible(&names.own.locals));
+    if let Query::Tree(query) = query {
+        Box::pin(names.open_ahead(query, &state.config_options().catalog.default_schema)).await?;
+    }
     let planned = match Box::pin(with_feeds(names, state.config_options(), query)).await? {
         // Functions that are written in Spark's SQL would mean something else here.
         Query::Tree(query) if language == Language::Postgres => {

@@ -316,6 +316,24 @@ impl Tables {
         Ok(found)
     }
 
+    /// Opens at once those of these tables that are in an object store and were not open before. It fixes no version: it only
+    /// spares [`Self::open_by`] the reading of their logs one after the other.
+    ///
+    /// # Errors
+    /// Only `unavailable`, so that a store that is away is not waited for twice.
+    pub async fn open_ahead(&self, objects: &Objects, names: &[TableName]) -> Result<()> {
+        let mut places: Vec<Url> = names.iter().filter_map(|name| self.location_by(objects, name)).collect();
+        places.sort_unstable();
+        places.dedup();
+        places.retain(|place| place.scheme() != "file" && !self.known.lock().contains_key(place));
+        for some in places.chunks(AT_ONCE).filter(|some| some.len() > 1).collect::<Vec<_>>() {
+            let opening: Vec<_> = some.iter().map(|place| Box::pin(self.open_at(place))).collect();
+            let mut errors = join_all(opening).await.into_iter().filter_map(Result::err);
+            errors.find(|error| error.class() == ErrorClass::Unavailable).map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+
     /// As [`Self::open`], for a table that may be hidden.
     ///
     /// # Errors
