@@ -25,6 +25,7 @@ pub mod rounding;
 pub mod spark;
 pub mod spark_sql;
 pub mod token_cursor;
+pub mod trees;
 pub mod version1;
 
 pub use lake_engine_functions::{interval_units, variant_type};

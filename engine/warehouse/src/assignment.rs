@@ -12,12 +12,12 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_pg_functions::is_wrapped;
 use lake_engine_sql::postgres::{assign, rounding_type_name, type_name};
+use lake_engine_sql::trees::is_default;
 use lake_engine_tables::schema_merge::find;
 use lake_syntax::{self as ast, Expr, ExprId, Literal, Plan, PlanId, Tree};
 
 use crate::column_types::table_fields;
 use crate::query::Query;
-use crate::trees::is_default;
 
 /// The query of an INSERT into the columns `into`, or into the first ones of the table.
 ///

@@ -16,6 +16,7 @@ use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
 use lake_engine_delta::{FILE, ROW_NUMBER, Snapshot};
+use lake_engine_sql::trees::{Ctes, add_cast, add_formula};
 use lake_engine_tables::catalog::Right;
 use lake_engine_tables::write::UNMATCHED;
 use lake_job::{Language, TableName};
@@ -31,7 +32,6 @@ use super::assignment::typed;
 use super::column_types::table_fields;
 use super::query::Query;
 use super::statement::{PUBLIC, Reading, refused};
-use super::trees::{Ctes, add_cast, add_formula};
 
 /// The name under which the query finds the rows of the table with their places, in the schema [`PUBLIC`].
 pub(super) const NUMBERED: &str = "_lake_numbered";

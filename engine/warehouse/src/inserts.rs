@@ -13,6 +13,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_sql::spark_sql;
+use lake_engine_sql::trees::{add_cast, add_formula, is_default};
 use lake_engine_tables::schema_merge::find;
 use lake_job::TableName;
 use lake_syntax::{self as ast, Expr, ExprId, Literal, Plan, Tree};
@@ -20,7 +21,6 @@ use lake_syntax::{self as ast, Expr, ExprId, Literal, Plan, Tree};
 use super::changes::Predicate;
 use super::query::Query;
 use super::statement::{Asked, Reading, refused};
-use super::trees::{add_cast, add_formula, is_default};
 use super::{Matching, SaveMode, TableWrite};
 
 pub(super) const INSERT_USAGE: &str = "INSERT INTO only adds rows: MERGE INTO changes those with a key that is there";

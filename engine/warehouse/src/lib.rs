@@ -75,7 +75,6 @@ mod temporary;
 #[cfg(test)]
 mod tests;
 mod transaction;
-mod trees;
 mod unread;
 mod upkeep;
 mod view;

@@ -6,6 +6,7 @@ use arrow::datatypes::{DataType, Fields};
 use lake_engine_base::Result;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
+use lake_engine_sql::trees::{add_cast, add_formula, is_default};
 use lake_engine_tables::schema_merge::find;
 use lake_job::Language;
 use lake_syntax::{Expr, ExprId, Literal, Tree};
@@ -13,7 +14,6 @@ use lake_syntax::{Expr, ExprId, Literal, Tree};
 use super::sides::free_columns;
 use super::{RowAction, RowChange, TARGET, assigned, last_name};
 use crate::assignment::default_value;
-use crate::trees::{add_cast, add_formula, is_default};
 
 impl RowChange {
     /// The statement without stars, if generated columns are all that its source lacks.

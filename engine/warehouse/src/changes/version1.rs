@@ -14,6 +14,7 @@ use datafusion::sql::sqlparser::ast::{
     TableWithJoins, Update, UpdateTableFromKind, Value, VisitorMut,
 };
 use lake_engine_base::{EngineError, Result};
+use lake_engine_sql::trees::{expression, named, template};
 use lake_job::walk::{each_expression_mut, walk_mut};
 use lake_job::{EVERY_COLUMN, EVOLVING_MERGE};
 use lake_syntax::{self as ast, BinaryOp, ExprId, FrameId, JoinKind, Literal, Plan, PlanId, Tree, UnaryOp};
@@ -23,7 +24,6 @@ use super::{
     UPDATE_USAGE, When, last_name,
 };
 use crate::statement::{PUBLIC, Reading, refused};
-use crate::trees::{expression, named, template};
 
 /// What the leaves of a tree stand for.
 #[derive(Debug, Clone)]

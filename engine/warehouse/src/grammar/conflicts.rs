@@ -1,6 +1,7 @@
 //! PostgreSQL's `INSERT … ON CONFLICT`. Pure.
 
 use lake_engine_base::Result;
+use lake_engine_sql::trees::Ctes;
 use lake_syntax::{Plan, PlanId};
 
 use super::cursor::Cursor;
@@ -8,7 +9,6 @@ use crate::SaveMode;
 use crate::changes::{ChangeClause, ChangeStatement, RowAction, RowChange, Upsert, When};
 use crate::inserts::Insert;
 use crate::statement::{Asked, PUBLIC, refused};
-use crate::trees::Ctes;
 
 const KEY_USAGE: &str = "ON CONFLICT takes the columns of the key: write ON CONFLICT (id)";
 

@@ -6,6 +6,7 @@ use datafusion::sql::sqlparser::ast::{CastKind, Expr, SetExpr};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{COMMENT, ColumnPosition, DEFAULT, GENERATED, TableDefinition};
+use lake_engine_sql::trees::{expression, named, template};
 use lake_engine_tables::catalog::{Edit, Otherwise};
 use lake_job::{Language, TableName, Unnamed};
 use lake_syntax::{self as ast, Literal, Plan, Select, Tree};
@@ -14,7 +15,6 @@ use super::constraints::UniqueKey;
 use super::cursor::{ColumnType, Cursor};
 use crate::query::Query;
 use crate::statement::{Asked, refused, unless};
-use crate::trees::{expression, named, template};
 
 const USAGE: &str = "CREATE TABLE takes columns, USING delta, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
                      OPTIONS and AS SELECT";

@@ -1,6 +1,7 @@
 //! Queries, INSERT, DELETE, UPDATE and MERGE in Spark's and PostgreSQL's SQL. Pure.
 
 use lake_engine_base::{EngineError, Result};
+use lake_engine_sql::trees::Ctes;
 use lake_job::Language;
 use lake_syntax::{self as ast, BinaryOp, Expr, ExprId, Literal, Parser, Plan, PlanId, UnaryOp};
 
@@ -11,7 +12,6 @@ use crate::changes::{
 use crate::inserts::{INSERT_USAGE, Insert, PARTITION_USAGE, Partition};
 use crate::query::Query;
 use crate::statement::{Asked, refused};
-use crate::trees::Ctes;
 use crate::{SaveMode, TableWrite};
 
 /// Of a MERGE in PostgreSQL's language, whose query grows with the square of their number.

@@ -9,16 +9,19 @@ use lake_engine_base::{EngineError, Result};
 use lake_syntax::{self as ast, ExprId, Tree};
 
 /// The queries of a WITH, and whether it is recursive.
-pub(super) type Ctes = (Vec<ast::Cte>, bool);
+pub type Ctes = (Vec<ast::Cte>, bool);
 
 /// Adds a cast, unless SQL has no name for the type.
-pub(super) fn add_cast(tree: &mut Tree, value: ExprId, to: &DataType) -> ExprId {
+pub fn add_cast(tree: &mut Tree, value: ExprId, to: &DataType) -> ExprId {
     let Ok(data_type) = ast::parse_data_type(&sql_type(to)) else { return value };
     tree.new_expr(ast::Expr::Cast { value, data_type, is_try: false })
 }
 
 /// Adds the default or the formula of a column, which a table keeps in Spark's SQL.
-pub(super) fn add_formula(tree: &mut Tree, text: &str) -> Result<ExprId> {
+///
+/// # Errors
+/// `invalid-job` when it does not parse.
+pub fn add_formula(tree: &mut Tree, text: &str) -> Result<ExprId> {
     let Ok(parsed) = ast::parse_expression(text) else {
         let message = format!("the formula '{text}' of a column cannot be computed: give it a value");
         return Err(EngineError::invalid("delta-constraint", message));
@@ -27,17 +30,20 @@ pub(super) fn add_formula(tree: &mut Tree, text: &str) -> Result<ExprId> {
 }
 
 /// Whether it is the word DEFAULT, which the parser reads as a column.
-pub(super) fn is_default(value: &ast::Expr) -> bool {
+pub fn is_default(value: &ast::Expr) -> bool {
     matches!(value, ast::Expr::Column { parts, frame: None } if parts.join(".").eq_ignore_ascii_case("default"))
 }
 
 /// A column of a SELECT list.
-pub(super) fn named(expr: Expr, name: &str) -> SelectItem {
+pub fn named(expr: Expr, name: &str) -> SelectItem {
     SelectItem::ExprWithAlias { expr, alias: Ident::with_quote('"', name) }
 }
 
 /// A query to put other parts into, and its SELECT.
-pub(super) fn template(text: &str) -> Result<(Box<Query>, Box<Select>)> {
+///
+/// # Errors
+/// `internal` for any other text.
+pub fn template(text: &str) -> Result<(Box<Query>, Box<Select>)> {
     let wrong = || EngineError::internal("a template is no SELECT");
     let parsed = Parser::parse_sql(&GenericDialect {}, text).map_err(|_| wrong())?.pop();
     let Some(Statement::Query(query)) = parsed else { return Err(wrong()) };
@@ -46,7 +52,10 @@ pub(super) fn template(text: &str) -> Result<(Box<Query>, Box<Select>)> {
 }
 
 /// An expression of SQL.
-pub(super) fn expression(text: &str) -> Result<Expr> {
+///
+/// # Errors
+/// `internal` for any other text.
+pub fn expression(text: &str) -> Result<Expr> {
     let parser = Parser::new(&GenericDialect {}).try_with_sql(text);
     let parsed = parser.and_then(|mut parser| parser.parse_expr());
     parsed.map_err(|_| EngineError::internal("a template is no expression"))
