@@ -182,6 +182,11 @@ impl Batch<'_> {
         {
             return Ok(results);
         }
+        if matches!(function.signature.name, "substr" | "substring")
+            && let Some(results) = vectorized::substring(arguments, self.to)
+        {
+            return Ok(results);
+        }
         self.row_by_row(arguments, &|values| function.call(values, &self.settings))
     }
 

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, AsArray, Float64Array};
 use arrow::buffer::NullBuffer;
 use arrow::compute::cast_with_options;
+use arrow::compute::kernels::substring::substring_by_char;
 use arrow::datatypes::{DataType, Date32Type, Decimal128Type, Float64Type, TimeUnit, TimestampMicrosecondType};
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::ColumnarValue;
 use lake_engine_base::zone::{MICROS_PER_DAY, day_of};
 
 use crate::read::STRICT;
@@ -34,6 +37,23 @@ pub(crate) fn float_operation(symbol: &str, left: &dyn Array, right: &dyn Array)
             || nulls.as_ref().is_some_and(|nulls| nulls.is_null(row))
     });
     are_usual.then(|| Arc::new(Float64Array::new(results.into(), nulls)) as ArrayRef)
+}
+
+/// `substring(text, start[, length])` with constants that are within the string or behind it.
+pub(crate) fn substring(arguments: &[ColumnarValue], to: &DataType) -> Option<ArrayRef> {
+    let constant = |argument: &ColumnarValue| match argument {
+        ColumnarValue::Scalar(ScalarValue::Int32(Some(number))) => u32::try_from(*number).ok(),
+        _ => None,
+    };
+    let (values, start, length) = match arguments {
+        [ColumnarValue::Array(values), start] => (values, start, None),
+        [ColumnarValue::Array(values), start, length] => (values, start, Some(constant(length)?.into())),
+        _ => return None,
+    };
+    let skipped = constant(start)?.checked_sub(1).filter(|_| values.data_type().is_string() && to.is_string())?;
+    let strings = cast_with_options(values, &DataType::Utf8, &STRICT).ok()?;
+    let results = substring_by_char(strings.as_string::<i32>(), skipped.into(), length).ok()?;
+    cast_with_options(&results, to, &STRICT).ok()
 }
 
 /// A cast whose modifier is all in `to`.

@@ -1,5 +1,7 @@
 //! The functions that plans of the cluster call, of jobs of both versions. Pure.
 
+use std::sync::LazyLock;
+
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 use lake_engine_base::{curve, large_values};
@@ -14,6 +16,16 @@ use lake_engine_sql::{overflow, spark};
 
 /// By their names in plans. Every process that decodes plans must know them.
 pub fn functions() -> BallistaFunctionRegistry {
+    static ALL: LazyLock<BallistaFunctionRegistry> = LazyLock::new(create_all);
+    BallistaFunctionRegistry {
+        scalar_functions: ALL.scalar_functions.clone(),
+        higher_order_functions: ALL.higher_order_functions.clone(),
+        aggregate_functions: ALL.aggregate_functions.clone(),
+        window_functions: ALL.window_functions.clone(),
+    }
+}
+
+fn create_all() -> BallistaFunctionRegistry {
     let mut functions = BallistaFunctionRegistry::default();
     // Ballista leaves out those of arrays and maps.
     let ours = zoned_times::functions().into_iter().chain([text_decimal::function(), curve::function()]);
