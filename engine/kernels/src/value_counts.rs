@@ -25,6 +25,8 @@ pub struct ValueCounts {
     /// Where each value ends in `bytes`.
     ends: Vec<usize>,
     pairs: HashTable<Pair>,
+    /// The bytes of each value, once for each group that has it.
+    pair_bytes: usize,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -77,6 +79,11 @@ impl ValueCounts {
     pub fn bytes(&self) -> usize {
         let tables = self.values.allocation_size() + self.pairs.allocation_size();
         tables + self.bytes.capacity() + self.ends.capacity() * size_of::<usize>()
+    }
+
+    /// The memory that the values of [`Self::by_group`] would take.
+    pub fn grouped_bytes(&self) -> usize {
+        self.pair_bytes
     }
 
     /// The number of distinct values in each of the first `count` groups.
@@ -144,6 +151,7 @@ impl ValueCounts {
                 Entry::Occupied(mut known) => known.get_mut().count += pair.count,
                 Entry::Vacant(place) => {
                     place.insert(pair);
+                    self.pair_bytes += value(row).len();
                     new.push(row);
                 }
             }

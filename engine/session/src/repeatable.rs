@@ -127,8 +127,9 @@ fn order(node: &Arc<dyn ExecutionPlan>) -> Option<Order> {
         return aggregated(aggregate, input);
     }
     if let Some(windows) = windows(node) {
-        return (input == Order::Same || windows.iter().all(|window| is_decided_by_keys(window.as_ref())))
-            .then_some(input);
+        let repeats =
+            |window: &dyn WindowExpr| is_decided_by_keys(window) || (input == Order::Same && !adds_floats(window));
+        return windows.iter().all(|window| repeats(window.as_ref())).then_some(input);
     }
     if let Some(scan) = node.downcast_ref::<PostgresScanExec>() {
         return scan.is_repeatable().then_some(Order::Any);
@@ -206,6 +207,13 @@ fn aggregated(aggregate: &AggregateExec, input: Order) -> Option<Order> {
     }
     // Without groups it is one row.
     Some(if aggregate.group_expr().is_true_no_grouping() { Order::Same } else { Order::Any })
+}
+
+/// The order of its additions, and so their rounding, depends on whether a partition fits memory.
+fn adds_floats(window: &dyn WindowExpr) -> bool {
+    window_aggregate(window).is_some_and(|function| {
+        ANY_ORDER_IF_EXACT.contains(&function.fun().name()) && function.field().data_type().is_floating()
+    })
 }
 
 fn takes_any_order(function: &AggregateFunctionExpr) -> bool {

@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 
 use datafusion::arrow::array::RecordBatch;
@@ -20,6 +21,11 @@ const MAX_BUDGET_BYTES: usize = 256 << 20;
 const POOL_PARTS: usize = 16;
 /// The same while more than half of the pool is reserved: operators need it more.
 const POOL_PARTS_WHEN_FULL: usize = 64;
+/// All scans of a process together have the budgets of so many.
+const MAX_BUDGETS: usize = 4;
+
+/// What all scans have reserved. Nothing can take it from them, however much an operator needs it.
+static BYTES_AHEAD: AtomicUsize = AtomicUsize::new(0);
 
 type Batches<E> = BoxStream<'static, Result<RecordBatch, E>>;
 
@@ -71,6 +77,7 @@ impl<E: From<EngineError> + Send + 'static> ReadAhead<E> {
                 }
             } else if let Some((rows, bytes)) = self.ahead.pop_front() {
                 self.memory.shrink(bytes);
+                BYTES_AHEAD.fetch_sub(bytes, Ordering::Relaxed);
                 self.current = Some(rows);
             } else if let Some(part) = self.waiting.take() {
                 self.current = Some(part.rows);
@@ -106,7 +113,19 @@ impl<E: From<EngineError> + Send + 'static> ReadAhead<E> {
             MemoryLimit::Finite(limit) => limit / POOL_PARTS,
             MemoryLimit::Infinite | MemoryLimit::Unknown => MAX_BUDGET_BYTES,
         };
-        self.memory.size().saturating_add(bytes) <= budget.min(MAX_BUDGET_BYTES) && self.memory.try_grow(bytes).is_ok()
+        let is_granted = self.memory.size().saturating_add(bytes) <= budget.min(MAX_BUDGET_BYTES)
+            && BYTES_AHEAD.load(Ordering::Relaxed).saturating_add(bytes) <= budget.saturating_mul(MAX_BUDGETS)
+            && self.memory.try_grow(bytes).is_ok();
+        if is_granted {
+            BYTES_AHEAD.fetch_add(bytes, Ordering::Relaxed);
+        }
+        is_granted
+    }
+}
+
+impl<E> Drop for ReadAhead<E> {
+    fn drop(&mut self) {
+        BYTES_AHEAD.fetch_sub(self.memory.size(), Ordering::Relaxed);
     }
 }
 
@@ -126,8 +145,6 @@ fn begun<E: From<EngineError> + Send + 'static>(rows: Batches<E>) -> Batches<E> 
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicUsize, Ordering};
-
     use datafusion::arrow::array::{ArrayRef, AsArray, UInt64Array};
     use datafusion::arrow::datatypes::UInt64Type;
     use datafusion::execution::memory_pool::GreedyMemoryPool;

@@ -4,7 +4,7 @@
 //! says what one asks for, `names` what its names mean while it runs, `older` those of older versions, `view` plans what stands
 //! behind a view, `shown` makes the answers of SHOW and DESCRIBE, `writes` puts rows into tables, `changes` makes queries of
 //! UPDATE and its like, which `changing` applies, `grammar` reads statements, `delta_lake` those that no parser has,
-//! `trees` makes parts of queries, `commands` is what a session does with all of
+//! `commands` is what a session does with all of
 //! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
 //! explains what went wrong, at its place. `cluster` has large queries run on workers, `journal` knows what runs and has run,
 //! `queue` lets so many run at once. `rows` is how a query gets its rows, for

@@ -176,7 +176,7 @@ impl Names {
         }
     }
 
-    /// Has the stored tables that a query seems to read opened side by side. A wrong guess only costs requests.
+    /// Has the stored tables that a query seems to read opened side by side.
     ///
     /// # Errors
     /// `unavailable` when their store is away.
@@ -184,7 +184,8 @@ impl Names {
         let mut names = Vec::new();
         for id in query.tree.tables(query.root) {
             let Plan::Table { name, version: None, is_stream: false } = &query.tree[id] else { continue };
-            let [above @ .., table] = name.as_slice() else { continue };
+            // A name with a catalogue may be of another warehouse.
+            let ([above @ .., table], 1..=2) = (name.as_slice(), name.len()) else { continue };
             let schema = above.last().map_or(default_schema, String::as_str).to_lowercase();
             let schema = if schema == PUBLIC { String::new() } else { schema };
             let name = TableName { schema, table: table.to_lowercase() };

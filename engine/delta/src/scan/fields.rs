@@ -55,8 +55,10 @@ impl PhysicalExprAdapterFactory for FileFields {
 
 /// Whether DataFusion would cast such a column wrongly or not at all: inside maps it takes fields of structs by their
 /// places, a struct of which no field is left it refuses, and a field whose name has another case it takes for missing.
+/// Beside timestamps of a coarser unit it cuts the constants of conditions.
 fn is_cast_wrongly(file: &DataType, table: &DataType) -> bool {
     match (file, table) {
+        (DataType::Timestamp(file, _), DataType::Timestamp(table, _)) => file < table,
         (DataType::Map(_, _), DataType::Map(_, _)) => file != table,
         (DataType::List(file), DataType::List(table)) => is_cast_wrongly(file.data_type(), table.data_type()),
         (DataType::Struct(fields), DataType::Struct(known)) => {
@@ -212,6 +214,26 @@ mod tests {
 
     fn with_id(name: &str, id: &str) -> Field {
         Field::new(name, DataType::Int32, true).with_metadata([(FIELD_ID.to_owned(), id.to_owned())].into())
+    }
+
+    #[test]
+    fn a_condition_on_milliseconds_keeps_the_microseconds_of_its_constant() {
+        use arrow::array::{AsArray, TimestampMillisecondArray};
+        use arrow::datatypes::TimeUnit;
+        use datafusion::common::ScalarValue;
+        use datafusion::logical_expr::Operator;
+        use datafusion::physical_expr::PhysicalExprSimplifier;
+        use datafusion::physical_expr::expressions::{BinaryExpr, lit};
+
+        let schema = |unit| Arc::new(Schema::new(vec![Field::new("at", DataType::Timestamp(unit, None), true)]));
+        let file = schema(TimeUnit::Millisecond);
+        let adapter = FileFields { by_id: false }.create(schema(TimeUnit::Microsecond), file.clone()).unwrap();
+        let bound = lit(ScalarValue::TimestampMicrosecond(Some(7_500), None));
+        let condition = adapter.rewrite(Arc::new(BinaryExpr::new(Arc::new(Column::new("at", 0)), Operator::Lt, bound)));
+        let condition = PhysicalExprSimplifier::new(&file).simplify(condition.unwrap()).unwrap();
+        let rows = RecordBatch::try_new(file, vec![Arc::new(TimestampMillisecondArray::from(vec![7, 8]))]).unwrap();
+        let passes = condition.evaluate(&rows).unwrap().into_array(2).unwrap();
+        assert_eq!(passes.as_boolean().iter().collect::<Vec<_>>(), [Some(true), Some(false)]);
     }
 
     #[test]

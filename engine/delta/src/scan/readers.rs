@@ -144,7 +144,9 @@ impl Reader {
 
     async fn fetch(&self, ranges: &[Range<u64>]) -> lake_engine_base::Result<Vec<Bytes>> {
         if let Some(whole) = self.whole().await? {
-            return ranges.iter().map(|range| slice_of(&whole, 0, range)).collect();
+            let damaged =
+                |_| EngineError::new(ErrorClass::DataQuality, BAD_FILE, "its footer names bytes beyond its end");
+            return ranges.iter().map(|range| slice_of(&whole, 0, range).map_err(damaged)).collect();
         }
         match &self.readers.requests {
             Some(requests) => requests.ranges(ranges, &|range| self.request(range)).await,

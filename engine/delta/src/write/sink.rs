@@ -35,6 +35,8 @@ use crate::stats::sketches::Sketches;
 const OPEN_FILES: usize = 128;
 /// Files that one task finishes at once, beside the open ones.
 const MAX_CLOSING_FILES: usize = 32;
+/// What these keep reserved, even after their end. A larger file is finished before the task goes on.
+const MAX_CLOSING_BYTES: usize = 32 << 20;
 /// A file makes way for another partition when so many batches, counted with the present one, have had no row for it.
 const IDLE_BATCHES: u64 = 2;
 /// What an open file holds at most, in row groups: the one being filled, the encoded one before it, and its parts on
@@ -260,6 +262,9 @@ impl Sink {
         }
         if let Some(OpenFile { writer, held, nans, sketches, .. }) = self.open.remove(&partition) {
             self.closing.push_back(ClosingFile { task: SpawnedTask::spawn(writer.close()), held, nans, sketches });
+        }
+        while self.closing.iter().map(|file| file.held).sum::<usize>() > MAX_CLOSING_BYTES {
+            self.await_closed().await?;
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use arrow::compute::take;
 use arrow::datatypes::{ArrowNativeType, DataType};
 use arrow::row::{RowConverter, SortField};
 use datafusion::common::cast::{as_int64_array, as_list_array};
-use datafusion::common::{ScalarValue, internal_err};
+use datafusion::common::{ScalarValue, internal_err, resources_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::function::AccumulatorArgs;
 use datafusion::logical_expr::{Accumulator, AggregateUDF, EmitTo, GroupsAccumulator};
@@ -114,6 +114,10 @@ impl Modes {
 
     fn decode<'a>(&self, rows: impl Iterator<Item = &'a [u8]>) -> Result<ArrayRef> {
         let (parser, rows): (_, Vec<&[u8]>) = (self.converter.parser(), rows.collect());
+        // Arrow would panic.
+        if i32::try_from(rows.iter().map(|row| row.len()).sum::<usize>()).is_err() {
+            return resources_err!("the values of mode take more than 2 GiB in one partition; use more partitions");
+        }
         let columns = self.converter.convert_rows(rows.iter().map(|row| parser.parse(row)))?;
         columns.into_iter().next().map_or_else(|| internal_err!("a mode has one column"), Ok)
     }
@@ -173,6 +177,7 @@ impl GroupsAccumulator for Modes {
     }
 
     fn size(&self) -> usize {
-        self.counts.bytes()
+        // A state has each value once for each group, and is decoded beside that.
+        self.counts.bytes() + self.counts.grouped_bytes()
     }
 }

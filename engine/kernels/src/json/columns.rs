@@ -36,6 +36,7 @@ pub fn strings(values: &[Option<&str>]) -> StringArray {
     column.finish()
 }
 
+/// NULL for all but `true` and `false`.
 pub fn booleans(values: &[Option<&str>]) -> BooleanArray {
     values.iter().map(|value| value.and_then(|json| json.parse::<bool>().ok())).collect()
 }

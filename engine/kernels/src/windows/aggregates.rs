@@ -80,14 +80,16 @@ impl Frames {
     }
 
     fn sum_doubles(&self, values: &Float64Array) -> Option<ArrayRef> {
+        let moved = self.0.windows(2).filter(|pair| pair[0].start != pair[1].start);
+        if moved.map(|pair| pair[1].len()).sum::<usize>() > values.len() * MAX_ADDITIONS_PER_ROW {
+            return None;
+        }
         let terms: Vec<f64> = values.iter().map(Option::unwrap_or_default).collect();
         let (mut sums, mut sum, mut added) = (Vec::with_capacity(self.0.len()), 0.0, 0..0);
-        let mut allowed = terms.len() * MAX_ADDITIONS_PER_ROW;
         for frame in &self.0 {
             if frame.start != added.start {
                 (sum, added) = (0.0, frame.start..frame.start);
             }
-            allowed = allowed.checked_sub(frame.end - added.end)?;
             sum = terms[added.end..frame.end].iter().fold(sum, |sum, term| sum + term);
             added.end = frame.end;
             sums.push(sum);

@@ -53,7 +53,7 @@ impl RankLimit {
             order: self.order.iter().map(|key| Arc::clone(&key.expr)).collect(),
             groups: new_group_values(Arc::new(Schema::new(keys)), &GroupOrdering::None)?,
             top: TopRows::new(order, self.rows)?,
-            memory: MemoryConsumer::new("TopRows").with_can_spill(true).register(context.memory_pool()),
+            memory: MemoryConsumer::new("TopRows").register(context.memory_pool()),
         });
         let rows = input.map(move |batch| -> Result<RecordBatch> {
             let (batch, _timer) = (batch?, time.timer());

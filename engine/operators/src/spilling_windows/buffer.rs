@@ -20,7 +20,8 @@ use crate::yielding::{TimeSlice, time_sliced};
 pub(super) struct PartitionBuffer {
     schema: SchemaRef,
     resources: Resources,
-    memory: MemoryReservation,
+    /// Registered with the first row. Before that, it would halve the share of the sort below.
+    memory: Option<MemoryReservation>,
     batches: Vec<RecordBatch>,
     /// Once it is there, it gets all rows.
     file: Option<SpillWriter>,
@@ -29,7 +30,7 @@ pub(super) struct PartitionBuffer {
 
 impl PartitionBuffer {
     pub(super) fn new(schema: SchemaRef, resources: Resources) -> Self {
-        Self { schema, memory: resources.spillable(), resources, batches: Vec::new(), file: None, rows: 0 }
+        Self { schema, memory: None, resources, batches: Vec::new(), file: None, rows: 0 }
     }
 
     pub(super) async fn push(&mut self, batch: RecordBatch) -> Result<()> {
@@ -43,7 +44,7 @@ impl PartitionBuffer {
             file.write(&batch)?;
             time_slice.checkpoint().await?;
         }
-        self.memory.free();
+        self.memory = None;
         Ok(())
     }
 
@@ -56,9 +57,13 @@ impl PartitionBuffer {
         Ok(fits)
     }
 
-    fn reserve(&self, batch: &RecordBatch, max_bytes: usize) -> bool {
-        let bytes = self.memory.size() + value_bytes(batch);
-        bytes <= max_bytes && self.resources.reserve(&self.memory, bytes).is_ok()
+    fn reserve(&mut self, batch: &RecordBatch, max_bytes: usize) -> bool {
+        if batch.num_rows() == 0 {
+            return true;
+        }
+        let memory = self.memory.get_or_insert_with(|| self.resources.spillable());
+        let bytes = memory.size() + value_bytes(batch);
+        bytes <= max_bytes && self.resources.reserve(memory, bytes).is_ok()
     }
 
     fn keep(&mut self, batch: RecordBatch) -> Result<()> {
@@ -89,13 +94,13 @@ pub(super) struct Partition {
     pub(super) rows: usize,
     batches: Vec<RecordBatch>,
     file: Option<SpilledRows>,
-    memory: MemoryReservation,
+    memory: Option<MemoryReservation>,
 }
 
 impl Partition {
     /// What it has in memory.
     pub(super) fn bytes(&self) -> usize {
-        self.memory.size()
+        self.memory.as_ref().map_or(0, MemoryReservation::size)
     }
 
     /// `None` when it was spilled.

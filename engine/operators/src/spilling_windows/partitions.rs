@@ -18,7 +18,7 @@ use super::buffer::PartitionBuffer;
 use super::calls::Call;
 use super::cursors::{Cursor, concatenate};
 use super::execute_bounded;
-use super::whole_arrays::{MAX_PARTITION_BYTES, WholeArrays, append};
+use super::whole_arrays::{MAX_PARTITION_BYTES, MAX_PARTITION_ROWS, WholeArrays, append};
 use crate::coalesce::coalesced;
 use crate::spill_files::with_schema;
 use crate::spilling::{Batches, KeyChanges, Plan, Resources};
@@ -89,7 +89,9 @@ impl Partitions {
             let end = self.ends.pop_front();
             let rows = self.take_until(end.unwrap_or(self.batch.num_rows()));
             match self.streaming.clone() {
-                Some(node) if !self.open.try_push(&rows, MAX_PARTITION_BYTES)? => {
+                Some(node)
+                    if self.open.rows > MAX_PARTITION_ROWS || !self.open.try_push(&rows, MAX_PARTITION_BYTES)? =>
+                {
                     return self.stream_rest(&node, rows).map(Some);
                 }
                 Some(_) => {}

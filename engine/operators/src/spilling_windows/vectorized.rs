@@ -23,6 +23,8 @@ use super::calls::{constant, has_filter};
 
 /// Longer strings are not repeated for many rows at once, because the batch would outgrow its limit.
 const MAX_REPEATED_BYTES: usize = 1 << 10;
+/// Of all repetitions together, where they are copies and not views.
+const MAX_COPIED_BYTES: usize = 64 << 20;
 
 pub(super) struct VectorizedCall {
     /// The argument, if it has one, and then the keys of its order, if it needs peers.
@@ -175,7 +177,7 @@ impl Function {
     }
 
     fn evaluate(&self, values: &ArrayRef, frames: &Frames) -> Result<Option<ArrayRef>> {
-        if self.repeats() && longest_string(values) > MAX_REPEATED_BYTES {
+        if self.repeats() && !are_short(values, values.len()) {
             return Ok(None);
         }
         match self {
@@ -203,7 +205,7 @@ fn total(aggregate: &AggregateFunctionExpr, values: &ArrayRef, frames: &Frames) 
 fn values_or(values: &ArrayRef, rows: &UInt64Array, default: Option<&ArrayRef>) -> Result<Option<ArrayRef>> {
     let taken = take(values, rows, None)?;
     let Some(default) = default else { return Ok(Some(taken)) };
-    if default.data_type() != values.data_type() || longest_string(default) > MAX_REPEATED_BYTES {
+    if default.data_type() != values.data_type() || !are_short(default, rows.len()) {
         return Ok(None);
     }
     Ok(Some(zip(&is_not_null(rows)?, &taken, &Scalar::new(Arc::clone(default)))?))
@@ -214,11 +216,12 @@ fn can_repeat(kind: &DataType) -> bool {
     is_plain || matches!(kind, DataType::Boolean | DataType::Utf8 | DataType::Utf8View)
 }
 
-fn longest_string(values: &ArrayRef) -> usize {
-    let longest = match values.data_type() {
-        DataType::Utf8 => values.as_string::<i32>().offsets().lengths().max(),
-        DataType::Utf8View => values.as_string_view().lengths().max().map(|length| length as usize),
-        _ => None,
-    };
-    longest.unwrap_or(0)
+/// Whether any of the values can be the result of so many rows.
+fn are_short(values: &ArrayRef, rows: usize) -> bool {
+    let max_copied = MAX_REPEATED_BYTES.min(MAX_COPIED_BYTES / rows.max(1));
+    match values.data_type() {
+        DataType::Utf8 => values.as_string::<i32>().offsets().lengths().all(|length| length <= max_copied),
+        DataType::Utf8View => values.as_string_view().lengths().all(|length| length as usize <= MAX_REPEATED_BYTES),
+        _ => true,
+    }
 }

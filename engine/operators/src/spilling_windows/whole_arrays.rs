@@ -7,6 +7,7 @@ use arrow::datatypes::SchemaRef;
 use datafusion::error::Result;
 use datafusion::physical_expr::window::WindowExpr;
 use futures::StreamExt;
+use lake_engine_base::large_values::logical_bytes;
 
 use super::buffer::Partition;
 use super::cursors::concatenate;
@@ -17,11 +18,11 @@ use crate::yielding::TimeSlice;
 
 /// A larger partition is read in passes, or streamed.
 pub(super) const MAX_PARTITION_BYTES: usize = 128 << 20;
+pub(super) const MAX_PARTITION_ROWS: usize = 1 << 22;
 /// More rows may take longer than a time slice.
 const MAX_INLINE_ROWS: usize = 1 << 16;
 /// Frames, peer groups and running totals of one call.
 const WORK_BYTES_PER_ROW: usize = 96;
-const RESULT_BYTES_PER_ROW: usize = 16;
 
 /// All calls of a window.
 #[derive(Clone)]
@@ -57,19 +58,19 @@ impl WholeArrays {
 
     /// One partition of several batches. `None` when it does not fit memory, or a call declines its values.
     pub(super) async fn partition(&self, partition: &Arc<Partition>) -> Result<Option<Batches>> {
-        let (rows, resources, memory) = (partition.rows, &partition.resources, partition.resources.spillable());
-        let Some(batches) = partition.batches().filter(|_| partition.bytes() <= MAX_PARTITION_BYTES) else {
-            return Ok(None);
-        };
+        let (rows, resources) = (partition.rows, &partition.resources);
         // Two passes compute these as fast, and without a copy.
         let prefers_passes = rows > MAX_INLINE_ROWS && self.calls.iter().all(VectorizedCall::is_partition_total);
-        let bytes = partition.bytes() + rows * (WORK_BYTES_PER_ROW + RESULT_BYTES_PER_ROW * self.calls.len());
-        if prefers_passes || resources.reserve(&memory, bytes).is_err() {
-            return Ok(None);
-        }
-        let mut results = Vec::with_capacity(self.calls.len());
+        let is_taken = rows <= MAX_PARTITION_ROWS && partition.bytes() <= MAX_PARTITION_BYTES && !prefers_passes;
+        let Some(batches) = partition.batches().filter(|_| is_taken) else { return Ok(None) };
+        let (memory, mut results, mut result_bytes) = (resources.spillable(), Vec::new(), 0);
         for (at, call) in self.calls.iter().enumerate() {
-            let inputs = evaluate_inputs(call, batches, resources).await?;
+            // The inputs are held in parts, in one piece, and in the result.
+            let is_granted = |bytes: usize| {
+                let needed = result_bytes + 3 * bytes + rows * WORK_BYTES_PER_ROW;
+                bytes <= MAX_PARTITION_BYTES && resources.reserve(&memory, needed).is_ok()
+            };
+            let Some(inputs) = evaluate_inputs(call, batches, resources, is_granted).await? else { return Ok(None) };
             let (calls, time) = (Arc::clone(&self.calls), resources.time.clone());
             let work = move || {
                 let _timer = time.timer();
@@ -79,8 +80,10 @@ impl WholeArrays {
             let Some(result) = (if rows > MAX_INLINE_ROWS { offload(work).await? } else { work()? }) else {
                 return Ok(None);
             };
+            result_bytes += result.get_array_memory_size();
             results.push(result);
         }
+        memory.shrink(memory.size().saturating_sub(result_bytes));
         let (schema, mut start) = (Arc::clone(&self.schema), 0);
         let appended = partition.read().map(move |batch| {
             let batch = batch?;
@@ -92,20 +95,27 @@ impl WholeArrays {
     }
 }
 
-/// For each input, its values in each batch.
+/// For each input, its values in each batch. `None` as soon as their bytes are not granted.
 async fn evaluate_inputs(
     call: &VectorizedCall,
     batches: &[RecordBatch],
     resources: &Resources,
-) -> Result<Vec<Vec<ArrayRef>>> {
-    let (mut inputs, mut time_slice) = (vec![Vec::new(); call.inputs.len()], TimeSlice::start());
+    is_granted: impl Fn(usize) -> bool,
+) -> Result<Option<Vec<Vec<ArrayRef>>>> {
+    let (mut inputs, mut bytes, mut time_slice) = (vec![Vec::new(); call.inputs.len()], 0, TimeSlice::start());
     for batch in batches {
         let timer = resources.time.timer();
-        inputs.iter_mut().zip(evaluate(&call.inputs, batch)?).for_each(|(parts, part)| parts.push(part));
+        for (parts, part) in inputs.iter_mut().zip(evaluate(&call.inputs, batch)?) {
+            bytes += logical_bytes(part.as_ref(), 0..part.len());
+            parts.push(part);
+        }
         timer.done();
+        if !is_granted(bytes) {
+            return Ok(None);
+        }
         time_slice.checkpoint().await?;
     }
-    Ok(inputs)
+    Ok(Some(inputs))
 }
 
 pub(super) fn append(schema: &SchemaRef, rows: &RecordBatch, results: Vec<ArrayRef>) -> Result<RecordBatch> {

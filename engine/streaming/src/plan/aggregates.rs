@@ -86,7 +86,7 @@ impl Planner<'_> {
             partials: partials.collect::<Option<_>>().filter(|_| !has_sets && session.is_none()),
             session,
             expiry,
-            is_order_sensitive: calls.iter().any(|call| ORDER_SENSITIVE.contains(&call.func.name())),
+            is_order_sensitive: calls.iter().map(|call| call.func.name()).any(is_order_sensitive),
         })))
     }
 }
@@ -96,6 +96,11 @@ impl Aggregation {
     pub(crate) fn functions(&self) -> Vec<&str> {
         self.node.aggr_expr.iter().filter_map(call).map(|call| call.func.name()).collect()
     }
+}
+
+/// A set has the same members in any order, so its state needs no numbers of arrival.
+fn is_order_sensitive(function: &str) -> bool {
+    function != "spark_collect_set" && ORDER_SENSITIVE.contains(&function)
 }
 
 /// The aggregate over columns, whose values are added to `arguments`. Constants stay, because some functions need them.

@@ -43,8 +43,7 @@ impl GroupsAccumulator for ExactGroups {
         count: usize,
     ) -> Result<()> {
         self.groups = count;
-        self.numbers.add(as_float64_array(&doubles(values)?)?, groups, selection(filter, None).as_ref());
-        Ok(())
+        Ok(self.numbers.add(as_float64_array(&doubles(values)?)?, groups, selection(filter, None).as_ref())?)
     }
 
     fn merge_batch(&mut self, states: &[ArrayRef], groups: &[usize], count: usize) -> Result<()> {

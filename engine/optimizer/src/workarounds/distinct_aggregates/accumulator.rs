@@ -142,7 +142,8 @@ impl GroupsAccumulator for DistinctRows {
     }
 
     fn size(&self) -> usize {
-        self.rows.bytes()
+        // A state has each value once for each group.
+        self.rows.bytes().max(self.rows.grouped_bytes())
     }
 }
 
