@@ -1,0 +1,34 @@
+"""Runs a workload in DuckDB, over the data files of the tables, and prints its seconds.
+
+    python -m pipelines.run_duckdb WORKLOAD TABLES_FOLDER ANSWER_FOLDER
+"""
+import pathlib
+import sys
+import time
+
+import duckdb
+
+from duck import SETTINGS
+from pipelines.workloads import BY_NAME
+
+
+def main() -> None:
+    name, tables, answer = sys.argv[1:]
+    workload = BY_NAME[name]
+    database = duckdb.connect(config=SETTINGS)
+    database.execute("SET enable_progress_bar = false")
+    # As in Spark, only ORDER BY gives rows an order.
+    database.execute("SET preserve_insertion_order = false")
+    for table in workload.tables:
+        database.execute(f"CREATE VIEW {table} AS SELECT * FROM read_parquet('{tables}/{table}/*.parquet')")
+    pathlib.Path(answer).mkdir(parents=True)
+    target = f"'{answer}/answer.parquet' (FORMAT parquet, COMPRESSION snappy)"
+    if workload.partition_by:
+        target = f"'{answer}' (FORMAT parquet, COMPRESSION snappy, PARTITION_BY ({workload.partition_by}))"
+    started = time.monotonic()
+    database.execute(f"COPY ({workload.duckdb or workload.sql}) TO {target}")
+    print(time.monotonic() - started)
+
+
+if __name__ == "__main__":
+    main()
