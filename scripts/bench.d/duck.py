@@ -3,6 +3,8 @@
     python duck.py queries TABLES_FOLDER [PROFILES]
         Reads queries from standard input, one a line, as JSON texts. Answers each with a line: its seconds, and its rows
         as texts. Its own profile of each query becomes a line of the file PROFILES.
+    python duck.py loaded TABLES_FOLDER
+        The same over tables of its own, which it loads into memory first: the peer of a cache of columns.
     python duck.py medallion JOB.toml CSV_FOLDER OUT_FOLDER WAREHOUSE
         The statements of the job, each into a Parquet file. Prints the seconds, and fails when the gold tables differ from
         those of the warehouse, which must have one version of each.
@@ -26,6 +28,17 @@ def queries(folder: str, profiles: str | None = None) -> None:
     server = duckdb.connect(config=SETTINGS)
     for table in pathlib.Path(folder).iterdir():
         server.execute(f"CREATE VIEW {table.name} AS SELECT * FROM read_parquet('{table}/*.parquet')")
+    answer(server, profiles)
+
+
+def loaded(folder: str) -> None:
+    server = duckdb.connect(config=SETTINGS)
+    for table in pathlib.Path(folder).iterdir():
+        server.execute(f"CREATE TABLE {table.name} AS SELECT * FROM read_parquet('{table}/*.parquet')")
+    answer(server, None)
+
+
+def answer(server: duckdb.DuckDBPyConnection, profiles: str | None) -> None:
     if profiles:
         server.execute("PRAGMA enable_profiling = 'no_output'")
     for line in sys.stdin:
@@ -70,5 +83,5 @@ def reader(source: dict[str, Any], csv: str) -> str:
 
 
 if __name__ == "__main__":
-    runs: dict[str, Callable[..., None]] = {"queries": queries, "medallion": medallion}
+    runs: dict[str, Callable[..., None]] = {"queries": queries, "loaded": loaded, "medallion": medallion}
     runs[sys.argv[1]](*sys.argv[2:])
