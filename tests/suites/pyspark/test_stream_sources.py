@@ -1,5 +1,7 @@
 """What a stream reads of files and of Delta tables."""
+import json
 import os
+import pathlib
 import shutil
 
 import delta_reader
@@ -184,6 +186,17 @@ def mapped_table(spark):
     spark.sql("INSERT INTO t VALUES (1, 'a')")
 
 
+def widen_first_column():
+    """Commits what Spark does for ALTER COLUMN n TYPE BIGINT, which Lake refuses."""
+    commits = sorted(pathlib.Path("t/_delta_log").glob("*.json"))
+    [metadata] = [action for action in map(json.loads, commits[0].read_text().splitlines()) if "metaData" in action]
+    schema = json.loads(metadata["metaData"]["schemaString"])
+    schema["fields"][0]["type"] = "long"
+    schema["fields"][0]["metadata"]["delta.typeChanges"] = [{"fromType": "integer", "toType": "long"}]
+    metadata["metaData"]["schemaString"] = json.dumps(schema)
+    commits[0].with_name(f"{len(commits):020}.json").write_text(json.dumps(metadata) + "\n")
+
+
 @pytest.mark.parametrize("is_feed", [False, True])
 @pytest.mark.parametrize("kind", COLUMN_CHANGES)
 def test_a_change_of_columns_is_allowed_only_by_its_own_option(spark, kind, is_feed):
@@ -195,7 +208,10 @@ def test_a_change_of_columns_is_allowed_only_by_its_own_option(spark, kind, is_f
     mapped_table(spark)
     read()
     spark.sql("INSERT INTO t VALUES (2, 'b')")
-    spark.sql(f"ALTER TABLE t {change}")
+    if kind == "TypeChange":
+        widen_first_column()
+    else:
+        spark.sql(f"ALTER TABLE t {change}")
     spark.sql("INSERT INTO t VALUES (3)" if kind == "Drop" else "INSERT INTO t VALUES (3, 'c')")
     for others in [], COLUMN_CHANGES.keys() - {kind}:
         with pytest.raises(errors.StreamingQueryException, match=f"version 2 .* column '{column}'.* allowSourceColumn{kind} "):
