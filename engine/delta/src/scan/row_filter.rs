@@ -12,9 +12,9 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Schema};
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
-use datafusion::logical_expr::ColumnarValue;
+use datafusion::logical_expr::{ColumnarValue, Operator};
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::expressions::{BinaryExpr, Column, Literal};
 use datafusion::physical_expr::utils::{collect_columns, conjunction, split_conjunction};
 use datafusion::physical_plan::metrics::MetricsSet;
 use lake_engine_base::EngineError;
@@ -28,6 +28,8 @@ use crate::columns::Columns;
 const MIN_ROWS_PER_KEPT: usize = 16;
 /// Fewer rows say nothing about the next ones.
 const MIN_MEASURED_ROWS: usize = 4_096;
+/// Other conditions than lookups need so many columns to decode later for each of their own.
+const MIN_LATER_COLUMNS: usize = 8;
 
 type Condition = Arc<dyn PhysicalExpr>;
 
@@ -62,7 +64,7 @@ pub(super) struct RowFilter {
 }
 
 impl RowFilter {
-    /// `None` when no column would be left to decode later.
+    /// `None` when it is not worth a try, which costs much of the time of a row group.
     pub(super) fn new(predicate: &Condition, layout: &Layout) -> Result<Option<Self>> {
         let schema = layout.source_schema();
         let (mut deciding, mut pruning) = (Vec::new(), Vec::new());
@@ -75,7 +77,9 @@ impl RowFilter {
         }
         let first: BTreeSet<usize> = deciding.iter().flat_map(collect_columns).map(|column| column.index()).collect();
         let is_later = |index: &usize| *index < layout.file.fields().len() && !first.contains(index);
-        if deciding.is_empty() || !layout.projection.iter().any(is_later) {
+        let is_lookup = deciding.iter().any(compares_integers);
+        let least_later = if is_lookup { 1 } else { first.len().max(1) * MIN_LATER_COLUMNS };
+        if deciding.is_empty() || layout.projection.iter().filter(|index| is_later(index)).count() < least_later {
             return Ok(None);
         }
         let predicate = conjunction(deciding.into_iter().chain(pruning));
@@ -98,6 +102,16 @@ impl RowFilter {
         let count = |name: &str| metrics.sum_by_name(name).map_or(0, |sum| sum.as_usize());
         self.dropped.fetch_add(count("pushdown_rows_pruned"), Relaxed);
         self.kept.fetch_add(count("pushdown_rows_matched"), Relaxed);
+    }
+}
+
+/// Whether it has `value = integer`.
+fn compares_integers(condition: &Condition) -> bool {
+    let is_integer =
+        |side: &Condition| side.downcast_ref::<Literal>().is_some_and(|own| own.value().data_type().is_integer());
+    match condition.downcast_ref::<BinaryExpr>() {
+        Some(own) if *own.op() == Operator::Eq => is_integer(own.left()) || is_integer(own.right()),
+        _ => condition.children().into_iter().any(compares_integers),
     }
 }
 

@@ -61,7 +61,9 @@ async fn rows_are_decoded_after_their_conditions_while_few_stay() {
         ("k = 7 AND added = 'x'", 0, 0),
         ("k = 8 OR added = 'x'", 1_000, 1_000),
         // The first row group shows that many stay.
-        ("k < 50", 49_999, 4_999 + 90_000),
+        ("k < 50 OR k = 3", 49_999, 4_999 + 90_000),
+        // Too few other columns for a try.
+        ("k < 2", 2_000, 99_999),
         // What can fail is left to the node above, and still prunes.
         ("k = 7 AND n % 200 = 7", 499, 999),
         ("k = 7 AND n + 1 > 0 AND n % 200 = 7", 499, 99_999),
