@@ -28,6 +28,7 @@ use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::large_values::MAX_BATCH_BYTES;
 use parking_lot::Mutex;
 
+use self::calls::needs_later_peers;
 use self::whole_arrays::WholeArrays;
 use crate::side::Side;
 use crate::spill_files::{value_bytes, with_schema};
@@ -48,10 +49,11 @@ fn choose(node: &Plan) -> Option<Operator> {
     }
     let window = node.downcast_ref::<BoundedWindowAggExec>()?;
     let key_count = window.window_expr().first().map_or(0, |call| call.partition_by().len());
-    let is_vectorized = window.input_order_mode == InputOrderMode::Sorted
-        && window.partition_by_sort_keys().is_ok_and(|keys| keys.len() == key_count)
-        && WholeArrays::new(window.window_expr(), node.schema()).is_some();
-    Some(if is_vectorized { partitions::execute } else { execute_bounded })
+    let is_sorted = window.input_order_mode == InputOrderMode::Sorted
+        && window.partition_by_sort_keys().is_ok_and(|keys| keys.len() == key_count);
+    let takes_partitions = WholeArrays::new(window.window_expr(), node.schema()).is_some()
+        || window.window_expr().iter().any(|call| needs_later_peers(call.as_ref()));
+    Some(if is_sorted && takes_partitions { partitions::execute } else { execute_bounded })
 }
 
 /// DataFusion's operator, with memory reserved for the rows that wait for their results.

@@ -8,6 +8,7 @@ use arrow::compute::{concat_batches, take, take_record_batch};
 use arrow::datatypes::{DataType, Field, Schema};
 use datafusion::common::{ScalarValue, internal_datafusion_err};
 use datafusion::error::Result;
+use datafusion::logical_expr::{WindowFrameBound, WindowFrameUnits};
 use datafusion::physical_expr::expressions::Literal;
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::window::WindowExpr;
@@ -52,7 +53,7 @@ impl Call {
     pub(super) fn new(expression: &Arc<dyn WindowExpr>, input: &Plan) -> Result<Self> {
         let strategy = match Function::from_call(expression.as_ref()) {
             Some(function) => Strategy::Passes(function),
-            None if expression.uses_bounded_memory() => {
+            None if expression.uses_bounded_memory() && !needs_later_peers(expression.as_ref()) => {
                 let (calls, input) = (vec![Arc::clone(expression)], Arc::clone(input));
                 Strategy::Bounded(Arc::new(BoundedWindowAggExec::try_new(calls, input, InputOrderMode::Sorted, false)?))
             }
@@ -236,6 +237,13 @@ fn copy(batch: &RecordBatch) -> Result<RecordBatch> {
 /// DataFusion shows the `FILTER` of an aggregate nowhere else. Should the text change, calls are only computed in memory.
 pub(super) fn has_filter(call: &dyn WindowExpr) -> bool {
     window_aggregate(call).is_some() && !format!("{call:?}").ends_with("filter: None }")
+}
+
+/// A `RANGE` frame that ends `n PRECEDING` has all rows with a NULL key when the current row is one. DataFusion's streaming operator
+/// takes it for ended at the last row that it has read.
+pub(super) fn needs_later_peers(call: &dyn WindowExpr) -> bool {
+    let frame = call.get_window_frame();
+    frame.units == WindowFrameUnits::Range && matches!(frame.end_bound, WindowFrameBound::Preceding(_))
 }
 
 /// An integer argument other than zero.

@@ -15,7 +15,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::large_values::{MAX_BATCH_BYTES, logical_bytes};
 
 use super::buffer::PartitionBuffer;
-use super::calls::Call;
+use super::calls::{Call, needs_later_peers};
 use super::cursors::{Cursor, concatenate};
 use super::execute_bounded;
 use super::whole_arrays::{MAX_PARTITION_BYTES, MAX_PARTITION_ROWS, WholeArrays, append};
@@ -38,12 +38,13 @@ pub(super) fn execute(node: &Plan, input: SendableRecordBatchStream, resources: 
     if sorted_keys.len() != keys.len() {
         return internal_err!("the input of a window is not sorted by all keys of its partitions");
     }
+    let can_stream = node.is::<BoundedWindowAggExec>() && !calls.iter().any(|call| needs_later_peers(call.as_ref()));
     let batch_rows = resources.batch_rows();
     let partitions = Partitions {
         calls: calls.iter().map(|call| Call::new(call, origin)).collect::<Result<_>>()?,
         whole_arrays: WholeArrays::new(calls, node.schema()),
         is_batch_declined: false,
-        streaming: node.is::<BoundedWindowAggExec>().then(|| Arc::clone(node)),
+        streaming: can_stream.then(|| Arc::clone(node)),
         schema: node.schema(),
         changes: KeyChanges::new(keys),
         batch: RecordBatch::new_empty(origin.schema()),
