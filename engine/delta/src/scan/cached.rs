@@ -40,7 +40,7 @@ pub(super) struct CachedScan {
     reader: Reader,
     context: Arc<TaskContext>,
     cache: ColumnCache,
-    /// For loads, whose reads the cache is not told of.
+    /// For loads, whose reads are not reported to the cache.
     readers: Readers,
     /// For what is not worth a load yet.
     plain: Arc<PlainScan>,
