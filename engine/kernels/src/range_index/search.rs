@@ -34,7 +34,6 @@ impl Pairs {
 #[derive(Debug)]
 pub struct Search {
     points: Points,
-    sorts_candidates: bool,
     /// The first row that is not finished.
     row: u32,
     /// Those of `row` when some are `given` already.
@@ -44,15 +43,10 @@ pub struct Search {
 }
 
 impl Search {
-    /// The candidates of a row come in the order of the index.
+    /// The candidates of a row come in the order of the left rows.
     pub fn new(points: Points) -> Self {
         let has_match = vec![false; points.hashes.len()];
-        Self { points, sorts_candidates: false, row: 0, candidates: Vec::new(), given: 0, has_match }
-    }
-
-    /// The candidates of a row come in the order of the left rows.
-    pub fn ordered(points: Points) -> Self {
-        Self { sorts_candidates: true, ..Self::new(points) }
+        Self { points, row: 0, candidates: Vec::new(), given: 0, has_match }
     }
 
     /// The next candidates; `None` after the last row. With the finished rows that have none, they are at most `max_pairs`.
@@ -129,8 +123,6 @@ impl Search {
         let (Points { hashes, firsts, seconds }, row) = (&self.points, self.row as usize);
         self.candidates.clear();
         index.find(hashes[row], firsts[row], seconds[row], &mut self.candidates);
-        if self.sorts_candidates {
-            self.candidates.sort_unstable();
-        }
+        self.candidates.sort_unstable();
     }
 }

@@ -50,7 +50,7 @@ proptest! {
             }
         }
         let index = RangeIndex::new(&points(&left), Some(&nulls));
-        let (mut search, mut found) = (Search::ordered(points(&right)), Vec::new());
+        let (mut search, mut found) = (Search::new(points(&right)), Vec::new());
         while let Some(pairs) = search.advance(&index, max_pairs) {
             let is_kept: BooleanBuffer = pairs.left.values().iter().copied().map(passes_filter).collect();
             let matches = pairs.filter(&is_kept);

@@ -1,7 +1,7 @@
 //! Joins the partitions of one right side with a [`RangeTable`]. Edge.
 //!
-//! Rows come in the order of the right side. With keys, the matches of a row are in the order of the left side, as a hash join
-//! promises them. Left rows whose answer depends on all right rows follow in the partition that ends last.
+//! Rows come in the order of the right side. The matches of a row are in the order of the left side, as in DataFusion's
+//! joins. Left rows whose answer depends on all right rows follow in the partition that ends last.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -111,7 +111,7 @@ impl RangeProbe {
             return internal_err!("a batch of a join has {} rows, expected fewer than 2^32", rows.num_rows());
         }
         let (keys, points) = self.condition.right_points(&self.table, &rows)?;
-        let search = if keys.is_empty() { Search::new(points) } else { Search::ordered(points) };
+        let search = Search::new(points);
         let max_pairs = self.max_rows(row_bytes(&rows).unwrap_or(0));
         Ok(RightBatch { rows, keys, search, max_pairs })
     }
