@@ -13,5 +13,5 @@ mod selection;
 
 pub use self::columns::{Spelling, booleans, digits, doubles, integers, strings, texts, write_compact};
 pub use self::paths::{Step, append_paths};
-pub use self::scanner::{Found, scan};
+pub use self::scanner::{SelectedValues, scan};
 pub use self::selection::{Duplicates, Part, Selection};

@@ -20,7 +20,7 @@ use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::MICROS_PER_SECOND;
-use lake_kernels::json::{self, Duplicates, Found, Part, Selection};
+use lake_kernels::json::{self, Duplicates, Part, SelectedValues, Selection};
 use lake_kernels::numerals::plain_decimals;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
@@ -113,7 +113,7 @@ impl Shape {
 }
 
 struct Reader<'a> {
-    found: &'a Found<'a>,
+    found: &'a SelectedValues<'a>,
     times: &'a TimeReader,
     /// Whether an array or map is NULL as a whole when one of its values does not fit.
     is_strict: bool,

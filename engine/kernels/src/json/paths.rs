@@ -3,7 +3,7 @@
 use arrow::array::StringBuilder;
 
 use super::columns::{Spelling, append_text};
-use super::scanner::{Found, scan_unpadded};
+use super::scanner::{SelectedValues, scan_unpadded};
 use super::selection::{Duplicates, Part, Selection};
 
 /// Rows whose values are written before the next ones are read: their texts stay in the cache.
@@ -62,7 +62,7 @@ impl<'a> Route<'a> {
         Self { steps, parts }
     }
 
-    fn append(&self, found: &Found<'_>, rows: usize, spell: Spelling, column: &mut StringBuilder) {
+    fn append(&self, found: &SelectedValues<'_>, rows: usize, spell: Spelling, column: &mut StringBuilder) {
         let values = found.values(self.parts.last().copied().unwrap_or(Part::ROOT));
         let value = |slot: usize| values.get(slot).copied().flatten().filter(|json| *json != "null");
         let mut hits =
@@ -91,7 +91,7 @@ impl<'a> Route<'a> {
     }
 
     /// The slots of the last part that the path leads to, each after its row, ascending.
-    fn slots(&self, found: &Found<'_>, rows: usize) -> Vec<(usize, usize)> {
+    fn slots(&self, found: &SelectedValues<'_>, rows: usize) -> Vec<(usize, usize)> {
         let mut slots: Vec<(usize, usize)> = (0..rows).map(|row| (row, row)).collect();
         for (step, part) in self.steps.iter().zip(&self.parts) {
             let wanted = match step {

@@ -15,7 +15,7 @@ pub fn scan<'a>(
     texts: &[Option<&'a str>],
     selection: &Selection,
     repair: &dyn Fn(usize) -> Option<&'a str>,
-) -> Found<'a> {
+) -> SelectedValues<'a> {
     let mut found = scan_unpadded(texts, selection, repair);
     found.pad(Part::ROOT, texts.len());
     for (index, node) in selection.nodes.iter().enumerate() {
@@ -30,7 +30,7 @@ pub(super) fn scan_unpadded<'a>(
     texts: &[Option<&'a str>],
     selection: &Selection,
     repair: &dyn Fn(usize) -> Option<&'a str>,
-) -> Found<'a> {
+) -> SelectedValues<'a> {
     let columns = selection.nodes.iter().map(|_| Column::default()).collect();
     let mut scanner = Scanner { selection, columns, cursor: Cursor::default(), key: String::new() };
     let mut unusual_rows = Vec::new();
@@ -41,12 +41,12 @@ pub(super) fn scan_unpadded<'a>(
             unusual_rows.push(row);
         }
     }
-    Found { columns: scanner.columns, unusual_rows, wraps_objects: selection.wraps_objects }
+    SelectedValues { columns: scanner.columns, unusual_rows, wraps_objects: selection.wraps_objects }
 }
 
 /// What [`scan`] has found.
 #[derive(Debug)]
-pub struct Found<'a> {
+pub struct SelectedValues<'a> {
     columns: Vec<Column<'a>>,
     unusual_rows: Vec<usize>,
     wraps_objects: bool,
@@ -63,7 +63,7 @@ struct Column<'a> {
     unreadable: Vec<usize>,
 }
 
-impl<'a> Found<'a> {
+impl<'a> SelectedValues<'a> {
     /// The values as they are written, without whitespace around them. `None` is a missing one, and `null` is `Some`.
     pub fn values(&self, part: Part) -> &[Option<&'a str>] {
         self.columns.get(part.0).map(|column| column.values.as_slice()).unwrap_or_default()
