@@ -35,13 +35,14 @@ class Result:
 def found_rows(database: duckdb.DuckDBPyConnection, files: list[str]) -> list[rows.Row]:
     table = database.read_parquet(files)
     # For a time zone, DuckDB would need another package.
-    columns = [f"CAST({name} AS timestamp)" if name == "m" else name for name in table.columns]
+    columns = [f"CAST({name} AS timestamp)" if kind == "TIMESTAMP WITH TIME ZONE" else name
+               for name, kind in zip(table.columns, map(str, table.types))]
     return comparable(table.select(", ".join(columns)).fetchall())
 
 
 def check(database: duckdb.DuckDBPyConnection, lake: Lake, case: cases.Case) -> Result:
     try:
-        expected = expected_rows(database, case.query.text())
+        expected = expected_rows(database, case.query.text(tree.DUCKDB))
     except duckdb.Error as error:
         return Result("left out", str(error))
     answer = lake.ask(case)
@@ -71,7 +72,7 @@ def is_right_without_optimizer(database: duckdb.DuckDBPyConnection, case: cases.
     """DuckDB has faults of its own."""
     database.execute("PRAGMA disable_optimizer")
     try:
-        return not difference(case, expected_rows(database, case.query.text()), found)
+        return not difference(case, expected_rows(database, case.query.text(tree.DUCKDB)), found)
     except duckdb.Error:
         return False
     finally:
@@ -89,10 +90,10 @@ def shrink(database: duckdb.DuckDBPyConnection, lake: Lake, case: cases.Case, re
     return query, results[query]
 
 
-def examine(database: duckdb.DuckDBPyConnection, lake: Lake, number: int, options: argparse.Namespace) -> Result:
+def examine(database: duckdb.DuckDBPyConnection, lake: Lake, number: int, kind: str, options: argparse.Namespace) -> Result:
     """Runs one query, and prints it unless its answer is equal."""
     try:
-        case = cases.case(options.seed, number, lambda text: expected_rows(database, text)[0][0])
+        case = cases.case(options.seed, number, lambda text: expected_rows(database, text)[0][0], kind, options.ways)
     except duckdb.Error as error:
         return Result("left out", str(error))
     result = shown = check(database, lake, case)
@@ -100,28 +101,45 @@ def examine(database: duckdb.DuckDBPyConnection, lake: Lake, number: int, option
     if result.outcome in ("different", "failed"):
         query, shown = shrink(database, lake, case, result, options.shrink)
     if result.outcome in FAULTS or options.verbose:
-        print(f"\n--seed {options.seed} --only {number}: {result.outcome} as {' '.join([case.way, *case.options])}")
-        print(*filter(None, [shown.reason, query.text(), *(shown.answer.plan if options.verbose else [])]), sep="\n", flush=True)
+        ways = "" if options.ways == list(cases.WAYS) else f" --ways {','.join(options.ways)}"
+        print(f"\n--seed {options.seed} --kinds {kind}{ways} --only {number}: {result.outcome} as", case.way, *case.options)
+        translation = query.text(tree.DUCKDB)
+        texts = [query.text(), *([f"for DuckDB: {translation}"] if translation != query.text() else [])]
+        print(*filter(None, [shown.reason, *texts, *(shown.answer.plan if options.verbose else [])]), sep="\n", flush=True)
     return result
+
+
+def chosen(option: str, names: list[str], known: list[str]) -> list[str]:
+    """In the order of the known ones, and all of these without names."""
+    if unknown := [name for name in names if name not in known]:
+        sys.exit(f"{option} has {', '.join(map(repr, unknown))}: expected some of {', '.join(known)}")
+    return [name for name in known if name in names or not names]
 
 
 def main() -> None:
     options = argparse.Namespace(**json.loads(sys.argv[1]))
+    kinds = [kind for name in options.kinds for kind in (cases.OPERATORS if name == "operators" else [name])]
+    kinds, options.ways = chosen("--kinds", kinds, list(cases.KINDS)), chosen("--ways", options.ways, list(cases.WAYS))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by SIGTERM"))
     programs, deadline = pathlib.Path(options.programs), time.monotonic() + (options.seconds or float("inf"))
     print(f"seed {options.seed}", flush=True)
-    counts: collections.Counter[str] = collections.Counter()
+    by_kind: dict[str, collections.Counter[str]] = {kind: collections.Counter() for kind in kinds}
     with tables.make(options.seed) as database, tempfile.TemporaryDirectory(prefix="lake-queries-") as name:
         folder = pathlib.Path(name)
         tables.write(database, folder, programs / "lake")
         with processes.Cluster(folder / "cluster", workers=cases.WORKERS, memory="512m", programs=programs) as cluster:
             lake = Lake(cluster, folder, options.timeout)
             for number in options.only or range(1, options.queries + 1):
-                result = examine(database, lake, number, options)
-                counts.update([result.outcome, *(result.answer.traits if result.outcome in ("equal", "different") else [])])
+                kind = cases.kind_of(options.seed, number, kinds)
+                result = examine(database, lake, number, kind, options)
+                by_kind[kind].update([result.outcome, *(result.answer.traits if result.outcome in ("equal", "different") else [])])
                 if time.monotonic() > deadline:
                     break
             hits = lake.cache_hits()
+    print()
+    for kind, own in by_kind.items():
+        print(f"{kind}:", ", ".join(f"{own[name]} {name}" for name in [*OUTCOMES, *TRAITS] if own[name]) or "no queries")
+    counts = sum(by_kind.values(), collections.Counter[str]())
     print(f"\nseed {options.seed}, {sum(counts[outcome] for outcome in OUTCOMES)} queries:",
           ", ".join(f"{counts[outcome]} {outcome}" for outcome in OUTCOMES))
     print("of the compared answers:", ", ".join(f"{counts[trait]} {trait}" for trait in TRAITS))

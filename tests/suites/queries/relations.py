@@ -7,7 +7,7 @@ import random
 from collections.abc import Callable
 
 from tables import COLUMNS, TABLES, Table
-from tree import Sql, listed, sql
+from tree import DUCKDB, Sql, listed, sql
 from values import COMPARISONS, INTEGERS, Values, columns_of, select_list
 
 MOST_ROWS = 250_000
@@ -45,7 +45,7 @@ class Relations(Values):
 
     def rows(self, source: Sql) -> int:
         """Of what can stand behind FROM."""
-        rows = self.count(sql(f"SELECT count(*) FROM (SELECT 1 FROM {{}} LIMIT {MOST_ROWS + 1})", source).text())
+        rows = self.count(sql(f"SELECT count(*) FROM (SELECT 1 FROM {{}} LIMIT {MOST_ROWS + 1})", source).text(DUCKDB))
         if rows > MOST_ROWS:
             raise TooLarge
         return rows

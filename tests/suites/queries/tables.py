@@ -8,6 +8,7 @@ import pathlib
 import subprocess
 
 import duckdb
+import visits
 
 TYPES = {"id": "bigint", "k": "int", "n": "int", "d": "decimal(12,2)", "t": "date", "s": "string", "l": "string",
          "f": "double", "m": "timestamp", "p": "struct<a:int>"}
@@ -35,6 +36,8 @@ class Table:
     null_percent: int = 8
     padding: int = 0
     keys: str = ""
+    # Further columns with their values.
+    extra: dict[str, str] = dataclasses.field(default_factory=dict)
 
 
 SKEWED = f"CASE WHEN pick(i, 'hot', 100) < 45 THEN {HOT_KEY} ELSE pick(i, 'k', {KEYS}) END"
@@ -50,6 +53,9 @@ TABLES = [
     Table("blanks", 3, 1, null_percent=100),
     Table("vacant", 0, 1),
 ]
+# Only queries of JSON and of fields read it.
+VISITS = Table("visits", 30_000, 0, {"id": "i"}, extra={"payload": visits.PAYLOAD, "context": visits.CONTEXT})
+STORED = [*TABLES, VISITS]
 USUAL = {
     "id": "pick(i, 'id', 10000)",
     "k": f"pick(i, 'k', {KEYS})",
@@ -72,18 +78,19 @@ def make(seed: int) -> duckdb.DuckDBPyConnection:
     # With it, a LIMIT gets lost above an outer join with an empty table.
     database.execute("SET disabled_optimizers = 'statistics_propagation'")
     database.execute(f"CREATE MACRO pick(i, what, many) AS CAST(hash(concat(i, what, {seed})) % many AS bigint)")
-    for table in TABLES:
+    for table in STORED:
         columns = []
         for name, value in (USUAL | table.values).items():
             is_null = f"pick(i, '{table.name}.{name}', 100) < {table.null_percent}"
             kind = STRUCTS_FOR_DUCKDB.get(TYPES[name], TYPES[name])
             columns.append(f"CAST(CASE WHEN {is_null} THEN NULL ELSE {value} END AS {kind}) AS {name}")
+        columns += [f"{value} AS {name}" for name, value in table.extra.items()]
         pad = ", CAST(0 AS bigint) AS pad" if table.padding else ""
         # Each table gets other chances for the same number of a row.
         chosen = ", ".join(columns).replace("pick(i, '", f"pick(i, '{table.name}")
         database.execute(f"CREATE TABLE {table.name} AS SELECT {chosen}{pad} FROM range({table.rows}) AS r(i)")
     database.execute("CREATE SCHEMA data")
-    for table in TABLES:
+    for table in STORED:
         database.execute(f"CREATE VIEW data.{table.name} AS FROM main.{table.name}")
     return database
 
@@ -91,7 +98,7 @@ def make(seed: int) -> duckdb.DuckDBPyConnection:
 def write(database: duckdb.DuckDBPyConnection, folder: pathlib.Path, program: pathlib.Path) -> None:
     """Has `lake` write the tables into `folder`/warehouse."""
     rows, padding = [], []
-    for table in TABLES:
+    for table in STORED:
         file = folder / f"{table.name}.parquet"
         database.table(table.name).select("* REPLACE (CAST(m AS timestamptz) AS m)").write_parquet(str(file))
         head = f'[[table]]\nname = "data.{table.name}"\nmode = "append"\n{table.keys}\n'

@@ -1,7 +1,10 @@
 """SQL as a tree of texts, and the smaller trees that may show the same fault."""
 import dataclasses
 import itertools
+import re
 from collections.abc import Callable, Iterator, Sequence
+
+SPARK, DUCKDB = "spark", "duckdb"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -13,6 +16,8 @@ class Sql:
     plain: str | None = None
     # With a name, it stands in the WITH of the query.
     name: str = ""
+    # With a dialect, it is left out of the text of the other one.
+    dialect: str = ""
 
     def children(self) -> list["Sql"]:
         return [part for part in self.parts if isinstance(part, Sql)]
@@ -23,13 +28,15 @@ class Sql:
             yield child
             yield from child.below()
 
-    def body(self) -> str:
-        return "".join(part if isinstance(part, str) else part.name or part.body() for part in self.parts)
+    def body(self, dialect: str = SPARK) -> str:
+        if self.dialect not in ("", dialect):
+            return ""
+        return "".join(part if isinstance(part, str) else part.name or part.body(dialect) for part in self.parts)
 
-    def text(self) -> str:
+    def text(self, dialect: str = SPARK) -> str:
         named = {node.name: node for node in reversed(list(self.below())) if node.name}
-        definitions = ", ".join(f"{name} AS ({node.body()})" for name, node in named.items())
-        return f"WITH {definitions} {self.body()}" if named else self.body()
+        definitions = ", ".join(f"{name} AS ({node.body(dialect)})" for name, node in named.items())
+        return f"WITH {definitions} {self.body(dialect)}" if named else self.body(dialect)
 
     def replaced(self, old: "Sql", new: "Sql") -> "Sql":
         if self == old:
@@ -42,6 +49,14 @@ def sql(pattern: str, *values: str | Sql, kind: str = "", plain: str | None = No
     """The values stand in the places of `{}`."""
     pairs = zip(pattern.split("{}"), [*values, ""], strict=True)
     return Sql(tuple(itertools.chain.from_iterable(pairs)), kind, plain, name)
+
+
+def translated(spark: str, duckdb: str, *values: str | Sql) -> Sql:
+    """What the two write differently. The values stand in the places of `{0}`, `{1}` and so on, as often as these occur."""
+    def filled(pattern: str, dialect: str) -> Sql:
+        pieces = re.split(r"\{(\d)\}", pattern)
+        return Sql(tuple(values[int(piece)] if place % 2 else piece for place, piece in enumerate(pieces)), dialect=dialect)
+    return Sql((filled(spark, SPARK), filled(duckdb, DUCKDB)))
 
 
 def listed(values: Sequence[str | Sql], between: str = ", ") -> Sql:
