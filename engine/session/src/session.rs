@@ -32,6 +32,7 @@ use lake_engine_optimizer::workarounds::computed_keys::ComputedKeys;
 use lake_engine_optimizer::workarounds::distinct_aggregates::DistinctAggregates;
 use lake_engine_optimizer::workarounds::float_extremes::FloatExtremes;
 use lake_engine_optimizer::workarounds::null_xor::NullXor;
+use lake_engine_optimizer::workarounds::ordered_aggregates::OrderedAggregates;
 use lake_engine_optimizer::workarounds::padded_constants::PaddedConstants;
 use lake_engine_optimizer::workarounds::peer_frames::PeerFrames;
 use lake_engine_optimizer::workarounds::short_times::ShortTimes;
@@ -172,6 +173,7 @@ pub fn builder(
     analyzer.add_function_rewrite(Arc::new(Moment(moment)));
     analyzer.add_function_rewrite(Arc::new(WindowCalls));
     analyzer.add_function_rewrite(Arc::new(PeerFrames));
+    analyzer.add_function_rewrite(Arc::new(OrderedAggregates));
     analyzer.add_function_rewrite(Arc::new(StructFields));
     analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![
         Arc::new(ShortTimes),

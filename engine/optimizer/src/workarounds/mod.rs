@@ -14,6 +14,7 @@ mod moving_spread;
 pub mod null_safe_joins;
 pub mod null_xor;
 pub mod old_dates;
+pub mod ordered_aggregates;
 pub mod padded_constants;
 pub mod peer_frames;
 pub mod short_times;

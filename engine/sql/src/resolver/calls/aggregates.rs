@@ -18,23 +18,6 @@ use crate::spark::normalize_aggregate;
 
 /// Digits that the type of a sum has more than its decimals.
 const SUM_DIGITS: u8 = 10;
-/// Aggregates of DataFusion that need no order, and would take the keys of an `ORDER BY` for arguments.
-const ORDER_FREE: [&str; 14] = [
-    "approx_distinct",
-    "avg",
-    "bit_and",
-    "bit_or",
-    "bit_xor",
-    "count",
-    "covar_pop",
-    "covar_samp",
-    "max",
-    "min",
-    "stddev",
-    "stddev_pop",
-    "var",
-    "var_pop",
-];
 
 pub(super) const UNSUPPORTED_SYNTAX: &str = "INVALID_SQL_SYNTAX.FUNCTION_WITH_UNSUPPORTED_SYNTAX";
 
@@ -182,10 +165,7 @@ impl Resolver<'_> {
             let message = format!("{name} is a window function: write {name}(…) OVER (ORDER BY column)");
             return Err(self.error(at, "WINDOW_FUNCTION_WITHOUT_OVER_CLAUSE", message));
         };
-        let Clauses { is_distinct, filter, mut order_by, mut ignores_nulls, window } = clauses;
-        if ORDER_FREE.contains(&function.name()) || function.name().starts_with("regr_") {
-            order_by.clear();
-        }
+        let Clauses { is_distinct, filter, order_by, mut ignores_nulls, window } = clauses;
         if !function.supports_null_handling_clause() && ignores_nulls.take() == Some(false) {
             let message = format!("{name} always ignores NULL: leave out RESPECT NULLS");
             return Err(self.error(at, UNSUPPORTED_SYNTAX, message));
