@@ -15,7 +15,10 @@ use crate::call::Call;
 use crate::function::function;
 use crate::string_casts::write_number;
 
-/// The steps of a path. `None` when it is none.
+/// Spark reads no JSON that nests more deeply, and the scanner recurses once for each step.
+const MAX_STEPS: usize = 1_000;
+
+/// The steps of a path. `None` when it is none, or has more than [`MAX_STEPS`].
 pub(crate) fn steps(path: &str) -> Option<Vec<Step>> {
     let mut rest = path.trim().strip_prefix('$')?;
     let mut steps = Vec::new();
@@ -38,7 +41,7 @@ pub(crate) fn steps(path: &str) -> Option<Vec<Step>> {
                 rest = after;
             }
         }
-        steps.push(step?);
+        steps.push(step.filter(|_| steps.len() < MAX_STEPS)?);
     }
     Some(steps)
 }

@@ -196,6 +196,7 @@ fn deep_values_and_long_numbers_have_the_limits_of_the_plain_readers() {
     let texts: Vec<Option<String>> =
         deep.iter().chain(&long).map(|value| Some(format!(r#"{{"a":1,"b":{value},"d":{value}}}"#))).collect();
     check_paths(&texts, &["$.a", "$.b[0][*]", &format!("${}", ".a".repeat(50_000))]);
+    check_paths(&[Some("[".repeat(1_000_000))], &[&format!("${}", "[0]".repeat(1_000_000))]);
     check_schemas(&texts, OPTIONS[0]);
     check_tuples(&texts);
 }
