@@ -11,6 +11,8 @@ use regex::{CaptureLocations, Match, Regex, RegexBuilder};
 const MAX_CACHED: usize = 32;
 /// A larger automaton is not kept, because no query accounts for that memory.
 const MAX_CACHED_BYTES: usize = 256 << 10;
+/// The states that a kept automaton may add while it searches.
+const MAX_STATE_BYTES: usize = 512 << 10;
 
 thread_local! {
     /// By their patterns, the one that was used last at the end. Without it each batch would compile its expression, and build the
@@ -53,7 +55,11 @@ impl JavaRegex {
                 cache.remove(at)
             } else {
                 let translated = translated(pattern);
-                match RegexBuilder::new(&translated).size_limit(MAX_CACHED_BYTES).build() {
+                match RegexBuilder::new(&translated)
+                    .size_limit(MAX_CACHED_BYTES)
+                    .dfa_size_limit(MAX_STATE_BYTES)
+                    .build()
+                {
                     Ok(regex) => (pattern.to_owned(), new(regex)),
                     Err(_) => return Regex::new(&translated).map(new),
                 }

@@ -4,14 +4,14 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 
 use datafusion::arrow::array::RecordBatch;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryPool, MemoryReservation};
 use futures::stream::{self, BoxStream, Fuse};
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, future};
 use lake_engine_base::EngineError;
 
 /// Parts that one task has begun and not reached yet.
@@ -23,6 +23,8 @@ const POOL_PARTS: usize = 16;
 const POOL_PARTS_WHEN_FULL: usize = 64;
 /// All scans of a process together have the budgets of so many.
 const MAX_BUDGETS: usize = 4;
+/// By so much a first batch may exceed the estimate of its part.
+const MAX_EXCESS_BYTES: usize = 1 << 20;
 
 /// What all scans have reserved. Nothing can take it from them, however much an operator needs it.
 static BYTES_AHEAD: AtomicUsize = AtomicUsize::new(0);
@@ -50,6 +52,7 @@ pub fn read_ahead<E: From<EngineError> + Send + 'static>(
         current: None,
         memory: MemoryConsumer::new("ReadAhead").register(pool),
         pool: pool.clone(),
+        is_underestimated: Arc::default(),
     };
     stream::poll_fn(move |context| scan.poll(context)).boxed()
 }
@@ -64,6 +67,8 @@ struct ReadAhead<E> {
     parts: Fuse<BoxStream<'static, Part<E>>>,
     memory: MemoryReservation,
     pool: Arc<dyn MemoryPool>,
+    /// A first batch was much larger than its estimate, as it is for files that are compressed very well.
+    is_underestimated: Arc<AtomicBool>,
 }
 
 impl<E: From<EngineError> + Send + 'static> ReadAhead<E> {
@@ -98,7 +103,10 @@ impl<E: From<EngineError> + Send + 'static> ReadAhead<E> {
             };
             match part.bytes {
                 None => self.ahead.push_back((part.rows, 0)),
-                Some(bytes) if self.reserve(bytes) => self.ahead.push_back((begun(part.rows), bytes)),
+                Some(bytes) if self.reserve(bytes) => {
+                    let rows = spawn_first_batch(part.rows, bytes, self.is_underestimated.clone());
+                    self.ahead.push_back((rows, bytes));
+                }
                 Some(_) => {
                     self.waiting = Some(part);
                     return;
@@ -129,12 +137,33 @@ impl<E> Drop for ReadAhead<E> {
     }
 }
 
-/// The same rows, of which a task makes the first batch now. The task ends with the stream.
-fn begun<E: From<EngineError> + Send + 'static>(rows: Batches<E>) -> Batches<E> {
-    let task = SpawnedTask::spawn(rows.into_future());
+/// The same rows, of which a task makes the first batch now. The task ends with the stream. Once a part `is_underestimated`,
+/// the others only send their first requests, and are decoded when they are reached.
+fn spawn_first_batch<E: From<EngineError> + Send + 'static>(
+    mut rows: Batches<E>,
+    reserved_bytes: usize,
+    is_underestimated: Arc<AtomicBool>,
+) -> Batches<E> {
+    let task = SpawnedTask::spawn(async move {
+        let mut has_started = false;
+        let first = future::poll_fn(|context| {
+            if std::mem::replace(&mut has_started, true) && is_underestimated.load(Ordering::Relaxed) {
+                return Poll::Ready(Poll::Pending);
+            }
+            rows.poll_next_unpin(context).map(Poll::Ready)
+        });
+        let first = first.await;
+        if let Poll::Ready(Some(Ok(batch))) = &first
+            && batch.get_array_memory_size() > reserved_bytes.saturating_add(MAX_EXCESS_BYTES)
+        {
+            is_underestimated.store(true, Ordering::Relaxed);
+        }
+        (first, rows)
+    });
     let resumed = task.join_unwind().map(|joined| match joined {
-        Ok((Some(first), rest)) => stream::iter([first]).chain(rest).boxed(),
-        Ok((None, _)) => stream::empty().boxed(),
+        Ok((Poll::Ready(Some(first)), rest)) => stream::iter([first]).chain(rest).boxed(),
+        Ok((Poll::Ready(None), _)) => stream::empty().boxed(),
+        Ok((Poll::Pending, rest)) => rest,
         Err(error) => {
             let lost = EngineError::internal(format!("a read of a file was lost: {error}"));
             stream::iter([Err(E::from(lost))]).boxed()
@@ -181,6 +210,30 @@ mod tests {
             let expected: Vec<u64> = (1..=100).flat_map(|number| (0..number % 3).map(move |_| number)).collect();
             assert_eq!(numbers, expected);
         }
+    }
+
+    #[tokio::test]
+    async fn parts_are_not_decoded_ahead_once_one_was_larger_than_its_estimate() {
+        let (pool, decoded): (Arc<dyn MemoryPool>, _) =
+            (Arc::new(GreedyMemoryPool::new(1 << 30)), Arc::new(AtomicUsize::new(0)));
+        let column: ArrayRef = Arc::new(UInt64Array::from(vec![0; MAX_EXCESS_BYTES]));
+        let (batch, counter) = (RecordBatch::try_from_iter([("n", column)]).unwrap(), decoded.clone());
+        let part = move |_| {
+            let (batch, counter) = (batch.clone(), counter.clone());
+            let rows = async move {
+                tokio::task::yield_now().await;
+                counter.fetch_add(1, Ordering::SeqCst);
+                Ok::<_, EngineError>(batch)
+            };
+            Part { rows: rows.into_stream().boxed(), bytes: Some(10) }
+        };
+        let mut rows = read_ahead(stream::iter(0..100).map(part).boxed(), &pool);
+        rows.next().await.unwrap().unwrap();
+        for _ in 0..10 {
+            tokio::task::yield_now().await;
+        }
+        assert!(decoded.load(Ordering::SeqCst) <= 2, "{decoded:?}");
+        assert_eq!(rows.count().await, 99);
     }
 
     #[tokio::test]

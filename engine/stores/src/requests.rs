@@ -54,7 +54,7 @@ impl Requests {
         ranges: &[Range<u64>],
         get: &(dyn Fn(Range<u64>) -> BoxFuture<'static, Result<Bytes>> + Sync),
     ) -> Result<Vec<Bytes>> {
-        let spans = joined(ranges);
+        let spans = coalesce_ranges(ranges);
         let requests: Vec<_> = spans.iter().map(|span| self.clone().send(get(span.clone()))).collect();
         let answers = try_join_all(requests).await?;
         let cut = |range: &Range<u64>| {
@@ -81,7 +81,7 @@ pub fn slice_of(bytes: &Bytes, start: u64, range: &Range<u64>) -> Result<Bytes> 
 }
 
 /// Ascending ranges that do not overlap. Each of `ranges` that is not empty lies within one of them.
-fn joined(ranges: &[Range<u64>]) -> Vec<Range<u64>> {
+fn coalesce_ranges(ranges: &[Range<u64>]) -> Vec<Range<u64>> {
     let mut sorted: Vec<Range<u64>> = ranges.iter().filter(|range| !range.is_empty()).cloned().collect();
     sorted.sort_unstable_by_key(|range| range.start);
     let mut spans: Vec<Range<u64>> = Vec::new();
@@ -108,7 +108,7 @@ mod tests {
     fn near_ranges_are_joined_while_the_request_stays_small() {
         let mib = 1 << 20;
         let ranges = [20..30, 0..10, 7..7, mib..4 * mib, 4 * mib..6 * mib, 5 * mib..9 * mib];
-        assert_eq!(joined(&ranges), [0..30, mib..4 * mib, 4 * mib..9 * mib]);
+        assert_eq!(coalesce_ranges(&ranges), [0..30, mib..4 * mib, 4 * mib..9 * mib]);
     }
 
     #[tokio::test]

@@ -27,7 +27,7 @@ use parquet::file::metadata::PageIndexPolicy;
 use super::conditions::{Conditions, Ranges};
 use super::known::{Known, number};
 use super::layout::Layout;
-use super::plain::{Batches, Parts, PlainScan, ahead};
+use super::plain::{Batches, Parts, PlainScan, read_files_ahead};
 use super::reader::{PREPARED_AT_ONCE, Reader};
 use super::readers::{Readers, explained, opened};
 use crate::columns::Mapping;
@@ -100,7 +100,7 @@ impl CachedScan {
             return self.in_turn(files).try_flatten_stream().boxed();
         };
         let context = self.context.clone();
-        ahead(files, requests, &context, move |file| self.clone().parts(file).boxed())
+        read_files_ahead(files, requests, &context, move |file| self.clone().parts(file).boxed())
     }
 
     /// The parts of a file in an object store.

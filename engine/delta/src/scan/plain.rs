@@ -51,7 +51,7 @@ impl PlainScan {
             return self.in_turn(files);
         };
         let context = self.context.clone();
-        ahead(files, requests, &context, move |file| self.clone().parts(file).boxed())
+        read_files_ahead(files, requests, &context, move |file| self.clone().parts(file).boxed())
     }
 
     /// As [`Self::rows`], one request after the other.
@@ -123,10 +123,10 @@ impl PlainScan {
             && let Some(footer) = self.footer(first).await?
         {
             let portion = |groups: Vec<usize>| vec![with_groups(first, footer.num_row_groups(), &groups)];
-            portions.extend(growing(groups_to_read(first, &footer)).into_iter().map(portion));
+            portions.extend(growing_portions(groups_to_read(first, &footer)).into_iter().map(portion));
             files.remove(0);
         }
-        portions.extend(growing(files));
+        portions.extend(growing_portions(files));
         Ok(portions)
     }
 
@@ -143,7 +143,7 @@ impl PlainScan {
 }
 
 /// The rows of files in an object store, whose parts `cut` finds with one request at a time.
-pub(super) fn ahead(
+pub(super) fn read_files_ahead(
     files: Vec<PartitionedFile>,
     requests: Requests,
     context: &TaskContext,
@@ -159,7 +159,7 @@ pub(super) fn ahead(
     read_ahead(parts.boxed(), context.memory_pool())
 }
 
-fn growing<T>(items: Vec<T>) -> Vec<Vec<T>> {
+fn growing_portions<T>(items: Vec<T>) -> Vec<Vec<T>> {
     let (mut items, mut portions, mut length) = (items.into_iter().peekable(), Vec::new(), 1_usize);
     while items.peek().is_some() {
         portions.push(items.by_ref().take(length).collect());

@@ -21,7 +21,7 @@ const BUCKETS: usize = 32;
 const JOINED_ROWS: usize = 32_768;
 
 /// All rows of a partition are in one bucket, in their order.
-pub(super) struct Deferred {
+pub(super) struct DeferredRows {
     runtime: Arc<RuntimeEnv>,
     metrics: SpillMetrics,
     bucket_of: BTreeMap<usize, usize>,
@@ -44,7 +44,7 @@ pub(super) struct Bucket {
     file: Arc<dyn SpillFile>,
 }
 
-impl Deferred {
+impl DeferredRows {
     pub(super) fn new(runtime: Arc<RuntimeEnv>, metrics: SpillMetrics) -> Self {
         Self { runtime, metrics, bucket_of: BTreeMap::new(), members: Vec::new(), writers: BTreeMap::new() }
     }

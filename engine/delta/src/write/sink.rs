@@ -23,7 +23,7 @@ use lake_kernels::pages::value_bytes;
 use object_store::ObjectStore;
 
 use super::Target;
-use super::deferred::Deferred;
+use super::deferred::DeferredRows;
 use super::layout::Layout;
 use super::partitions::Partitions;
 use super::statistics::NaNs;
@@ -53,7 +53,7 @@ pub(super) struct Sink {
     partitions: Option<Partitions>,
     open: BTreeMap<usize, OpenFile>,
     closing: VecDeque<ClosingFile>,
-    deferred: Deferred,
+    deferred: DeferredRows,
     /// The partitions whose files have made way; `None` once rows are known to come in no order of partitions.
     evicted: Option<BTreeSet<usize>>,
     adds: Vec<Add>,
@@ -98,7 +98,7 @@ impl Sink {
             partitions,
             open: BTreeMap::new(),
             closing: VecDeque::new(),
-            deferred: Deferred::new(context.runtime_env(), spills),
+            deferred: DeferredRows::new(context.runtime_env(), spills),
             evicted: Some(BTreeSet::new()),
             adds: Vec::new(),
             memory,

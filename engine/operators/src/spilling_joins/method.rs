@@ -52,7 +52,7 @@ impl AnyTable {
             && block.reserve_index(join, context)
         {
             let (rows, row_bytes, memory) = block.concat()?;
-            return Ok(Self::Ranges(Arc::new(condition.sort(rows, row_bytes, memory)?)));
+            return Ok(Self::Ranges(Arc::new(condition.build_table(rows, row_bytes, memory)?)));
         }
         Table::new(join, block).map(Self::Plain)
     }

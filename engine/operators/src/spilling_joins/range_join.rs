@@ -85,7 +85,12 @@ impl RangeCondition {
     }
 
     /// Builds the index. `memory` is what is reserved for it and the rows, and `row_bytes` their usual width.
-    pub(super) fn sort(&self, rows: RecordBatch, row_bytes: usize, memory: MemoryReservation) -> Result<RangeTable> {
+    pub(super) fn build_table(
+        &self,
+        rows: RecordBatch,
+        row_bytes: usize,
+        memory: MemoryReservation,
+    ) -> Result<RangeTable> {
         let keys = evaluate(&self.left_keys, &rows)?;
         let columns = one_sided(&self.filter, JoinSide::Left, &rows)?;
         // A value may fail for a row that the filter never computes it for. Then the inequality rules no pair out.

@@ -17,8 +17,8 @@ use lake_kernels::sort::{MAX_BATCH_ROWS, SortKeys};
 use crate::spill_files::value_bytes;
 use crate::spilling::{Batches, evaluate, offload};
 
-/// More rows may take longer than a time slice to sort.
-const MAX_INLINE_ROWS: usize = 100_000;
+/// More keys may take longer than a time slice to sort.
+const MAX_INLINE_KEY_BYTES: usize = 3 << 20;
 
 pub(super) struct SortBuffer {
     order: Vec<PhysicalExprRef>,
@@ -60,12 +60,12 @@ impl SortBuffer {
     /// The rows in their order. Each batch is gathered when it is asked for.
     pub(super) async fn sort(self, schema: SchemaRef, mut batch_rows: usize) -> Result<Batches> {
         let Self { keys, batches, time, rows, .. } = self;
-        let sort_time = time.clone();
+        let (sort_time, key_bytes) = (time.clone(), keys.bytes());
         let sort = move || {
             let _timer = sort_time.timer();
             Ok(keys.sort())
         };
-        let sorted = if rows > MAX_INLINE_ROWS { offload(sort).await? } else { sort()? };
+        let sorted = if key_bytes > MAX_INLINE_KEY_BYTES { offload(sort).await? } else { sort()? };
         let mut start = 0;
         let next = move || {
             let _timer = time.timer();

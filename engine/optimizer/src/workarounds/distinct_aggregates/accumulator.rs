@@ -142,8 +142,8 @@ impl GroupsAccumulator for DistinctRows {
     }
 
     fn size(&self) -> usize {
-        // A state has each value once for each group.
-        self.rows.bytes().max(self.rows.grouped_bytes())
+        // A state has each value once for each group, and is built beside the table.
+        self.rows.bytes() + self.rows.grouped_bytes()
     }
 }
 
