@@ -25,6 +25,7 @@ use datafusion::datasource::empty::EmptyTable;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::ScalarUDF;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use futures::StreamExt as _;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, Result, new_rows, older_versions};
@@ -51,6 +52,9 @@ pub(super) use self::streams::{has_news, streamed};
 pub(super) use self::usage::{ChangeUsage, UsageCache, strategy};
 use super::retract::Identity;
 use super::run::transaction;
+
+/// Delta tables that a step opens at once.
+const MAX_OPENING_TABLES: usize = 16;
 
 /// Columns of tables that an earlier step of the same job would create, or leave with other columns than they have.
 pub(super) type Planned = BTreeMap<TableName, SchemaRef>;
@@ -276,28 +280,27 @@ pub(super) async fn register_for(
     let target = reader.table;
     let opening = streams::Opening { pipeline, table, stores, session, planned, logs, usage, reader, needed };
     let reads: Vec<&Read> = table.reads.iter().filter(|read| !is_only_older(table, read)).collect();
-    let mut opening_tables = Vec::new();
-    for read in &reads {
-        if let (Read::Table(name) | Read::External(name), None) = (*read, streamed(table, read)) {
-            opening_tables.push(Box::pin(open_table(pipeline, name, stores, planned)));
-        }
+    let filled = (needed == Needed::Rows).then_some(&table.name);
+    let is_early = |read: &Read| streamed(table, read).is_none() && is_delta(pipeline, read);
+    let mut early = Vec::new();
+    for read in reads.iter().filter(|read| is_early(read)) {
+        early.push(Box::pin(open(pipeline, read, stores, planned, filled)));
     }
     // Each waits for several answers of its store. Their errors come in the order of the reads.
-    let mut tables = futures::future::join_all(opening_tables).await.into_iter();
+    let mut early = futures::stream::iter(early).buffered(MAX_OPENING_TABLES).collect::<Vec<_>>().await.into_iter();
     for read in reads {
         if let Some(found) = streamed(table, read) {
             Box::pin(opening.register(read, found, &mut pinned)).await?;
             continue;
         }
+        let opened = if is_early(read) {
+            early.next().ok_or_else(|| EngineError::internal("a table was not opened"))??
+        } else {
+            Box::pin(open(pipeline, read, stores, planned, filled)).await?
+        };
         let (reference, opened) = match read {
-            Read::Source(name) => {
-                let filled = (needed == Needed::Rows).then_some(&table.name);
-                let opened = open_source(pipeline, name, stores, filled).await?;
-                (TableReference::bare(name.to_lowercase()), kept::as_taken(table, target, opened))
-            }
-            Read::Table(name) | Read::External(name) => {
-                (reference(name), tables.next().ok_or_else(|| EngineError::internal("a table was not opened"))??)
-            }
+            Read::Source(name) => (TableReference::bare(name.to_lowercase()), kept::as_taken(table, target, opened)),
+            Read::Table(name) | Read::External(name) => (reference(name), opened),
         };
         pinned.add(session, reference, opened)?;
     }
@@ -355,6 +358,24 @@ pub(super) fn enforce(pipeline: &Pipeline, written: &Written) -> Result<()> {
         source::of(&source.input).accepts(found).map_err(|error| error.within(&source.origin))?;
     }
     Ok(())
+}
+
+fn is_delta(pipeline: &Pipeline, read: &Read) -> bool {
+    let Read::Source(name) = read else { return true };
+    pipeline.sources.iter().any(|source| source.name == *name && matches!(source.input, SourceInput::Delta(_)))
+}
+
+async fn open(
+    pipeline: &Pipeline,
+    read: &Read,
+    stores: &Arc<Stores>,
+    planned: &Planned,
+    filled: Option<&TableName>,
+) -> Result<Opened> {
+    match read {
+        Read::Source(name) => open_source(pipeline, name, stores, filled).await,
+        Read::Table(name) | Read::External(name) => open_table(pipeline, name, stores, planned).await,
+    }
 }
 
 /// Opens a source for the rows of the table `filled`; without one, for its columns.
