@@ -1,5 +1,6 @@
 //! One row for each group: the first, the last, or the one with the least or greatest key. Pure.
 
+use std::cmp::Ordering;
 use std::mem;
 
 use arrow::array::{Array, ArrayRef, BooleanArray, UInt64Array, new_null_array};
@@ -9,6 +10,7 @@ use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
 use arrow::row::{RowConverter, Rows, SortField};
 
+use crate::top_rows::{PREFIX_BYTES, prefix};
 use crate::views::copy_strings;
 
 /// Beaten rows are dropped when they may take more than this, and more than the others.
@@ -31,6 +33,8 @@ pub struct BestRows {
     converter: Option<RowConverter>,
     /// The chunk and the row of each group. The first chunk is one row of NULL, for groups without a row.
     slots: Vec<(usize, usize)>,
+    /// The first bytes of each group's key, which decide most comparisons.
+    prefixes: Vec<u128>,
     chunks: Vec<Chunk>,
     chunk_bytes: usize,
     /// What `chunk_bytes` was when no row was beaten.
@@ -40,6 +44,7 @@ pub struct BestRows {
 #[derive(Debug)]
 struct Chunk {
     columns: Vec<ArrayRef>,
+    /// Made when a key first ties with the prefix of one of them.
     keys: Option<Rows>,
 }
 
@@ -52,7 +57,8 @@ impl BestRows {
         let key = types.last().filter(|_| matches!(choice, Choice::Least | Choice::Greatest));
         let converter = key.map(|key| RowConverter::new(vec![SortField::new(key.clone())])).transpose()?;
         let nulls = Chunk { columns: types.iter().map(|kind| new_null_array(kind, 1)).collect(), keys: None };
-        Ok(Self { choice, types, converter, slots: Vec::new(), chunks: vec![nulls], chunk_bytes: 0, compact_bytes: 0 })
+        let (slots, prefixes, chunks) = (Vec::new(), Vec::new(), vec![nulls]);
+        Ok(Self { choice, types, converter, slots, prefixes, chunks, chunk_bytes: 0, compact_bytes: 0 })
     }
 
     /// Those of the columns.
@@ -73,17 +79,17 @@ impl BestRows {
     ) -> Result<(), ArrowError> {
         self.slots.resize(count, (0, 0));
         let (keys, this, mut changed) = (self.encode(columns)?, self.chunks.len(), Vec::new());
-        for (row, group) in groups.iter().enumerate() {
-            let (chunk, best) = self.slots[*group];
-            let best_keys = self.chunks.get(chunk).map_or(&keys, |chunk| &chunk.keys);
-            let wins = || match (self.choice, &keys, best_keys) {
-                (Choice::Least, Some(keys), Some(best_keys)) => keys.row(row) <= best_keys.row(best),
-                (Choice::Greatest, Some(keys), Some(best_keys)) => keys.row(row) >= best_keys.row(best),
-                (choice, ..) => chunk == 0 || choice == Choice::Last,
+        self.prefixes.resize(if keys.is_some() { count } else { 0 }, 0);
+        for (row, group) in groups.iter().copied().enumerate() {
+            if selection.is_some_and(|selection| selection.is_null(row)) {
+                continue;
+            }
+            let wins = match &keys {
+                Some(keys) => self.take_lead(keys, row, group)?,
+                None => self.choice == Choice::Last || self.slots[group].0 == 0,
             };
-            if selection.is_none_or(|selection| selection.is_valid(row)) && wins() {
-                changed.extend((chunk != this).then_some(*group));
-                self.slots[*group] = (this, row);
+            if wins && mem::replace(&mut self.slots[group], (this, row)).0 != this {
+                changed.push(group);
             }
         }
         if changed.is_empty() {
@@ -100,7 +106,7 @@ impl BestRows {
 
     /// The memory that it takes.
     pub fn bytes(&self) -> usize {
-        self.chunk_bytes + self.slots.capacity() * size_of::<(usize, usize)>()
+        self.chunk_bytes + self.slots.capacity() * size_of::<(usize, usize)>() + self.prefixes.capacity() * PREFIX_BYTES
     }
 
     /// The columns of each group's row, and whether it has one. Without, they are NULL.
@@ -114,6 +120,36 @@ impl BestRows {
         };
         let has_row: Vec<bool> = self.slots.iter().map(|(chunk, _)| *chunk > 0).collect();
         Ok(((0..self.types.len()).map(column).collect::<Result<_, _>>()?, has_row.into()))
+    }
+
+    /// Whether the row beats the best one of its group. Then the group has its prefix.
+    #[inline]
+    fn take_lead(&mut self, keys: &Rows, row: usize, group: usize) -> Result<bool, ArrowError> {
+        let key = keys.row(row).data();
+        let (start, inversion) = (prefix(key), if self.choice == Choice::Least { u128::MAX } else { 0 });
+        // A group without a row has the least of all prefixes, and loses a tie.
+        let order = match (start ^ inversion).cmp(&self.prefixes[group]) {
+            Ordering::Equal if key.len() > PREFIX_BYTES && self.slots[group].0 > 0 => {
+                let order = self.compare_whole(keys, row, group)?;
+                if self.choice == Choice::Least { order.reverse() } else { order }
+            }
+            order => order,
+        };
+        if order.is_ge() {
+            self.prefixes[group] = start ^ inversion;
+        }
+        Ok(order.is_ge())
+    }
+
+    fn compare_whole(&mut self, keys: &Rows, row: usize, group: usize) -> Result<Ordering, ArrowError> {
+        let (chunk, best) = self.slots[group];
+        if self.chunks.get(chunk).is_some_and(|chunk| chunk.keys.is_none()) {
+            let encoded = self.encode(&self.chunks[chunk].columns)?;
+            self.chunk_bytes += encoded.as_ref().map_or(0, Rows::size);
+            self.chunks[chunk].keys = encoded;
+        }
+        let best_keys = self.chunks.get(chunk).and_then(|chunk| chunk.keys.as_ref()).unwrap_or(keys);
+        Ok(keys.row(row).cmp(&best_keys.row(best)))
     }
 
     fn compact(&mut self) -> Result<(), ArrowError> {
@@ -130,10 +166,8 @@ impl BestRows {
 
     fn push(&mut self, columns: Vec<ArrayRef>) -> Result<(), ArrowError> {
         let columns: Vec<ArrayRef> = columns.iter().map(copy_strings).collect::<Result<_, _>>()?;
-        let keys = self.encode(&columns)?;
         self.chunk_bytes += columns.iter().map(|column| column.get_array_memory_size()).sum::<usize>();
-        self.chunk_bytes += keys.as_ref().map_or(0, Rows::size);
-        self.chunks.push(Chunk { columns, keys });
+        self.chunks.push(Chunk { columns, keys: None });
         Ok(())
     }
 

@@ -5,6 +5,8 @@ use arrow::buffer::BooleanBuffer;
 use arrow::error::ArrowError;
 use arrow::row::{RowConverter, SortField};
 
+pub(crate) const PREFIX_BYTES: usize = size_of::<u128>();
+
 /// A row is dropped when `limit` earlier rows of its group sort strictly before it. Only the first bytes of keys are compared,
 /// which may keep more rows than needed.
 #[derive(Debug)]
@@ -48,11 +50,18 @@ impl TopRows {
     }
 }
 
-fn prefix(key: &[u8]) -> u128 {
-    let mut bytes = [0; size_of::<u128>()];
-    let length = key.len().min(bytes.len());
-    bytes[..length].copy_from_slice(&key[..length]);
-    u128::from_be_bytes(bytes)
+/// The first bytes of a key in Arrow's row format, padded with zeros. They sort as the keys do, or tie.
+#[inline]
+pub(crate) fn prefix(key: &[u8]) -> u128 {
+    if let Some(bytes) = key.first_chunk::<PREFIX_BYTES>() {
+        return u128::from_be_bytes(*bytes);
+    }
+    // Two words that overlap, because a copy of unknown length is a call.
+    if let Some((first, last)) = key.first_chunk::<8>().zip(key.last_chunk::<8>()) {
+        let last = u128::from(u64::from_be_bytes(*last)) << (8 * (PREFIX_BYTES - key.len()));
+        return u128::from(u64::from_be_bytes(*first)) << 64 | last;
+    }
+    key.iter().zip((0..PREFIX_BYTES).rev()).fold(0, |word, (byte, at)| word | u128::from(*byte) << (8 * at))
 }
 
 fn replace_greatest(heap: &mut [u128], key: u128) {

@@ -1,13 +1,14 @@
 //! Aggregations that go on whenever memory is refused
 //! ([decision 91](../../../docs/adr/0091-aggregations-and-windows-spill.md)). Pure; `spilling_aggregates/` reads and writes.
 //!
-//! The tables of keys and most functions are DataFusion's. Its operator needs more memory in order to spill, cannot spill without
+//! Most functions are DataFusion's. Its operator needs more memory in order to spill, cannot spill without
 //! keys, and reads thousands of groups back at once, however large they are.
 
 mod aggregator;
 mod buckets;
 mod choices;
 mod chunked;
+mod keys;
 mod lists;
 mod table;
 #[cfg(test)]

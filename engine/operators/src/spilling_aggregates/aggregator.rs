@@ -37,7 +37,7 @@ impl Aggregation {
         let aggregator = Aggregator {
             input,
             runs: KeyChanges::new(sorted_keys(&self.plan)),
-            table: Table::new(&self.plan)?,
+            table: if self.depth == 0 { Table::with_packed_keys(&self.plan)? } else { Table::new(&self.plan)? },
             memory: self.memory.new_empty(),
             is_full: false,
             buckets: None,

@@ -9,12 +9,12 @@ use datafusion::error::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
+use datafusion::physical_plan::InputOrderMode;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggregate_expressions, evaluate_group_by};
 
 use super::choices::ChoiceAccumulator;
 use super::chunked::ChunkedAdapter;
+use super::keys::Keys;
 use super::lists::ListAccumulator;
 use crate::spilling::evaluate;
 
@@ -24,12 +24,10 @@ const MAX_SLOT_BYTES: usize = 33;
 pub(super) struct Table {
     plan: Arc<AggregateExec>,
     /// `None` for an aggregation without keys.
-    keys: Option<Box<dyn GroupValues>>,
+    keys: Option<Keys>,
     pub(super) functions: Vec<Function>,
     /// How many were added.
     pub(super) rows: usize,
-    /// What the keys allocate before the first row. Spilling would not free it.
-    empty_bytes: usize,
 }
 
 pub(super) struct Function {
@@ -42,24 +40,32 @@ pub(super) struct Function {
 impl Table {
     pub(super) fn new(plan: &Arc<AggregateExec>) -> Result<Self> {
         let schema = plan.group_expr().group_schema(&plan.input().schema())?;
-        let (key_count, ordering) = (schema.fields().len(), GroupOrdering::try_new(plan.input_order_mode())?);
-        let keys = (key_count > 0).then(|| new_group_values(schema, &ordering)).transpose()?;
+        let key_count = schema.fields().len();
+        let keys = (key_count > 0).then(|| Keys::general(schema, plan.input_order_mode())).transpose()?;
         let arguments = aggregate_expressions(plan.aggr_expr(), plan.mode(), key_count)?;
         let mut functions = Vec::with_capacity(arguments.len());
         for ((call, arguments), filter) in plan.aggr_expr().iter().zip(arguments).zip(plan.filter_expr()) {
             let accumulator = create_accumulator(plan, call)?;
             functions.push(Function { call: Arc::clone(call), arguments, filter: filter.clone(), accumulator });
         }
-        let empty_bytes = keys.as_ref().map_or(0, |keys| keys.size());
-        Ok(Self { plan: Arc::clone(plan), keys, functions, rows: 0, empty_bytes })
+        Ok(Self { plan: Arc::clone(plan), keys, functions, rows: 0 })
+    }
+
+    /// As [`Self::new`], for as long as memory has not been short.
+    pub(super) fn with_packed_keys(plan: &Arc<AggregateExec>) -> Result<Self> {
+        let mut table = Self::new(plan)?;
+        if table.keys.is_some() && *plan.input_order_mode() == InputOrderMode::Linear {
+            table.keys = Keys::packed(plan.group_expr().group_schema(&plan.input().schema())?).or(table.keys);
+        }
+        Ok(table)
     }
 
     pub(super) fn groups(&self) -> usize {
-        self.keys.as_ref().map_or(1, |keys| keys.len())
+        self.keys.as_ref().map_or(1, Keys::count)
     }
 
     pub(super) fn key_bytes(&self) -> usize {
-        self.keys.as_ref().map_or(0, |keys| keys.size()).saturating_sub(self.empty_bytes)
+        self.keys.as_ref().map_or(0, Keys::bytes)
     }
 
     /// What the hash table would allocate at once, beside its old slots, if all of so many rows had new keys.
@@ -102,10 +108,7 @@ impl Table {
 
     /// The group of each row.
     pub(super) fn intern(&mut self, keys: &[ArrayRef], rows: usize) -> Result<Vec<usize>> {
-        let Some(known) = &mut self.keys else { return Ok(vec![0; rows]) };
-        let mut numbers = Vec::with_capacity(rows);
-        known.intern(keys, &mut numbers)?;
-        Ok(numbers)
+        self.keys.as_mut().map_or_else(|| Ok(vec![0; rows]), |known| known.intern(keys))
     }
 
     /// Each row of values as a group of its own, with its states.
@@ -137,7 +140,7 @@ impl Table {
     }
 
     fn take_keys(&mut self) -> Result<Vec<ArrayRef>> {
-        self.keys.take().map_or(Ok(Vec::new()), |mut keys| keys.emit(EmitTo::All))
+        self.keys.take().map_or(Ok(Vec::new()), Keys::into_columns)
     }
 }
 
