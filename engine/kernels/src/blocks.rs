@@ -25,6 +25,7 @@ use hashbrown::HashMap;
 
 use self::codes::{Codes, Whole};
 pub use self::marks::{Marks, Rows};
+use crate::simd::bounds;
 use crate::views::compact_column;
 
 /// Texts get a dictionary when each stands for so many rows on average.
@@ -200,9 +201,7 @@ where
     } else {
         array.values()
     };
-    let first = *values.first()?;
-    let (least, most) =
-        values.iter().fold((first, first), |(least, most), value| (Ord::min(least, *value), Ord::max(most, *value)));
+    let (least, most) = bounds(values)?;
     let (least, most) = (least.wide(), most.wide());
     let span = u64::try_from(most.checked_sub(least)?).ok()?;
     Some(Numbers { kind: array.data_type().clone(), least, most, codes: Codes::new(values, least, span), nulls })

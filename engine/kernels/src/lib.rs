@@ -21,6 +21,7 @@ pub mod numerals;
 pub mod pages;
 pub mod partitions;
 pub mod range_index;
+mod simd;
 pub mod sort;
 pub mod top_rows;
 pub mod value_counts;

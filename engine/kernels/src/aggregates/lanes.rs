@@ -11,6 +11,7 @@ use arrow::datatypes::{ArrowNativeType, DataType};
 use arrow::error::ArrowError;
 
 use crate::INLINE_BYTES;
+use crate::simd::vectorize;
 
 /// A number for each row. An empty lane stands for zeros.
 pub(super) type Lane = Vec<i64>;
@@ -87,12 +88,14 @@ pub(super) fn join(kind: &DataType, lanes: &[Lane], rows: usize) -> Result<Array
 }
 
 fn lane<T: ArrowNativeType>(data: &ArrayData, part: impl Fn(T) -> i64) -> Lane {
-    data.buffer::<T>(0)[..data.len()].iter().map(|value| part(*value)).collect()
+    let values = &data.buffer::<T>(0)[..data.len()];
+    vectorize!(values.iter().map(|value| part(*value)).collect())
 }
 
 /// A lane that has only zeros in most batches.
 fn rare_lane<T: ArrowNativeType>(data: &ArrayData, part: impl Fn(T) -> i64) -> Lane {
-    let bits = data.buffer::<T>(0)[..data.len()].iter().fold(0_i64, |bits, value| bits | part(*value));
+    let values = &data.buffer::<T>(0)[..data.len()];
+    let bits = vectorize!(values.iter().fold(0_i64, |bits, value| bits | part(*value)));
     if bits == 0 { Lane::new() } else { lane(data, part) }
 }
 

@@ -1,6 +1,7 @@
 //! The lanes of a row in as few words as their values need. Pure.
 
 use super::lanes::Lane;
+use crate::simd::{bounds, vectorize};
 
 /// The values that a lane can have: `2^bits` of them, from `least` on. The last one is at most `i64::MAX`.
 #[derive(Debug, Clone, Copy)]
@@ -12,13 +13,13 @@ struct Window {
 impl Window {
     /// The smallest one for the lane.
     fn around(lane: &[i64]) -> Self {
-        let (least, most) = extent(lane);
+        let (least, most) = bounds(lane).unwrap_or_default();
         Self::upwards(least, bits_between(least, most))
     }
 
     /// One for its own values and those of the lane. It grows at least fourfold, so keys are seldom packed again.
     fn widened(self, lane: &[i64]) -> Self {
-        let (least, most) = extent(lane);
+        let (least, most) = bounds(lane).unwrap_or_default();
         let own_most = self.least.saturating_add_unsigned(mask(self.bits));
         if self.least <= least && most <= own_most {
             return self;
@@ -92,7 +93,13 @@ impl Packing {
             match (lane.is_empty(), self.width) {
                 (true, _) if window.least == 0 => {}
                 (true, width) => keys.chunks_exact_mut(width).for_each(|key| put(&mut key[word], 0)),
-                (false, 1) => keys.iter_mut().zip(lane).for_each(|(key, value)| put(key, *value)),
+                (false, 1) => {
+                    seen = vectorize!(keys.iter_mut().zip(lane).fold(0, |seen, (key, value)| {
+                        let code = value.wrapping_sub(window.least).cast_unsigned();
+                        *key |= code << shift;
+                        seen | code
+                    }));
+                }
                 (false, width) => {
                     keys.chunks_exact_mut(width).zip(lane).for_each(|(key, value)| put(&mut key[word], *value));
                 }
@@ -116,12 +123,6 @@ impl Packing {
         };
         self.places.iter().map(lane).collect()
     }
-}
-
-/// The least and the greatest value.
-fn extent(lane: &[i64]) -> (i64, i64) {
-    let first = lane.first().copied().unwrap_or(0);
-    lane.iter().fold((first, first), |(least, most), value| (least.min(*value), most.max(*value)))
 }
 
 fn bits_between(least: i64, most: i64) -> u32 {

@@ -4,6 +4,7 @@ use arrow::buffer::ScalarBuffer;
 use arrow::datatypes::ArrowNativeType;
 
 use super::Rows;
+use crate::simd::vectorize;
 
 /// A type of whole numbers. Loops compute in 128 bits, of which the compiler keeps those that the result has.
 pub(super) trait Whole: ArrowNativeType + Ord {
@@ -97,13 +98,13 @@ impl Codes {
 }
 
 fn narrowed<T: Whole, C: Whole>(values: &[T], least: i128) -> ScalarBuffer<C> {
-    values.iter().map(|value| C::cut(value.wide().wrapping_sub(least))).collect::<Vec<C>>().into()
+    vectorize!(values.iter().map(|value| C::cut(value.wide().wrapping_sub(least))).collect::<Vec<C>>()).into()
 }
 
 fn widen<C: Whole, T: Whole>(codes: &[C], least: i128, rows: &Rows, values: &mut Vec<T>) {
     let value = move |code: C| T::cut(least.wrapping_add(code.wide()));
     match rows {
-        Rows::All(_) => values.extend(codes.iter().copied().map(value)),
+        Rows::All(_) => vectorize!(values.extend(codes.iter().map(|code| value(*code)))),
         Rows::These(places) => {
             values.extend(places.iter().map(|place| value(codes.get(*place as usize).copied().unwrap_or_default())));
         }
@@ -112,9 +113,9 @@ fn widen<C: Whole, T: Whole>(codes: &[C], least: i128, rows: &Rows, values: &mut
 
 fn keep_between<C: Whole>(codes: &[C], from: i128, to: i128, marks: &mut [u8]) {
     let (from, to) = (C::cut(from), C::cut(to));
-    for (mark, code) in marks.iter_mut().zip(codes) {
+    vectorize!(for (mark, code) in marks.iter_mut().zip(codes) {
         *mark &= u8::from(*code >= from) & u8::from(*code <= to);
-    }
+    });
 }
 
 fn keep_wanted<C: Whole>(codes: &[C], wanted: &[u8], marks: &mut [u8]) {

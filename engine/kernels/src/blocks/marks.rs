@@ -4,6 +4,7 @@ use arrow::array::BooleanArray;
 use arrow::buffer::{BooleanBuffer, ScalarBuffer};
 
 use super::{Block, Form};
+use crate::simd::vectorize;
 
 /// Marks that become one word of bits.
 const WORD: usize = 64;
@@ -82,18 +83,18 @@ impl Marks {
     /// The rows that are left.
     pub fn into_rows(self) -> Rows {
         let words: Vec<u64> = self.marks.as_chunks::<WORD>().0.iter().map(bits).collect();
-        let count: usize = words.iter().map(|word| word.count_ones() as usize).sum();
+        let count: usize = vectorize!(words.iter().map(|word| word.count_ones() as usize).sum());
         if words.is_empty() || count == self.rows {
             return Rows::All(self.rows);
         }
         let mut places: Vec<u32> = Vec::with_capacity(count);
-        for (first, mut word) in (0_u32..).step_by(WORD).zip(words) {
+        vectorize!(for (first, mut word) in (0_u32..).step_by(WORD).zip(words) {
             places.extend((0..word.count_ones()).map(|_| {
                 let place = first + word.trailing_zeros();
                 word &= word - 1;
                 place
             }));
-        }
+        });
         Rows::These(places.into())
     }
 

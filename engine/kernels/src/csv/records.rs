@@ -1,10 +1,11 @@
 //! Finds records and fields, 64 bytes at a time. Pure.
 
+use fearless_simd::prelude::*;
+use fearless_simd::{Level, dispatch, u8x64};
+
 use super::QUOTED;
 
 const BLOCK_BYTES: usize = 64;
-/// A product with it has the lowest bit of each of eight bytes in its highest byte.
-const GATHER: u64 = 0x0102_0408_1020_4080;
 
 /// What the records of a text look like, and where to stop.
 #[derive(Debug, Clone, Copy)]
@@ -28,10 +29,22 @@ pub struct Shape {
 ///
 /// Each record adds its start and its end without the line end to `spans`, and `width + 1` offsets to `bounds`. Field `i` lies
 /// between offset `i` and one before offset `i + 1`.
-#[expect(clippy::cast_possible_truncation, reason = "the text is shorter than 1 GiB")]
 pub fn plain_records(text: &[u8], shape: Shape, bounds: &mut Vec<u32>, spans: &mut Vec<(u32, u32)>) -> usize {
+    dispatch!(Level::new(), simd => find_records(simd, text, shape, bounds, spans))
+}
+
+/// It and all that it calls are inlined, or they would not get the instructions of `simd`.
+#[expect(clippy::cast_possible_truncation, reason = "the text is shorter than 1 GiB")]
+#[inline(always)]
+fn find_records(
+    simd: impl Simd,
+    text: &[u8],
+    shape: Shape,
+    bounds: &mut Vec<u32>,
+    spans: &mut Vec<(u32, u32)>,
+) -> usize {
     let needles = [shape.delimiter, b'\n', shape.quote];
-    let mut marks = Marks { text, needles, base: 0, found: marks_of(text, needles) };
+    let mut marks = Marks { simd, text, needles, base: 0, found: marks_of(simd, text, needles) };
     let mut start = 0;
     // A line of one field may be blank, and has rules of its own.
     while shape.width > 1 && spans.len() < shape.most_records && start < shape.owned_until {
@@ -55,8 +68,8 @@ pub fn plain_records(text: &[u8], shape: Shape, bounds: &mut Vec<u32>, spans: &m
 
 /// Adds the bounds of a line's fields. Returns its end and the start of the next line.
 #[expect(clippy::cast_possible_truncation, reason = "the text is shorter than 1 GiB")]
-#[inline]
-fn line(marks: &mut Marks<'_>, start: usize, bounds: &mut Vec<u32>) -> Option<(usize, usize)> {
+#[inline(always)]
+fn line(marks: &mut Marks<'_, impl Simd>, start: usize, bounds: &mut Vec<u32>) -> Option<(usize, usize)> {
     let (text, [delimiter, _, quote]) = (marks.text, marks.needles);
     bounds.push(start as u32);
     let (mut field_start, mut quoted, mut quote_end) = (start, 0, 0);
@@ -86,8 +99,8 @@ fn line(marks: &mut Marks<'_>, start: usize, bounds: &mut Vec<u32>) -> Option<(u
 }
 
 /// `None` when the line ends first.
-#[inline]
-fn behind_closing_quote(marks: &mut Marks<'_>) -> Option<usize> {
+#[inline(always)]
+fn behind_closing_quote(marks: &mut Marks<'_, impl Simd>) -> Option<usize> {
     let (text, [_, line_end, quote]) = (marks.text, marks.needles);
     loop {
         let at = marks.next()?;
@@ -105,7 +118,8 @@ fn behind_closing_quote(marks: &mut Marks<'_>) -> Option<usize> {
 }
 
 /// The positions of delimiters, line feeds and quotes.
-struct Marks<'a> {
+struct Marks<'a, S> {
+    simd: S,
     text: &'a [u8],
     needles: [u8; 3],
     /// Start of the block that `found` is about.
@@ -114,12 +128,12 @@ struct Marks<'a> {
     found: u64,
 }
 
-impl Marks<'_> {
+impl<S: Simd> Marks<'_, S> {
     #[inline(always)]
     fn next(&mut self) -> Option<usize> {
         while self.found == 0 {
             self.base += BLOCK_BYTES;
-            self.found = marks_of(self.text.get(self.base..)?, self.needles);
+            self.found = marks_of(self.simd, self.text.get(self.base..)?, self.needles);
         }
         let at = self.base + self.found.trailing_zeros() as usize;
         self.found &= self.found - 1;
@@ -128,17 +142,12 @@ impl Marks<'_> {
 }
 
 /// A bit for each needle in the first block of `text`.
-#[inline]
-fn marks_of(text: &[u8], [a, b, c]: [u8; 3]) -> u64 {
+#[inline(always)]
+fn marks_of(simd: impl Simd, text: &[u8], [a, b, c]: [u8; 3]) -> u64 {
     let is_needle = |byte: u8| (byte == a) | (byte == b) | (byte == c);
     let Some(block) = text.first_chunk::<BLOCK_BYTES>() else {
         return text.iter().rev().fold(0_u64, |found, byte| (found << 1) | u64::from(is_needle(*byte)));
     };
-    // The compiler makes vector instructions of this loop.
-    let mut flags = [0_u8; BLOCK_BYTES];
-    for (flag, byte) in flags.iter_mut().zip(block) {
-        *flag = u8::from(is_needle(*byte));
-    }
-    let (words, _) = flags.as_chunks::<8>();
-    words.iter().rev().fold(0_u64, |found, word| (found << 8) | (u64::from_le_bytes(*word).wrapping_mul(GATHER) >> 56))
+    let bytes = u8x64::from_slice(simd, block);
+    (bytes.simd_eq(a) | bytes.simd_eq(b) | bytes.simd_eq(c)).to_bitmask()
 }

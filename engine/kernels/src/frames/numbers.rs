@@ -5,6 +5,8 @@
 
 use arrow::buffer::Buffer;
 
+use crate::simd::vectorize;
+
 /// Expands to `$body` for the integer type of `$size` bytes.
 macro_rules! by_size {
     ($size:expr, $body:ident) => {
@@ -24,11 +26,11 @@ pub(super) fn pack(values: &[u8], size: usize) -> (usize, Vec<u8>) {
         ($integer:ty) => {{
             const SIZE: usize = size_of::<$integer>();
             let values = values.as_chunks::<SIZE>().0;
-            let (mut least, mut most) = (<$integer>::MAX, <$integer>::MIN);
-            for value in values {
-                let value = <$integer>::from_ne_bytes(*value);
-                (least, most) = (least.min(value), most.max(value));
-            }
+            let (least, most) =
+                vectorize!(values.iter().fold((<$integer>::MAX, <$integer>::MIN), |(least, most), value| {
+                    let value = <$integer>::from_ne_bytes(*value);
+                    (least.min(value), most.max(value))
+                }));
             let width = SIZE - most.wrapping_sub(least).leading_zeros() as usize / 8;
             let mut packed = vec![0_u8; values.len() * width + 2 * SIZE];
             packed[..SIZE].copy_from_slice(&least.to_le_bytes());

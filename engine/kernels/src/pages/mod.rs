@@ -20,6 +20,7 @@ use arrow::error::ArrowError;
 
 use self::dictionary::Dictionary;
 use self::views::TextBounds;
+use crate::simd::bounds;
 
 const PAGE_ROWS: usize = 20_000;
 /// A page of plain values ends at this size, because a reader unpacks all of it for one row.
@@ -180,9 +181,8 @@ impl PageEncoder {
         for start in (0..all.len()).step_by(STEP_ROWS) {
             let step = self.open.present(all, nulls, start..all.len().min(start + STEP_ROWS));
             let OpenPage { indices, plain, numbers, .. } = &mut self.open;
-            if let Some(first) = step.first() {
-                let widen = |(least, greatest): (i64, i64), value: &i64| (least.min(*value), greatest.max(*value));
-                *numbers = Some(step.iter().fold(numbers.unwrap_or((*first, *first)), widen));
+            if let Some((least, greatest)) = bounds(&step) {
+                *numbers = Some(numbers.map_or((least, greatest), |known| (least.min(known.0), greatest.max(known.1))));
             }
             match &mut self.dictionary {
                 Some(dictionary) => indices.extend(step.iter().map(|value| dictionary.number(*value, bytes))),
