@@ -148,6 +148,8 @@ impl ScalarUDFImpl for Kernel {
             return Ok(ColumnarValue::Array(new_empty_array(to)));
         }
         let zone = Zone::from_setting(&first_string(zone)?).map_err(engine_error)?;
+        let arguments: Vec<ColumnarValue> = arguments.iter().map(vectorized::fold_repeated).collect();
+        let arguments = arguments.as_slice();
         let is_constant = arguments.iter().all(|argument| matches!(argument, ColumnarValue::Scalar(_)));
         let batch =
             Batch { rows: if is_constant { 1 } else { call.number_rows }, to, settings: Settings { zone, now: None } };
@@ -184,6 +186,13 @@ impl Batch<'_> {
         }
         if matches!(function.signature.name, "substr" | "substring")
             && let Some(results) = vectorized::substring(arguments, self.to)
+        {
+            return Ok(results);
+        }
+        if matches!(function.signature.name, "extract" | "date_part")
+            && let [field @ ColumnarValue::Scalar(_), ColumnarValue::Array(values)] = arguments
+            && let Ok(field) = first_string(field)
+            && let Some(results) = vectorized::extract(&field, values, self.to, self.settings.zone == Zone::default())
         {
             return Ok(results);
         }

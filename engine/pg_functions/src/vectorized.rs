@@ -1,24 +1,70 @@
 //! Frequent operators and casts over whole arrays. Each gives `None` for a batch with a rare value, which then goes row by row. Pure.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, Float64Array};
 use arrow::buffer::NullBuffer;
-use arrow::compute::cast_with_options;
 use arrow::compute::kernels::substring::substring_by_char;
+use arrow::compute::{DatePart, cast_with_options, date_part};
 use arrow::datatypes::{DataType, Date32Type, Decimal128Type, Float64Type, TimeUnit, TimestampMicrosecondType};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::ColumnarValue;
 use lake_engine_base::zone::{MICROS_PER_DAY, day_of};
 
 use crate::read::STRICT;
-use crate::types::UNCONSTRAINED_NUMERIC;
+use crate::types::{UNCONSTRAINED_NUMERIC, is_wrapped};
 
 /// Days from 1970 within which a date is a timestamp.
 const MAX_DAYS: i32 = 2_000_000;
+/// Days from 1970 of the years 1 to 9999. PostgreSQL has no year 0.
+const USUAL_DAYS: Range<i32> = -719_162..2_932_897;
 /// Integers and powers of ten that a double holds exactly, so that their quotient is rounded once.
 const MAX_EXACT_INTEGER: u128 = 1 << 53;
 const MAX_EXACT_SCALE: i8 = 22;
+
+/// A wrapped column that repeats one value, as a join with a scalar subquery makes it, becomes a constant. It is parsed once then.
+pub(crate) fn fold_repeated(argument: &ColumnarValue) -> ColumnarValue {
+    let repeated = |column: &ArrayRef| {
+        let wrapped = column.as_struct_opt().filter(|own| is_wrapped(own.data_type()) && own.null_count() == 0)?;
+        let mut strings = wrapped.columns().first()?.as_string_opt::<i32>()?.iter();
+        let first = strings.next()?;
+        strings.all(|string| string == first).then(|| ScalarValue::try_from_array(column, 0).ok())?
+    };
+    match argument {
+        ColumnarValue::Array(column) => repeated(column).map_or_else(|| argument.clone(), ColumnarValue::Scalar),
+        ColumnarValue::Scalar(_) => argument.clone(),
+    }
+}
+
+/// `extract` and `date_part` of the usual fields that are whole numbers.
+pub(crate) fn extract(field: &str, values: &ArrayRef, to: &DataType, is_utc: bool) -> Option<ArrayRef> {
+    let has_time = *values.data_type() != DataType::Date32;
+    let part = match field.to_ascii_lowercase().as_str() {
+        "year" => DatePart::Year,
+        "quarter" => DatePart::Quarter,
+        "month" => DatePart::Month,
+        "day" => DatePart::Day,
+        "dow" => DatePart::DayOfWeekSunday0,
+        "doy" => DatePart::DayOfYear,
+        "hour" if has_time => DatePart::Hour,
+        "minute" if has_time => DatePart::Minute,
+        _ => return None,
+    };
+    let parts = match values.data_type() {
+        DataType::Date32 => {
+            let days = values.as_primitive::<Date32Type>();
+            days.values().iter().all(|day| USUAL_DAYS.contains(day)).then(|| date_part(days, part))?
+        }
+        DataType::Timestamp(TimeUnit::Microsecond, zone) if zone.is_none() || is_utc => {
+            let micros = values.as_primitive::<TimestampMicrosecondType>().clone().with_timezone_opt(None::<&str>);
+            let usual = i64::from(USUAL_DAYS.start) * MICROS_PER_DAY..i64::from(USUAL_DAYS.end) * MICROS_PER_DAY;
+            micros.values().iter().all(|micros| usual.contains(micros)).then(|| date_part(&micros, part))?
+        }
+        _ => return None,
+    };
+    to.is_numeric().then(|| cast_with_options(&parts.ok()?, to, &STRICT).ok())?
+}
 
 /// `+`, `-`, `*` and `/` of doubles, unless a result overflows or underflows.
 pub(crate) fn float_operation(symbol: &str, left: &dyn Array, right: &dyn Array) -> Option<ArrayRef> {

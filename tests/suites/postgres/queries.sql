@@ -16,6 +16,12 @@ SELECT sum(id), avg(n), sum(n / 3), max(ts - ts), array_agg(id), string_agg(g, '
 SELECT x, count(*) FROM (VALUES (1.0), (1.00), (2)) v(x) GROUP BY x HAVING count(*) = 1
 SELECT id FROM t WHERE id > 1.5 AND id <= 3.5 AND id <> 2.5 ORDER BY id
 SELECT id, n > 1.499, n >= 1.501, n = 1.500, n < 1e40, f = 0, f IN (0, 2.5), f > 1e308 FROM t ORDER BY id
+SELECT id, n > (SELECT avg(n) FROM t), n = n / 1, n / 2 >= id, u <= n / 3, n IN (n / 1, 0), id IS DISTINCT FROM n / n, n / 3 = NULL FROM t ORDER BY id
+SELECT a.id, b.id FROM t a JOIN t b ON a.n = b.n / 1 AND a.n > (SELECT min(n / 7) FROM t) ORDER BY 1, 2
+SELECT extract(year FROM x), extract(quarter FROM x), extract(month FROM x), extract(day FROM x), extract(dow FROM x), date_part('doy', x) FROM (SELECT date '0001-01-01' + i * 9973 AS x FROM generate_series(0, 366) i) v ORDER BY x
+SELECT extract(year FROM x), extract(day FROM x), extract(hour FROM x), date_part('minute', x), extract(hour FROM x::timestamptz) FROM (SELECT timestamp '1968-12-31 23:59:59.5' + i * interval '9973 minutes' AS x FROM generate_series(0, 99) i) v ORDER BY x
+SELECT extract(year FROM date '0001-01-02' - id) FROM t ORDER BY id
+SELECT extract(hour FROM d) FROM t
 SELECT 2147483647 + id FROM t
 SELECT n / (id - id) FROM t
 SELECT f * 1e308 * 1e308 FROM t WHERE id = 2

@@ -93,11 +93,15 @@ impl Resolver<'_> {
         Ok((sides.pop().unwrap_or_default(), right))
     }
 
-    /// Afterwards all have a key, or all have one type of Arrow.
+    /// Afterwards all have a key, or all have one type of Arrow. That may be the type of keys.
     fn with_compared_type(&self, at: NodeId, values: Vec<Typed>, common: &Type) -> Result<Vec<Typed>> {
         let mut values = values.into_iter().map(|value| self.convert(at, value, common)).collect::<Result<Vec<_>>>()?;
         if let Type::Object(_) = common {
             values = values.into_iter().map(|value| self.convert(at, value, &Type::Int4)).collect::<Result<_>>()?;
+        }
+        // Equal numerics have one key in any layout, and a wrapped one would be written and parsed on the way.
+        if *common == Type::Numeric && values.iter().any(has_key) {
+            return values.into_iter().map(|value| self.sort_key(value)).collect();
         }
         if values.iter().all(has_key) { Ok(values) } else { self.with_common_layout(values, common, Scales::Widened) }
     }
