@@ -38,6 +38,13 @@ pub(super) struct Cluster {
     last_config: Mutex<Option<SessionConfig>>,
 }
 
+/// A query as it is planned for the cores that the cluster last had. Mostly it still has them.
+pub(super) struct Trial {
+    last: Option<SessionConfig>,
+    session: SessionContext,
+    pub(super) plan: Arc<dyn ExecutionPlan>,
+}
+
 impl Cluster {
     pub(super) fn new(options: ClusterOptions, warehouse: String, stores: Arc<Stores>) -> Self {
         let ClusterOptions { masters, name, certified, above_bytes } = options;
@@ -49,7 +56,15 @@ impl Cluster {
         }
     }
 
-    /// The rows of a query that reads more than this process is to read; `None` when it is to run here, as `here`. One with
+    pub(super) async fn trial(&self, session: &SessionContext, query: &LogicalPlan) -> Result<Trial> {
+        let last = self.last_config.lock().clone();
+        let session =
+            last.as_ref().map_or_else(|| for_cluster(session, 1), |last| for_workers(session, last.options()));
+        let plan = opened(Box::pin(physical_plan(&session, query)).await?)?;
+        Ok(Trial { last, session, plan })
+    }
+
+    /// The rows of a query that reads more than this process is to read; `None` when it is to run here. One with
     /// functions in Python runs here whenever the workers cannot run it.
     ///
     /// # Errors
@@ -59,17 +74,18 @@ impl Cluster {
         pool: Option<&Pool>,
         session: &SessionContext,
         query: &LogicalPlan,
-        here: &Arc<dyn ExecutionPlan>,
+        (plan, trial): (&Arc<dyn ExecutionPlan>, Option<Trial>),
         text: &str,
     ) -> Result<Option<SendableRecordBatchStream>> {
-        let read = table_bytes(&opened(here.clone())?);
+        let read = table_bytes(&opened(plan.clone())?);
         if read <= self.above_bytes {
             return Ok(None);
         }
-        // What must stay here has its answer without masters, too. The cluster is mostly as it was, and then the trial is the plan.
-        let last = self.last_config.lock().clone();
-        let trial = last.as_ref().map_or_else(|| for_cluster(session, 1), |last| for_workers(session, last.options()));
-        let tried = opened(Box::pin(physical_plan(&trial, query)).await?)?;
+        // What must stay here has its answer without masters, too.
+        let Trial { last, session: trial, plan: tried } = match trial {
+            Some(trial) => trial,
+            None => Box::pin(self.trial(session, query)).await?,
+        };
         let needed = need(&tried)?;
         if needed == Need::Gateway || !can_travel(&tried, &trial)? {
             tracing::debug!("a large query runs here, because it has functions or tables of this process");

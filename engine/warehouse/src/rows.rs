@@ -1,6 +1,7 @@
 //! How a query gets its rows: from an answer that is remembered, from this process, or from workers of a cluster. Edge.
 
 use std::iter;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
@@ -54,7 +55,17 @@ impl Session {
             watch.remember();
             return Ok(Answer::Rows(rows));
         }
-        let plan = Box::pin(physical_plan(context, query)).await?;
+        // A query is first planned for where the last one of its session ran. Only a wrong guess plans it twice.
+        let trial = match self.warehouse.cluster.get() {
+            Some(cluster) if is_work && self.was_on_cluster.load(Ordering::Relaxed) => {
+                Box::pin(cluster.trial(context, query)).await.ok()
+            }
+            _ => None,
+        };
+        let (mut plan, is_trial) = match &trial {
+            Some(trial) => (trial.plan.clone(), true),
+            None => (Box::pin(physical_plan(context, query)).await?, false),
+        };
         watch.follow(&plan);
         if is_work {
             // A client that reads one part after the other may ask for all of them first. They would wait for each other.
@@ -68,7 +79,12 @@ impl Session {
         } else if let Some(cluster) = self.warehouse.cluster.get() {
             // Tools such as dbt begin each statement with a comment that would fill its label.
             let text = Some(without_leading_comments(&prepared.text)).filter(|text| !text.is_empty());
-            rows = Box::pin(cluster.rows(self.pool(), context, query, &plan, text.unwrap_or(&prepared.text))).await?;
+            let text = text.unwrap_or(&prepared.text);
+            rows = Box::pin(cluster.rows(self.pool(), context, query, (&plan, trial), text)).await?;
+            self.was_on_cluster.store(rows.is_some(), Ordering::Relaxed);
+            if is_trial && rows.is_none() {
+                plan = Box::pin(physical_plan(context, query)).await?;
+            }
         }
         let rows = match rows {
             Some(rows) => rows,

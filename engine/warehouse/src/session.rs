@@ -7,6 +7,7 @@ mod settings;
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock, Weak};
 
 use arrow::array::RecordBatch;
@@ -76,6 +77,8 @@ pub struct Session {
     pub(super) shared_place: OnceLock<Mutex<Weak<Place>>>,
     /// The one that the parts of its answers share.
     pub(super) place_of_parts: Mutex<Weak<Place>>,
+    /// Whether workers ran its last query.
+    pub(super) was_on_cluster: AtomicBool,
     /// The last one that its client has not taken.
     pub(super) warning: Mutex<Option<String>>,
     /// What its client has set, by the keys of Spark.
@@ -104,6 +107,7 @@ impl Session {
             queue_number,
             shared_place,
             place_of_parts,
+            was_on_cluster: AtomicBool::new(false),
             warning: Mutex::default(),
             spark_settings: Mutex::default(),
         })

@@ -987,6 +987,18 @@ fn psql_notices_nothing_when_the_leader_is_killed_under_its_query() -> Result<()
 }
 
 #[test]
+fn a_query_runs_where_its_own_size_says_whatever_came_before_it() -> Result<()> {
+    let cluster = Cluster::builder().start(1)?;
+    let (url, http) = (cluster.master_url(), cluster.masters.http_address(0)?);
+    let gateway = Gateway::start(&["--master", &url, "--cluster-above", "1"])?;
+    let above = |id: i32| format!("select sum(id) from bronze.numbers where id > {id}");
+    // No file has an id above 5,000, so that query reads nothing.
+    let (rows, messages) = gateway.psql(&[&above(0), &above(999), &above(5_000), &above(998)])?;
+    assert_eq!((rows.as_str(), messages.as_str()), ("500500\n1000\n\n1999\n", ""));
+    wait_for_words(http, "/metrics", &["lake_master_queries_total 3\n"]).map(drop)
+}
+
+#[test]
 fn a_query_waits_for_an_open_answer_and_says_so() -> Result<()> {
     let mut gateway = Gateway::start(&["--max-queries", "1"])?;
     let http = gateway.process.listening("http")?;
