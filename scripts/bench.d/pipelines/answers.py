@@ -49,7 +49,7 @@ def difference(workload: Workload, expected: Digest, folder: pathlib.Path) -> st
         if not abs(total - found_total) <= TOLERANCE * max(size, 1):
             return f"other floats: expected a sum of {total}, found {found_total}"
     if workload.sorted_by and not is_sorted(folder, workload.sorted_by):
-        return f"a file is not sorted by {workload.sorted_by}"
+        return f"the files are not sorted by {workload.sorted_by}, or their ranges overlap"
     return None
 
 
@@ -76,8 +76,11 @@ def comparable(column: str, kind: str) -> str:
 
 
 def is_sorted(folder: pathlib.Path, column: str) -> bool:
-    descents = duckdb.execute(f"SELECT 1 FROM read_parquet('{folder}/**/*.parquet', filename = true, file_row_number = true) "
-                              f"QUALIFY {column} < lag({column}) OVER (PARTITION BY filename ORDER BY file_row_number) LIMIT 1")
+    """The files count in the order of their least values."""
+    rows = (f"SELECT {column} AS value, min({column}) OVER (PARTITION BY filename) AS least_value, filename, file_row_number "
+            f"FROM read_parquet('{folder}/**/*.parquet', filename = true, file_row_number = true)")
+    descents = duckdb.execute(f"SELECT 1 FROM ({rows}) "
+                              "QUALIFY value < lag(value) OVER (ORDER BY least_value, filename, file_row_number) LIMIT 1")
     return not descents.fetchall()
 
 

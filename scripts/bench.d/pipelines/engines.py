@@ -92,8 +92,8 @@ def cluster(run: Run) -> tuple[float, float]:
     with (Cluster(run.folder / "cluster", worker_options=["--python", PYTHON]) as daemons,
           gateway(run, "--master", daemons.url, "--cluster-above", 1) as lake):
         measured = spark_client(run, PYTHON, lake.ports["connect"])
-        # A gateway runs a query itself when the workers cannot.
-        if not sum(worker.metric("lake_worker_tasks_total") for worker in daemons.workers):
+        # A gateway runs a query itself when the workers cannot. The first query is that over a few rows.
+        if daemons.masters[0].metric("lake_master_queries_total") < 2:
             raise Unfinished("the gateway has run the query without the workers")
         return measured
 
@@ -120,10 +120,9 @@ def submit(run: Run, *options: object) -> tuple[float, float]:
     job = run.folder / "job.toml"
     job.write_text(job_text(run))
     watched = run.watch.run([processes.BIN / "lake-submit", *options, "--output", "json", job], run.environment)
-    outcome = json.loads(watched.output)
     if run.first_request_at:
-        return watched.started + outcome["elapsed_ms"] / 1000 - run.first_request_at, watched.peak_mb
-    [step] = outcome["steps"]
+        return watched.ended - run.first_request_at, watched.peak_mb
+    [step] = json.loads(watched.output)["steps"]
     return step["elapsed_ms"] / 1000, watched.peak_mb
 
 

@@ -72,7 +72,9 @@ def summarize(results: list[Result], pairs: list[tuple[str, str]]) -> tuple[dict
 def times(results: list[Result], engines: list[str], pairs: list[tuple[str, str]]) -> str:
     def cell(result: Result, engine: str) -> str:
         if engine in result.runs:
-            return f"{result.median(engine):.2f} s, {result.median(engine, 'peak_mb'):.0f} MB"
+            seconds = [run.seconds for run in result.runs[engine]]
+            spread = f" ({min(seconds):.2f} to {max(seconds):.2f})" if len(seconds) > 1 else ""
+            return f"{result.median(engine):.2f} s{spread}, {result.median(engine, 'peak_mb'):.0f} MB"
         return "not finished" if engine in result.unfinished else ""
     rows = [[result.workload.name, *(cell(result, engine) for engine in engines),
              *(f"{result.ratio(*pair):.2f}" if result.has(*pair) else "" for pair in pairs)] for result in results]

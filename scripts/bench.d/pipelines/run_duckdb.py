@@ -19,13 +19,13 @@ def main() -> None:
     database.execute("SET enable_progress_bar = false")
     # As in Spark, only ORDER BY gives rows an order.
     database.execute("SET preserve_insertion_order = false")
+    started = time.monotonic()
     for table in workload.tables:
         database.execute(f"CREATE VIEW {table} AS SELECT * FROM read_parquet('{tables}/{table}/*.parquet')")
     pathlib.Path(answer).mkdir(parents=True)
     target = f"'{answer}/answer.parquet' (FORMAT parquet, COMPRESSION snappy)"
     if workload.partition_by:
         target = f"'{answer}' (FORMAT parquet, COMPRESSION snappy, PARTITION_BY ({workload.partition_by}))"
-    started = time.monotonic()
     database.execute(f"COPY ({workload.duckdb or workload.sql}) TO {target}")
     print(time.monotonic() - started)
 

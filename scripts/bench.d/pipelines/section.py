@@ -20,6 +20,7 @@ from pipelines.workloads import WORKLOADS, peers_of
 from silver import PYTHON
 
 PEERS = ["duckdb", "polars", "sail"]
+CPUS = 2
 # Of `--rows`, for each row of the table `events`.
 ROWS_OF_AN_EVENT = 5
 # Limits of one run, up to so many events. They grow with more.
@@ -40,6 +41,9 @@ def pipelines(arguments: argparse.Namespace, scratch: pathlib.Path, peer: Callab
     watch = Watch(scratch, MAX_SECONDS * growth, int(MAX_DISK_BYTES * growth))
     results, store = [], None
     with contextlib.ExitStack() as stack:
+        cpus = os.sched_getaffinity(0)
+        os.sched_setaffinity(0, sorted(cpus)[:CPUS])
+        stack.callback(os.sched_setaffinity, 0, cpus)
         if uploaded := {table for workload in chosen if workload.kind == "s3" for table in workload.tables}:
             stack.enter_context(without_own_account())
             store = stack.enter_context(distant_store(scratch / "store"))
@@ -68,6 +72,9 @@ def warehouse(data: pathlib.Path, events: int) -> pathlib.Path:
 def compare(template: Run, engines: list[str], runs: int) -> Result:
     """The answers of the first round are compared. An engine that has not finished gets no further run."""
     result = Result(template.workload, {engine: [] for engine in engines})
+    # Otherwise the first engine would fill the page cache for the others.
+    for file in (file for table in template.workload.tables for file in (template.data / "input" / table).glob("*.parquet")):
+        file.read_bytes()
     for number in range(runs):
         turn = {engine: template._replace(folder=template.folder / f"{template.workload.name}-{engine}-{number}") for engine in result.runs}
         for engine, run in turn.items():

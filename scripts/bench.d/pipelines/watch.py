@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from processes import descendants
 
-LOOK_SECONDS = 0.01
+SAMPLE_SECONDS = 0.01
 # To list processes costs much more than to read their sizes, and takes that from the engine's cores.
-LOOKS_OF_A_LIST = 20
+SAMPLES_PER_LISTING = 20
 PAGE_MB = os.sysconf("SC_PAGE_SIZE") / 2**20
 
 
@@ -26,7 +26,7 @@ class Unfinished(Exception):
 class Watched(NamedTuple):
     output: str
     # By `time.monotonic`.
-    started: float
+    ended: float
     peak_mb: float
 
 
@@ -41,7 +41,6 @@ class Watch(NamedTuple):
     def run(self, command: Sequence[object], environment: dict[str, str], *, is_engine: bool = True) -> Watched:
         """The memory of the program itself counts only if it `is_engine`."""
         with tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+", errors="replace") as errors:
-            started = time.monotonic()
             process = subprocess.Popen([str(part) for part in command], stdout=output, stderr=errors, cwd=self.folder,
                                        env=os.environ | environment)
             try:
@@ -56,23 +55,23 @@ class Watch(NamedTuple):
             errors.seek(0)
             if process.returncode:
                 raise Unfinished(f"exit code {process.returncode}: {' '.join(errors.read().split())[-400:]}")
-            return Watched(output.read(), started, peak_mb)
+            return Watched(output.read(), time.monotonic(), peak_mb)
 
     def wait(self, process: subprocess.Popen[bytes], uncounted: frozenset[int]) -> float:
         """Returns the most memory that the engine's processes had together."""
         deadline, free = time.monotonic() + self.max_seconds, shutil.disk_usage(self.folder).free
         peak_mb, pids = 0.0, set[int]()
-        for look in itertools.count():
+        for sample in itertools.count():
             if process.poll() is not None:
                 break
-            if look % LOOKS_OF_A_LIST == 0:
+            if sample % SAMPLES_PER_LISTING == 0:
                 pids = set(descendants(os.getpid())) - uncounted
                 if time.monotonic() > deadline:
                     raise Unfinished(f"ended after {self.max_seconds:.0f} s")
                 if free - shutil.disk_usage(self.folder).free > min(self.max_bytes, free // 2):
                     raise Unfinished(f"ended after it had taken {min(self.max_bytes, free // 2) / 2**30:.1f} GiB of the disk")
             peak_mb = max(peak_mb, sum(map(anonymous_mb, pids)))
-            time.sleep(LOOK_SECONDS)
+            time.sleep(SAMPLE_SECONDS)
         return peak_mb
 
 

@@ -16,7 +16,7 @@ class Workload(NamedTuple):
     # The same for DuckDB, where it differs.
     duckdb: str = ""
     partition_by: str = ""
-    # A column whose values must ascend in each file of the answer.
+    # A column whose values must ascend in each file of the answer, and from file to file.
     sorted_by: str = ""
     # Peers that have no way to say it.
     without: tuple[str, ...] = ()
