@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::mem;
 
 use arrow::array::{Array, ArrayRef, BooleanArray, UInt64Array, new_null_array};
-use arrow::buffer::NullBuffer;
+use arrow::buffer::{BooleanBuffer, NullBuffer};
 use arrow::compute::{interleave, take};
 use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
@@ -80,10 +80,8 @@ impl BestRows {
         self.slots.resize(count, (0, 0));
         let (keys, this, mut changed) = (self.encode(columns)?, self.chunks.len(), Vec::new());
         self.prefixes.resize(if keys.is_some() { count } else { 0 }, 0);
-        for (row, group) in groups.iter().copied().enumerate() {
-            if selection.is_some_and(|selection| selection.is_null(row)) {
-                continue;
-            }
+        for row in self.contenders(keys.as_ref(), groups, selection) {
+            let group = groups[row];
             let wins = match &keys {
                 Some(keys) => self.take_lead(keys, row, group)?,
                 None => self.choice == Choice::Last || self.slots[group].0 == 0,
@@ -122,13 +120,35 @@ impl BestRows {
         Ok(((0..self.types.len()).map(column).collect::<Result<_, _>>()?, has_row.into()))
     }
 
+    /// The rows that the best ones before this batch do not beat. No branch depends on a group, so many are loaded at once.
+    fn contenders(&self, keys: Option<&Rows>, groups: &[usize], selection: Option<&NullBuffer>) -> Vec<usize> {
+        let mut contends = match keys {
+            Some(keys) => {
+                let starts: Vec<u128> = keys.iter().map(|key| self.rank(key.data())).collect();
+                BooleanBuffer::collect_bool(groups.len(), |row| starts[row] >= self.prefixes[groups[row]])
+            }
+            None if self.choice == Choice::Last => BooleanBuffer::new_set(groups.len()),
+            None => BooleanBuffer::collect_bool(groups.len(), |row| self.slots[groups[row]].0 == 0),
+        };
+        if let Some(selection) = selection {
+            contends = &contends & selection.inner();
+        }
+        contends.set_indices().collect()
+    }
+
+    /// The prefix of a key, such that the greater one wins.
+    #[inline]
+    fn rank(&self, key: &[u8]) -> u128 {
+        if self.choice == Choice::Least { !prefix(key) } else { prefix(key) }
+    }
+
     /// Whether the row beats the best one of its group. Then the group has its prefix.
     #[inline]
     fn take_lead(&mut self, keys: &Rows, row: usize, group: usize) -> Result<bool, ArrowError> {
         let key = keys.row(row).data();
-        let (start, inversion) = (prefix(key), if self.choice == Choice::Least { u128::MAX } else { 0 });
+        let start = self.rank(key);
         // A group without a row has the least of all prefixes, and loses a tie.
-        let order = match (start ^ inversion).cmp(&self.prefixes[group]) {
+        let order = match start.cmp(&self.prefixes[group]) {
             Ordering::Equal if key.len() > PREFIX_BYTES && self.slots[group].0 > 0 => {
                 let order = self.compare_whole(keys, row, group)?;
                 if self.choice == Choice::Least { order.reverse() } else { order }
@@ -136,7 +156,7 @@ impl BestRows {
             order => order,
         };
         if order.is_ge() {
-            self.prefixes[group] = start ^ inversion;
+            self.prefixes[group] = start;
         }
         Ok(order.is_ge())
     }
