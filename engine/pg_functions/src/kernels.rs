@@ -189,6 +189,12 @@ impl Batch<'_> {
         {
             return Ok(results);
         }
+        if let ("_sort_key", [ColumnarValue::Array(values)], DataType::Binary) =
+            (function.signature.name, arguments, self.to)
+            && let Some(results) = vectorized::sort_keys(values)
+        {
+            return Ok(results);
+        }
         if matches!(function.signature.name, "extract" | "date_part")
             && let [field @ ColumnarValue::Scalar(_), ColumnarValue::Array(values)] = arguments
             && let Ok(field) = first_string(field)

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, Float64Array};
+use arrow::array::{Array, ArrayRef, AsArray, BinaryBuilder, Float64Array};
 use arrow::buffer::NullBuffer;
 use arrow::compute::kernels::substring::substring_by_char;
 use arrow::compute::{DatePart, cast_with_options, date_part};
@@ -35,6 +35,35 @@ pub(crate) fn fold_repeated(argument: &ColumnarValue) -> ColumnarValue {
         ColumnarValue::Array(column) => repeated(column).map_or_else(|| argument.clone(), ColumnarValue::Scalar),
         ColumnarValue::Scalar(_) => argument.clone(),
     }
+}
+
+/// What `Value::sort_key` gives for each decimal: two marks, the exponent, and the digits without zeros at their end.
+pub(crate) fn sort_keys(values: &dyn Array) -> Option<ArrayRef> {
+    let decimals = values.as_primitive_opt::<Decimal128Type>().filter(|decimals| decimals.scale() >= 0)?;
+    let mut keys = BinaryBuilder::with_capacity(decimals.len(), decimals.len() * 16);
+    let mut key = [0_u8; 32];
+    for value in decimals {
+        let Some(value) = value.filter(|value| *value != 0) else {
+            keys.append_option(value.map(|_| [1, 2]));
+            continue;
+        };
+        let (class, mask) = if value < 0 { (1, u8::MAX) } else { (3, 0) };
+        let mut digits = u64::try_from(value.unsigned_abs()).ok()?;
+        let exponent = digits.ilog10().cast_signed() - i32::from(decimals.scale());
+        while digits % 10 == 0 {
+            digits /= 10;
+        }
+        let end = 7 + digits.ilog10() as usize;
+        for byte in key[6..end].iter_mut().rev() {
+            *byte = (b'0' + (digits % 10) as u8) ^ mask;
+            digits /= 10;
+        }
+        let [a, b, c, d] = (exponent ^ i32::MIN).to_be_bytes();
+        key[..6].copy_from_slice(&[1, class, a ^ mask, b ^ mask, c ^ mask, d ^ mask]);
+        key[end] = mask;
+        keys.append_value(&key[..=end]);
+    }
+    Some(Arc::new(keys.finish()))
 }
 
 /// `extract` and `date_part` of the usual fields that are whole numbers.
@@ -128,5 +157,28 @@ pub(crate) fn cast(values: &dyn Array, to: &DataType, is_utc: bool) -> Option<Ar
             Some(Arc::new(values.as_primitive::<TimestampMicrosecondType>().clone().with_timezone_opt(zone.clone())))
         }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::Decimal128Array;
+
+    use super::*;
+    use crate::read::read_value;
+
+    #[test]
+    fn the_keys_of_decimals_are_those_of_single_values() {
+        let numbers = [0, 1, 9, 10, 120, 1_005, 987_650_000, i128::from(u64::MAX)];
+        let values: Decimal128Array = numbers.iter().flat_map(|number| [Some(*number), Some(-number), None]).collect();
+        for scale in [0, 2, 18, 30] {
+            let values = values.clone().with_precision_and_scale(38, scale).unwrap();
+            let keys = sort_keys(&values).unwrap();
+            for (row, key) in keys.as_binary::<i32>().iter().enumerate() {
+                let expected = values.is_valid(row).then(|| read_value(&values, row).unwrap().sort_key().unwrap());
+                assert_eq!(key, expected.as_deref(), "row {row} at scale {scale}");
+            }
+        }
+        assert!(sort_keys(&Decimal128Array::from(vec![i128::from(u64::MAX) + 1])).is_none());
     }
 }
