@@ -48,8 +48,7 @@ def run_sql(spark: SparkSession, workload: Workload, tables: str, answer: str) -
     started = time.monotonic()
     for table in workload.tables:
         spark.read.format("delta").load(f"{tables}/{table}").createOrReplaceTempView(table)
-    # Sail does not keep the order of rows in a Delta table.
-    writer = spark.sql(workload.sql).write.format("parquet" if workload.sorted_by else "delta").option("compression", "snappy")
+    writer = spark.sql(workload.sql).write.format("delta").option("compression", "snappy")
     (writer.partitionBy(workload.partition_by) if workload.partition_by else writer).save(answer)
     return time.monotonic() - started
 

@@ -136,7 +136,8 @@ WORKLOADS = [
              "SELECT e.id, p.price FROM events AS e JOIN prices AS p "
              "ON e.product_id = p.product_id AND e.happened >= p.valid_from AND e.happened < p.valid_to"),
 
-    Workload("sort", "writes", "recent", "SELECT * FROM recent ORDER BY receipt", sorted_by="receipt"),
+    # The files of Sail overlap.
+    Workload("sort", "writes", "recent", "SELECT * FROM recent ORDER BY receipt", sorted_by="receipt", without=("sail",)),
     Workload("partitions", "writes", "recent", "SELECT * FROM recent", partition_by="day"),
 
     Workload("udf", "python", "events",
