@@ -10,6 +10,7 @@ use datafusion::execution::memory_pool::MemoryReservation;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode};
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::memory::has_room;
+use lake_engine_base::switches::Switches;
 
 use super::buckets::Buckets;
 use super::table::Table;
@@ -34,10 +35,12 @@ pub(super) struct Aggregation {
 
 impl Aggregation {
     pub(super) fn run(self, input: Batches) -> Result<Batches> {
+        let switches = Switches::of(self.resources.context.session_config().options());
+        let packs_keys = self.depth == 0 && switches.quick_aggregates;
         let aggregator = Aggregator {
             input,
             runs: KeyChanges::new(sorted_keys(&self.plan)),
-            table: if self.depth == 0 { Table::with_packed_keys(&self.plan)? } else { Table::new(&self.plan)? },
+            table: if packs_keys { Table::with_packed_keys(&self.plan)? } else { Table::new(&self.plan)? },
             memory: self.memory.new_empty(),
             is_full: false,
             buckets: None,

@@ -21,8 +21,9 @@ const TEXT_BYTES: usize = 32;
 /// A join explodes when it compares at least so many pairs of rows, and so many for each row that it reads.
 const MIN_PAIRS: f64 = 8e6;
 const MIN_PAIRS_PER_ROW: f64 = 16.0;
-/// A function with one of these in its name parses or encrypts each value, which takes several times as long as reading it.
-const COSTLY_NAMES: [&str; 9] = ["json", "xml", "xpath", "csv", "regexp", "rlike", "parse_url", "sha2", "aes_"];
+/// A function with one of these in its name parses, formats or encrypts each value, which takes several times as long as reading it.
+const COSTLY_NAMES: [&str; 11] =
+    ["json", "xml", "xpath", "csv", "regexp", "rlike", "parse_url", "sha2", "aes_", "to_timestamp", "date_format"];
 
 /// Bytes the plan's scans are expected to read. Unknown sizes count as large, so that they are not run as one task.
 pub fn estimated_scan_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
@@ -147,6 +148,7 @@ mod tests {
             ("SELECT upper(t) FROM texts", false),
             ("SELECT upper(regexp_replace(t, '1+', '')) FROM texts", true),
             ("SELECT count(*) FROM texts GROUP BY regexp_replace(t, '1+', '')", true),
+            ("SELECT to_timestamp(t, '%Y') FROM texts", true),
             ("SELECT unnest(string_to_array(t, '1')) FROM texts", true),
             ("SELECT regexp_replace(max(t), '1+', '') FROM texts", false),
             ("SELECT unnest(string_to_array(t, '1')) FROM (SELECT t FROM texts ORDER BY t LIMIT 3)", false),
