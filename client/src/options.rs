@@ -132,6 +132,10 @@ pub struct Options {
     #[arg(long, value_name = "TABLE", env = "LAKE_FROM")]
     pub from: Option<String>,
 
+    /// Go on from the step at which the last run failed, in a job with `publish = "together"`.
+    #[arg(long = "continue", env = "LAKE_CONTINUE", value_parser = BoolishValueParser::new())]
+    pub continues: bool,
+
     /// Fill every table from scratch.
     #[arg(long, env = "LAKE_FULL_REFRESH", value_parser = BoolishValueParser::new())]
     pub full_refresh: bool,

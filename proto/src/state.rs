@@ -99,6 +99,8 @@ states!(
         Running = "RUNNING",
         /// Its files are written, and its driver commits them.
         Committing = "COMMITTING",
+        /// Its commit waits for those of the other steps, and only they see it.
+        Staged = "STAGED",
         /// Its rows are in the table.
         Committed = "COMMITTED",
         /// Its transaction was in the table already.

@@ -98,6 +98,7 @@ fn load_options(options: &Options) -> Result<LoadOptions, Fault> {
         only: options.only.clone(),
         from: options.from.clone(),
         full_refresh: options.full_refresh,
+        continues: options.continues,
         replay: options.replay.clone(),
         start_at: match options.start_at {
             None => Start::Last,

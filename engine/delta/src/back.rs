@@ -221,7 +221,7 @@ pub async fn changed_states(table: &Snapshot, before: &Snapshot) -> Result<Vec<(
 
 /// Whether the transaction itself says what was read, as `lake/<job>/<table>/from/<name>/<id>` does, or how late its events were.
 /// A job may be called `from`, too.
-fn is_cursor(id: &str) -> bool {
+pub(super) fn is_cursor(id: &str) -> bool {
     id.starts_with("lake/") && matches!(id.split('/').nth(3), Some("from" | "watermark" | "newest"))
 }
 

@@ -50,7 +50,7 @@ pub fn wants_checkpoint(snapshot: &Snapshot, version: i64) -> bool {
 fn due_after(snapshot: &Snapshot, version: i64) -> Option<i64> {
     let named: Option<i64> = snapshot.properties().get("delta.checkpointInterval").and_then(|text| text.parse().ok());
     let named = named.filter(|interval| *interval > 0);
-    if version == 0 || version % named.unwrap_or(DEFAULT_INTERVAL) != 0 {
+    if snapshot.stores().staged().is_some() || version == 0 || version % named.unwrap_or(DEFAULT_INTERVAL) != 0 {
         return None;
     }
     named.or_else(|| due_by_size(version, snapshot.last_checkpoint()))

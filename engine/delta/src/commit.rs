@@ -20,8 +20,9 @@ use super::columns::Mapping;
 use super::conflict::{Conflict, Intent, Winner, check};
 use super::create::warn_of_names;
 use super::files::LiveFile;
-use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, Return, put, read};
+use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, Return, put_or_stage, read};
 use super::newest::outdated;
+use super::publication::{self, Lock};
 use super::table::Snapshot;
 use super::{receipts, short_lived, stats};
 
@@ -112,9 +113,8 @@ pub async fn commit_while(
         return Ok(CommitOutcome::AlreadyCommitted(snapshot.version()));
     }
     stores.probe(snapshot.location()).await?;
-    let root = stores.rooted(snapshot.location())?;
     let attempt = Attempt::new(snapshot, request).await?;
-    attempt.run(root.as_ref(), may_write).await
+    Box::pin(attempt.run(stores, may_write)).await
 }
 
 /// One commit on its way into the log.
@@ -154,7 +154,11 @@ impl<'a> Attempt<'a> {
         Ok(Self { snapshot, request, intent, id, draft })
     }
 
-    async fn run(&self, root: &dyn ObjectStore, may_write: MayWrite<'_>) -> Result<CommitOutcome> {
+    async fn run(&self, stores: &Arc<Stores>, may_write: MayWrite<'_>) -> Result<CommitOutcome> {
+        let location = self.snapshot.location();
+        let root = stores.rooted(location)?;
+        let root = root.as_ref();
+        let mut lock = Box::pin(Lock::find(self.snapshot)).await?;
         let mut version = self.snapshot.version() + 1;
         let mut position = self.snapshot.position().await?;
         let mut doubts = 0;
@@ -165,14 +169,21 @@ impl<'a> Attempt<'a> {
                 }
                 self.follow(version, &entry)?;
                 position.follow(&entry);
+                lock.follow(&entry);
                 version += 1;
                 doubts = 0;
+            }
+            if !Box::pin(lock.wait()).await?
+                || Box::pin(publication::reserve(stores, self.snapshot, version, position)).await?
+            {
+                continue;
             }
             lake_proto::point::reached("commit-before-put");
             may_write()?;
             let entry = position.next(&self.draft, version, chrono::Utc::now().timestamp_millis())?;
             let body = entry.encode()?;
-            match put(root, version, body.clone()).await {
+            match put_or_stage(stores, location, version, body.clone()).await? {
+                Put::Written if stores.staged().is_some() => return Ok(CommitOutcome::Committed(version)),
                 Put::Written => {
                     receipts::issue(self.snapshot, version, body.len(), &self.id);
                     return Ok(CommitOutcome::Committed(version));

@@ -16,7 +16,7 @@ use url::Url;
 use super::columns::physical_path;
 use super::commit::{CONFLICT, CommitRequest, metrics, transactions};
 use super::definition::{MAPPING_MODE, TableDefinition};
-use super::log::{Draft, Put, put};
+use super::log::{Draft, Put, put_or_stage};
 use super::protocol::{Protocol, is_true};
 use super::table::{DeltaTable, NewTable, Snapshot};
 use super::types::table_schema;
@@ -80,9 +80,9 @@ pub(super) async fn create_with_rows(
 /// Writes version 0 unless there is one, and opens the table that is there afterwards.
 async fn put_first(stores: &Arc<Stores>, location: &Url, draft: &Draft) -> Result<Snapshot> {
     stores.probe(location).await?;
-    let (root, body) = (stores.rooted(location)?, draft.encode()?);
+    let body = draft.encode()?;
     for attempt in 0..ATTEMPTS {
-        let answer = put(root.as_ref(), 0, body.clone()).await;
+        let answer = put_or_stage(stores, location, 0, body.clone()).await?;
         // Whatever was said: what is there counts.
         if let Some(created) = DeltaTable::open(stores, location).await? {
             return Ok(created);

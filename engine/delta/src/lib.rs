@@ -22,7 +22,8 @@
 //! `readable` finds by entries how far back a table can be read. `definition` is a table as CREATE and ALTER describe it. [`adopt`] converts and clones, and [`manifest`] lists the
 //! data files for readers that know no log. `ancestry` leaves out the commits that a RESTORE has taken back, and [`receipts`]
 //! finds those that another writer has overwritten. [`char_type`] and [`char_comparisons`] have `CHAR` and `VARCHAR`, and
-//! [`column_origin`] finds the scan that a column of a plan comes from.
+//! [`column_origin`] finds the scan that a column of a plan comes from. [`publication`] makes staged commits of several tables
+//! visible at once.
 
 pub mod adopt;
 mod after;
@@ -65,6 +66,7 @@ pub mod pending;
 pub mod pins;
 mod position;
 pub mod protocol;
+pub mod publication;
 mod read_versions;
 mod readable;
 pub mod receipts;

@@ -13,16 +13,18 @@ use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use lake_engine_base::commit_gate::CommitGate;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_stores::if_there;
+use lake_engine_stores::{Stores, if_there};
 use lake_proto::ErrorClass;
 use object_store::path::Path;
 use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use url::Url;
 
 use super::change::RESTORE;
 use super::damage::DAMAGED;
 use super::files::FileKey;
+use super::publication::{MARKER, Marker};
 use super::table::Snapshot;
 
 /// The key in `commitInfo` that tells our own commit from one like it.
@@ -51,6 +53,10 @@ pub(super) struct Entry {
     pub(super) changes_protocol: bool,
     pub(super) commit_id: Option<String>,
     pub(super) is_fence: bool,
+    /// `isBlindAppend`, which not every writer states.
+    pub(super) is_blind: Option<bool>,
+    /// Set when it prepares a publication.
+    pub(super) marker: Option<Marker>,
     /// Set for a RESTORE, by whichever program.
     pub(super) restore: Option<Restore>,
     /// What the writer tells of its commit, by Spark's names.
@@ -197,6 +203,8 @@ impl Entry {
             "commitInfo" => {
                 self.commit_id = value.get(COMMIT_ID).and_then(Value::as_str).map(str::to_owned);
                 self.is_fence = value.get("operation").and_then(Value::as_str) == Some(FENCE);
+                self.is_blind = value.get("isBlindAppend").and_then(Value::as_bool);
+                self.marker = value.get(MARKER).and_then(|marker| Marker::deserialize(marker).ok());
                 self.restore = Restore::from_commit_info(&value);
                 self.metrics = value.get("operationMetrics").map(metrics).unwrap_or_default();
                 self.timestamp_ms = value.get("inCommitTimestamp").and_then(Value::as_i64);
@@ -246,6 +254,13 @@ pub(super) async fn put(root: &dyn ObjectStore, version: i64, body: Bytes) -> Pu
         Err(object_store::Error::AlreadyExists { .. } | object_store::Error::Precondition { .. }) => Put::Exists,
         Err(error) => Put::Doubtful(error.into()),
     }
+}
+
+/// As [`put`] for the table at `location`; stores that stage commits keep the entry to themselves.
+pub(super) async fn put_or_stage(stores: &Stores, location: &Url, version: i64, body: Bytes) -> Result<Put> {
+    let Some(staged) = stores.staged() else { return Ok(put(stores.rooted(location)?.as_ref(), version, body).await) };
+    let is_new = staged.append(location, version, String::from_utf8_lossy(&body).into_owned()).await?;
+    Ok(if is_new { Put::Written } else { Put::Exists })
 }
 
 /// The actions of one entry, in the order they are written.

@@ -15,6 +15,7 @@ use super::table::Snapshot;
 pub struct Mention {
     pub add: Option<File>,
     pub remove: Option<File>,
+    pub cdc: Option<File>,
     pub txn: Option<Transaction>,
 }
 

@@ -9,6 +9,7 @@ use lake_engine_stores::if_there;
 use object_store::{ObjectStore, ObjectStoreExt};
 
 use super::log::entry_path;
+use super::publication;
 use super::table::{DeltaTable, Snapshot};
 
 /// By what an entry of a log is known again.
@@ -42,6 +43,9 @@ pub async fn written_at(table: &Snapshot, version: i64) -> Result<Option<DateTim
 /// # Errors
 /// The store's class.
 pub async fn is_newest(snapshot: &Snapshot, mark: &Mark) -> Result<bool> {
+    if snapshot.may_be_prepared() && Box::pin(publication::is_decided(snapshot)).await? {
+        return Ok(false);
+    }
     let root = snapshot.stores().rooted(snapshot.location())?;
     let (last, next) =
         tokio::join!(find(root.as_ref(), snapshot.version()), find(root.as_ref(), snapshot.version() + 1));

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::table::Snapshot;
 
 /// Its name among the metrics of a commit.
-const READS: &str = "lakeCommitReads";
+pub(super) const READS: &str = "lakeCommitReads";
 
 /// The metric of a commit whose rows were made from these tables; `None` when there are none.
 pub fn reads_metric<'a>(tables: impl Iterator<Item = &'a Snapshot>) -> Option<(String, String)> {

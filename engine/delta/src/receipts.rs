@@ -51,7 +51,7 @@ pub fn has_receipts(table: &Snapshot) -> bool {
 /// # Errors
 /// The store's class.
 pub async fn lost_commits(table: &Snapshot) -> Result<Vec<Receipt>> {
-    let (root, settled_before) = (table.stores().rooted(table.location())?, Utc::now() - SETTLED_AFTER);
+    let (root, settled_before) = (table.stores().unstaged().rooted(table.location())?, Utc::now() - SETTLED_AFTER);
     let objects: Vec<ObjectMeta> = root.list(Some(&folder(table))).try_collect().await?;
     let receipts: Vec<Receipt> = objects.into_iter().filter_map(Receipt::parse).collect();
     let Some(first) = receipts.iter().map(|receipt| receipt.version).min() else { return Ok(Vec::new()) };

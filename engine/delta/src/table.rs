@@ -24,6 +24,7 @@ use url::Url;
 
 pub use self::annotations::COLUMN_METADATA;
 pub(crate) use self::annotations::annotate;
+use self::segment::Outline;
 use self::transactions::TransactionCache;
 use super::columns::{Columns, Mapping};
 use super::commit::CommitRequest;
@@ -33,7 +34,7 @@ use super::metadata::Reshaping;
 use super::position::Position;
 use super::protocol::{Protocol, is_computed, is_true};
 use super::stats::KnownStatistics;
-use super::{constraints, damage, log};
+use super::{constraints, damage, log, publication};
 
 mod annotations;
 mod fallback;
@@ -86,6 +87,7 @@ struct Inner {
     kernel: LogSnapshot,
     /// Damaged files of checkpoints, which the kernel is not shown.
     cut: Vec<Path>,
+    outline: Outline,
     version: i64,
     columns: Columns,
     schema: SchemaRef,
@@ -111,11 +113,20 @@ impl fmt::Debug for Snapshot {
 }
 
 impl DeltaTable {
-    /// The table at `location` at its latest version; `None` when there is no Delta log.
+    /// The table at `location` at its latest version; `None` when there is no Delta log. A publication that is decided and
+    /// has not reached the table is finished first.
     ///
     /// # Errors
     /// `invalid-job` (code `delta-protocol`) for a table we cannot read, else the store's class.
     pub async fn open(stores: &Arc<Stores>, location: &Url) -> Result<Option<Snapshot>> {
+        match Self::open_log(stores, location).await? {
+            Some(table) if table.may_be_prepared() => Box::pin(publication::catch_up(table)).await,
+            found => Ok(found),
+        }
+    }
+
+    /// As [`Self::open`], with only what is in the log.
+    pub(super) async fn open_log(stores: &Arc<Stores>, location: &Url) -> Result<Option<Snapshot>> {
         let location = normal(location);
         let root = stores.rooted(&location)?;
         let is_there = has_log(root.as_ref(), &location).await;
@@ -170,7 +181,7 @@ impl DeltaTable {
 }
 
 /// Without a trailing slash, and `s3a` spelled `s3`.
-fn normal(location: &Url) -> Url {
+pub(super) fn normal(location: &Url) -> Url {
     let text = location.as_str().trim_end_matches('/').replacen("s3a://", "s3://", 1);
     Url::parse(&text).unwrap_or_else(|_| location.clone())
 }
@@ -238,6 +249,7 @@ impl Snapshot {
             stores,
             location,
             log,
+            outline: Outline::new(&kernel),
             kernel,
             cut,
             version,

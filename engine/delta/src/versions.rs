@@ -5,6 +5,7 @@
 
 use std::collections::HashSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -148,14 +149,24 @@ pub(super) async fn opened(table: &Snapshot, version: i64) -> Result<Snapshot> {
 /// # Errors
 /// The store's class.
 pub(super) async fn gone(table: &Snapshot, objects: Vec<(Url, Path)>, most: usize) -> Result<Vec<String>> {
+    gone_at(table.stores(), table.location(), objects, most).await
+}
+
+/// As [`gone`], for a table that need not be there.
+pub(super) async fn gone_at(
+    stores: &Arc<Stores>,
+    table: &Url,
+    objects: Vec<(Url, Path)>,
+    most: usize,
+) -> Result<Vec<String>> {
     let look = |(root, path): (Url, Path)| {
-        let stores = table.stores().clone();
+        let stores = stores.clone();
         async move {
             let found = if_there(stores.store(&root)?.head(&path).await)?;
             Ok::<_, EngineError>(found.is_none().then_some(path))
         }
     };
-    let root = Stores::path(table.location())?;
+    let root = Stores::path(table)?;
     let shown = |path: Path| {
         let (path, root): (&str, &str) = (path.as_ref(), root.as_ref());
         let below = path.strip_prefix(root).and_then(|rest| rest.strip_prefix('/'));

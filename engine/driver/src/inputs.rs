@@ -31,6 +31,7 @@ use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, Result, new_rows, older_versions};
 use lake_engine_connectors::source::stream::{Cursor, Reader, Whole};
 use lake_engine_connectors::source::{self, Opened, Shown};
+use lake_engine_delta::publication::SnapshotSet;
 use lake_engine_delta::{Snapshot, Written, table_schema};
 use lake_engine_files::with_file_names;
 use lake_engine_postgres::wal;
@@ -110,6 +111,8 @@ pub(super) struct Pinned {
     staged: Vec<Staged>,
     /// What changes of tables say about old rows, by the names of their inputs in small letters.
     pub(super) identities: BTreeMap<String, Identity>,
+    /// The Delta tables, which show each publication whole or not at all.
+    snapshots: SnapshotSet,
     /// There when a followed table is copied again.
     pub(super) recopied: Option<reconcile::Recopied>,
 }
@@ -298,6 +301,7 @@ pub(super) async fn register_for(
         } else {
             Box::pin(open(pipeline, read, stores, planned, filled)).await?
         };
+        let opened = opened.admitted_to(&pinned.snapshots).await?;
         let (reference, opened) = match read {
             Read::Source(name) => (TableReference::bare(name.to_lowercase()), kept::as_taken(table, target, opened)),
             Read::Table(name) | Read::External(name) => (reference(name), opened),

@@ -13,7 +13,8 @@
 //! catalogues) take it from there. `spans` stand around the work. `upkeep` keeps the table in order after its step, and `trained`
 //! reports a model to a tracking server. `readers` knows which tables are made of which columns of others.
 //! `program` runs a PySpark program in the place of steps. `retract` adds the deletes that a query over changes lacks.
-//! `connection_limits` holds steps back that would crowd a database.
+//! `connection_limits` holds steps back that would crowd a database. `publish` stages the commits of a run, and publishes them
+//! together.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
 #![recursion_limit = "256"]
@@ -35,6 +36,7 @@ mod made_from;
 mod other_writers;
 mod program;
 mod progress;
+mod publish;
 mod quarantine;
 mod query;
 mod readers;

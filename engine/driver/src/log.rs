@@ -23,6 +23,10 @@ pub(super) fn take(table: &Table, event: StepEvent<'_>) {
         StepEvent::Noted { text, is_warning: true } => tracing::warn!("step warning: {text}"),
         StepEvent::Noted { text, is_warning: false } => tracing::info!("step note: {text}"),
         StepEvent::Written { scanned, written } => malformed(table, scanned, written),
+        StepEvent::Staged(record) => {
+            let StepRecord { rows_out: rows, files, bytes_out: bytes, elapsed_ms, .. } = *record;
+            tracing::info!(table = %table.name, rows, files, bytes, elapsed_ms, "step staged");
+        }
         StepEvent::Ended(record) => ended(table, record),
         StepEvent::Failed(error) => failed(table, error),
         _ => {}

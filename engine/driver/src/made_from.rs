@@ -129,7 +129,7 @@ fn sources(pipeline: &Pipeline, table: &Table, inputs: &Pinned) -> Option<Vec<St
 }
 
 /// The step without what changes none of its rows: where it is written, and how its SQL is laid out.
-fn plain(pipeline: &Pipeline, table: &Table) -> Option<Table> {
+pub(super) fn plain(pipeline: &Pipeline, table: &Table) -> Option<Table> {
     let nowhere = Origin { file: String::new(), line: 0 };
     let mut table = Table { origin: nowhere.clone(), cluster_by: Vec::new(), ..table.clone() };
     if let TableInput::Sql { text, origin, column } = &mut table.input {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use lake_engine_base::Result;
+use lake_engine_delta::publication::staged_log;
 use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::log_audit::LogAudit;
@@ -37,8 +38,11 @@ impl TableChecks {
         self.warnings.lock().entry(index).or_default().push(warning);
     }
 
+    /// A staged version is not marked: its number may go to a commit of others.
     pub(super) fn mark_consistent(&self, table: &Snapshot, version: i64) {
-        self.consistent.lock().insert(table.id().to_owned(), version);
+        if staged_log(table.stores(), table.location()).is_none() {
+            self.consistent.lock().insert(table.id().to_owned(), version);
+        }
     }
 
     fn is_consistent(&self, table: &Snapshot) -> bool {

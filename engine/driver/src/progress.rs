@@ -63,6 +63,10 @@ impl Progress {
             StepEvent::Refused(found) => self.update(index, |step| step.expectations = found.to_vec()),
             StepEvent::Committed { base, version, rows } => self.committed(index, base, version, rows),
             StepEvent::Recorded(record) | StepEvent::Ended(record) => self.update(index, |step| ended(step, record)),
+            StepEvent::Staged(_) => self.update(index, |step| {
+                step.state = StepState::Staged.to_string();
+                end(step);
+            }),
             StepEvent::Failed(error) => self.update(index, |step| failed(step, error)),
             StepEvent::Needed | StepEvent::Resolved(_) | StepEvent::Written { .. } => {}
         }

@@ -1,8 +1,9 @@
 //! The quarantine of a step: a table with a log of its own, so that its commit follows that of the step's table. Edge.
 //!
-//! A driver may be lost between any two of five moments: all files are written; [`note`] writes down, at the step's table,
+//! A driver may be lost between any two of five moments: all files are written; a note says, at the step's table,
 //! what the quarantine gets; the table's commit decides; the quarantine's commit; the note is removed. The last two are
-//! done by `pending_commits`, for this run and for those whose driver was lost.
+//! done by `pending_commits`, for this run and for those whose driver was lost. A run that is published together stages both
+//! commits, and needs no note.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,18 +18,16 @@ use lake_proto::ErrorClass;
 
 use super::run::Run;
 
-/// Notes at `table` what its quarantine gets when the commit `txn` of the run gets in. Gives the transaction by which that
-/// commit names the note; `None` when the quarantine stays as it is.
+/// What the quarantine gets when the commit `txn` of the run gets in; `None` when it stays as it is.
 ///
 /// # Errors
 /// `conflict` when the rows that are replayed have changed; else the store's class.
-pub(super) async fn note(
+pub(super) async fn pending(
     run: &Run,
     txn: &(String, i64),
-    table: &Snapshot,
     quarantine: &Quarantine,
     written: &Written,
-) -> Result<Option<(String, i64)>> {
+) -> Result<Option<Pending>> {
     let there = match &quarantine.target {
         Target::New(_) if written.quarantined.is_empty() => return Ok(None),
         Target::New(new) => DeltaTable::create(&run.stores, &quarantine.location, new).await?,
@@ -48,15 +47,14 @@ pub(super) async fn note(
     if written.quarantined.is_empty() && !is_replaced {
         return Ok(None);
     }
-    let pending = Pending {
+    Ok(Some(Pending {
         txn: txn.clone(),
         location: there.location().clone(),
         adds: written.quarantined.clone(),
         rows: written.quarantined_rows,
         replaces: quarantine.replaces.clone(),
         run_id: run.identity.run_id.clone(),
-    };
-    pending.note(table).await.map(Some)
+    }))
 }
 
 /// Gives the quarantine the columns that its new rows bring. They do no harm when the run ends before its commit.

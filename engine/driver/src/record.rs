@@ -6,7 +6,7 @@ use lake_engine_delta::{Committed, Written};
 use lake_engine_tables::write::{Uncommitted, expectations};
 use lake_job::{Model, Table};
 use lake_proto::StepState;
-use lake_proto::v1::{RowChanges, StepRecord};
+use lake_proto::v1::{ExpectationResult, RowChanges, StepRecord};
 
 /// Of a step whose rows are in the table, as `version`, by this attempt of the run; without how long its commit took.
 pub(super) fn committed(table: &Table, version: i64, rows: &Uncommitted, started: Instant) -> StepRecord {
@@ -60,6 +60,44 @@ pub(super) fn with(record: StepRecord, found: &Committed) -> StepRecord {
         files: u32::try_from(found.files).unwrap_or(u32::MAX),
         ..record
     }
+}
+
+/// The record of a step with another round of it.
+pub(super) fn combined(total: StepRecord, round: StepRecord) -> StepRecord {
+    let has_committed = [&total, &round].iter().any(|step| step.outcome == StepState::Committed.name());
+    StepRecord {
+        outcome: if has_committed { StepState::Committed.to_string() } else { round.outcome },
+        version: round.version,
+        rows_in: total.rows_in.saturating_add(round.rows_in),
+        rows_out: total.rows_out.saturating_add(round.rows_out),
+        bytes_out: total.bytes_out.saturating_add(round.bytes_out),
+        files: total.files.saturating_add(round.files),
+        elapsed_ms: total.elapsed_ms.saturating_add(round.elapsed_ms),
+        commit_ms: total.commit_ms.saturating_add(round.commit_ms),
+        expectations: combined_expectations(total.expectations, round.expectations),
+        changes: match (total.changes, round.changes) {
+            (Some(total), Some(round)) => Some(total.plus(&round)),
+            (total, round) => total.or(round),
+        },
+        table: total.table,
+    }
+}
+
+/// A round without rows has no expectations.
+fn combined_expectations(total: Vec<ExpectationResult>, round: Vec<ExpectationResult>) -> Vec<ExpectationResult> {
+    if total.len() != round.len() {
+        return if total.is_empty() { round } else { total };
+    }
+    let both = total.into_iter().zip(round);
+    both.map(|(total, round)| ExpectationResult {
+        violations: total.violations.saturating_add(round.violations),
+        checked: match (total.checked, round.checked) {
+            (Some(total), Some(round)) => Some(total.saturating_add(round)),
+            (total, round) => total.or(round),
+        },
+        ..total
+    })
+    .collect()
 }
 
 /// Spark's names for what a merge has done, for the table's history.

@@ -47,6 +47,8 @@ pub(super) enum StepEvent<'a> {
     Refused(&'a [ExpectationResult]),
     /// Its rows are in the table, as `version`, which was made on top of `base`.
     Committed { base: &'a Snapshot, version: i64, rows: &'a Uncommitted },
+    /// It has ended well, and its commit waits for those of the other steps.
+    Staged(&'a StepRecord),
     /// It has ended well, and that is on record.
     Ended(&'a StepRecord),
     /// It has failed, or was killed.

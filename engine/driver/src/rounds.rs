@@ -208,7 +208,8 @@ impl Rounds {
             steps.iter().filter(|step| step.outcome == StepState::Committed.name()).collect();
         for step in &committed {
             if let Some(table) = self.run.pipeline.tables.iter().find(|table| table.name.to_string() == step.table) {
-                self.news.committed(&table.name, step.version);
+                let first = self.run.first_versions.lock().remove(&step.table).unwrap_or(step.version);
+                self.news.committed(&table.name, first..=step.version);
             }
         }
         if !committed.is_empty() {

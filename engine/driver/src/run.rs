@@ -15,11 +15,12 @@ use lake_engine_session::runner::QueryRunner;
 use lake_engine_session::session::local_config;
 use lake_engine_stores::{Stores, parse_url};
 use lake_engine_tables::catalog;
-use lake_job::{Pipeline, Read, SourceInput, Start};
+use lake_job::{Pipeline, Publish, Read, SourceInput, Start};
 use lake_proto::v1::{StepProgress, StepRecord};
-use lake_proto::{ErrorClass, codes};
+use lake_proto::{ErrorClass, StepState, codes};
 use lake_telemetry::lineage::Catalogue;
 use lake_telemetry::mlflow::Tracking;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -30,6 +31,7 @@ use super::inputs::{Planned, Planning, UsageCache};
 use super::lineage::{RunLineage, UnderWay};
 use super::other_writers::{TableChecks, open_target};
 use super::progress::Progress;
+use super::publish::{self, Staging};
 use super::report::StepEvent;
 use super::upkeep::Beside;
 use super::{acknowledge, export, query, spans, step, unchanged};
@@ -73,6 +75,12 @@ pub(super) struct Run {
     pub(super) usages: Arc<UsageCache>,
     /// What steps leave to each other of the logs of databases. Further rounds of a `continuous` job also leave connections.
     pub(super) logs: Arc<wal::Kept>,
+    /// Set while the commits of its steps are staged.
+    pub(super) staging: Option<Arc<Staging>>,
+    /// Its steps copy tables of a database, and run again before the run is published.
+    pub(super) is_first_copy: bool,
+    /// By table, the version with which the last publication began there, where nobody else has committed within it.
+    pub(super) first_versions: Arc<Mutex<BTreeMap<String, i64>>>,
 }
 
 /// Who is asked before a step commits, and gets its record after.
@@ -150,6 +158,9 @@ impl Run {
             checks: Arc::default(),
             usages: Arc::default(),
             logs: Arc::new(wal::Kept::for_one_run()),
+            staging: None,
+            is_first_copy: false,
+            first_versions: Arc::default(),
         }
     }
 
@@ -179,6 +190,9 @@ impl Run {
             checks: self.checks.clone(),
             usages: self.usages.clone(),
             logs: if keeps_logs { self.logs.clone() } else { Arc::new(wal::Kept::for_one_run()) },
+            staging: None,
+            is_first_copy: false,
+            first_versions: self.first_versions.clone(),
         }
     }
 
@@ -256,79 +270,100 @@ impl Run {
     }
 
     async fn execute_planned(self: Arc<Self>, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {
-        let run = self;
-        let unchanged = Box::pin(unchanged::steps(&run, &recorded)).await;
-        if !run.is_further {
-            run.probe_stores(&unchanged).await?;
-            if !plans_before_it_writes(&run.pipeline) {
-                run.clone().check_plans_on_thread(unchanged.clone()).await?;
+        let outcome = match self.pipeline.publish {
+            Publish::Each => {
+                let done = Box::pin(self.begin(&recorded)).await?;
+                self.schedule(&Vec::from_iter(0..self.pipeline.steps().count()), done).await
+            }
+            Publish::Together => Box::pin(publish::execute(&self, &recorded)).await,
+        };
+        // A job that keeps running does both for several rounds at once.
+        if !self.is_further {
+            self.progress.settled().await;
+            Box::pin(acknowledge::acknowledge(&self, outcome.as_ref().err())).await;
+        }
+        outcome
+    }
+
+    /// Checks stores and plans, and returns the steps that need not run: `recorded` ones, and those with nothing to do.
+    ///
+    /// # Errors
+    /// The first mistake in any step.
+    pub(super) async fn begin(self: &Arc<Self>, recorded: &[StepRecord]) -> Result<Vec<StepRecord>> {
+        let unchanged = Box::pin(unchanged::steps(self, recorded)).await;
+        if !self.is_further {
+            self.probe_stores(&unchanged).await?;
+            if !plans_before_it_writes(&self.pipeline) {
+                self.clone().check_plans_on_thread(unchanged.clone()).await?;
             }
         }
-        let mut waits = run.pipeline.dependencies();
-        let mut finished: Vec<StepRecord> = Vec::new();
-        let mut started: Vec<bool> = vec![false; waits.len()];
-        for (index, table) in run.pipeline.steps().enumerate() {
+        let mut done = Vec::new();
+        for (index, table) in self.pipeline.steps().enumerate() {
             let name = table.name.to_string();
-            let done = if let Some(earlier) = recorded.iter().find(|step| step.table == name) {
-                run.report(index, StepEvent::Recorded(earlier));
-                earlier
+            if let Some(earlier) = recorded.iter().find(|step| step.table == name) {
+                self.report(index, StepEvent::Recorded(earlier));
+                done.push(earlier.clone());
             } else if let Some(step) = unchanged.get(&index) {
-                run.commits.record(step.clone()).await?;
-                run.report(index, StepEvent::Ended(step));
-                step
-            } else {
-                continue;
-            };
-            finished.push(done.clone());
-            mark_ended(&mut waits, index);
-            if let Some(slot) = started.get_mut(index) {
-                *slot = true;
+                self.commits.record(step.clone()).await?;
+                self.report(index, StepEvent::Ended(step));
+                done.push(step.clone());
             }
+        }
+        Ok(done)
+    }
+
+    /// Runs the `selected` steps that are not `done`, and returns all that are done then.
+    ///
+    /// # Errors
+    /// The first failure, when the steps that were under way have ended.
+    pub(super) async fn schedule(
+        self: &Arc<Self>,
+        selected: &[usize],
+        mut done: Vec<StepRecord>,
+    ) -> Result<Vec<StepRecord>> {
+        let (mut waits, mut left) = (self.pipeline.dependencies(), selected.to_vec());
+        for index in done.iter().filter_map(|step| self.index_of(step)) {
+            mark_ended(&mut waits, index);
+            left.retain(|other| *other != index);
         }
         let mut running: JoinSet<(usize, Result<StepRecord>)> = JoinSet::new();
-        let limits = Arc::new(ConnectionLimits::new(&run.pipeline));
+        let limits = Arc::new(ConnectionLimits::new(&self.pipeline));
         let mut failure: Option<EngineError> = None;
         loop {
-            if failure.is_none() {
-                for (index, slot) in started.iter_mut().enumerate() {
-                    if !*slot && waits.get(index).is_some_and(Vec::is_empty) {
-                        *slot = true;
-                        let step = cancellation::inherit(run.clone().execute_step(index, limits.clone()));
-                        running.spawn(step.instrument(spans::step(&run, index)));
-                    }
-                }
+            for index in left.extract_if(.., |index| failure.is_none() && waits.get(*index).is_some_and(Vec::is_empty))
+            {
+                let step = cancellation::inherit(self.clone().execute_step(index, limits.clone()));
+                running.spawn(step.instrument(spans::step(self, index)));
             }
             let Some(joined) = running.join_next().await else { break };
             let (index, outcome) =
                 joined.map_err(|error| EngineError::internal(format!("a step panicked: {error}")))?;
             let outcome = match outcome {
-                Ok(step) => run.commits.record(step.clone()).await.map(|()| step),
+                Ok(step) => self.commits.record(step.clone()).await.map(|()| step),
                 Err(error) => Err(error),
             };
             match outcome {
                 Ok(step) => {
-                    run.report(index, StepEvent::Ended(&step));
-                    finished.push(step);
+                    let is_staged = self.staging.is_some() && step.outcome == StepState::Committed.name();
+                    self.report(index, if is_staged { StepEvent::Staged(&step) } else { StepEvent::Ended(&step) });
+                    done.push(step);
                     mark_ended(&mut waits, index);
                 }
                 Err(error) => {
-                    run.report(index, StepEvent::Failed(&error));
-                    let table = run.pipeline.step(index);
-                    let kind = if run.pipeline.export(index).is_some() { "step" } else { "table" };
+                    self.report(index, StepEvent::Failed(&error));
+                    let table = self.pipeline.step(index);
+                    let kind = if self.pipeline.export(index).is_some() { "step" } else { "table" };
                     let place = table.map(|table| format!("{kind} {} ({})", table.name, table.origin));
                     failure.get_or_insert(error.within(place.unwrap_or_default()));
                 }
             }
         }
-        // A job that keeps running does both for several rounds at once.
-        if !run.is_further {
-            run.progress.settled().await;
-            Box::pin(acknowledge::acknowledge(&run, failure.as_ref())).await;
-        }
-        match failure {
-            Some(error) => Err(error),
-            None => Ok(finished),
-        }
+        failure.map_or(Ok(done), Err)
+    }
+
+    /// The position of a step in the pipeline.
+    pub(super) fn index_of(&self, step: &StepRecord) -> Option<usize> {
+        self.pipeline.steps().position(|table| table.name.to_string() == step.table)
     }
 
     /// Planning does not yield, and the caller's task must still notice a kill or a signal.
@@ -352,7 +387,10 @@ impl Run {
     /// A step that waits for its limit has started: the failure of another one does not keep it from its table.
     async fn execute_step(self: Arc<Self>, index: usize, limits: Arc<ConnectionLimits>) -> (usize, Result<StepRecord>) {
         let _permits = limits.acquire(&self.pipeline, index).await;
-        let outcome = step::execute(&self, index).await;
+        let outcome = match &self.staging {
+            Some(staging) => Box::pin(staging.execute_step(&self, index)).await,
+            None => Box::pin(step::execute(&self, index)).await,
+        };
         spans::ended(&outcome, |record| Some(record.version));
         (index, outcome)
     }

@@ -57,7 +57,10 @@ fn is_lost_race(error: &EngineError) -> bool {
 /// `is_new` gets whether the table was not there.
 async fn attempt(run: &Run, index: usize, table: &Table, is_new: &mut bool) -> Result<StepRecord> {
     let location = parse_url(&table.location)?;
-    let transaction = transaction(&run.pipeline, table, run.identity.run_number);
+    let mut transaction = transaction(&run.pipeline, table, run.identity.run_number);
+    if run.is_first_copy {
+        transaction.0.push_str("/copy");
+    }
     let step = Step { run, index, table, location, transaction, started: Instant::now() };
     step.report(StepEvent::Started);
     let target = Box::pin(open_target(run, index, table)).await?;
@@ -94,15 +97,17 @@ async fn attempt(run: &Run, index: usize, table: &Table, is_new: &mut bool) -> R
         step.discard(&work, error).await;
     }
     let outcome = outcome?;
-    if work.quarantine.is_some() {
+    if work.quarantine.is_some() && run.staging.is_none() {
         step.finish_quarantine().await?;
     }
     match outcome {
         (base, CommitOutcome::Committed(version)) => {
             step.report(StepEvent::Committed { base: &base, version, rows: &work.rows });
             let record = StepRecord { commit_ms, ..record::committed(table, version, &work.rows, step.started) };
-            Box::pin(trained::report(run, table, &step.location)).await;
-            Box::pin(upkeep::after_commit(run, table, &step.location, version)).await;
+            if run.staging.is_none() {
+                Box::pin(trained::report(run, table, &step.location)).await;
+                Box::pin(upkeep::after_commit(run, table, &step.location, version)).await;
+            }
             Ok(record)
         }
         // What was written here is not what is in the table.
@@ -160,8 +165,9 @@ impl Step<'_> {
 
     /// Commits to quarantines what earlier commits to the table have left to do, and what this one has.
     async fn finish_quarantine(&self) -> Result<()> {
-        let may_write = || self.run.commits.check();
-        Box::pin(pending_commits::finish(&self.run.stores, &self.location, &self.transaction.0, &may_write)).await
+        // A note is removed at its end, so what it asks for must not be staged.
+        let (stores, may_write) = (self.run.stores.unstaged(), || self.run.commits.check());
+        Box::pin(pending_commits::finish(&stores, &self.location, &self.transaction.0, &may_write)).await
     }
 
     /// The outcome with the version that it is based on.
@@ -188,13 +194,15 @@ impl Step<'_> {
                 made
             }
         };
-        let note = match quarantine {
+        let pending = match quarantine {
             Some(quarantine) => {
-                Box::pin(quarantine::note(self.run, &self.transaction, &base, quarantine, &rows.written)).await?
+                Box::pin(quarantine::pending(self.run, &self.transaction, quarantine, &rows.written)).await?
             }
             None => None,
         };
-        if note.is_some() {
+        let mut note = None;
+        if let Some(pending) = pending.as_ref().filter(|_| self.run.staging.is_none()) {
+            note = Some(Box::pin(pending.note(&base)).await?);
             point::reached("driver-after-note");
         }
         let permit = commits.permit(&self.table.name.to_string(), &made_from.inputs).await?;
@@ -223,6 +231,9 @@ impl Step<'_> {
         if let CommitOutcome::Committed(version) = outcome {
             self.run.checks.mark_consistent(&base, version);
             upkeep::checkpoint(self.run, &base, version).await;
+            if let Some(pending) = pending.filter(|_| self.run.staging.is_some()) {
+                Box::pin(pending_commits::follow(stores, &pending, &|| commits.check())).await?;
+            }
         }
         Ok((base, outcome))
     }

@@ -21,6 +21,7 @@ mod rounds;
 mod scripts;
 mod streams;
 mod tables;
+mod together;
 mod topics;
 mod unchanged;
 mod upkeep;

@@ -5,6 +5,7 @@
 //! a job that keeps running they do not, where the table only grows.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use chrono::Utc;
@@ -83,6 +84,14 @@ pub(super) async fn after_commit(run: &Run, table: &Table, location: &Url, versi
             beside.begin(&name, async move { Box::pin(due.look_after(&run, &table, &location, version)).await });
         }
         Some(_) | None => Box::pin(due.look_after(run, table, location, version)).await,
+    }
+}
+
+/// The same after a publication, which makes several `versions` of the table: the one at which most is due counts.
+pub(super) async fn after_publication(run: &Run, table: &Table, location: &Url, versions: RangeInclusive<i64>) {
+    let due = versions.max_by_key(|version| (version % VACUUM_EVERY == 0, version % LOOK_EVERY == 0));
+    if let Some(version) = due {
+        after_commit(run, table, location, version).await;
     }
 }
 

@@ -192,7 +192,9 @@ fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
         };
         let steps = last.get(path, |path| match path::steps(path) {
             Some(steps) => Ok(steps),
-            None => exec_err!("'{path}' is no path into a variant; write one as '$.user.id' or '$.items[0]'"),
+            None => exec_err!(
+                "'{path}' is no path into a variant; write one as '$.user.id' or '$.items[0]', of at most 1,000 steps"
+            ),
         })?;
         let part = path::part(&value, steps).cloned();
         found.push(match part {

@@ -10,7 +10,7 @@ use crate::lower::{
     Lowering, alert, endpoint, exports, has_pattern, histories, models, profiles, properties, schedule, sources,
     streams, tables, trigger,
 };
-use crate::pipeline::{Export, Maintain, Pipeline, Table, TableName, Trigger, language, location_under};
+use crate::pipeline::{Export, Maintain, Pipeline, Publish, Table, TableName, Trigger, language, location_under};
 use crate::{LoadOptions, graph, names, replay, select, spec, sql, units};
 
 /// Of a job without steps.
@@ -95,6 +95,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         time_zone,
         ansi,
         trigger,
+        publish: file.job.publish.unwrap_or_default(),
         schedule,
         max_attempts: file.job.max_attempts.unwrap_or(match trigger.keeps_running() {
             true => Trigger::MAX_ATTEMPTS,
@@ -120,6 +121,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         exports,
         parent_run: None,
         runs_unchanged: lowering.options.full_refresh,
+        continues: lowering.options.continues,
     };
     let (options, report) = (lowering.options, &mut lowering.report);
     let pipeline = match &options.replay {
@@ -133,6 +135,11 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         }
     }
     trigger::check(&pipeline, &modes, root, lowering);
+    if pipeline.continues && (pipeline.publish != Publish::Together || pipeline.trigger.keeps_running()) {
+        let message = "--continue goes on with what a failed run has staged, which takes publish = \"together\" and no trigger; \
+                       for other jobs, --from runs a table and all that depends on it";
+        lowering.error(&Place::flag("--continue"), Code::KeyCombination, "job.publish", message);
+    }
     Some(pipeline)
 }
 

@@ -85,6 +85,8 @@ pub struct LoadOptions {
     pub from: Option<String>,
     /// `--full-refresh`: every selected table is filled anew. Modes merge and scd2 stay; the others become overwrite.
     pub full_refresh: bool,
+    /// `--continue`: steps take over what a run that failed has staged.
+    pub continues: bool,
     /// `--start-at`: where tables begin to read streams of which their position is not known.
     pub start_at: Start,
     /// `--replay`: just this table, filled from its quarantine.
@@ -107,6 +109,7 @@ impl LoadOptions {
             only: Vec::new(),
             from: None,
             full_refresh: false,
+            continues: false,
             start_at: Start::Last,
             replay: None,
             name: None,

@@ -18,6 +18,7 @@ mod mode;
 mod model;
 mod older;
 mod param;
+mod publish;
 mod schedule;
 mod source;
 mod stream;
@@ -34,6 +35,7 @@ pub use mode::*;
 pub use model::{Model, ModelKind};
 pub use older::Older;
 pub use param::ParamType;
+pub use publish::Publish;
 pub use schedule::Schedule;
 pub use source::*;
 pub use stream::{OnChange, Start, Stream, Streams, change};
@@ -61,6 +63,9 @@ pub struct Pipeline {
     /// When its steps run.
     #[serde(default, skip_serializing_if = "is_default")]
     pub trigger: Trigger,
+    /// When readers see the rows of its steps.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub publish: Publish,
     /// When the masters run it by themselves. A run knows nothing of it.
     #[serde(skip)]
     pub schedule: Option<Schedule>,
@@ -112,6 +117,9 @@ pub struct Pipeline {
     /// Steps are run also when nothing has changed since their last commit: `--full-refresh`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub runs_unchanged: bool,
+    /// Steps take over what a run that failed has staged: `--continue`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub continues: bool,
 }
 
 fn first_version() -> u32 {

@@ -10,7 +10,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::pipeline::{Mechanism, ParamType};
+use crate::pipeline::{Mechanism, ParamType, Publish};
 
 mod endpoint;
 mod engine;
@@ -101,6 +101,9 @@ pub struct Job {
     /// When the steps run. `once`: once for each submission, the default. `5s` or another duration: again and again, this far
     /// apart. `continuous`: again as soon as there is something new.
     pub trigger: Option<String>,
+    /// When readers see the rows of the steps. `each`: after each step, the default. `together`: those of all tables at once,
+    /// when all steps have passed; a run that fails changes no table.
+    pub publish: Option<Publish>,
     /// On a cluster, an attempt of a task that runs this long is given up and the task is tried again on another
     /// worker; the fourth failure of a task ends the step. No limit by default.
     pub task_timeout: Option<String>,

@@ -48,8 +48,13 @@ pub(crate) fn sort_keys(values: &dyn Array) -> Option<ArrayRef> {
             continue;
         };
         let (class, mask) = if value < 0 { (1, u8::MAX) } else { (3, 0) };
-        let mut digits = u64::try_from(value.unsigned_abs()).ok()?;
-        let exponent = digits.ilog10().cast_signed() - i32::from(decimals.scale());
+        let mut wide = value.unsigned_abs();
+        let exponent = wide.ilog10().cast_signed() - i32::from(decimals.scale());
+        // A `numeric` without a scale has 18 decimals, of which most are zeros.
+        while wide > u128::from(u64::MAX) && wide % 10_000 == 0 {
+            wide /= 10_000;
+        }
+        let mut digits = u64::try_from(wide).ok()?;
         while digits % 10 == 0 {
             digits /= 10;
         }
@@ -169,7 +174,7 @@ mod tests {
 
     #[test]
     fn the_keys_of_decimals_are_those_of_single_values() {
-        let numbers = [0, 1, 9, 10, 120, 1_005, 987_650_000, i128::from(u64::MAX)];
+        let numbers = [0, 1, 9, 10, 120, 1_005, 987_650_000, i128::from(u64::MAX), 123_456 * 10_i128.pow(20)];
         let values: Decimal128Array = numbers.iter().flat_map(|number| [Some(*number), Some(-number), None]).collect();
         for scale in [0, 2, 18, 30] {
             let values = values.clone().with_precision_and_scale(38, scale).unwrap();

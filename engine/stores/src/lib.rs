@@ -23,6 +23,7 @@ mod retry_limit;
 mod s3;
 #[cfg(test)]
 mod server;
+mod staging;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -50,6 +51,7 @@ pub use self::guard::{Guard, Purpose};
 pub use self::holders::{Entry, Holders};
 use self::requests::Requests;
 pub use self::retry_limit::RetryLimit;
+pub use self::staging::{StagedLog, StagedLogs};
 
 /// How long an unfinished upload is tried to be taken back; afterwards the store's own clean-up remains.
 const CLEAN_UP_FOR: Duration = Duration::from_secs(30);
@@ -71,17 +73,19 @@ pub struct Stores {
     /// Those of the cluster, with their secrets. They never travel on.
     cluster: Profiles,
     /// Those of a PySpark program, with its keys. Locked after `open`.
-    program: Mutex<Profiles>,
+    program: Arc<Mutex<Profiles>>,
     retry_limit: RetryLimit,
     access: Access,
     places: Places,
-    open: Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>,
+    open: Arc<Mutex<BTreeMap<String, Arc<dyn ObjectStore>>>>,
     /// By origin.
-    requests: Mutex<BTreeMap<String, Requests>>,
+    requests: Arc<Mutex<BTreeMap<String, Requests>>>,
     /// The origins that have passed the probe.
-    probed: Mutex<BTreeSet<String>>,
+    probed: Arc<Mutex<BTreeSet<String>>>,
     clean_ups: TaskTracker,
     holders: Holders,
+    /// Set when commits go here in place of the logs of their tables.
+    staged: Option<StagedLogs>,
 }
 
 impl fmt::Debug for Stores {
@@ -154,11 +158,46 @@ impl Stores {
     /// `invalid-job` for a scheme that is not `file` or `s3`, or a profile key that is not known; `not-found` for a
     /// secret reference that does not resolve, `denied` for one that jobs may not use.
     pub fn store(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {
-        let store = self.whole_store(url)?;
-        if self.places.are_all() {
-            return Ok(store);
+        let mut store = self.whole_store(url)?;
+        if !self.places.are_all() {
+            store = Arc::new(granted::Granted::new(store, url, self.places.clone()));
         }
-        Ok(Arc::new(granted::Granted::new(store, url, self.places.clone())))
+        Ok(match &self.staged {
+            Some(staged) => staged.overlay(url, store),
+            None => store,
+        })
+    }
+
+    /// The same stores, through which commits are staged: only those who open tables through the result see them.
+    pub fn staging(self: &Arc<Self>) -> Arc<Self> {
+        Arc::new(self.with_staged(Some(StagedLogs::default())))
+    }
+
+    /// The same stores with the logs that everybody sees.
+    pub fn unstaged(self: &Arc<Self>) -> Arc<Self> {
+        if self.staged.is_some() { Arc::new(self.with_staged(None)) } else { self.clone() }
+    }
+
+    /// The commits that were staged through these stores; `None` unless they come from [`Self::staging`].
+    pub fn staged(&self) -> Option<&StagedLogs> {
+        self.staged.as_ref()
+    }
+
+    fn with_staged(&self, staged: Option<StagedLogs>) -> Self {
+        Self {
+            profiles: self.profiles.clone(),
+            cluster: self.cluster.clone(),
+            program: self.program.clone(),
+            retry_limit: self.retry_limit,
+            access: self.access.clone(),
+            places: self.places.clone(),
+            open: self.open.clone(),
+            requests: self.requests.clone(),
+            probed: self.probed.clone(),
+            clean_ups: self.clean_ups.clone(),
+            holders: self.holders.clone(),
+            staged,
+        }
     }
 
     /// What distinguishes the store that holds `url` from all others: two servers may have buckets of one name. Never shown.

@@ -6,11 +6,12 @@
 //! ```
 //!
 //! `properties` checks the table properties that statements set, `schema_merge` adds the columns of new rows, `nested_casts`
-//! fits their structs, and `unique_keys` finds duplicates.
+//! fits their structs, `unique_keys` finds duplicates, and `commit_times` orders the commits of two tables.
 //!
 //! Never here: the Delta protocol, the order of steps, statements.
 
 pub mod catalog;
+pub mod commit_times;
 pub mod log_audit;
 pub mod maintain;
 pub mod nested_casts;

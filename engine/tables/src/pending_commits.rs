@@ -74,7 +74,11 @@ async fn finish_one(table: &Snapshot, note: &Note, may_write: MayWrite<'_>) -> R
     note.remove(table).await
 }
 
-async fn follow(stores: &Arc<Stores>, pending: &Pending, may_write: MayWrite<'_>) -> Result<()> {
+/// Commits to the other table what a note would say. Staged commits need no note: both are published, or neither.
+///
+/// # Errors
+/// As [`finish`].
+pub async fn follow(stores: &Arc<Stores>, pending: &Pending, may_write: MayWrite<'_>) -> Result<()> {
     for _ in 1..ATTEMPTS {
         match Box::pin(commit(stores, pending, may_write)).await {
             // A table that others have written does not go back, however often that is tried.

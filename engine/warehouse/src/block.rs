@@ -103,7 +103,7 @@ impl Session {
         }
     }
 
-    /// Ends the transaction, if there is one: first the rows of its table are committed, then names and views, all at once.
+    /// Ends the transaction, if there is one: first the rows of its tables are committed, then names and views, all at once.
     ///
     /// # Errors
     /// `conflict` when others have changed the same meanwhile, or what it has read under SERIALIZABLE or FOR UPDATE. Then nothing
@@ -136,7 +136,7 @@ impl Session {
 
     async fn commit_changes(&self, mut transaction: Transaction) -> Result<()> {
         let (holds, isolation) = (std::mem::take(&mut transaction.holds), transaction.isolation.clone());
-        let (rows, mut edits) = transaction.into_parts();
+        let (mut tables, mut edits) = transaction.into_parts();
         let turn = isolation.take_turn().await;
         if turn.is_some() || !edits.is_empty() {
             let objects = self.warehouse.stored.objects().await?;
@@ -144,13 +144,11 @@ impl Session {
             // What cannot be named is not to be written either.
             objects.after_all(&edits)?;
         }
-        if let Some((table, mut rows)) = rows {
-            if isolation.has_read(&table) {
-                // Other processes do not wait for the turn, but the log orders them.
-                rows.change.make_serializable();
-            }
-            Box::pin(writes::commit_rows(self, table, &rows)).await?;
+        for (_, rows) in tables.iter_mut().filter(|(table, _)| isolation.has_read(table)) {
+            // Other processes do not wait for the turn, but the log orders them.
+            rows.change.make_serializable();
         }
+        Box::pin(writes::commit_tables(self, &tables)).await?;
         drop(holds);
         for edit in &mut edits {
             // What was written by now goes with the table. Its folder would count as one in use otherwise.

@@ -3,8 +3,6 @@
 //! A snapshot is a moment. A table is pinned when it is first opened, at the version that it had then; `commit_times` orders
 //! commits and that moment. Nothing is locked before COMMIT.
 
-mod commit_times;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +10,14 @@ use std::time::Duration;
 use chrono::{DateTime, Utc};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::newest::written_at;
+use lake_engine_delta::publication::SnapshotSet;
 use lake_engine_delta::{Snapshot, has_changed_since};
 use lake_engine_tables::catalog::{Objects, Place, Tables};
+use lake_engine_tables::commit_times::{RecentCommits, Window};
 use lake_job::TableName;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
-
-use self::commit_times::{RecentCommits, Window};
 
 /// The times of files lag by up to one tick of the kernel. After this pause, each new file is later than the snapshot.
 const FILE_CLOCK_TICK: Duration = Duration::from_millis(11);
@@ -56,6 +54,8 @@ pub(super) struct Isolation {
     tables: Arc<Tables>,
     commits: Arc<Commits>,
     state: Mutex<State>,
+    /// The entries of one publication may be on both sides of the snapshot's time.
+    snapshots: SnapshotSet,
 }
 
 /// Tables are known by their locations.
@@ -99,7 +99,7 @@ impl Binding {
 
 impl Isolation {
     pub(super) fn new(tables: Arc<Tables>, commits: Arc<Commits>) -> Self {
-        Self { tables, commits, state: Mutex::default() }
+        Self { tables, commits, state: Mutex::default(), snapshots: SnapshotSet::default() }
     }
 
     /// `false` when a statement has begun at another level.
@@ -169,6 +169,7 @@ impl Isolation {
             Some(version) => Box::pin(newest.as_of(version)).await?,
             None => Box::pin(self.move_snapshot(name, &newest)).await?,
         };
+        let table = Box::pin(self.snapshots.admit(table)).await?;
         Box::pin(self.tables.check_files(name, &table)).await?;
         let mut state = self.state.lock();
         Ok(state.snapshot.as_mut().map(|pins| pins.tables.entry(key(&table)).or_insert(table).clone()))

@@ -248,7 +248,7 @@ impl Names {
             Some(table) => {
                 self.check(name)?;
                 materialized::check_populated(&self.sight.objects, name)?;
-                Arc::new(self.sight.rows(&table))
+                Arc::new(self.sight.rows(&Box::pin(self.sight.snapshots.admit(table)).await?))
             }
             None => match self.sight.objects.views.get(name) {
                 // It reads the same tables for everyone.

@@ -632,14 +632,13 @@ async fn other_clients_see_a_transaction_when_it_has_ended() {
 }
 
 #[tokio::test]
-async fn a_second_table_in_a_transaction_is_refused_and_a_conflict_leaves_nothing() {
+async fn a_conflict_in_one_table_of_a_transaction_leaves_nothing_in_the_others() {
     let client = client(Language::DataFusion).await.with_sales().await;
     let other = open(client.directory.path()).await.unwrap().session(Language::DataFusion).unwrap();
     client.run("CREATE TABLE gold.second AS SELECT 1 AS id").await;
     client.session.begin();
     client.run("DELETE FROM gold.sales WHERE id = 1").await;
-    let error = client.error("DELETE FROM gold.second").await;
-    assert!(error.code() == "sql-unsupported" && error.to_string().contains("one table"), "{error}");
+    client.run("DELETE FROM gold.second").await;
     client.run("ALTER TABLE gold.second RENAME TO third").await;
     run(&other, "UPDATE gold.sales SET id = 5 WHERE id = 1").await.unwrap();
     assert_eq!(client.session.commit().await.unwrap_err().class(), ErrorClass::Conflict);

@@ -1,8 +1,7 @@
 //! What a client has changed between BEGIN and COMMIT, which other clients do not see yet. Pure, but for opening tables.
 //!
-//! Changes of the catalogue are gathered, and new tables are filled at once, where no name leads to them yet. Of the tables that
-//! are there, one may get other rows: its files are gathered, too. So COMMIT is one commit of that table, and then one of the
-//! catalogue.
+//! Changes of the catalogue are gathered, and new tables are filled at once, where no name leads to them yet. The files of the
+//! tables that are there are gathered, too. So COMMIT is one publication of these tables, and then one commit of the catalogue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,6 +12,7 @@ use chrono::{DateTime, Utc};
 use deltalake_core::kernel::{Add, AddCDCFile};
 use lake_engine_base::{EngineError, Result, cancellation};
 use lake_engine_delta::files::FileKey;
+use lake_engine_delta::publication::SnapshotSet;
 use lake_engine_delta::{Change, DeltaTableProvider, LiveFile, Reads, Removes, Snapshot, Written};
 use lake_engine_tables::catalog::{Edit, Objects, Tables};
 use lake_engine_tables::write::Uncommitted;
@@ -28,7 +28,10 @@ use super::temporary::{Temporaries, WritableTable};
 #[derive(Clone)]
 pub(super) struct Sight {
     pub(super) objects: Arc<Objects>,
-    changed: Option<(Snapshot, Arc<[LiveFile]>)>,
+    /// The tables that a statement has read so far.
+    pub(super) snapshots: Arc<SnapshotSet>,
+    /// By their locations.
+    changed: BTreeMap<String, (Snapshot, Arc<[LiveFile]>)>,
     isolated: Option<Arc<Isolated>>,
     /// The temporary tables that statements write. No stored view sees them.
     pub(super) temporary: BTreeMap<TableName, Arc<WritableTable>>,
@@ -45,7 +48,13 @@ struct Isolated {
 impl Sight {
     /// Without a transaction.
     pub(super) fn of(objects: Arc<Objects>) -> Self {
-        Self { objects, changed: None, isolated: None, temporary: BTreeMap::new() }
+        Self {
+            objects,
+            snapshots: Arc::default(),
+            changed: BTreeMap::new(),
+            isolated: None,
+            temporary: BTreeMap::new(),
+        }
     }
 
     pub(super) fn with_temporary(self, temporary: BTreeMap<TableName, Arc<WritableTable>>) -> Self {
@@ -127,10 +136,8 @@ impl Sight {
     }
 
     fn changed(&self, table: &Snapshot) -> Option<(&Snapshot, &Arc<[LiveFile]>)> {
-        let changed = self.changed.as_ref().filter(|(changed, _)| changed.location() == table.location());
-        changed
-            .map(|(table, files)| (table, files))
-            .or_else(|| self.temporary_at(table).map(|own| (&own.table, &own.files)))
+        let changed = self.changed.get(table.location().as_str()).map(|(table, files)| (table, files));
+        changed.or_else(|| self.temporary_at(table).map(|own| (&own.table, &own.files)))
     }
 }
 
@@ -145,7 +152,8 @@ pub(super) struct Transaction {
     pub(super) edits: Vec<Edit>,
     /// Places of tables that it has made, each with the number of savepoints at that time.
     made: BTreeMap<String, usize>,
-    pending: Option<Pending>,
+    /// By the locations of their tables.
+    pending: BTreeMap<String, Pending>,
     /// They keep merges of small files out of the tables that it writes, by their places.
     pub(super) holds: BTreeMap<String, Arc<OwnedRwLockReadGuard<()>>>,
     /// What a rollback to its beginning, or to its savepoint, gives back to the session.
@@ -162,7 +170,7 @@ impl Transaction {
             is_implicit: true,
             edits: Vec::new(),
             made: BTreeMap::new(),
-            pending: None,
+            pending: BTreeMap::new(),
             holds: BTreeMap::new(),
             temporaries,
             saved: Vec::new(),
@@ -171,7 +179,7 @@ impl Transaction {
 
     /// Whether its client sees something else than the others do.
     pub(super) fn has_changes(&self) -> bool {
-        !self.edits.is_empty() || self.pending.is_some()
+        !self.edits.is_empty() || !self.pending.is_empty()
     }
 
     pub(super) fn save(&mut self, name: &str, temporaries: Temporaries) {
@@ -202,7 +210,8 @@ impl Transaction {
     /// As [`Objects::after`], when others have changed the same names meanwhile.
     pub(super) fn sight(&self, objects: &Objects) -> Result<Sight> {
         let objects = Arc::new(objects.after_all(&self.edits)?);
-        let changed = self.pending.as_ref().map(|pending| (pending.base.clone(), pending.files.clone().into()));
+        let seen = |pending: &Pending| (pending.base.clone(), pending.files.clone().into());
+        let changed = self.pending.iter().map(|(location, pending)| (location.clone(), seen(pending))).collect();
         Ok(Sight { changed, ..Sight::of(objects) })
     }
 
@@ -215,26 +224,19 @@ impl Transaction {
     /// Whether the table is its own, so that other clients do not see what is committed to it. After a later savepoint it counts
     /// as any other, because its rows may have to go again, and also once it has rows that wait for the end.
     pub(super) fn has_made(&self, table: &Snapshot) -> bool {
-        let waits = self.pending.as_ref().is_some_and(|pending| pending.base.location() == table.location());
-        !waits && self.made.get(table.location().as_str()) == Some(&self.saved.len())
+        let location = table.location().as_str();
+        !self.pending.contains_key(location) && self.made.get(location) == Some(&self.saved.len())
     }
 
     /// Refuses a change of `table` that cannot be one commit with the earlier ones.
     ///
     /// # Errors
-    /// `invalid-job` (code `sql-unsupported`) for a second table, and for a second change of a table with a change data feed.
+    /// `invalid-job` (code `sql-unsupported`) for a second change of a table with a change data feed.
     pub(super) fn check_room(&self, table: &Snapshot) -> Result<()> {
-        let message = match self.pending.as_ref().map(|pending| pending.base.location()) {
-            Some(changed) if changed != table.location() => {
-                format!(
-                    "a transaction changes the rows of one table, and this one has changed {changed} already: COMMIT first"
-                )
-            }
-            Some(_) if table.has_change_feed() => {
-                "a table with a change data feed is changed by one statement of a transaction: COMMIT first".to_owned()
-            }
-            _ => return Ok(()),
-        };
+        if !table.has_change_feed() || !self.pending.contains_key(table.location().as_str()) {
+            return Ok(());
+        }
+        let message = "a table with a change data feed is changed by one statement of a transaction: COMMIT first";
         Err(EngineError::invalid("sql-unsupported", message))
     }
 
@@ -246,14 +248,15 @@ impl Transaction {
         // After a cancelled statement, this may be the client's next transaction.
         cancellation::checkpoint()?;
         self.check_room(&table)?;
-        let pending = self.pending.get_or_insert_with(|| Pending::new(table.clone(), live.clone()));
+        let pending = self.pending.entry(table.location().to_string());
+        let pending = pending.or_insert_with(|| Pending::new(table.clone(), live.clone()));
         pending.base = table;
         pending.take(rows)
     }
 
-    /// What becomes of the one table, if there is one.
-    pub(super) fn into_parts(self) -> (Option<(Snapshot, Uncommitted)>, Vec<Edit>) {
-        (self.pending.map(Pending::uncommitted), self.edits)
+    /// What becomes of its tables, and of the catalogue.
+    pub(super) fn into_parts(self) -> (Vec<(Snapshot, Uncommitted)>, Vec<Edit>) {
+        (self.pending.into_values().map(Pending::uncommitted).collect(), self.edits)
     }
 }
 

@@ -2,8 +2,9 @@
 //!
 //! `request` says what a data frame or an INSERT wants, and `save` does it. `conform` fits rows and table to each
 //! other, `settings` has what the session adds, `repartition` the number of files, and `history` what the commit says of itself.
-//! `hidden` makes a table without a name.
+//! `hidden` makes a table without a name, and `commits` puts rows into logs.
 
+mod commits;
 mod conform;
 mod hidden;
 pub(crate) mod history;
@@ -23,8 +24,7 @@ use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::TableDefinition;
 use lake_engine_delta::{
-    CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, NewTable, Reads, Snapshot, WriteSpec, Written, commit,
-    table_schema,
+    CONFLICT, Change, DeltaTable, LiveFile, NewTable, Reads, Snapshot, WriteSpec, Written, table_schema,
 };
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
@@ -34,6 +34,8 @@ use lake_engine_tables::write::{self, Placed, Rows, Staged, Uncommitted, Writer}
 use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, Unnamed, WriteMode, unnamed_columns};
 use url::Url;
 
+use self::commits::commit_request;
+pub(crate) use self::commits::{commit_rows, commit_tables};
 pub(crate) use self::conform::spelled;
 pub use self::request::{Creation, Matching, SaveMode, TableWrite};
 pub(crate) use self::save::inserted;
@@ -362,63 +364,5 @@ impl Writing<'_> {
         }
         self.session.warehouse.forget_names().await;
         Ok(())
-    }
-}
-
-/// Commits what was written on top of `base`. A blind append goes on top of whatever others have added meanwhile.
-///
-/// # Errors
-/// As [`commit`].
-pub(super) async fn commit_rows(session: &Session, mut base: Snapshot, rows: &Uncommitted) -> Result<()> {
-    let (warehouse, stores) = (&session.warehouse, &session.warehouse.stores);
-    if let Some(warning) = Box::pin(warehouse.audit.check(&base)).await? {
-        *session.warning.lock() = Some(warning);
-    }
-    // A newer version of the table would not have its new shape.
-    let is_added = rows.change.is_blind() && !base.is_reshaped();
-    for attempt in 1.. {
-        let last = base.txn_version(TRANSACTION).await?.unwrap_or(0);
-        let began = Utc::now();
-        match commit(stores, &base, commit_request(session, rows, last)).await {
-            Ok(outcome) => {
-                warehouse.commits.record(&base, outcome.version(), began);
-                warehouse.record_commit(base.location().as_str(), outcome.version(), &rows.written);
-                warehouse.after_commit(&base, outcome.version());
-                return Ok(());
-            }
-            Err(error) if error.code() == CONFLICT && is_added && attempt < ATTEMPTS => {
-                base = match DeltaTable::open(stores, base.location()).await? {
-                    Some(newer) if takes_same_files(&newer, &base) => newer,
-                    _ => return Err(error),
-                };
-                if is_applied(&base, rows.states.first()).await? {
-                    return Ok(());
-                }
-            }
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
-}
-
-/// Whether files that were written and checked for one version of a table fit another.
-fn takes_same_files(one: &Snapshot, other: &Snapshot) -> bool {
-    one.id() == other.id()
-        && one.schema() == other.schema()
-        && one.columns().physical == other.columns().physical
-        && one.partition_columns() == other.partition_columns()
-        && one.constraints() == other.constraints()
-        && !has_keys(one)
-}
-
-/// `last` is the version that the table has of [`TRANSACTION`].
-fn commit_request(session: &Session, rows: &Uncommitted, last: i64) -> CommitRequest {
-    CommitRequest {
-        change: rows.change.clone(),
-        adds: rows.adds().cloned().collect(),
-        txn: (TRANSACTION.to_owned(), last + 1 + i64::from(uuid::Uuid::new_v4().as_fields().0)),
-        states: rows.states.clone(),
-        metrics: history::metrics(rows),
-        user_metadata: rows.user_metadata.clone().or_else(|| session.spark_setting(settings::USER_METADATA)),
     }
 }

@@ -19,7 +19,7 @@ pub struct StepRecord {
     pub location: String,
     /// How rows are put in, as job.toml says it.
     pub mode: String,
-    /// PENDING RUNNING COMMITTING COMMITTED SKIPPED UNCHANGED FAILED KILLED FENCED UNKNOWN, or NOT_RUN: it waited when its run
+    /// PENDING RUNNING COMMITTING STAGED COMMITTED SKIPPED UNCHANGED FAILED KILLED FENCED UNKNOWN, or NOT_RUN: it waited when its run
     /// ended.
     #[schemars(with = "String")]
     pub state: StepState,

@@ -78,7 +78,8 @@ impl StepSources<'_> {
                         step.failure = Some(failure.cloned().unwrap_or_else(unknown));
                     }
                 }
-                StepState::Committed
+                StepState::Staged
+                | StepState::Committed
                 | StepState::Skipped
                 | StepState::Unchanged
                 | StepState::Failed

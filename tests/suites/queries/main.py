@@ -144,7 +144,10 @@ def main() -> None:
           ", ".join(f"{counts[outcome]} {outcome}" for outcome in OUTCOMES))
     print("of the compared answers:", ", ".join(f"{counts[trait]} {trait}" for trait in TRAITS))
     print(f"chunks read from the workers' caches of columns: {hits:.0f}")
-    sys.exit(any(counts[outcome] for outcome in FAULTS) or not counts["equal"])
+    unchecked = [kind for kind, own in by_kind.items() if not own["equal"] and sum(own[outcome] for outcome in OUTCOMES) >= 5]
+    if unchecked:
+        print("no answer was compared for:", ", ".join(unchecked))
+    sys.exit(any(counts[outcome] for outcome in FAULTS) or not counts["equal"] or bool(unchecked))
 
 
 if __name__ == "__main__":

@@ -993,8 +993,10 @@ fn a_query_runs_where_its_own_size_says_whatever_came_before_it() -> Result<()> 
     let gateway = Gateway::start(&["--master", &url, "--cluster-above", "1"])?;
     let above = |id: i32| format!("select sum(id) from bronze.numbers where id > {id}");
     // No file has an id above 5,000, so that query reads nothing.
-    let (rows, messages) = gateway.psql(&[&above(0), &above(999), &above(5_000), &above(998)])?;
-    assert_eq!((rows.as_str(), messages.as_str()), ("500500\n1000\n\n1999\n", ""));
+    // Nor does this one with groups.
+    let grouped = "select n % 2, count(*) from generate_series(1, 9) as t(n) where n > 0 group by 1 order by 1";
+    let (rows, messages) = gateway.psql(&[&above(0), &above(999), &above(5_000), &above(998), grouped])?;
+    assert_eq!((rows.as_str(), messages.as_str()), ("500500\n1000\n\n1999\n0|4\n1|5\n", ""));
     wait_for_words(http, "/metrics", &["lake_master_queries_total 3\n"]).map(drop)
 }
 

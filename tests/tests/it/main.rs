@@ -39,6 +39,7 @@ mod metrics;
 mod pages;
 mod points;
 mod promises;
+mod publish;
 mod quarantine;
 mod repeatable;
 mod rotation;

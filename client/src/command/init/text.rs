@@ -62,6 +62,7 @@ pub(super) fn job(frame: Frame<'_>, sources: &[Source]) -> String {
          [job]\n\
          name = {}\n\
          version = 2 # SQL means what it does in Spark 4\n\
+         publish = \"together\" # readers see all tables of a run at once, and nothing of one that fails\n\
          \n\
          [warehouse]\n\
          root = {} # table a.b is in the folder a/b of it\n",

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::publication::SnapshotSet;
 use lake_engine_delta::{DeltaTable, DeltaTableProvider, Snapshot, Wanted, as_it_was};
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::DeltaSource;
@@ -45,6 +46,23 @@ pub async fn open_older(address: &str, wanted: Wanted, stores: &Arc<Stores>) -> 
     let mut opened = opened(Box::pin(as_it_was(&newest, wanted)).await?, &location);
     opened.shown.is_older = true;
     Ok(opened)
+}
+
+impl Opened {
+    /// The same input at the version that goes with the other `tables` of its step.
+    ///
+    /// # Errors
+    /// As [`SnapshotSet::admit`].
+    pub async fn admitted_to(self, tables: &SnapshotSet) -> Result<Self> {
+        let Some(table) = self.shown.table.as_ref().filter(|_| !self.shown.is_older) else { return Ok(self) };
+        let admitted = Box::pin(tables.admit(table.clone())).await?;
+        if admitted.version() == table.version() {
+            return Ok(self);
+        }
+        let read = StepRead { version: Some(admitted.version()), ..self.shown.read.clone() };
+        let moved = opened(admitted, table.location());
+        Ok(Self { shown: Shown { read, table: moved.shown.table.clone(), ..self.shown }, ..moved })
+    }
 }
 
 fn opened(table: Snapshot, location: &Url) -> Opened {

@@ -351,14 +351,18 @@ impl ObjectStore for Unreliable {
     }
 }
 
+fn unreliable(table: &Snapshot, applied_but_lost: u32, lost: u32) -> Arc<Stores> {
+    let stores = Stores::default();
+    let layer =
+        |inner| Arc::new(Unreliable { inner, applied_but_lost: applied_but_lost.into(), lost: lost.into() }) as _;
+    stores.wrap(table.location(), layer).unwrap();
+    Arc::new(stores)
+}
+
 async fn commit_through(lake: &Lake, applied_but_lost: u32, lost: u32) -> (Result<CommitOutcome>, Snapshot) {
     let base = lake.create("t", &COLUMNS, &[]).await;
     let adds = lake.write(&base, &rows("a", 1, 10)).await.adds;
-    let store = Unreliable {
-        inner: lake.stores.rooted(base.location()).unwrap(),
-        applied_but_lost: applied_but_lost.into(),
-        lost: lost.into(),
-    };
+    let store = unreliable(&base, applied_but_lost, lost);
     let attempt = Attempt::new(&base, request(Change::append(), adds, 1)).await.unwrap();
     let outcome = attempt.run(&store, &|| Ok(())).await;
     (outcome, lake.open("t").await)
@@ -391,8 +395,7 @@ async fn a_commit_that_may_not_be_written_any_more_is_not_and_one_in_doubt_is_no
     assert_eq!(lake.open("t").await.version(), 0);
 
     // The first write is lost on its way, and the second is not tried.
-    let inner = lake.stores.rooted(base.location()).unwrap();
-    let store = Unreliable { inner, applied_but_lost: 0.into(), lost: 1.into() };
+    let store = unreliable(&base, 0, 1);
     let left = AtomicU32::new(1);
     let once = || if one_less(&left) { Ok(()) } else { Err(EngineError::unavailable("lease-expired", "late")) };
     let attempt = Attempt::new(&base, request(Change::append(), adds, 1)).await.unwrap();

@@ -79,7 +79,7 @@ impl Opening<'_> {
     }
 
     async fn rows(&self, read: &Read, found: &Stream, by_stream: TableReference, pinned: &mut Pinned) -> Result<()> {
-        let (by_name, mut whole) = match read {
+        let (by_name, whole) = match read {
             Read::Source(name) => {
                 (TableReference::bare(name.to_lowercase()), open_source(self.pipeline, name, self.stores, None).await?)
             }
@@ -87,6 +87,7 @@ impl Opening<'_> {
                 (reference(name), open_table(self.pipeline, name, self.stores, self.planned).await?)
             }
         };
+        let mut whole = whole.admitted_to(&pinned.snapshots).await?;
         // With refresh = "incremental" the query names the changes as it would name the table.
         let names_changes = !found.also_whole && self.reader.streams.on_change == OnChange::Apply;
         let Some(table) = whole.shown.table.clone() else {

@@ -11,9 +11,10 @@ use async_trait::async_trait;
 use lake_engine_base::Result;
 use lake_proto::StepState;
 use lake_proto::host::now_ms;
-use lake_proto::v1::{ExpectationResult, StepRecord, StepRounds};
+use lake_proto::v1::{StepRecord, StepRounds};
 use parking_lot::Mutex;
 
+use crate::record;
 use crate::run::Commits;
 
 /// The masters of a job that keeps running, as its rounds see them.
@@ -92,7 +93,7 @@ impl Ledger {
             kept.inputs = None;
         }
         kept.total = Some(match kept.total.take() {
-            Some(total) => together(total, step),
+            Some(total) => record::combined(total, step),
             None => step,
         });
     }
@@ -132,44 +133,6 @@ impl Commits for Ledger {
     fn has_read(&self, table: &str, inputs: &str) -> bool {
         self.steps.lock().get(table).is_some_and(|kept| kept.inputs.as_deref() == Some(inputs))
     }
-}
-
-/// The record of a step with another round of it.
-fn together(total: StepRecord, round: StepRecord) -> StepRecord {
-    let has_committed = [&total, &round].iter().any(|step| step.outcome == StepState::Committed.name());
-    StepRecord {
-        outcome: if has_committed { StepState::Committed.to_string() } else { round.outcome },
-        version: round.version,
-        rows_in: total.rows_in.saturating_add(round.rows_in),
-        rows_out: total.rows_out.saturating_add(round.rows_out),
-        bytes_out: total.bytes_out.saturating_add(round.bytes_out),
-        files: total.files.saturating_add(round.files),
-        elapsed_ms: total.elapsed_ms.saturating_add(round.elapsed_ms),
-        commit_ms: total.commit_ms.saturating_add(round.commit_ms),
-        expectations: found(total.expectations, round.expectations),
-        changes: match (total.changes, round.changes) {
-            (Some(total), Some(round)) => Some(total.plus(&round)),
-            (total, round) => total.or(round),
-        },
-        table: total.table,
-    }
-}
-
-/// A round without rows has no expectations.
-fn found(total: Vec<ExpectationResult>, round: Vec<ExpectationResult>) -> Vec<ExpectationResult> {
-    if total.len() != round.len() {
-        return if total.is_empty() { round } else { total };
-    }
-    let both = total.into_iter().zip(round);
-    both.map(|(total, round)| ExpectationResult {
-        violations: total.violations.saturating_add(round.violations),
-        checked: match (total.checked, round.checked) {
-            (Some(total), Some(round)) => Some(total.saturating_add(round)),
-            (total, round) => total.or(round),
-        },
-        ..total
-    })
-    .collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! A mark is taken before a round reads, so that what arrives meanwhile is found by the next look.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -112,13 +113,13 @@ impl News {
         Ok(has_changed)
     }
 
-    /// A step of the job has committed this version of its table. When it follows the known one, nobody else has written it,
+    /// A step of the job has committed these versions of its table. When they follow the known one, nobody else has written it,
     /// and the steps that read it have done so in the same round.
-    pub(super) fn committed(&mut self, table: &TableName, committed: i64) {
+    pub(super) fn committed(&mut self, table: &TableName, versions: RangeInclusive<i64>) {
         if let Some(Input::Table(known)) = self.inputs.get_mut(&table.to_string()) {
             // A new table is made in a commit of its own.
             let next = known.table.as_ref().map_or(1, |(table, _)| table.version() + 1);
-            known.ours = Some(committed).filter(|committed| *committed == next);
+            known.ours = Some(*versions.end()).filter(|_| *versions.start() == next);
         }
     }
 

@@ -542,3 +542,43 @@ async fn what_cannot_be_followed_is_refused_before_anything_is_made_there() {
     let refused = refused.run(1).await.unwrap_err();
     assert_eq!((refused.class(), refused.code()), (ErrorClass::InvalidJob, "source-wal-level"), "{refused}");
 }
+
+#[test]
+fn tables_that_are_published_together_have_whole_transactions_from_their_first_copy_on() {
+    let server = server(
+        "CREATE TABLE a (id int PRIMARY KEY, v int); CREATE TABLE b (id int PRIMARY KEY, v int); \
+         INSERT INTO a VALUES (1, 0); INSERT INTO b VALUES (1, 0); CREATE TABLE stop (id int)",
+    );
+    let merged = |name: &str| {
+        format!("[[table]]\nname = \"s.{name}\"\nfrom = \"{name}_wal\"\nmode = \"merge\"\nkeys = [\"id\"]\n")
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let job =
+        Job { folder: &folder, version: 2, body: &body(&folder, &server, &["a", "b"], &(merged("a") + &merged("b"))) };
+    let transfers = "DO $$ BEGIN FOR n IN 1..60000 LOOP EXIT WHEN EXISTS (SELECT FROM stop); \
+                     UPDATE a SET v = v - 1; UPDATE b SET v = v + 1; COMMIT; PERFORM pg_sleep(0.002); END LOOP; END $$";
+    let (sent, received) = std::sync::mpsc::channel();
+    let mut moved = Vec::new();
+    std::thread::scope(|scope| {
+        scope.spawn(|| server.psql(DATABASE, transfers));
+        let runs = scope.spawn(|| {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+            for (number, full_refresh) in [(1, false), (2, false), (3, true)] {
+                let options = |options: &mut LoadOptions| {
+                    super::together::together(options);
+                    options.full_refresh = full_refresh;
+                };
+                runtime.block_on(job.run_with(number, options)).unwrap();
+                sent.send((runtime.block_on(rows(&job, "s.a")), runtime.block_on(rows(&job, "s.b")))).unwrap();
+            }
+        });
+        let outcome = runs.join();
+        server.psql(DATABASE, "INSERT INTO stop VALUES (1)");
+        outcome.unwrap();
+    });
+    for (a, b) in received.try_iter() {
+        assert_eq!(a, [b[0].replace('|', "|-")]);
+        moved.push(b[0].clone());
+    }
+    assert!(moved.len() == 3 && moved[0] != moved[1] && moved[1] != moved[2], "{moved:?}");
+}

@@ -44,8 +44,12 @@ impl Shown {
 
 /// Lets the job run in this process while `user` goes on, and ends it then.
 pub(super) async fn while_it_runs(job: &Job<'_>, user: impl AsyncFnOnce(Shown)) {
-    let pipeline = Pipeline { trigger: Trigger::Continuous, ..job.pipeline(|_| {}) };
-    let spill_directory = job.folder.path().join("spill");
+    Box::pin(while_it_runs_as(job.pipeline(|_| {}), job.folder, user)).await;
+}
+
+pub(super) async fn while_it_runs_as(pipeline: Pipeline, folder: &TempDir, user: impl AsyncFnOnce(Shown)) {
+    let pipeline = Pipeline { trigger: Trigger::Continuous, ..pipeline };
+    let spill_directory = folder.path().join("spill");
     let options = Resources { cores: 1, memory_bytes: 256 << 20, spill_directory };
     let (progress, watched) = watch::channel(Vec::new());
     let stop = Stop::default();

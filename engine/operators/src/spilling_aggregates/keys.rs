@@ -77,24 +77,24 @@ impl Keys {
 mod tests {
     use std::sync::Arc;
 
-    use arrow::array::StringViewArray;
+    use arrow::array::{Int64Array, StringViewArray};
     use arrow::datatypes::{Field, Schema};
 
     use super::*;
 
     #[test]
     fn groups_keep_their_numbers_when_the_packed_table_is_full() {
-        let types = vec![DataType::Utf8View; 2];
-        let schema = Schema::new(["a", "b"].map(|name| Field::new(name, DataType::Utf8View, true)).to_vec());
-        let mut keys = Keys::Packed(Box::new(Groups::new(types)), Arc::new(schema));
-        let columns = |rows: usize| {
-            let strings = StringViewArray::from_iter_values((0..rows).map(|row| format!("{row:020}")));
-            vec![Arc::new(strings) as ArrayRef; 2]
+        let fields = vec![Field::new("a", DataType::Utf8View, true), Field::new("b", DataType::Int64, true)];
+        let mut keys = Keys::packed(Arc::new(Schema::new(fields))).unwrap();
+        let columns = |rows: i64| -> Vec<ArrayRef> {
+            let strings: StringViewArray = (0..rows).map(|row| (row != 7).then(|| format!("{row:020}"))).collect();
+            let numbers: Int64Array = (0..rows).map(|row| (row % 3 > 0).then_some(row % 3)).collect();
+            vec![Arc::new(strings), Arc::new(numbers)]
         };
-        for rows in [100, 10_000] {
-            assert_eq!(keys.intern(&columns(rows)).unwrap(), (0..rows).collect::<Vec<usize>>());
+        for rows in [100, 70_000] {
+            assert!(keys.intern(&columns(rows)).unwrap().into_iter().eq((0..).take(rows.try_into().unwrap())));
             assert_eq!(matches!(keys, Keys::Packed(..)), rows == 100);
         }
-        assert_eq!(keys.into_columns().unwrap(), columns(10_000));
+        assert_eq!(keys.into_columns().unwrap(), columns(70_000));
     }
 }

@@ -52,6 +52,7 @@ impl FunctionRewrite for OrderedAggregates {
     }
 }
 
-fn is_order_free(function: &str) -> bool {
+/// Whether the result of the aggregate with this name is the same in any order of its rows.
+pub fn is_order_free(function: &str) -> bool {
     ORDER_FREE.contains(&function) || function.starts_with("regr_")
 }

@@ -1,7 +1,7 @@
 //! Statements that are sent together without BEGIN, as one transaction. Edge: asks the engine.
 //!
-//! A transaction changes the rows of one table. At a statement that does not fit, the earlier ones are committed, the client gets a
-//! notice, and each further statement has its own commit.
+//! At a statement that needs a commit of its own, the earlier ones are committed, the client gets a notice, and each further
+//! statement has its own commit.
 
 use datafusion::common::ScalarValue;
 use lake_engine_warehouse::IsolationLevel;
@@ -22,8 +22,8 @@ const LOST_RACE: &str = "conflict/delta-conflict";
 const MAX_REPLAYS: usize = 50;
 const MAX_REPLAYED_STATEMENTS: usize = 10_000;
 const MAX_REPLAYED_BYTES: usize = 16 << 20;
-const SPLIT: &str = "these statements are not one transaction, because they change several tables or one of them needs a \
-                     commit of its own: each is committed by itself";
+const SPLIT: &str = "these statements are not one transaction, because one of them needs a commit of its own: each is \
+                     committed by itself";
 
 /// What is kept of an implicit transaction.
 #[derive(Default)]

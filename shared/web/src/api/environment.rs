@@ -92,6 +92,9 @@ impl Properties {
             value.iter().for_each(|value| self.add(key, value.to_string()));
         }
         self.add("lake.job.speculation", pipeline.speculation.unwrap_or(speculates_by_default).to_string());
+        if pipeline.publish == lake_job::Publish::Together {
+            self.add("lake.job.publish", "together".to_owned());
+        }
         if !pipeline.ansi {
             self.add("lake.job.ansi", "false".to_owned());
         }
@@ -254,6 +257,8 @@ mod tests {
             external_locations: BTreeMap::new(),
             parent_run: None,
             runs_unchanged: false,
+            publish: lake_job::Publish::Each,
+            continues: false,
         });
         record.speculates_by_default = true;
         let environment = of(&record, "1.2.3");

@@ -40,6 +40,9 @@ pub(crate) fn render(pipeline: &Pipeline) -> String {
         pair(&mut text, "version", &pipeline.version.to_string());
         pair(&mut text, "ansi", "false");
     }
+    if pipeline.publish == lake_job::Publish::Together {
+        pair(&mut text, "publish", &quoted("together"));
+    }
     if !pipeline.join_filters {
         pair(&mut text, "join_filters", "false");
     }

@@ -44,7 +44,7 @@ impl Marked for StepState {
             Self::Fenced | Self::Unknown => WARN,
             Self::Killed => STOPPED,
             Self::NotRun => NOT_RUN,
-            Self::Pending | Self::Other(_) => WAITS,
+            Self::Pending | Self::Staged | Self::Other(_) => WAITS,
         }
     }
 }

@@ -124,14 +124,69 @@ fn a_text_that_cannot_be_one_transaction_commits_each_statement_with_a_notice() 
     let gateway = empty_gateway(&[])?;
     gateway.psql(&TABLES)?;
     for (text, expected) in [
-        ("update s.a set n = 1; update s.b set n = 1; select 1 / 0", "1|1\n"),
+        ("update s.a set n = 1; optimize s.a; update s.b set n = 1; select 1 / 0", "1|1\n"),
         ("update s.a set n = 2; optimize s.a", "2|1\n"),
-        ("update s.a set n = 3; begin; update s.b set n = 3; commit", "3|3\n"),
+        ("update s.a set n = 3; begin isolation level serializable; update s.b set n = 3; commit", "3|3\n"),
     ] {
         let (rows, messages) = gateway.psql(&[text, "select a.n, b.n from s.a, s.b"])?;
         assert_eq!((rows.as_str(), messages.matches("not one transaction").count()), (expected, 1), "{messages}");
     }
     Ok(())
+}
+
+#[test]
+fn a_transaction_changes_several_tables_or_none() -> Result<()> {
+    let both = "select a.n, b.n from s.a, s.b";
+    play(&[
+        (0, "begin; update s.a set n = 9; update s.b set n = 11", ""),
+        (0, both, "9 11"),
+        (1, both, "10 10"),
+        (0, "savepoint one; delete from s.a; delete from s.b; rollback to one; commit", ""),
+        (1, both, "9 11"),
+        (0, "begin; update s.a set n = 0; update s.b set n = 0; rollback", ""),
+        (0, "update s.a set n = 0; update s.b set n = 0; select 1 / 0", "22012"),
+        (0, "begin; update s.a set n = 0; update s.b set n = 0", ""),
+        (1, "update s.b set n = 12", ""),
+        (0, "commit", "40001"),
+        (0, both, "9 12"),
+        (0, "begin; insert into s.a values (2, 1); insert into s.b values (2, 1)", ""),
+        (1, "insert into s.b values (3, 1); insert into s.a values (3, 1)", ""),
+        (0, "commit", ""),
+        (1, "select (select sum(n) from s.a), (select sum(n) from s.b)", "11 14"),
+    ])
+}
+
+#[test]
+fn no_query_sees_a_transfer_in_part_while_two_clients_move_money() -> Result<()> {
+    const TRANSFERS: usize = 15;
+    let gateway = empty_gateway(&[])?;
+    gateway.psql(&TABLES)?;
+    Runtime::new()?.block_on(async {
+        let mut tasks = JoinSet::new();
+        let (one, other) = (gateway.connect(&mut tasks).await?, gateway.connect(&mut tasks).await?);
+        let (reader, busy) = (gateway.connect(&mut tasks).await?, std::cell::Cell::new(2));
+        let transfer = async |client: &Client, text: &str| {
+            for _ in 0..TRANSFERS {
+                assert_eq!(say(client, text).await, "");
+            }
+            busy.set(busy.get() - 1);
+        };
+        let read = async {
+            while busy.get() > 0 {
+                assert_eq!(say(&reader, "select a.n + b.n from s.a, s.b").await, "20");
+                let apart = "begin isolation level repeatable read; select n from s.b; select 20 - n from s.a; commit";
+                let answer = say(&reader, apart).await;
+                assert!(answer.split_once(' ').is_some_and(|(one, other)| one == other), "{answer}");
+            }
+        };
+        tokio::join!(
+            transfer(&one, "update s.a set n = n - 1; update s.b set n = n + 1"),
+            transfer(&other, "update s.b set n = n + 2; update s.a set n = n - 2"),
+            read
+        );
+        assert_eq!(say(&reader, "select n from s.b").await, (10 + 3 * TRANSFERS).to_string());
+        Ok(())
+    })
 }
 
 #[test]

@@ -9,6 +9,7 @@ use datafusion::logical_expr::utils::COUNT_STAR_EXPANSION;
 use datafusion::logical_expr::{AggregateUDF, Expr, SortExpr, cast, lit, when};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_functions::{try_average, try_sum};
+use lake_engine_optimizer::workarounds::ordered_aggregates::is_order_free;
 use lake_syntax::{self as ast, NodeId};
 
 use super::windows::{WindowSpec, null_treatment};
@@ -183,7 +184,7 @@ impl Resolver<'_> {
             let call = AggregateFunction::new_udf(function, arguments, is_distinct, filter, order_by, nulls);
             return Ok(normalize_aggregate(self.checked_call(at, Expr::AggregateFunction(call))?, &self.columns));
         };
-        if !order_by.is_empty() {
+        if !order_by.is_empty() && !is_order_free(function.name()) {
             if is_distinct || !window.is_whole_partition() || function.supports_within_group_clause() {
                 let message =
                     format!("{name} with an order of its own takes only PARTITION BY in its window, and no DISTINCT");

@@ -15,7 +15,7 @@ use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::ledger::log_of;
 use lake_engine_delta::log_files::Log;
-use lake_engine_delta::{DeltaTable, Snapshot, pins, readable_since, remove_objects};
+use lake_engine_delta::{DeltaTable, Snapshot, pins, publication, readable_since, remove_objects};
 use lake_engine_stores::Stores;
 use lake_proto::Fault;
 use lake_proto::quantity::{bytes, counted, period};
@@ -102,6 +102,9 @@ async fn clean(table: &Snapshot, others: &Others, options: VacuumOptions) -> Res
     let retention = options.retain.unwrap_or(safe);
     let now_ms = Utc::now().timestamp_millis();
     let ages = |retention: Duration| Ages::new(now_ms, i64::try_from(retention.as_millis()).unwrap_or(i64::MAX));
+    if !options.dry_run {
+        Box::pin(publication::finish_all(table)).await?;
+    }
     let log = log_of(table).await?;
     // Opened after the log was listed, so that it knows all commits there.
     let table = DeltaTable::open(table.stores(), table.location()).await?;

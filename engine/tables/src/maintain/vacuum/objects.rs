@@ -1,5 +1,6 @@
 //! What lies in the folder of a table, and what of it is rubbish. Pure.
 
+use lake_engine_delta::publication::RECORDS;
 use lake_engine_delta::state::is_memory;
 
 /// Files that no commit names yet are those of running jobs, however short the retention is.
@@ -12,7 +13,7 @@ pub(super) enum Object {
     Data,
     /// A part of the change data feed, which is of use as long as its version is.
     Feed,
-    /// Rows that wait for the commit of a step.
+    /// Rows that wait for the commit of a step, commits that wait for their run, and records of publications.
     Staged,
     /// What is remembered from run to run: a version names it, or none does.
     Memory,
@@ -32,6 +33,7 @@ pub(super) fn object(path: &str) -> Object {
         return match folder {
             // Parquet, and what a web server has answered.
             "staged" => Object::Staged,
+            _ if folders == RECORDS => Object::Staged,
             _ if is_memory(folder) => Object::Memory,
             _ => Object::Other,
         };
@@ -91,6 +93,7 @@ mod tests {
             ("_change_data/day=1/cdc-0.parquet", Object::Feed),
             ("_lake/staged/part-0.parquet", Object::Staged),
             ("_lake/staged/0f-00000.json", Object::Staged),
+            ("_lake/publications/0f.json", Object::Staged),
             ("_lake/deleted/part-0.parquet", Object::Memory),
             ("_lake/files.landing/7.json", Object::Memory),
             ("_lake/pending/7.json", Object::Other),

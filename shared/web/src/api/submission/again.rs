@@ -38,9 +38,12 @@ impl Steps {
 /// `invalid-job` when the run cannot be repeated: it goes on, belonged to a client, left nothing to do, or its job was not kept.
 pub fn again(record: &ApplicationRecord, steps: Steps, submission_id: String) -> Result<v1::SubmitRequest, Fault> {
     let summary = &record.summary;
-    let pipeline = repeatable(record)?.clone();
+    let continues = matches!(steps, Steps::Left) && record.steps.iter().any(|step| step.state == StepState::Staged);
+    let mut pipeline = repeatable(record)?.clone();
+    pipeline.continues = continues && !pipeline.trigger.keeps_running();
     match steps {
         Steps::All => request(summary, pipeline, record.written.as_ref(), submission_id),
+        Steps::Left if continues => request(summary, pipeline, record.written.as_ref(), submission_id),
         Steps::Left => {
             let left = left(record, &pipeline);
             if left.is_empty() {

@@ -147,11 +147,12 @@ fn arguments(given: Vec<String>, load: &mut LoadOptions) -> Result<(), Fault> {
             "--only" => load.only.extend(value()?.split(',').map(|table| table.trim().to_owned())),
             "--from" => load.from = Some(value()?),
             "--full-refresh" if inline.is_none() => load.full_refresh = true,
+            "--continue" if inline.is_none() => load.continues = true,
             "--start-at" => load.start_at = start_at(&value()?)?,
             "--replay" => load.replay = Some(value()?),
             option if option.starts_with('-') => {
                 let shown = start_of(option, 100);
-                let expected = "--param name=value, --only, --from, --full-refresh, --start-at or --replay";
+                let expected = "--param name=value, --only, --from, --continue, --full-refresh, --start-at or --replay";
                 return Err(invalid(format!("appArgs: '{shown}' is not known: expected {expected}")));
             }
             plain => load.params.push(parameter(plain)?),

@@ -17,7 +17,8 @@ pub(crate) fn form(record: &ApplicationRecord, token: Option<&str>) -> Html {
     let has_failed = record.steps.iter().any(|step| step.state == StepState::Failed);
     // A fenced step has committed nothing.
     let is_done = |step: &StepRecord| is_settled(step) && step.state != StepState::Fenced;
-    if record.steps.iter().any(is_done) && !record.steps.iter().all(is_done) {
+    let has_staged = record.steps.iter().any(|step| step.state == StepState::Staged);
+    if (has_staged || record.steps.iter().any(is_done)) && !record.steps.iter().all(is_done) {
         parts.push(button("left", if has_failed { "Run again from the failed step" } else { "Run what is left" }));
     }
     parts.push(button("all", "Run again"));

@@ -139,7 +139,12 @@ pub(crate) fn state(step: &StepRecord) -> Html {
 pub(crate) fn figures(step: &StepRecord) -> [Html; 4] {
     let is_measured = matches!(
         step.state,
-        StepState::Running | StepState::Committing | StepState::Committed | StepState::Skipped | StepState::Other(_)
+        StepState::Running
+            | StepState::Committing
+            | StepState::Staged
+            | StepState::Committed
+            | StepState::Skipped
+            | StepState::Other(_)
     );
     let known = |figure: u64| (is_measured || figure > 0).then_some(figure);
     let mut written = optional(known(step.rows_out), number);

@@ -13,14 +13,16 @@ const MAX_RECENT_COMMITS: usize = 4096;
 
 /// Two times of this process, between which something has happened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Window {
-    pub(crate) since: DateTime<Utc>,
-    pub(crate) until: DateTime<Utc>,
+pub struct Window {
+    /// It had not happened before this.
+    pub since: DateTime<Utc>,
+    /// It had happened by then.
+    pub until: DateTime<Utc>,
 }
 
 impl Window {
     /// When an entry of a log has appeared whose time in the store is `written`. `None` when the store's clock is ahead of `now`.
-    pub(super) fn from_entry(written: DateTime<Utc>, scheme: &str, now: DateTime<Utc>) -> Option<Self> {
+    pub fn from_entry(written: DateTime<Utc>, scheme: &str, now: DateTime<Utc>) -> Option<Self> {
         let (since, until) = (written.checked_sub_signed(STORE_MARGIN)?, written.checked_add_signed(STORE_MARGIN)?);
         if since > now {
             return None;
@@ -31,7 +33,7 @@ impl Window {
     }
 
     /// `None` when either may have come first.
-    pub(super) fn is_before(self, snapshot: Self) -> Option<bool> {
+    pub fn is_before(self, snapshot: Self) -> Option<bool> {
         if self.until <= snapshot.since {
             return Some(true);
         }
@@ -41,17 +43,19 @@ impl Window {
 
 /// The last commits of this process, whose times it knows better than a store does.
 #[derive(Debug, Default)]
-pub(crate) struct RecentCommits(VecDeque<(String, i64, Window)>);
+pub struct RecentCommits(VecDeque<(String, i64, Window)>);
 
 impl RecentCommits {
-    pub(crate) fn add(&mut self, table_id: &str, version: i64, window: Window) {
+    /// Remembers a commit, and forgets the oldest.
+    pub fn add(&mut self, table_id: &str, version: i64, window: Window) {
         if self.0.len() >= MAX_RECENT_COMMITS {
             self.0.pop_front();
         }
         self.0.push_back((table_id.to_owned(), version, window));
     }
 
-    pub(super) fn find(&self, table_id: &str, version: i64) -> Option<Window> {
+    /// When this process made the commit, if it did.
+    pub fn find(&self, table_id: &str, version: i64) -> Option<Window> {
         self.0.iter().rfind(|(id, known, _)| *known == version && id == table_id).map(|(.., window)| *window)
     }
 }

@@ -1,0 +1,135 @@
+//! The entries that a publication writes, made of the staged ones. Pure.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use lake_engine_base::{EngineError, Result};
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use super::decision::{Marker, PreparedTable};
+use super::rebase::{Placement, cursor_table};
+use crate::read_versions::READS;
+
+/// The operation of the entry without rows that comes before a table's part of a publication.
+pub const PREPARE: &str = "PREPARE PUBLISH";
+/// The key in its `commitInfo` that names the publication.
+pub(crate) const MARKER: &str = "lakePublication";
+/// Each such entry is padded to this size, so that the listing of a log says whether one may be in it.
+pub(crate) const PREPARE_BYTES: u64 = 1_531;
+/// The transaction that has the version of a prepared entry until the last entry of its publication sets it to none.
+pub(super) const PREPARED: &str = "lake/prepared";
+/// The key in the `commitInfo` of a reserved entry that has the id of its table.
+pub(super) const TABLE_ID: &str = "lakeTableId";
+
+/// The transaction with the version at which a table was prepared for the last publication that it shares with this one.
+pub(super) fn published_key(table_id: &str) -> String {
+    format!("lake/published/{table_id}")
+}
+
+/// Binds a prepared table to its entries: the record is in another table, which others may be allowed to write.
+pub(super) fn digest(entries: &[String]) -> String {
+    let mut hash = Sha256::new();
+    for entry in entries {
+        hash.update(Sha256::digest(entry));
+    }
+    hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The entry that takes the place of the `reserved` one, as `version`.
+///
+/// # Errors
+/// `invalid-job` (code `object-path`) when the marker does not fit.
+pub(super) fn prepare(reserved: &str, marker: &Marker, version: i64, now_ms: i64) -> Result<Bytes> {
+    let padded = |padding: usize| {
+        let mut action: Value = serde_json::from_str(reserved).map_err(damaged)?;
+        if let Some(Value::Object(info)) = action.get_mut("commitInfo") {
+            info.insert("timestamp".to_owned(), json!(now_ms));
+            info.insert(MARKER.to_owned(), json!(marker));
+            info.insert("padding".to_owned(), json!(" ".repeat(padding)));
+        }
+        Ok::<_, EngineError>(format!("{action}\n{}\n", transaction(PREPARED, version)))
+    };
+    let missing = PREPARE_BYTES.checked_sub(padded(0)?.len() as u64).and_then(|bytes| usize::try_from(bytes).ok());
+    let missing = missing.ok_or_else(|| {
+        let location = &marker.publication.location;
+        EngineError::invalid(
+            "object-path",
+            format!("'{location}' is too long for a table that is published with others"),
+        )
+    })?;
+    Ok(padded(missing)?.into())
+}
+
+/// A staged entry with the versions that the tables which it has read have got in the end.
+pub(super) fn rebased(entry: &str, placements: &[Placement]) -> Result<String> {
+    if placements.iter().all(Placement::is_as_staged) {
+        return Ok(entry.to_owned());
+    }
+    edit(entry, |action| {
+        let id = action.pointer("/txn/appId").and_then(Value::as_str).and_then(cursor_table);
+        if let Some(placement) = placements.iter().find(|placement| Some(placement.table_id.as_str()) == id)
+            && let Some(version) = action.pointer_mut("/txn/version")
+        {
+            *version = json!(version.as_i64().map(|staged| placement.version(staged)));
+        }
+        if let Some(metric) = action.pointer_mut(&format!("/commitInfo/operationMetrics/{READS}"))
+            && let Some(Ok(mut reads)) = metric.as_str().map(serde_json::from_str::<Vec<(String, i64)>>)
+        {
+            for (location, version) in &mut reads {
+                let placement = placements.iter().find(|placement| placement.location.as_str() == location);
+                *version = placement.map_or(*version, |placement| placement.version(*version));
+            }
+            *metric = json!(json!(reads).to_string());
+        }
+    })
+}
+
+/// What the last entry of each table ends with: it frees the table, and tells readers how far the others must be.
+pub(super) fn closing(tables: &[PreparedTable]) -> String {
+    let prepared: BTreeMap<String, i64> =
+        tables.iter().map(|table| (published_key(&table.table_id), table.prepared)).collect();
+    let all = prepared.iter().map(|(id, version)| (id.as_str(), *version)).chain([(PREPARED, -1)]);
+    all.map(|(id, version)| format!("{}\n", transaction(id, version))).collect()
+}
+
+/// A staged entry of one run as one of another, which has taken it over: `txn` is its transaction, and `run_id` its name.
+///
+/// # Errors
+/// `internal` when it is no entry.
+pub fn relabel(entry: &str, txn: &(String, i64), run_id: &str) -> Result<String> {
+    edit(entry, |action| {
+        if let Some(note) = action.pointer_mut("/commitInfo/userMetadata") {
+            *note = json!(run_id);
+        }
+        if action.pointer("/txn/appId").and_then(Value::as_str) == Some(&txn.0)
+            && let Some(version) = action.pointer_mut("/txn/version")
+        {
+            *version = json!(txn.1);
+        }
+    })
+}
+
+/// Changes `commitInfo` and transactions. The lines of files stay as they are spelled.
+fn edit(entry: &str, change: impl Fn(&mut Value)) -> Result<String> {
+    let mut edited = String::with_capacity(entry.len());
+    for line in entry.lines() {
+        if line.starts_with(r#"{"commitInfo""#) || line.starts_with(r#"{"txn""#) {
+            let mut action: Value = serde_json::from_str(line).map_err(damaged)?;
+            change(&mut action);
+            edited.push_str(&action.to_string());
+        } else {
+            edited.push_str(line);
+        }
+        edited.push('\n');
+    }
+    Ok(edited)
+}
+
+fn transaction(id: &str, version: i64) -> Value {
+    json!({ "txn": { "appId": id, "version": version } })
+}
+
+pub(super) fn damaged(error: serde_json::Error) -> EngineError {
+    EngineError::internal(format!("a staged commit is damaged: {error}"))
+}
