@@ -180,10 +180,15 @@ impl<'a> Attempt<'a> {
             }
             lake_proto::point::reached("commit-before-put");
             may_write()?;
-            let entry = position.next(&self.draft, version, chrono::Utc::now().timestamp_millis())?;
+            let mut entry = position.next(&self.draft, version, chrono::Utc::now().timestamp_millis())?;
+            // Staged, it would free the table in the middle of its own publication.
+            entry.txns.extend(lock.release().filter(|_| stores.staged().is_none()));
             let body = entry.encode()?;
             match put_or_stage(stores, location, version, body.clone()).await? {
-                Put::Written if stores.staged().is_some() => return Ok(CommitOutcome::Committed(version)),
+                Put::Written if stores.staged().is_some() => {
+                    publication::keep_condition(stores, &self.id, self.snapshot, &self.request.change.reads);
+                    return Ok(CommitOutcome::Committed(version));
+                }
                 Put::Written => {
                     receipts::issue(self.snapshot, version, body.len(), &self.id);
                     return Ok(CommitOutcome::Committed(version));

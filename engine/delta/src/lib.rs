@@ -9,8 +9,8 @@
 //! brings with it for another table), `position` (what an entry takes over from those before it), `read_versions` (what its
 //! rows were made from), `after` (what a commit has made of a table), `changed` (when its rows last changed), `news` and
 //! `feed` (what commits have done to them since a version, file by file and row by row), `appended` (the same commit by commit), `newest` (whether there was none),
-//! `widening` (types that a column may get), `versions` (older ones) and `back` (returning to one), [`checkpoint`], `keyed`
-//! (what becomes of the rows of a key), `log` (entries of the log), `damage` (what is wrong with them), `dv` (deletion
+//! `widening` (types that a column may get), `versions` (older ones) and `back` (returning to one), [`checkpoint`],
+//! `log` (entries of the log), `damage` (what is wrong with them), `dv` (deletion
 //! vectors) and `hide` (rows that get into one).
 //!
 //! delta-rs gives snapshots, action types and the data file writer; none of its plans and none of its commit loop is
@@ -52,7 +52,6 @@ mod fence;
 pub mod files;
 mod fit;
 pub mod hide;
-pub mod keyed;
 pub mod ledger;
 mod log;
 pub mod log_files;

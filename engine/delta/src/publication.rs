@@ -5,10 +5,11 @@
 //! (memory)            (an entry, no rows)    (one record)
 //! ```
 //!
-//! Rooms: `staged` (what a commit leaves in stores that stage), `publish` (the publisher), `decision` (the record), `apply` (what
-//! follows it, by whichever process), `lock` (what readers and writers do at a prepared table), `snapshot_set` (readers of
+//! Rooms: `staged` (what a commit leaves in stores that stage), `publish` (the publisher) with `staged_table`, `decision` (the record), `abort` (a publisher that gives up), `apply` (what
+//! follows it, by any process), `lock` (what readers and writers do at a prepared table), `snapshot_set` (readers of
 //! several tables); `entries` (their bytes) and `rebase` (commits of others in between) are pure.
 
+mod abort;
 mod apply;
 mod decision;
 mod entries;
@@ -17,6 +18,7 @@ mod publish;
 mod rebase;
 mod snapshot_set;
 mod staged;
+mod staged_table;
 
 pub use apply::{INCOMPLETE, finish_all};
 pub(crate) use decision::Marker;
@@ -24,10 +26,11 @@ pub use decision::RECORDS;
 pub(crate) use entries::{MARKER, PREPARE_BYTES};
 pub use entries::{PREPARE, relabel};
 pub(crate) use lock::{Lock, catch_up, is_decided};
-pub use publish::{Publication, PublishedTable};
-pub use snapshot_set::SnapshotSet;
-pub(crate) use staged::reserve;
+pub use publish::{PENDING, Publication};
+pub use snapshot_set::{RACE, SnapshotSet};
+pub(crate) use staged::{keep_condition, reserve};
 pub use staged::{restore, staged_log};
+pub use staged_table::PublishedTable;
 
 #[cfg(test)]
 mod tests;

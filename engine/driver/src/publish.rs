@@ -8,20 +8,23 @@ mod saved_steps;
 mod staging;
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use futures::future::try_join_all;
 use lake_engine_base::Result;
-use lake_engine_delta::CONFLICT;
 use lake_engine_delta::publication::{Publication, PublishedTable, staged_log};
+use lake_engine_delta::{CONFLICT, DeltaTable};
 use lake_engine_stores::parse_url;
+use lake_engine_tables::pending_commits;
 use lake_job::Table;
 use lake_proto::StepState;
 use lake_proto::v1::StepRecord;
+use tracing::Instrument;
 
 pub(super) use self::staging::Staging;
 use super::report::StepEvent;
-use super::run::Run;
-use super::{trained, upkeep};
+use super::run::{Run, transaction};
+use super::{record, trained, upkeep};
 
 /// How often the steps of a run are staged while others write their tables.
 const MAX_ATTEMPTS: usize = 3;
@@ -48,6 +51,7 @@ pub(super) async fn execute(run: &Arc<Run>, recorded: &[StepRecord]) -> Result<V
 }
 
 async fn publish_tables(run: &Arc<Run>, recorded: &[StepRecord]) -> Result<Vec<StepRecord>> {
+    let recorded = &Box::pin(end_if_published(run, recorded)).await?;
     let staging = Arc::new(Staging::new(run.commits.clone()));
     let mut staged = Run::clone(run);
     (staged.stores, staged.commits, staged.staging) = (run.stores.staging(), staging.clone(), Some(staging.clone()));
@@ -55,11 +59,14 @@ async fn publish_tables(run: &Arc<Run>, recorded: &[StepRecord]) -> Result<Vec<S
     let done = Box::pin(staged.begin(recorded)).await?;
     let mut done = Box::pin(first_copy::schedule_tables(&staged, done)).await?;
 
-    let publication = Box::pin(Publication::check(&staged.stores)).await?;
+    let may_write = || run.commits.check();
+    let mut publication = Box::pin(Publication::check(&staged.stores)).await?;
+    // Before the permissions, so that a driver that settles a permitted step finds a table.
+    Box::pin(publication.create_tables(&may_write)).await?;
     let permits = staging.permits();
     let asking: Vec<_> = permits.iter().map(|(table, inputs)| run.commits.permit(table, inputs)).collect();
     try_join_all(asking).await?;
-    let published = Box::pin(publication.publish(&|| run.commits.check())).await?;
+    let published = Box::pin(publication.publish(&may_write)).instrument(tracing::info_span!("publication")).await?;
 
     let mut changed = Vec::new();
     for step in done.iter_mut().filter(|step| recorded.iter().all(|known| known.table != step.table)) {
@@ -82,6 +89,32 @@ async fn publish_tables(run: &Arc<Run>, recorded: &[StepRecord]) -> Result<Vec<S
     Ok(done)
 }
 
+/// The steps on record. If an earlier driver has published the run, those that it has left out are recorded as unchanged: now they
+/// might find newer rows than the others have.
+async fn end_if_published(run: &Run, recorded: &[StepRecord]) -> Result<Vec<StepRecord>> {
+    let (mut records, mut left) = (recorded.to_vec(), Vec::new());
+    let mut is_published = !recorded.is_empty();
+    let is_unsettled = |table: &Table| run.commits.is_unsettled(&table.name.to_string());
+    if run.pipeline.trigger.keeps_running() || !(is_published || run.pipeline.tables.iter().any(is_unsettled)) {
+        return Ok(records);
+    }
+    for table in
+        run.pipeline.tables.iter().filter(|table| recorded.iter().all(|step| step.table != table.name.to_string()))
+    {
+        let Some(found) = DeltaTable::open(&run.stores, &parse_url(&table.location)?).await? else { continue };
+        if found.has_committed(&transaction(&run.pipeline, table, run.identity.run_number)).await? {
+            is_published = true;
+        } else if !is_unsettled(table) {
+            left.push(record::ended(table, StepState::Unchanged, found.version(), Instant::now()));
+        }
+    }
+    for step in left.into_iter().filter(|_| is_published) {
+        run.commits.record(step.clone()).await?;
+        records.push(step);
+    }
+    Ok(records)
+}
+
 /// What the publication has made of a step's table.
 fn find<'a>(staged: &Run, table: &Table, published: &'a [PublishedTable]) -> Result<Option<&'a PublishedTable>> {
     let Some(log) = staged_log(&staged.stores, &parse_url(&table.location)?) else { return Ok(None) };
@@ -100,6 +133,12 @@ async fn look_after(run: &Run, published: &[PublishedTable], steps: &[(&Table, &
         }
     }
     for (table, PublishedTable { base, versions }) in steps {
+        let may_write = || run.commits.check();
+        if table.quarantine.is_some()
+            && let Err(error) = Box::pin(pending_commits::finish(&run.stores, base.location(), "", &may_write)).await
+        {
+            tracing::warn!(table = %table.name, error.code = error.code(), "notes for the quarantine stay: {error}");
+        }
         Box::pin(trained::report(run, table, base.location())).await;
         Box::pin(upkeep::after_publication(run, table, base.location(), versions.clone())).await;
     }

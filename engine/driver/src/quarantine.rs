@@ -2,8 +2,8 @@
 //!
 //! A driver may be lost between any two of five moments: all files are written; a note says, at the step's table,
 //! what the quarantine gets; the table's commit decides; the quarantine's commit; the note is removed. The last two are
-//! done by `pending_commits`, for this run and for those whose driver was lost. A run that is published together stages both
-//! commits, and needs no note.
+//! done by `pending_commits`, for this run and for those whose driver was lost. A run that is published together also stages the
+//! quarantine's commit. Its note counts only when another program keeps the publication from the quarantine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use deltalake_core::kernel::Add;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::publication::RACE;
 use lake_engine_delta::{
     CONFLICT, CommitOutcome, CommitRequest, DIFFERENT, DeltaTable, Snapshot, commit_while, committed,
 };
@@ -42,6 +43,9 @@ pub(super) async fn execute(run: &Run, index: usize) -> Result<StepRecord> {
                 if is_lost_race(&error) && (write::is_repeated(table) || (is_new && error.code() == CONFLICT)) =>
             {
                 tracing::info!(table = %table.name, "the table was written by others: the step is done again on what it is now");
+            }
+            Err(error) if error.code() == RACE => {
+                tracing::info!(table = %table.name, "inputs are opened again: {error}")
             }
             outcome => return outcome,
         }
@@ -201,7 +205,7 @@ impl Step<'_> {
             None => None,
         };
         let mut note = None;
-        if let Some(pending) = pending.as_ref().filter(|_| self.run.staging.is_none()) {
+        if let Some(pending) = &pending {
             note = Some(Box::pin(pending.note(&base)).await?);
             point::reached("driver-after-note");
         }

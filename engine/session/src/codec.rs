@@ -19,10 +19,10 @@ use datafusion_proto::physical_plan::{
 use lake_engine_base::EngineError;
 use lake_engine_base::wire_node::{Expressions, WireNode, is_decodable};
 pub use lake_engine_base::wire_node::{decode_plan, encode_plan};
-use lake_engine_delta::keyed::{HistoryExec, MergeExec};
 use lake_engine_delta::{DeltaFilesScanExec, DeltaWriteExec};
 use lake_engine_files::FilesScanExec;
 use lake_engine_kafka::KafkaScanExec;
+use lake_engine_keyed::{HistoryExec, MergeExec};
 use lake_engine_operators::python::{Called, PythonMapExec, Task};
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;

@@ -3,7 +3,8 @@
 //! A log *forks* at its first staged entry: what others commit from that version on is hidden. Data files are in the table's own
 //! folder, where no reader of the real log finds them. Never here: what an entry says, and how it gets into the real log.
 
-use std::collections::BTreeMap;
+use std::any::Any;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -47,6 +48,7 @@ pub struct StagedLogs {
     logs: Mutex<Vec<StagedLog>>,
     /// By scheme and host.
     buckets: Mutex<BTreeMap<String, Arc<Bucket>>>,
+    extensions: Mutex<BTreeMap<String, Arc<dyn Any + Send + Sync>>>,
 }
 
 #[derive(Debug, Default)]
@@ -62,7 +64,7 @@ impl StagedLogs {
     /// # Errors
     /// `internal` for a version that would leave a gap.
     pub async fn append(&self, location: &Url, version: i64, entry: String) -> Result<bool> {
-        let folder = Stores::path(location)?.join(LOG_FOLDER);
+        let roots = spellings(location).await?;
         let first_version = {
             let mut logs = self.logs.lock();
             let index = logs.iter().position(|log| log.location == *location);
@@ -83,8 +85,12 @@ impl StagedLogs {
             first_version
         };
         let bucket = self.bucket(location);
-        bucket.forks.lock().insert(folder.to_string(), first_version);
-        bucket.entries.put(&folder.join(format!("{version:020}.json")), entry.into()).await?;
+        let entry = PutPayload::from(entry);
+        for root in roots {
+            let folder = root.join(LOG_FOLDER);
+            bucket.forks.lock().insert(folder.to_string(), first_version);
+            bucket.entries.put(&folder.join(format!("{version:020}.json")), entry.clone()).await?;
+        }
         Ok(true)
     }
 
@@ -96,6 +102,16 @@ impl StagedLogs {
     /// All tables, each after those whose last entry was staged before its own.
     pub fn logs(&self) -> Vec<StagedLog> {
         self.logs.lock().clone()
+    }
+
+    /// Keeps what is known of a commit and has no form in its entry. It must not hold these stores.
+    pub fn set_extension<T: Any + Send + Sync>(&self, commit_id: &str, value: T) {
+        self.extensions.lock().insert(commit_id.to_owned(), Arc::new(value));
+    }
+
+    /// What [`Self::set_extension`] has kept.
+    pub fn extension<T: Any + Send + Sync>(&self, commit_id: &str) -> Option<Arc<T>> {
+        self.extensions.lock().get(commit_id)?.clone().downcast().ok()
     }
 
     /// `store`, which holds `url`, with the staged entries.
@@ -158,6 +174,17 @@ impl Overlay {
         }
         copy.get_opts(path, options).await
     }
+}
+
+/// The paths by which a table is asked for. Delta's kernel opens a local table only when its folder is there, and then by the path
+/// without symbolic links.
+async fn spellings(location: &Url) -> Result<BTreeSet<Path>> {
+    let mut paths = BTreeSet::from([Stores::path(location)?]);
+    if let Some(folder) = location.to_file_path().ok().filter(|_| location.scheme() == "file") {
+        tokio::fs::create_dir_all(&folder).await?;
+        paths.extend(Path::from_absolute_path(tokio::fs::canonicalize(folder).await?).ok());
+    }
+    Ok(paths)
 }
 
 /// A write that went past [`StagedLogs::append`] would be seen by everybody at once.

@@ -74,7 +74,7 @@ async fn finish_one(table: &Snapshot, note: &Note, may_write: MayWrite<'_>) -> R
     note.remove(table).await
 }
 
-/// Commits to the other table what a note would say. Staged commits need no note: both are published, or neither.
+/// Commits to the other table what a note says, unless that was done before.
 ///
 /// # Errors
 /// As [`finish`].

@@ -16,8 +16,8 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::keyed::decision::{OUTCOME, ROWS};
 use lake_engine_delta::{Change, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written, stats};
+use lake_engine_keyed::decision::{OUTCOME, ROWS};
 use lake_engine_session::planning;
 use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
@@ -61,7 +61,8 @@ impl Found {
     /// `not-found` when there is no such table; what is wrong with the statement, with its place.
     pub(super) async fn of(session: &Session, names: Arc<Names>, change: &RowChange) -> Result<Self> {
         let context = session.query_context();
-        let mut table = writes::open(&names.warehouse, &names.sight, &change.table).await?;
+        let table = writes::open(&names.warehouse, &names.sight, &change.table).await?;
+        let mut table = Box::pin(names.sight.snapshots.admit(table)).await?;
         let files = names.sight.files(&table).await?;
         // Where the statement reads its own table, it reads the same version.
         if !names.is_own(&change.table) {

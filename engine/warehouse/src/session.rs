@@ -21,6 +21,7 @@ use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::memory::Account;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
+use lake_engine_delta::publication::RACE;
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_sql::legacy_times::POLICY;
@@ -283,7 +284,9 @@ impl Session {
         loop {
             attempt += 1;
             match Box::pin(self.plan_and_run(prepared, parameters.clone(), watch)).await {
-                Err(error) if is_write && error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+                Err(error)
+                    if (error.code() == RACE || (is_write && error.code() == CONFLICT))
+                        && attempt < writes::ATTEMPTS => {}
                 answer => return answer,
             }
         }

@@ -212,7 +212,9 @@ impl Transaction {
         let objects = Arc::new(objects.after_all(&self.edits)?);
         let seen = |pending: &Pending| (pending.base.clone(), pending.files.clone().into());
         let changed = self.pending.iter().map(|(location, pending)| (location.clone(), seen(pending))).collect();
-        Ok(Sight { changed, ..Sight::of(objects) })
+        let snapshots =
+            SnapshotSet::new(self.began, self.pending.values().map(|pending| pending.base.clone()).collect());
+        Ok(Sight { changed, snapshots: Arc::new(snapshots), ..Sight::of(objects) })
     }
 
     /// Remembers a table that was made where no name leads to it.

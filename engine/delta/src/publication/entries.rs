@@ -9,11 +9,14 @@ use sha2::{Digest, Sha256};
 
 use super::decision::{Marker, PreparedTable};
 use super::rebase::{Placement, cursor_table};
+use crate::commit::ENGINE;
 use crate::read_versions::READS;
 
 /// The operation of the entry without rows that comes before a table's part of a publication.
 pub const PREPARE: &str = "PREPARE PUBLISH";
-/// The key in its `commitInfo` that names the publication.
+/// That of the entry that follows it when nothing is published.
+const ABORT: &str = "ABORT PUBLISH";
+/// The key in the `commitInfo` of a prepared entry that names the publication.
 pub(crate) const MARKER: &str = "lakePublication";
 /// Each such entry is padded to this size, so that the listing of a log says whether one may be in it.
 pub(crate) const PREPARE_BYTES: u64 = 1_531;
@@ -59,6 +62,12 @@ pub(super) fn prepare(reserved: &str, marker: &Marker, version: i64, now_ms: i64
         )
     })?;
     Ok(padded(missing)?.into())
+}
+
+/// The entry that frees a table after an abort.
+pub(super) fn release(now_ms: i64) -> Bytes {
+    let info = json!({ "timestamp": now_ms, "operation": ABORT, "operationParameters": {}, "isBlindAppend": true, "engineInfo": ENGINE });
+    format!("{}\n{}\n", json!({ "commitInfo": info }), transaction(PREPARED, -1)).into()
 }
 
 /// A staged entry with the versions that the tables which it has read have got in the end.

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use deltalake_core::kernel::Transaction;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
@@ -29,6 +30,8 @@ pub(crate) struct Lock {
     stores: Arc<Stores>,
     location: Url,
     holder: Option<Holder>,
+    /// The log still names a publication that is over.
+    is_stale: bool,
 }
 
 struct Holder {
@@ -41,7 +44,8 @@ struct Holder {
 impl Lock {
     /// As it is at the end of the snapshot.
     pub(crate) async fn find(table: &Snapshot) -> Result<Self> {
-        let mut lock = Self { stores: table.stores().clone(), location: table.location().clone(), holder: None };
+        let mut lock =
+            Self { stores: table.stores().clone(), location: table.location().clone(), holder: None, is_stale: false };
         if table.may_be_prepared()
             && let Some(version) = table.txn_version(PREPARED).await?
             && let Some(entry) = read(table.stores().rooted(table.location())?.as_ref(), version).await?
@@ -56,9 +60,10 @@ impl Lock {
         if entry.txns.iter().all(|txn| txn.app_id != PREPARED) {
             return;
         }
-        // Whoever may write a log in a bucket must not lead us to the files of this host.
+        // A program that may write a log in a bucket must not lead us to the files of this host.
         let is_allowed = |id: &PublicationId| id.location.scheme() != "file" || self.location.scheme() == "file";
         let publication = entry.marker.as_ref().map(|marker| marker.publication.clone()).filter(is_allowed);
+        self.is_stale = false;
         let prepared_ms = entry.written_at_ms.unwrap_or_default();
         self.holder = publication.map(|publication| Holder { publication, prepared_ms, seen: Instant::now() });
     }
@@ -80,13 +85,18 @@ impl Lock {
             }
         };
         match settling.await {
-            Ok(true) => self.holder = None,
+            Ok(true) => (self.holder, self.is_stale) = (None, true),
             // The publisher may yet do it.
             Err(error) if error.class() != ErrorClass::Denied => return Err(error),
             Err(error) if is_late => return Err(unfinished(&self.location, &error)),
             Ok(false) | Err(_) => tokio::time::sleep((holder.seen.elapsed() / 4).clamp(MIN_PAUSE, MAX_PAUSE)).await,
         }
         Ok(false)
+    }
+
+    /// The transaction by which the next commit says that the table is free, where no entry does yet.
+    pub(crate) fn release(&self) -> Option<Transaction> {
+        self.is_stale.then(|| Transaction::new(PREPARED, -1))
     }
 
     /// `None` also for a reader without a right to the table that has the record: it cannot see both ends of a tear.

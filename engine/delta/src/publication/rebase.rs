@@ -1,10 +1,18 @@
 //! Whether staged commits still stand after those of others, and which versions they get. Pure.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use datafusion::physical_expr::PhysicalExpr;
+use lake_engine_base::Result;
 use url::Url;
 
 use crate::back::is_cursor;
+use crate::columns::Columns;
 use crate::conflict::{Intent, Winner, check};
+use crate::files::LiveFile;
 use crate::log::Entry;
+use crate::stats::may_match;
 
 /// Where the staged entries of a table are in its log.
 #[derive(Debug, Clone)]
@@ -46,10 +54,33 @@ pub(super) fn cursor_table(id: &str) -> Option<&str> {
     id.rsplit('/').next().filter(|_| is_cursor(id))
 }
 
-/// Why `ours` cannot come after a commit of others, while the publication can still be refused. The conditions that a staged
-/// commit has read are not kept, so each change of rows counts against one that has read any.
-pub(super) fn obstacle(ours: &[Entry], theirs: &Entry) -> Option<String> {
-    find(ours, theirs, |entry| entry.is_blind != Some(true) && theirs.changes_rows())
+/// The rows of its table that a staged commit has read.
+pub(super) struct ReadCondition {
+    pub(super) columns: Columns,
+    pub(super) condition: Arc<dyn PhysicalExpr>,
+}
+
+impl ReadCondition {
+    fn may_be_added_by(&self, entry: &Entry) -> bool {
+        let files = entry.adds.iter().map(LiveFile::of_add).collect::<Result<Vec<_>>>();
+        let matches = files.and_then(|files| may_match(&self.columns, &self.condition, &files));
+        matches.map_or(true, |matches| matches.contains(&true))
+    }
+}
+
+/// Why `ours` cannot come after a commit of others, while the publication can still be refused. `conditions` are by the ids of
+/// commits. Each change of rows counts against one that has read rows without a known condition.
+pub(super) fn obstacle(
+    ours: &[Entry],
+    conditions: &BTreeMap<String, Arc<ReadCondition>>,
+    theirs: &Entry,
+) -> Option<String> {
+    find(ours, theirs, |entry| {
+        let condition = entry.commit_id.as_ref().and_then(|id| conditions.get(id));
+        entry.is_blind != Some(true)
+            && theirs.changes_rows()
+            && condition.is_none_or(|read| read.may_be_added_by(theirs))
+    })
 }
 
 /// The same once it is decided. A blind append counts as having come after ours, as under Delta's `WriteSerializable`.

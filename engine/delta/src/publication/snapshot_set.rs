@@ -1,8 +1,9 @@
 //! Tables that are opened one after the other, and show each publication whole or not at all. Edge.
 //!
 //! The last entry of a publication says in each table how far the others are. So a reader finds a tear from the tables alone,
-//! as in RAMP (Bailis et al., 2014), and needs neither a clock nor a lock.
+//! as in RAMP (Bailis et al., 2014), and needs no lock.
 
+use chrono::{DateTime, Utc};
 use lake_engine_base::{EngineError, Result};
 use lake_proto::ErrorClass;
 use tokio::sync::Mutex;
@@ -10,8 +11,10 @@ use tokio::sync::Mutex;
 use super::entries::published_key;
 use crate::table::{DeltaTable, Snapshot};
 
-/// How far the clock of a store may be behind ours.
-const CLOCK_MARGIN_MS: i64 = 10 * 60 * 1000;
+/// The code of a reader whose tables no longer have one version each that fits the others. Opening them again helps.
+pub const RACE: &str = "publish-race";
+/// How far the clock of a store may be behind ours. A table whose checkpoint is younger costs a replay of its transactions.
+const CLOCK_MARGIN_MS: i64 = 5_000;
 
 /// The tables of one statement, step or transaction.
 #[derive(Debug)]
@@ -23,15 +26,20 @@ pub struct SnapshotSet {
 
 impl Default for SnapshotSet {
     fn default() -> Self {
-        Self { since_ms: chrono::Utc::now().timestamp_millis() - CLOCK_MARGIN_MS, tables: Mutex::default() }
+        Self::new(Utc::now(), Vec::new())
     }
 }
 
 impl SnapshotSet {
+    /// With tables that are pinned already, and were all opened after `since`.
+    pub fn new(since: DateTime<Utc>, tables: Vec<Snapshot>) -> Self {
+        Self { since_ms: since.timestamp_millis() - CLOCK_MARGIN_MS, tables: Mutex::new(tables) }
+    }
+
     /// Adds a table, at the nearest version that has the same publications as the tables before it.
     ///
     /// # Errors
-    /// `conflict` (code `serialization`) when there is no such version; the store's class.
+    /// `conflict` (code [`RACE`]) when there is no such version; the store's class.
     pub async fn admit(&self, mut table: Snapshot) -> Result<Snapshot> {
         let mut tables = self.tables.lock().await;
         let others: Vec<&Snapshot> = tables.iter().filter(|other| other.location() != table.location()).collect();
@@ -55,6 +63,7 @@ impl SnapshotSet {
                 return Err(torn(&table));
             }
         }
+        let table = table.without_time_travel();
         tables.push(table.clone());
         Ok(table)
     }
@@ -95,5 +104,5 @@ fn torn(table: &Snapshot) -> EngineError {
         "could not serialize access, because table '{}' was published with different tables while they were opened: run it again",
         table.location()
     );
-    EngineError::new(ErrorClass::Conflict, "serialization", message)
+    EngineError::new(ErrorClass::Conflict, RACE, message)
 }

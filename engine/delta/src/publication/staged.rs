@@ -9,6 +9,8 @@ use serde_json::json;
 use url::Url;
 
 use super::entries::{PREPARE, TABLE_ID};
+use super::rebase::ReadCondition;
+use crate::change::Reads;
 use crate::commit::ENGINE;
 use crate::log::{Draft, put_or_stage};
 use crate::position::Position;
@@ -34,6 +36,14 @@ pub(crate) async fn reserve(stores: &Stores, table: &Snapshot, version: i64, pos
     let entry = position.next(&Draft { info, ..Draft::default() }, version, now_ms)?.encode()?;
     put_or_stage(stores, table.location(), version, entry).await?;
     Ok(true)
+}
+
+/// Remembers which rows a staged commit has read, so that commits of others to other rows are not in its way.
+pub(crate) fn keep_condition(stores: &Stores, commit_id: &str, table: &Snapshot, reads: &Reads) {
+    if let (Some(staged), Reads::Matching(condition)) = (stores.staged(), reads) {
+        staged
+            .set_extension(commit_id, ReadCondition { columns: table.columns().clone(), condition: condition.clone() });
+    }
 }
 
 /// What these stores have staged for the table at `location`.

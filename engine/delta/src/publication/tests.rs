@@ -113,6 +113,20 @@ async fn staged_commits_are_seen_only_through_their_stores_and_keep_their_versio
 }
 
 #[tokio::test]
+async fn staged_commits_are_seen_through_a_symbolic_link() {
+    let (lake, staging) = (lake(1), Arc::new(Stores::default()).staging());
+    fs::create_dir(lake.path("real")).unwrap();
+    std::os::unix::fs::symlink(lake.path("real"), lake.path("link")).unwrap();
+    write(&lake, &lake.stores, "link/a", Change::append(), "old").await.unwrap();
+    for table in ["link/a", "link/b"] {
+        write(&lake, &staging, table, Change::overwrite(), "new").await.unwrap();
+        assert_eq!(files(&lake, &staging, table).await, ["new"]);
+    }
+    publish(&staging).await.unwrap();
+    assert_eq!(files(&lake, &lake.stores, "real/a").await, ["new"]);
+}
+
+#[tokio::test]
 async fn one_entry_alone_needs_no_prepared_one() {
     let (lake, staging) = (lake(1), Arc::new(Stores::default()).staging());
     write(&lake, &staging, "a", Change::append(), "new").await.unwrap();
@@ -180,8 +194,9 @@ async fn a_writer_aborts_a_publisher_that_stands_still_and_that_publishes_nothin
     let (lake, staging) = staged_overwrites().await;
     let (base, stores) = (lake.open("b").await, lake.stores.clone());
     let adds = vec![Add { path: "plain".to_owned(), data_change: true, ..Add::default() }];
-    let plain =
-        async move { drop(commit(&stores, &base, crate::tests::request(Change::append(), adds, 1)).await.unwrap()) };
+    let plain = async move {
+        commit(&stores, &base, crate::tests::request(Change::append(), adds, 1)).await.unwrap();
+    };
     let faults = vec![(RECORD, Fault::Meanwhile(Box::pin(plain)))];
     let error = interrupted(&staging, &lake.location("a"), faults, publish(&staging)).await.unwrap().unwrap_err();
     assert_eq!(error.code(), CONFLICT);
@@ -244,4 +259,63 @@ async fn saved_logs_are_staged_again_only_on_the_versions_that_they_forked_from(
     assert!(!restore(&again, saved("a")).await.unwrap() && !restore(&again, saved("b")).await.unwrap());
     publish(&again).await.unwrap();
     assert_eq!(files_in_log(&lake, "a").await, ["new"]);
+}
+
+#[tokio::test]
+async fn a_late_reader_commits_no_file_that_was_cleaned_up_since_the_decision() {
+    let (lake, staging) = staged_overwrites().await;
+    interrupted(&staging, &lake.location("a"), vec![(RECORD, Fault::CrashAfter)], publish(&staging)).await;
+    fs::remove_file(lake.path("a/new")).unwrap();
+    assert_eq!([files(&lake, &lake.stores, "b").await, files(&lake, &lake.stores, "a").await], [["old"]; 2]);
+}
+
+#[tokio::test]
+async fn a_publisher_that_is_refused_or_dropped_frees_its_tables_in_their_logs() {
+    for is_dropped in [false, true] {
+        let (lake, staging) = staged_overwrites().await;
+        let (path, reached) = (lake.path("b"), Arc::new(tokio::sync::Notify::new()));
+        let signal = reached.clone();
+        let meanwhile = async move {
+            if is_dropped {
+                signal.notify_one();
+                std::future::pending::<()>().await;
+            }
+            write_foreign(&path, &[remove("old")]);
+        };
+        let (location, faults) = (lake.location("a"), vec![(1, Fault::Meanwhile(Box::pin(meanwhile)))]);
+        tokio::select! {
+            outcome = interrupted(&staging, &location, faults, publish(&staging)) => assert!(outcome.unwrap().is_err()),
+            () = reached.notified() => {}
+        }
+        staging.cleaned_up().await;
+        let table = lake.open("a").await;
+        assert_eq!((table.version(), table.txn_version(entries::PREPARED).await.unwrap()), (3, None), "{is_dropped}");
+    }
+}
+
+#[tokio::test]
+async fn a_stored_publication_is_finished_by_every_later_release() {
+    let lake = lake(1);
+    let id = open_or_create(&lake, &lake.stores, "a").await.id().to_owned();
+    fs::write(lake.path("a/new"), "").unwrap();
+    let entry = concat!(
+        r#"{"commitInfo":{"lakeCommitId":"1"}}"#,
+        "\n",
+        r#"{"add":{"path":"new","partitionValues":{},"size":0,"modificationTime":0,"dataChange":true}}"#,
+        "\n"
+    );
+    let (location, digest) = (lake.location("a"), "8f6103808b87b7516ff10cb91aa38b18d8d0c9d8d26aabc171c1a6d8e7657f02");
+    let marker = json!({"publication": {"location": location, "name": "n"}, "digest": digest});
+    let prepared = format!(
+        "{}\n{}",
+        json!({"commitInfo": {"lakePublication": marker}}),
+        json!({"txn": {"appId": "lake/prepared", "version": 1}})
+    );
+    fs::write(lake.path("a/_delta_log/00000000000000000001.json"), format!("{prepared:1530}\n")).unwrap();
+    let table = json!({"location": location, "table_id": id, "reserved": 1, "prepared": 1, "has_foreign_rows": false,
+        "is_positioned": false, "entries": [entry]});
+    fs::create_dir_all(lake.path("a/_lake/publications")).unwrap();
+    fs::write(lake.path("a/_lake/publications/n.json"), json!({"state": "committed", "tables": [table]}).to_string())
+        .unwrap();
+    assert_eq!(files(&lake, &lake.stores, "a").await, ["new"]);
 }

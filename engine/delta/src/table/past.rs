@@ -44,6 +44,14 @@ impl Snapshot {
         self.inner.is_time_travel
     }
 
+    /// The same version for a reader that has not asked for an older one.
+    pub(crate) fn without_time_travel(self) -> Self {
+        if !self.inner.is_time_travel {
+            return self;
+        }
+        Self { inner: Arc::new(Inner { is_time_travel: false, ..Arc::unwrap_or_clone(self.inner) }) }
+    }
+
     /// This version with the columns, partitions and properties that the table had `then`, which the next commit on top of it
     /// gives back.
     pub(crate) fn shaped_as(&self, then: &Self) -> Result<Self> {

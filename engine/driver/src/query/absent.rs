@@ -3,8 +3,8 @@
 use datafusion::common::TableReference;
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::Result;
-use lake_engine_delta::keyed::decision::ABSENT;
 use lake_engine_files::{AbsentColumns, FilesProvider};
+use lake_engine_keyed::decision::ABSENT;
 use lake_job::{FileFormat, Read, SourceInput, WriteMode, change};
 
 use crate::inputs::streamed;

@@ -99,7 +99,7 @@ async fn a_run_without_news_changes_nothing_and_a_later_one_reads_each_row_once(
         arrives(&folder, name, &format!("{number},5\n"));
         job.run_with(number, if number == 4 { |_: &mut LoadOptions| {} } else { together }).await.unwrap();
     }
-    assert_eq!(job.rows("silver.orders").await, ["1|5", "3|5", "4|5", "5|5"]);
+    assert_eq!(job.rows("silver.orders").await, ["1|5|", "3|5|", "4|5|", "5|5|"]);
     assert_eq!(job.rows("gold.total").await, ["20"]);
 }
 
@@ -139,8 +139,25 @@ async fn rows_that_others_append_during_a_run_reach_the_steps_behind_their_table
     let other = Pipeline { name: "other".to_owned(), ..Job { folder: &folder, version: 2, body }.pipeline(|_| {}) };
     let commits = Arc::new(AtFirstPermit { other: Meanwhile::run(other, 1) });
     run_job(&folder, job.pipeline(together), 2, commits).await.0.unwrap();
-    assert_eq!(job.rows("silver.orders").await, ["1|5", "2|5", "9|30"]);
+    assert_eq!(job.rows("silver.orders").await, ["1|5|", "2|5|", "9|30|"]);
     assert_eq!(job.rows("gold.total").await, ["40"]);
+}
+
+#[tokio::test]
+async fn a_slice_that_others_replace_meanwhile_is_no_conflict_for_another_slice() {
+    let folder = tempfile::tempdir().unwrap();
+    let slice = |id: i64| {
+        let body = format!(
+            "[[table]]\nname = \"t.slices\"\nsql = \"SELECT {id} AS id\"\nmode = \"replace_where\"\nreplace_where = \"id = {id}\"\n"
+        );
+        Pipeline { name: format!("slice-{id}"), ..Job { folder: &folder, version: 2, body: &body }.pipeline(together) }
+    };
+    run_job(&folder, slice(1), 1, Arc::new(Alone)).await.0.unwrap();
+    let commits = Arc::new(AtFirstPermit { other: Meanwhile::run(slice(2), 1) });
+    assert_eq!(run_job(&folder, slice(3), 1, commits).await.0.unwrap().version, 3);
+    // A step that had run again would have left the file of its first attempt.
+    let files = std::fs::read_dir(folder.path().join("lake/t/slices")).unwrap().map(|file| file.unwrap().path());
+    assert_eq!(files.filter(|path| path.extension().is_some_and(|ending| ending == "parquet")).count(), 3);
 }
 
 /// Masters during whose first permission another run takes place: by then all steps are staged.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::Utc;
 use lake_engine_base::Result;
-use lake_engine_delta::publication::Publication;
+use lake_engine_delta::publication::{PENDING, Publication};
 use lake_engine_delta::{CONFLICT, CommitRequest, DeltaTable, Snapshot, commit};
 use lake_engine_stores::Stores;
 use lake_engine_tables::unique_keys::has_keys;
@@ -44,6 +44,11 @@ pub(crate) async fn commit_tables(session: &Session, tables: &[(Snapshot, Uncomm
         match Box::pin(publishing).await {
             // Staging knows what the statements have read, and says whether the conflict is a real one.
             Err(error) if error.code() == CONFLICT && attempt < ATTEMPTS => attempt += 1,
+            // The client must not repeat it.
+            Err(error) if error.code() == PENDING => {
+                *session.warning.lock() = Some(error.0.message);
+                return Ok(());
+            }
             outcome => break outcome?,
         }
     };

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;
@@ -33,7 +33,12 @@ pub(super) async fn interrupted<T>(
     faults: Vec<(usize, Fault)>,
     work: impl Future<Output = T>,
 ) -> Option<T> {
-    let hooks = Arc::new(Hooks { faults: Mutex::new(faults), writes: AtomicUsize::new(0), crashed: Notify::new() });
+    let hooks = Arc::new(Hooks {
+        faults: Mutex::new(faults),
+        writes: AtomicUsize::new(0),
+        crashed: Notify::new(),
+        is_dead: false.into(),
+    });
     stores.wrap(url, |inner| Arc::new(Hooked { inner, hooks: hooks.clone() })).unwrap();
     tokio::select! {
         outcome = Box::pin(work) => Some(outcome),
@@ -45,6 +50,8 @@ struct Hooks {
     faults: Mutex<Vec<(usize, Fault)>>,
     writes: AtomicUsize,
     crashed: Notify,
+    /// Destructors run after a crash here, and must write nothing.
+    is_dead: AtomicBool,
 }
 
 struct Hooked {
@@ -67,6 +74,9 @@ impl fmt::Display for Hooked {
 #[async_trait]
 impl ObjectStore for Hooked {
     async fn put_opts(&self, path: &Path, payload: PutPayload, options: PutOptions) -> Result<PutResult> {
+        if self.hooks.is_dead.load(Ordering::SeqCst) {
+            return std::future::pending().await;
+        }
         let number = self.hooks.writes.fetch_add(1, Ordering::SeqCst);
         let due: Vec<_> = self.hooks.faults.lock().extract_if(.., |(at, _)| *at == number).collect();
         for (_, fault) in due {
@@ -80,6 +90,7 @@ impl ObjectStore for Hooked {
                     if matches!(fault, Fault::CrashAfter) {
                         drop(self.inner.put_opts(path, payload, options).await);
                     }
+                    self.hooks.is_dead.store(true, Ordering::SeqCst);
                     self.hooks.crashed.notify_one();
                     return std::future::pending().await;
                 }

@@ -10,12 +10,12 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExecBuilder;
 use datafusion::prelude::{DataFrame, JoinType};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::keyed::decision::{self, ABSENT, IS_DELETE, LEFT_OUT, ORIGIN, Origin, Outcome, Plan};
-use lake_engine_delta::keyed::exec::DecideExec;
 use lake_engine_delta::{
     Change, Check, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Reads, Removes, Snapshot, Written, stats,
     table_schema,
 };
+use lake_engine_keyed::decision::{self, ABSENT, IS_DELETE, LEFT_OUT, ORIGIN, Origin, Outcome, Plan};
+use lake_engine_keyed::exec::DecideExec;
 use lake_engine_session::planning::physical_plan;
 use lake_engine_session::session;
 use lake_engine_sql::spark_sql;

@@ -8,7 +8,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::{DataFrame, JoinType, SessionContext};
 use lake_engine_base::Result;
 use lake_engine_delta::Snapshot;
-use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
+use lake_engine_keyed::decision::{OUTCOME, Outcome};
 use lake_engine_session::planning::{divided_plan, physical_plan};
 use lake_job::NullKeys;
 

@@ -9,8 +9,8 @@ use datafusion::functions_aggregate::expr_fn::{count, sum};
 use datafusion::logical_expr::ident;
 use datafusion::prelude::DataFrame;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::keyed::decision::{OUTCOME, Outcome, ROWS};
 use lake_engine_delta::{FILE, ROW_NUMBER};
+use lake_engine_keyed::decision::{OUTCOME, Outcome, ROWS};
 use lake_proto::v1::RowChanges;
 
 use crate::write::hiding::Gone;

@@ -9,8 +9,8 @@ use datafusion::prelude::{DataFrame, JoinType, SessionContext};
 use deltalake_core::kernel::AddCDCFile;
 use lake_engine_base::Result;
 use lake_engine_base::switches::Switches;
-use lake_engine_delta::keyed::decision::{OUTCOME, Outcome};
 use lake_engine_delta::{DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written};
+use lake_engine_keyed::decision::{OUTCOME, Outcome};
 use lake_engine_session::planning::physical_plan;
 use lake_job::NullKeys;
 

@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use datafusion::logical_expr::Expr;
 use lake_engine_base::Result;
 use lake_engine_delta::Snapshot;
-use lake_engine_delta::keyed::decision::{Outcome, Plan};
+use lake_engine_keyed::decision::{Outcome, Plan};
 use lake_job::Missing;
 
 use super::keyed::Rule;

@@ -9,8 +9,8 @@ use datafusion::logical_expr::{Expr, ident, lit};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
-use lake_engine_delta::keyed::decision::{self, Outcome};
-use lake_engine_delta::keyed::scd2;
+use lake_engine_keyed::decision::{self, Outcome};
+use lake_engine_keyed::scd2;
 use lake_job::{Evolution, Late, Missing, Table};
 
 use super::keyed::{Rule, column};

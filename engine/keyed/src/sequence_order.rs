@@ -14,7 +14,7 @@ use lake_proto::ErrorClass;
 use super::decision::Plan;
 
 /// Compares each row with the previous one of its key, and with the greatest one so far.
-pub(super) struct SequenceCheck {
+pub(crate) struct SequenceCheck {
     /// The keys, then the sequence columns.
     projection: Vec<usize>,
     key_count: usize,
@@ -24,7 +24,7 @@ pub(super) struct SequenceCheck {
 
 impl SequenceCheck {
     /// `None` when no sequence column is a string.
-    pub(super) fn new(plan: &Plan, schema: &Schema) -> Option<Self> {
+    pub(crate) fn new(plan: &Plan, schema: &Schema) -> Option<Self> {
         let is_string =
             |column: &usize| schema.fields().get(*column).is_some_and(|field| field.data_type().is_string());
         let projection = plan.keys.iter().chain(&plan.sequence).copied().collect();
@@ -35,7 +35,7 @@ impl SequenceCheck {
     ///
     /// # Errors
     /// `data-quality` (code `sequence-order`).
-    pub(super) fn check(&mut self, batch: &RecordBatch) -> Result<()> {
+    pub(crate) fn check(&mut self, batch: &RecordBatch) -> Result<()> {
         let batch = batch.project(&self.projection)?;
         let batch = concat_batches(batch.schema_ref(), self.carry.iter().chain([&batch]))?;
         let Some(last) = batch.num_rows().checked_sub(1) else { return Ok(()) };

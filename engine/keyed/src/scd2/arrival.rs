@@ -5,7 +5,7 @@ use lake_job::Late;
 use lake_proto::ErrorClass;
 
 use super::{FROM, Group, HistoryDecider, LAST, LATER, SETTLED, TO, TRACKED_EARLY};
-use crate::keyed::batches::At;
+use crate::batches::At;
 
 /// What an event is to the versions that a key has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

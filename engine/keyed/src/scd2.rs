@@ -20,10 +20,10 @@ use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
 
 use self::arrival::Arrival;
-use crate::keyed::batches::{At, Batches, FURTHER};
-use crate::keyed::decision::{self, Answers, Origin, Outcome, Picked, SortedBy, width};
-use crate::keyed::exec::{Decider, Decisions};
-use crate::keyed::holes::Holes;
+use crate::batches::{At, Batches, FURTHER};
+use crate::decision::{self, Answers, Origin, Outcome, Picked, SortedBy, width};
+use crate::exec::{Decider, Decisions};
+use crate::holes::Holes;
 
 /// Lists of columns that rows are compared by, besides those that all modes have. The first three are times.
 const FROM: usize = FURTHER;

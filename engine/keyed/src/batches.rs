@@ -228,7 +228,7 @@ impl Batches {
     }
 
     /// Whether what changes leave out is [`decision::ABSENT`].
-    pub(super) fn has_absent_columns(&self) -> bool {
+    pub(crate) fn has_absent_columns(&self) -> bool {
         self.names.last().is_some_and(|name| name == decision::ABSENT)
     }
 
@@ -286,7 +286,7 @@ impl Batches {
     }
 
     /// The table's name, for messages.
-    pub(super) fn table(&self) -> &str {
+    pub(crate) fn table(&self) -> &str {
         &self.plan.table
     }
 

@@ -10,7 +10,7 @@ use lake_engine_testing::seeds::histories;
 use proptest::prelude::*;
 
 use super::*;
-use crate::keyed::decision::{IS_DELETE, LEFT_OUT, ORIGIN};
+use crate::decision::{IS_DELETE, LEFT_OUT, ORIGIN};
 
 /// A row of any origin: key, sequence value, value, deletion.
 type Event = (i64, Option<i64>, Option<&'static str>, bool);
@@ -41,8 +41,8 @@ fn batch(rows: &[(Origin, Event)]) -> RecordBatch {
         Field::new("value", DataType::Utf8, true),
         Field::new(ORIGIN, DataType::Int8, true),
         Field::new(IS_DELETE, DataType::Boolean, true),
-        Field::new(crate::FILE, DataType::Int32, true),
-        Field::new(crate::ROW_NUMBER, DataType::Int64, true),
+        Field::new(lake_engine_delta::FILE, DataType::Int32, true),
+        Field::new(lake_engine_delta::ROW_NUMBER, DataType::Int64, true),
     ]);
     let row_numbers = (100_i64..).zip(rows).map(|(row, (origin, _))| (*origin == Origin::Table).then_some(row));
     let columns: Vec<ArrayRef> = vec![

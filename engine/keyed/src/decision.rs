@@ -5,10 +5,10 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, Int8Array, Int32Array, Int64Array, RecordBatch, new_null_array};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use lake_engine_base::Result;
+use lake_engine_delta::{FILE, ROW_NUMBER};
 use serde::{Deserialize, Serialize};
 
 use super::batches::{At, Batches};
-use crate::{FILE, ROW_NUMBER};
 
 /// Where a row comes from: a column after those of the table.
 pub const ORIGIN: &str = "_lake_origin";
@@ -24,7 +24,7 @@ pub const LEFT_OUT: &str = "_lake_left_out";
 /// In the place of [`LEFT_OUT`]: names of columns that the file of a row lacks. They are NULL where the key has no earlier value.
 pub const ABSENT: &str = "_lake_absent";
 /// Columns after those of the table, of rows and of answers, without [`LEFT_OUT`].
-pub(super) const FURTHER: usize = 4;
+pub(crate) const FURTHER: usize = 4;
 
 /// Values of [`ORIGIN`], in the order in which the rows of a key come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use super::batches::{At, Batches};
 
 /// What a change leaves out.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Holes {
+pub(crate) struct Holes {
     list: Vec<Hole>,
     /// The key was deleted before the change: what is older says nothing about its values.
     is_anew: bool,
@@ -24,17 +24,17 @@ struct Hole {
 impl Holes {
     /// # Errors
     /// Never for rows at hand.
-    pub(super) fn of(batches: &Batches, change: At) -> Result<Self> {
+    pub(crate) fn of(batches: &Batches, change: At) -> Result<Self> {
         let hole = |column| Hole { column, value: None };
         Ok(Self { list: batches.left_out(change)?.into_iter().map(hole).collect(), is_anew: false })
     }
 
-    pub(super) fn are_none(&self) -> bool {
+    pub(crate) fn are_none(&self) -> bool {
         self.list.is_empty()
     }
 
     /// Whether an older change may have a value.
-    pub(super) fn are_open(&self) -> bool {
+    pub(crate) fn are_open(&self) -> bool {
         !self.is_anew && self.list.iter().any(|hole| hole.value.is_none())
     }
 
@@ -42,7 +42,7 @@ impl Holes {
     ///
     /// # Errors
     /// Never for rows at hand.
-    pub(super) fn fill(&mut self, batches: &Batches, older: At) -> Result<()> {
+    pub(crate) fn fill(&mut self, batches: &Batches, older: At) -> Result<()> {
         if !self.are_open() {
             return Ok(());
         }
@@ -61,7 +61,7 @@ impl Holes {
     ///
     /// # Errors
     /// `data-quality` (code `source-incomplete`) for a value that nothing has.
-    pub(super) fn whole(&self, batches: &mut Batches, change: At, before: Option<At>) -> Result<At> {
+    pub(crate) fn whole(&self, batches: &mut Batches, change: At, before: Option<At>) -> Result<At> {
         if self.are_none() {
             return Ok(change);
         }
@@ -78,7 +78,7 @@ impl Holes {
     }
 
     /// The changes that have values.
-    pub(super) fn rows(&mut self) -> impl Iterator<Item = &mut At> {
+    pub(crate) fn rows(&mut self) -> impl Iterator<Item = &mut At> {
         self.list.iter_mut().filter_map(|hole| hole.value.as_mut())
     }
 }

@@ -7,8 +7,8 @@ use lake_engine_testing::seeds::histories;
 use proptest::prelude::*;
 
 use super::*;
-use crate::keyed::decision::{IS_DELETE, LEFT_OUT, ORIGIN};
-use crate::keyed::history::{Event, history};
+use crate::decision::{IS_DELETE, LEFT_OUT, ORIGIN};
+use crate::history::{Event, history};
 
 const TEXTS: [&str; 4] = ["a", "b", "c", "d"];
 
@@ -79,8 +79,8 @@ fn batch(rows: &[(Origin, Row)]) -> RecordBatch {
         ("valid_to", numbers(|row| row.to)),
         (ORIGIN, Arc::new(rows.iter().map(|(origin, _)| Some(origin.code())).collect::<Int8Array>())),
         (IS_DELETE, Arc::new(rows.iter().map(is_delete).collect::<BooleanArray>())),
-        (crate::FILE, Arc::new(rows.iter().map(file).collect::<Int32Array>())),
-        (crate::ROW_NUMBER, Arc::new(row_numbers.collect::<Int64Array>())),
+        (lake_engine_delta::FILE, Arc::new(rows.iter().map(file).collect::<Int32Array>())),
+        (lake_engine_delta::ROW_NUMBER, Arc::new(row_numbers.collect::<Int64Array>())),
     ];
     let fields = columns.iter().map(|(name, values)| Field::new(*name, values.data_type().clone(), true));
     let schema = Schema::new(fields.collect::<Vec<_>>());

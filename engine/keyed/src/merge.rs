@@ -9,10 +9,10 @@ use arrow::datatypes::Schema;
 use lake_engine_base::{EngineError, Result};
 use lake_proto::ErrorClass;
 
-use crate::keyed::batches::{At, Batches};
-use crate::keyed::decision::{Answers, Origin, Outcome, Picked, Plan, SortedBy};
-use crate::keyed::exec::{Decider, Decisions};
-use crate::keyed::holes::Holes;
+use crate::batches::{At, Batches};
+use crate::decision::{Answers, Origin, Outcome, Picked, Plan, SortedBy};
+use crate::exec::{Decider, Decisions};
+use crate::holes::Holes;
 
 impl Decisions for Plan {
     const KIND: u8 = 5;

@@ -4,30 +4,30 @@
 
 /// Something that happened to a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Event<T, R, V> {
+pub(crate) struct Event<T, R, V> {
     /// The time from which it holds.
-    pub(super) at: T,
+    pub(crate) at: T,
     /// Of the events of one time the one with the highest rank counts, and of equal ones the deletion.
-    pub(super) rank: R,
+    pub(crate) rank: R,
     /// The values whose change makes a new version; `None` = the key is deleted.
-    pub(super) tracked: Option<V>,
+    pub(crate) tracked: Option<V>,
 }
 
 /// A time in which the tracked values of a key stay the same, by positions of events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Version {
+pub(crate) struct Version {
     /// The event that it begins with.
-    pub(super) from: usize,
+    pub(crate) from: usize,
     /// The event that it ends with; `None` = it is the current one.
-    pub(super) to: Option<usize>,
+    pub(crate) to: Option<usize>,
     /// The last event in its time, which has its other values.
-    pub(super) values: usize,
+    pub(crate) values: usize,
 }
 
 /// The versions that `events`, in any order, leave of their key, the oldest first.
 ///
 /// Two events of one time and rank must be equal, unless one of them is a deletion.
-pub(super) fn history<T: Ord, R: Ord, V: PartialEq>(events: &[Event<T, R, V>]) -> Vec<Version> {
+pub(crate) fn history<T: Ord, R: Ord, V: PartialEq>(events: &[Event<T, R, V>]) -> Vec<Version> {
     let mut ordered: Vec<(usize, &Event<T, R, V>)> = events.iter().enumerate().collect();
     ordered.sort_by(|(_, one), (_, other)| {
         (&one.at, &one.rank, one.tracked.is_none()).cmp(&(&other.at, &other.rank, other.tracked.is_none()))

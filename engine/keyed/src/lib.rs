@@ -2,16 +2,16 @@
 //! together. Pure, but for the node that passes rows on.
 //!
 //! Rooms: `decision` (what a node gets and answers), `batches` (rows that it compares) with `holes` (values that changes leave
-//! out), `exec` (the node), [`merge`] (the table
+//! out), `exec` (the node), `merge` (the table
 //! has the newest row of each key) and [`scd2`] (it has all versions, by `history`). How rows come there and into the table is
-//! in `write/keyed`.
+//! in `write/keyed` of `lake-engine-tables`.
 
-pub(crate) mod batches;
+mod batches;
 pub mod decision;
 pub mod exec;
 mod history;
 mod holes;
-pub(crate) mod merge;
+mod merge;
 pub mod scd2;
 mod sequence_order;
 

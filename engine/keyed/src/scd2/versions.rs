@@ -4,9 +4,9 @@ use lake_engine_base::Result;
 use lake_job::Late;
 
 use super::{FROM, Group, HistoryDecider, TO, TRACKED};
-use crate::keyed::batches::{At, missing};
-use crate::keyed::decision::{Outcome, Picked};
-use crate::keyed::history::{Event, history};
+use crate::batches::{At, missing};
+use crate::decision::{Outcome, Picked};
+use crate::history::{Event, history};
 
 impl HistoryDecider {
     /// Finds the versions of the key, and picks those that are not as the table has them.
