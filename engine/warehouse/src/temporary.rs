@@ -110,7 +110,7 @@ impl Session {
         rows: &Uncommitted,
     ) -> Result<()> {
         let mut files = before.files.to_vec();
-        super::transaction::change_files(&mut files, rows)?;
+        rows.apply_to(&mut files)?;
         let (folder, is_dropped_at_commit) = (before.folder.clone(), before.is_dropped_at_commit);
         self.keep_temporary(name, WritableTable { table, files: files.into(), folder, is_dropped_at_commit })
     }

@@ -285,7 +285,7 @@ impl Pending {
     }
 
     fn take(&mut self, rows: &Uncommitted) -> Result<()> {
-        change_files(&mut self.files, rows)?;
+        rows.apply_to(&mut self.files)?;
         self.adds.extend(rows.adds().cloned());
         self.feed.extend(rows.change.feed.iter().cloned());
         self.is_blind &= matches!((&rows.change.removes, &rows.change.reads), (Removes::Nothing, Reads::Nothing));
@@ -318,22 +318,4 @@ impl Pending {
         let written = Written { adds, output_rows, ..Written::default() };
         (self.base, Uncommitted { changes: Some(self.changes), ..Uncommitted::new(written, change) })
     }
-}
-
-/// Makes the live files of a table those after a change that is not in its log.
-pub(super) fn change_files(files: &mut Vec<LiveFile>, rows: &Uncommitted) -> Result<()> {
-    match &rows.change.removes {
-        Removes::Nothing => {}
-        Removes::Everything => files.clear(),
-        Removes::Files(gone) => {
-            let gone: BTreeSet<FileKey> = gone.iter().map(LiveFile::key).collect();
-            files.retain(|file| !gone.contains(&file.key()));
-        }
-    }
-    files.extend(rows.change.returns.iter().cloned());
-    for add in rows.adds() {
-        // Without statistics no row of it is hidden by a deletion vector, which a new file cannot have.
-        files.push(LiveFile { stats: None, ..LiveFile::of_add(add)? });
-    }
-    Ok(())
 }

@@ -48,7 +48,7 @@ use super::own_reads::reads_target;
 use super::placement::Placement;
 use super::query::Query;
 use super::session::Session;
-use super::transaction::{Sight, change_files};
+use super::transaction::Sight;
 use super::warehouse::Warehouse;
 
 /// Others that write a table while a statement does.
@@ -233,7 +233,7 @@ impl Writing<'_> {
     pub(super) async fn finish(&self, base: Snapshot, rows: &Uncommitted) -> Result<()> {
         if has_keys(&base) && rows.adds().next().is_some() {
             let mut files = self.sight.files(&base).await?.to_vec();
-            change_files(&mut files, rows)?;
+            rows.apply_to(&mut files)?;
             Box::pin(unique_keys::check(&self.session.context, &base, files)).await?;
         }
         if let Some(own) = self.sight.temporary_at(&base) {

@@ -121,4 +121,4 @@ def streams(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
     return figures
 
 
-ROWS = {"59": streams}
+ROWS = {"60": streams}

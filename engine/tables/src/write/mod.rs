@@ -25,7 +25,7 @@ pub mod target;
 mod track;
 mod writer;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
@@ -35,7 +35,8 @@ use datafusion::physical_plan::ExecutionPlan;
 use deltalake_core::kernel::Add;
 use lake_engine_base::Result;
 use lake_engine_delta::change::DATA_CHANGE;
-use lake_engine_delta::{Change, Check, Snapshot, WriteSpec, Written, plan_write};
+use lake_engine_delta::files::FileKey;
+use lake_engine_delta::{Change, Check, LiveFile, Removes, Snapshot, WriteSpec, Written, plan_write};
 use lake_job::{Condition, Evolution, Table, WriteMode};
 use lake_proto::v1::RowChanges;
 
@@ -172,6 +173,27 @@ impl Uncommitted {
             metrics: BTreeMap::new(),
             user_metadata: None,
         }
+    }
+
+    /// Makes the live files of a table those after this change.
+    ///
+    /// # Errors
+    /// `internal` for a file with a negative size.
+    pub fn apply_to(&self, files: &mut Vec<LiveFile>) -> Result<()> {
+        match &self.change.removes {
+            Removes::Nothing => {}
+            Removes::Everything => files.clear(),
+            Removes::Files(gone) => {
+                let gone: BTreeSet<FileKey> = gone.iter().map(LiveFile::key).collect();
+                files.retain(|file| !gone.contains(&file.key()));
+            }
+        }
+        files.extend(self.change.returns.iter().cloned());
+        for add in self.adds() {
+            // Without statistics no row of it is hidden by a deletion vector, which a new file cannot have.
+            files.push(LiveFile { stats: None, ..LiveFile::of_add(add)? });
+        }
+        Ok(())
     }
 
     /// Says that rows only move from file to file, so that readers of changes find none.
