@@ -133,7 +133,7 @@ pub struct Options {
     pub from: Option<String>,
 
     /// Go on from the step at which the last run failed, in a job with `publish = "together"`.
-    #[arg(long = "continue", env = "LAKE_CONTINUE", value_parser = BoolishValueParser::new())]
+    #[arg(long = "continue", conflicts_with_all = ["dry_run", "upgrade", "test", "backfill", "schedule"])]
     pub continues: bool,
 
     /// Fill every table from scratch.

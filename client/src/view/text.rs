@@ -26,7 +26,7 @@ pub(super) fn step(step: &StepProgress) -> String {
         StepState::Pending => "waiting".to_owned(),
         StepState::Running => running(&step.stages),
         StepState::Committing => "committing".to_owned(),
-        StepState::Staged => with_notes("staged, and published when all steps have passed".to_owned(), &step.notes),
+        StepState::Staged => with_notes("staged".to_owned(), &step.notes),
         StepState::Committed => {
             let text = step.record.as_ref().map_or_else(|| "committed".to_owned(), committed);
             with_notes(text, &step.notes)

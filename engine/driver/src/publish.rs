@@ -17,8 +17,8 @@ use lake_engine_delta::{CONFLICT, DeltaTable};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::pending_commits;
 use lake_job::Table;
-use lake_proto::StepState;
 use lake_proto::v1::StepRecord;
+use lake_proto::{ErrorClass, StepState};
 use tracing::Instrument;
 
 pub(super) use self::staging::Staging;
@@ -34,7 +34,16 @@ const MAX_ATTEMPTS: usize = 3;
 /// # Errors
 /// The first failure. Unless it is an export's or that of the publication itself, no table has changed.
 pub(super) async fn execute(run: &Arc<Run>, recorded: &[StepRecord]) -> Result<Vec<StepRecord>> {
-    let mut attempt = 1;
+    let mut run = Run::clone(run);
+    if run.pipeline.continues {
+        match Box::pin(saved_steps::continued_timestamp(&run)).await {
+            Ok(timestamp) => run.identity.moment = timestamp,
+            // An earlier driver of this run has published the steps.
+            Err(error) if error.class() == ErrorClass::InvalidJob && may_be_published(&run, recorded) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    let (run, mut attempt) = (&Arc::new(run), 1);
     let done = loop {
         match Box::pin(publish_tables(run, recorded)).await {
             // Rounds are repeated by their own rules.
@@ -57,7 +66,8 @@ async fn publish_tables(run: &Arc<Run>, recorded: &[StepRecord]) -> Result<Vec<S
     (staged.stores, staged.commits, staged.staging) = (run.stores.staging(), staging.clone(), Some(staging.clone()));
     let staged = Arc::new(staged);
     let done = Box::pin(staged.begin(recorded)).await?;
-    let mut done = Box::pin(first_copy::schedule_tables(&staged, done)).await?;
+    let mut done =
+        Box::pin(first_copy::schedule_tables(&staged, done)).await.map_err(|error| staging.explain(error))?;
 
     let may_write = || run.commits.check();
     let mut publication = Box::pin(Publication::check(&staged.stores)).await?;
@@ -95,7 +105,7 @@ async fn end_if_published(run: &Run, recorded: &[StepRecord]) -> Result<Vec<Step
     let (mut records, mut left) = (recorded.to_vec(), Vec::new());
     let mut is_published = !recorded.is_empty();
     let is_unsettled = |table: &Table| run.commits.is_unsettled(&table.name.to_string());
-    if run.pipeline.trigger.keeps_running() || !(is_published || run.pipeline.tables.iter().any(is_unsettled)) {
+    if run.pipeline.trigger.keeps_running() || !may_be_published(run, recorded) {
         return Ok(records);
     }
     for table in
@@ -113,6 +123,11 @@ async fn end_if_published(run: &Run, recorded: &[StepRecord]) -> Result<Vec<Step
         records.push(step);
     }
     Ok(records)
+}
+
+/// Whether an earlier driver of the run has come as far as its publication.
+fn may_be_published(run: &Run, recorded: &[StepRecord]) -> bool {
+    !recorded.is_empty() || run.pipeline.tables.iter().any(|table| run.commits.is_unsettled(&table.name.to_string()))
 }
 
 /// What the publication has made of a step's table.

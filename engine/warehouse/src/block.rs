@@ -138,9 +138,10 @@ impl Session {
         let (holds, isolation) = (std::mem::take(&mut transaction.holds), transaction.isolation.clone());
         let (mut tables, mut edits) = transaction.into_parts();
         let turn = isolation.take_turn().await;
-        if turn.is_some() || !edits.is_empty() {
-            let objects = self.warehouse.stored.objects().await?;
-            Box::pin(isolation.check_reads(&objects)).await?;
+        let objects = self.warehouse.stored.objects().await?;
+        Box::pin(isolation.check_reads(&objects)).await?;
+        tables.iter().try_for_each(|(table, _)| isolation.check_name(&objects, table))?;
+        if !edits.is_empty() {
             // What cannot be named is not to be written either.
             objects.after_all(&edits)?;
         }
@@ -148,7 +149,7 @@ impl Session {
             // Other processes do not wait for the turn, but the log orders them.
             rows.change.make_serializable();
         }
-        Box::pin(writes::commit_tables(self, &tables)).await?;
+        Box::pin(writes::commit_tables(self, &tables)).await.map_err(|error| isolation.explain(error))?;
         drop(holds);
         for edit in &mut edits {
             // What was written by now goes with the table. Its folder would count as one in use otherwise.

@@ -40,9 +40,14 @@ impl Session {
             }
             return if otherwise == Otherwise::Leave { Ok(done("DROP TABLE")) } else { Err(self.no_table(name).await) };
         }
+        let is_in_transaction = self.transaction().is_some();
+        // Rows that others commit before the end of the transaction would be lost unseen. A damaged table can be dropped.
+        if is_in_transaction && let Ok(Some(table)) = sight.open(tables, name).await {
+            sight.lock_rows();
+            sight.note_read(&table);
+        }
         let (edit, folder) = self.dropped(&sight, name).await?;
         let answer = self.change(&edit, "DROP TABLE").await?;
-        let is_in_transaction = self.transaction().is_some();
         let purged = match &edit {
             Edit::DropTable { path, .. } if is_purge && !is_in_transaction => tables.at(path),
             _ => None,

@@ -11,7 +11,7 @@ use chrono::{DateTime, Utc};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::newest::written_at;
 use lake_engine_delta::publication::SnapshotSet;
-use lake_engine_delta::{Snapshot, has_changed_since};
+use lake_engine_delta::{CONFLICT, Snapshot, has_changed_since};
 use lake_engine_tables::catalog::{Objects, Place, Tables};
 use lake_engine_tables::commit_times::{RecentCommits, Window};
 use lake_job::TableName;
@@ -245,6 +245,21 @@ impl Isolation {
             }
         }
         Ok(())
+    }
+
+    /// Refuses the commit when others have dropped, replaced or renamed a table that it writes.
+    pub(super) fn check_name(&self, catalog: &Objects, table: &Snapshot) -> Result<()> {
+        self.state.lock().names.get(table.location().as_str()).map_or(Ok(()), |binding| binding.check(catalog))
+    }
+
+    /// A conflict in the log of a table, in the words of a transaction.
+    pub(super) fn explain(&self, mut error: EngineError) -> EngineError {
+        let state = self.state.lock();
+        let named = state.names.iter().find(|(location, _)| error.0.message.contains(&format!("'{location}'")));
+        if let Some((_, binding)) = named.filter(|_| error.code() == CONFLICT) {
+            error.0.message = conflict(&binding.name, "was written by others during this transaction").0.message;
+        }
+        error
     }
 
     async fn has_changed(&self, table: &Snapshot) -> Result<bool> {

@@ -3,21 +3,18 @@
 //! Changes of the catalogue are gathered, and new tables are filled at once, where no name leads to them yet. The files of the
 //! tables that are there are gathered, too. So COMMIT is one publication of these tables, and then one commit of the catalogue.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arrow::datatypes::SchemaRef;
 use chrono::{DateTime, Utc};
-use deltalake_core::kernel::{Add, AddCDCFile};
 use lake_engine_base::{EngineError, Result, cancellation};
-use lake_engine_delta::files::FileKey;
 use lake_engine_delta::publication::SnapshotSet;
-use lake_engine_delta::{Change, DeltaTableProvider, LiveFile, Reads, Removes, Snapshot, Written};
+use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot};
 use lake_engine_tables::catalog::{Edit, Objects, Tables};
-use lake_engine_tables::write::Uncommitted;
+use lake_engine_tables::write::{PendingChanges, Uncommitted};
 use lake_job::TableName;
-use lake_proto::v1::RowChanges;
 use tokio::sync::OwnedRwLockReadGuard;
 
 use super::file_tables::FileStorage;
@@ -126,7 +123,7 @@ impl Sight {
         }
     }
 
-    fn note_read(&self, table: &Snapshot) {
+    pub(super) fn note_read(&self, table: &Snapshot) {
         if let Some(isolated) = &self.isolated
             && self.temporary_at(table).is_none()
             && (isolated.locks_rows.load(Ordering::Relaxed) || isolated.isolation.is_serializable())
@@ -153,7 +150,7 @@ pub(super) struct Transaction {
     /// Places of tables that it has made, each with the number of savepoints at that time.
     made: BTreeMap<String, usize>,
     /// By the locations of their tables.
-    pending: BTreeMap<String, Pending>,
+    pending: BTreeMap<String, PendingChanges>,
     /// They keep merges of small files out of the tables that it writes, by their places.
     pub(super) holds: BTreeMap<String, Arc<OwnedRwLockReadGuard<()>>>,
     /// What a rollback to its beginning, or to its savepoint, gives back to the session.
@@ -210,7 +207,7 @@ impl Transaction {
     /// As [`Objects::after`], when others have changed the same names meanwhile.
     pub(super) fn sight(&self, objects: &Objects) -> Result<Sight> {
         let objects = Arc::new(objects.after_all(&self.edits)?);
-        let seen = |pending: &Pending| (pending.base.clone(), pending.files.clone().into());
+        let seen = |pending: &PendingChanges| (pending.base.clone(), pending.files.clone().into());
         let changed = self.pending.iter().map(|(location, pending)| (location.clone(), seen(pending))).collect();
         let snapshots =
             SnapshotSet::new(self.began, self.pending.values().map(|pending| pending.base.clone()).collect());
@@ -251,71 +248,13 @@ impl Transaction {
         cancellation::checkpoint()?;
         self.check_room(&table)?;
         let pending = self.pending.entry(table.location().to_string());
-        let pending = pending.or_insert_with(|| Pending::new(table.clone(), live.clone()));
+        let pending = pending.or_insert_with(|| PendingChanges::new(table.clone(), live.clone()));
         pending.base = table;
-        pending.take(rows)
+        pending.add(rows)
     }
 
     /// What becomes of its tables, and of the catalogue.
     pub(super) fn into_parts(self) -> (Vec<(Snapshot, Uncommitted)>, Vec<Edit>) {
-        (self.pending.into_values().map(Pending::uncommitted).collect(), self.edits)
-    }
-}
-
-/// A table with changes that are not in its log yet.
-#[derive(Clone)]
-struct Pending {
-    base: Snapshot,
-    /// Live in the base.
-    before: Arc<[LiveFile]>,
-    /// Live after the changes.
-    files: Vec<LiveFile>,
-    adds: Vec<Add>,
-    feed: Vec<AddCDCFile>,
-    changes: RowChanges,
-    /// Whether it depends on no row of the table.
-    is_blind: bool,
-}
-
-impl Pending {
-    fn new(base: Snapshot, before: Arc<[LiveFile]>) -> Self {
-        let files = before.to_vec();
-        let (adds, feed, changes) = (Vec::new(), Vec::new(), RowChanges::default());
-        Self { base, before, files, adds, feed, changes, is_blind: true }
-    }
-
-    fn take(&mut self, rows: &Uncommitted) -> Result<()> {
-        rows.apply_to(&mut self.files)?;
-        self.adds.extend(rows.adds().cloned());
-        self.feed.extend(rows.change.feed.iter().cloned());
-        self.is_blind &= matches!((&rows.change.removes, &rows.change.reads), (Removes::Nothing, Reads::Nothing));
-        match &rows.changes {
-            Some(changes) => {
-                self.changes.inserted += changes.inserted;
-                self.changes.updated += changes.updated;
-                self.changes.deleted += changes.deleted;
-            }
-            None => self.changes.inserted += rows.written.output_rows,
-        }
-        Ok(())
-    }
-
-    /// All changes as one.
-    fn uncommitted(self) -> (Snapshot, Uncommitted) {
-        let kept: BTreeSet<FileKey> = self.files.iter().map(LiveFile::key).collect();
-        let removed: Vec<LiveFile> = self.before.iter().filter(|file| !kept.contains(&file.key())).cloned().collect();
-        let paths: BTreeSet<&str> = removed.iter().map(|file| file.path.as_str()).collect();
-        let returns = self.files.iter().filter(|file| paths.contains(file.path.as_str())).cloned().collect();
-        let is_live = |add: &Add| LiveFile::of_add(add).is_ok_and(|file| kept.contains(&file.key()));
-        let adds: Vec<Add> = self.adds.into_iter().filter(is_live).collect();
-        let change = if self.is_blind {
-            Change::append()
-        } else {
-            let change = Change::merge(Removes::Files(removed), Reads::Everything, &[]);
-            Change { returns, feed: self.feed, operation: "WRITE", parameters: Vec::new(), ..change }
-        };
-        let output_rows = self.changes.inserted + self.changes.updated;
-        let written = Written { adds, output_rows, ..Written::default() };
-        (self.base, Uncommitted { changes: Some(self.changes), ..Uncommitted::new(written, change) })
+        (self.pending.into_values().map(PendingChanges::into_uncommitted).collect(), self.edits)
     }
 }

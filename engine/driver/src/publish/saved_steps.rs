@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use chrono::{DateTime, Utc};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::DeltaTable;
 use lake_engine_delta::publication::{self, relabel, staged_log};
 use lake_engine_stores::{StagedLog, if_there, parse_url};
 use lake_job::{Read, Table};
@@ -19,6 +21,9 @@ use crate::inputs::{digest, followed_source};
 use crate::made_from::{mode_marker, plain};
 use crate::run::{Run, transaction};
 
+const NOTHING_STAGED: &str = "the last run has published its tables, or has staged none: run the job without the option, or an \
+                              export that has failed with --only";
+
 /// A step whose commits are staged.
 pub(super) struct StagedStep {
     pub(super) record: StepRecord,
@@ -30,7 +35,12 @@ pub(super) struct StagedStep {
 #[derive(Serialize, Deserialize)]
 struct Document {
     run_number: i64,
-    key: String,
+    /// What `now()` gave, in microseconds since the epoch.
+    timestamp_us: i64,
+    params: BTreeMap<String, String>,
+    is_full_refresh: bool,
+    /// `None` for a step that always runs.
+    key: Option<String>,
     /// The encoded [`StepRecord`].
     record: Vec<u8>,
     inputs: String,
@@ -50,7 +60,13 @@ pub(super) fn key(run: &Run, index: usize, commit_ids: &BTreeMap<usize, String>)
     let sources: Vec<_> =
         pipeline.sources.iter().filter(|source| is_read(&source.name)).map(|source| &source.input).collect();
     let upstream: Vec<_> = pipeline.dependencies().get(index)?.iter().map(|index| commit_ids.get(index)).collect();
-    let settings = (env!("CARGO_PKG_VERSION"), pipeline.version, &pipeline.time_zone, mode_marker(pipeline));
+    let settings = (
+        env!("CARGO_PKG_VERSION"),
+        pipeline.version,
+        &pipeline.time_zone,
+        mode_marker(pipeline),
+        run.identity.moment.timestamp_micros(),
+    );
     let text = serde_json::to_string(&(settings, plain(pipeline, table)?, sources, upstream)).ok()?;
     Some(digest([text.as_str()]))
 }
@@ -61,11 +77,23 @@ pub(super) fn commit_id(run: &Run, table: &Table) -> Result<String> {
     Ok(digest(log.iter().flat_map(|log| &log.entries).map(String::as_str)))
 }
 
-pub(super) async fn save(run: &Run, table: &Table, key: String, step: StagedStep) -> Result<()> {
+pub(super) async fn save(run: &Run, table: &Table, key: Option<String>, step: StagedStep) -> Result<()> {
     let StagedStep { record, inputs, commit_id } = step;
     let logs = locations(table)?.iter().map(|location| staged_log(&run.stores, location)).collect();
     let (run_number, record) = (run.identity.run_number, record.encode_to_vec());
-    let body = serde_json::to_vec(&Document { run_number, key, record, inputs, commit_id, logs });
+    let (params, is_full_refresh) = (run.pipeline.params.clone(), run.pipeline.runs_unchanged);
+    let timestamp_us = run.identity.moment.timestamp_micros();
+    let body = serde_json::to_vec(&Document {
+        run_number,
+        timestamp_us,
+        params,
+        is_full_refresh,
+        key,
+        record,
+        inputs,
+        commit_id,
+        logs,
+    });
     let body = body.map_err(|error| EngineError::internal(error.to_string()))?;
     run.stores.rooted(&parse_url(&table.location)?)?.put(&path(run), body.into()).await?;
     Ok(())
@@ -73,10 +101,9 @@ pub(super) async fn save(run: &Run, table: &Table, key: String, step: StagedStep
 
 /// Stages the saved commits as those of this run, if they were made by the same `key` and their tables have not moved.
 pub(super) async fn restore(run: &Run, table: &Table, key: &str) -> Result<Option<StagedStep>> {
-    let root = run.stores.rooted(&parse_url(&table.location)?)?;
-    let Some(found) = if_there(root.get(&path(run)).await)? else { return Ok(None) };
-    let Ok(saved) = serde_json::from_slice::<Document>(&found.bytes().await?) else { return Ok(None) };
-    let is_wanted = saved.key == key && (run.pipeline.continues || saved.run_number == run.identity.run_number);
+    let Some(saved) = read(run, table).await? else { return Ok(None) };
+    let is_wanted =
+        saved.key.as_deref() == Some(key) && (run.pipeline.continues || saved.run_number == run.identity.run_number);
     let Some(record) = StepRecord::decode(saved.record.as_slice()).ok().filter(|_| is_wanted) else { return Ok(None) };
     let txn = transaction(&run.pipeline, table, run.identity.run_number);
     let mut logs = Vec::new();
@@ -88,6 +115,44 @@ pub(super) async fn restore(run: &Run, table: &Table, key: &str) -> Result<Optio
     }
     let is_restored = Box::pin(publication::restore(&run.stores, logs)).await?;
     Ok(is_restored.then_some(StagedStep { record, inputs: saved.inputs, commit_id: saved.commit_id }))
+}
+
+/// What `now()` gave in the run that `--continue` goes on with: its staged rows and the new ones must agree on it.
+///
+/// # Errors
+/// `invalid-job` (code `continue`) when the last run has left nothing, or had other options.
+pub(super) async fn continued_timestamp(run: &Run) -> Result<DateTime<Utc>> {
+    let refused = |why: &str| Err(EngineError::invalid("continue", format!("--continue cannot go on, because {why}")));
+    let mut newest: Option<(&Table, Document)> = None;
+    for table in &run.pipeline.tables {
+        let found = read(run, table).await?.map(|saved| (table, saved));
+        newest = newest.into_iter().chain(found).max_by_key(|(_, saved)| saved.run_number);
+    }
+    let Some((table, saved)) = newest else { return refused(NOTHING_STAGED) };
+    if let Some(found) = DeltaTable::open(&run.stores, &parse_url(&table.location)?).await?
+        && found
+            .txn_version(&transaction(&run.pipeline, table, 0).0)
+            .await?
+            .is_some_and(|last| last >= saved.run_number)
+    {
+        return refused(NOTHING_STAGED);
+    }
+    if saved.is_full_refresh != run.pipeline.runs_unchanged {
+        let had = if saved.is_full_refresh { "had" } else { "did not have" };
+        return refused(&format!("the run that failed {had} --full-refresh: repeat its options"));
+    }
+    if let Some((name, value)) =
+        saved.params.iter().find(|(name, value)| run.pipeline.params.get(*name).is_some_and(|now| now != *value))
+    {
+        return refused(&format!("the run that failed had --param {name}={value}: repeat its options"));
+    }
+    Ok(DateTime::from_timestamp_micros(saved.timestamp_us).unwrap_or(run.identity.moment))
+}
+
+async fn read(run: &Run, table: &Table) -> Result<Option<Document>> {
+    let root = run.stores.rooted(&parse_url(&table.location)?)?;
+    let Some(found) = if_there(root.get(&path(run)).await)? else { return Ok(None) };
+    Ok(serde_json::from_slice(&found.bytes().await?).ok())
 }
 
 /// Nothing waits for it: a document that stays is of a version that the table has left, and goes with the next clean-up.

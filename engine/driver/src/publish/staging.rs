@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use lake_engine_base::Result;
-use lake_proto::StepState;
+use lake_engine_base::{EngineError, Result};
 use lake_proto::v1::StepRecord;
+use lake_proto::{ErrorClass, StepState};
 use parking_lot::Mutex;
 
 use super::saved_steps::{self, StagedStep};
@@ -58,12 +58,18 @@ impl Staging {
         if record.outcome == StepState::Committed.name() && !run.pipeline.trigger.keeps_running() {
             let (inputs, commit_id) = (self.permits.lock().get(&name).cloned(), saved_steps::commit_id(run, table)?);
             self.commit_ids.lock().insert(index, commit_id.clone());
-            if let Some(key) = key {
-                let step = StagedStep { record: record.clone(), inputs: inputs.unwrap_or_default(), commit_id };
-                Box::pin(saved_steps::save(run, table, key, step)).await?;
-            }
+            let step = StagedStep { record: record.clone(), inputs: inputs.unwrap_or_default(), commit_id };
+            Box::pin(saved_steps::save(run, table, key, step)).await?;
         }
         Ok(record)
+    }
+
+    /// The error of a step, with what it means for the run.
+    pub(super) fn explain(&self, mut error: EngineError) -> EngineError {
+        if error.class() != ErrorClass::Cancelled && !self.commit_ids.lock().is_empty() {
+            error.0.message.push_str("\nno table was published; --continue goes on with the steps that are staged");
+        }
+        error
     }
 
     /// After the publication nothing is left to go on with.

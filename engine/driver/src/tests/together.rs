@@ -203,3 +203,30 @@ async fn rounds_are_published_together_through_checkpoints_and_compactions() {
     let names: Vec<String> = log.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
     assert!(names.iter().any(|name| name.ends_with("checkpoint.parquet")), "{names:?}");
 }
+
+#[tokio::test]
+async fn a_run_is_continued_only_with_its_options_and_at_its_time() {
+    let folder = tempfile::tempdir().unwrap();
+    let body = |divisor: i64| {
+        format!(
+            "[[table]]\nname = \"t.a\"\nmode = \"append\"\nsql = \"SELECT 1 AS n, now() AS at\"\n\
+             [[table]]\nname = \"t.b\"\nmode = \"overwrite\"\nsql = \"SELECT count_if(at = now()) DIV {divisor} AS n FROM t.a\"\n"
+        )
+    };
+    let (failing, job) =
+        (Job { folder: &folder, version: 2, body: &body(0) }, Job { folder: &folder, version: 2, body: &body(1) });
+    let run = async |job: &Job<'_>, number, options: fn(&mut LoadOptions)| {
+        run_job(&folder, job.pipeline(options), number, Arc::new(Alone)).await.0
+    };
+    assert_eq!(run(&job, 1, continued).await.unwrap_err().code(), "continue");
+    assert!(run(&failing, 2, together).await.unwrap_err().to_string().contains("no table was published"));
+    let refreshed = |options: &mut LoadOptions| {
+        continued(options);
+        options.full_refresh = true;
+    };
+    assert!(run(&job, 3, refreshed).await.unwrap_err().to_string().contains("--full-refresh"));
+    run(&job, 4, continued).await.unwrap();
+    assert_eq!(job.rows("t.b").await, ["1"]);
+    assert_eq!(run(&job, 5, continued).await.unwrap_err().code(), "continue");
+    assert_eq!(job.rows("t.a").await.len(), 1);
+}

@@ -5,7 +5,8 @@
 //! `expectations` (what is demanded of rows) with `event_time` (which are late), `quarantine` (where rows go that are not good
 //! enough), `writer` (rows to data files) with `gathering` (whether they are brought together by partition), `staged` (rows that
 //! wait beside their table), `hiding` (rows that go while their files stay), `feed` (what becomes of each row, for programs that
-//! follow the table), `track` (which columns make versions). Never here: what a step reads, and commits.
+//! follow the table), `track` (which columns make versions), `pending_changes` (those of a transaction). Never here:
+//! what a step reads, and commits.
 
 mod contract;
 pub mod event_time;
@@ -16,6 +17,7 @@ mod gathering;
 mod hiding;
 mod keyed;
 mod merge;
+mod pending_changes;
 mod plain;
 pub mod quarantine;
 mod replace_where;
@@ -45,6 +47,7 @@ use self::expectations::Conditions;
 use self::keyed::ByKeys;
 pub use self::keyed::placed::{Placed, UNMATCHED, UNMATCHED_DELETED, UNMATCHED_UPDATED};
 use self::merge::Merge;
+pub use self::pending_changes::PendingChanges;
 use self::plain::Plain;
 use self::replace_where::ReplaceWhere;
 pub(crate) use self::replace_where::write_survivors;

@@ -157,6 +157,20 @@ fn a_transaction_changes_several_tables_or_none() -> Result<()> {
 }
 
 #[test]
+fn a_transaction_conflicts_with_a_drop_of_its_table_and_its_drop_with_new_rows() -> Result<()> {
+    play(&[
+        (0, "begin; update s.a set n = 0; update s.b set n = 20", ""),
+        (1, "drop table s.b", ""),
+        (1, "create table s.b as select 1 as id, 5 as n", ""),
+        (0, "commit", "40001"),
+        (0, "begin; insert into s.a select * from s.b; drop table s.b", ""),
+        (1, "insert into s.b values (2, 7)", ""),
+        (0, "commit", "40001"),
+        (0, "select (select sum(n) from s.a), (select sum(n) from s.b)", "10 12"),
+    ])
+}
+
+#[test]
 fn no_query_sees_a_transfer_in_part_while_two_clients_move_money() -> Result<()> {
     const TRANSFERS: usize = 15;
     let gateway = empty_gateway(&[])?;

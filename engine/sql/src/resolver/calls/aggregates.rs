@@ -4,6 +4,7 @@ use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType};
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::functions_aggregate::grouping::grouping_udaf;
+use datafusion::functions_aggregate::min_max::{max_udaf, min_udaf};
 use datafusion::logical_expr::expr::AggregateFunction;
 use datafusion::logical_expr::utils::COUNT_STAR_EXPANSION;
 use datafusion::logical_expr::{AggregateUDF, Expr, SortExpr, cast, lit, when};
@@ -191,6 +192,12 @@ impl Resolver<'_> {
                 return Err(self.unsupported(at, message));
             }
             window.order_by = order_by;
+        }
+        // DataFusion takes no row out of these two again.
+        match function.name() {
+            "bool_and" if window.is_sliding() => function = min_udaf(),
+            "bool_or" if window.is_sliding() => function = max_udaf(),
+            _ => {}
         }
         let mut call = window.call(function.into(), arguments, nulls);
         (call.params.filter, call.params.distinct) = (filter, is_distinct);

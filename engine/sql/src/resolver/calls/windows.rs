@@ -1,6 +1,6 @@
 //! Window functions, and windows with their keys and frames. Pure.
 
-use arrow::datatypes::{DataType, IntervalUnit};
+use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, IntervalUnit};
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::{NullTreatment, WindowFunction};
@@ -15,6 +15,12 @@ use crate::resolver::scope::Scope;
 use crate::resolver::state::{Naming, Resolver};
 
 const UNBOUNDED: ScalarValue = ScalarValue::UInt64(None);
+
+#[derive(Clone, Copy)]
+enum Rounding {
+    Down,
+    Up,
+}
 
 #[derive(Clone)]
 pub(in crate::resolver) struct WindowSpec {
@@ -33,6 +39,11 @@ impl WindowSpec {
     pub(super) fn take_partition_id(&mut self) -> Option<Expr> {
         let is_id = self.frame.start_bound == WindowFrameBound::CurrentRow && self.order_by.is_empty();
         self.partition_by.pop_if(|_| is_id)
+    }
+
+    /// Whether rows also leave its frame.
+    pub(super) fn is_sliding(&self) -> bool {
+        !self.frame.start_bound.is_unbounded()
     }
 
     pub(super) fn is_whole_partition(&self) -> bool {
@@ -80,6 +91,17 @@ impl Resolver<'_> {
         window: WindowSpec,
         ignores_nulls: Option<bool>,
     ) -> Result<Expr> {
+        if let ("lag" | "lead" | "nth_value", [value, offset, ..]) = (name, arguments.as_slice())
+            && self.is_postgres()
+            && let Some(offset) = self.evaluate(offset)?
+        {
+            if offset.is_null() {
+                return self.case(at, vec![(lit(false), value.clone())], None);
+            }
+            if name == "nth_value" && matches!(offset.cast_to(&DataType::Int64), Ok(ScalarValue::Int64(Some(..=0)))) {
+                return Err(self.error(at, "22016", "argument of nth_value must be greater than zero"));
+            }
+        }
         if let ("lag" | "lead", [value, offset, default]) = (name, arguments.as_mut_slice()) {
             let value_type = self.data_type(value)?;
             if let Some(constant) = self.evaluate(default)? {
@@ -185,8 +207,14 @@ impl Resolver<'_> {
                 return Err(self.error(at, &format!("DATATYPE_MISMATCH.RANGE_FRAME_{reason}"), message));
             }
         };
-        let start = self.frame_bound(frame.start, key_type.as_ref(), scope)?;
-        let frame = WindowFrame::new_bounds(units, start, self.frame_bound(frame.end, key_type.as_ref(), scope)?);
+        // An offset between two values of the key is rounded into the frame.
+        let (start_rounding, end_rounding) = (
+            if matches!(frame.start, FrameBound::Preceding(_)) { Rounding::Down } else { Rounding::Up },
+            if matches!(frame.end, FrameBound::Following(_)) { Rounding::Down } else { Rounding::Up },
+        );
+        let start = self.frame_bound(frame.start, start_rounding, key_type.as_ref(), scope)?;
+        let end = self.frame_bound(frame.end, end_rounding, key_type.as_ref(), scope)?;
+        let frame = WindowFrame::new_bounds(units, start, end);
         frame.regularize_order_bys(&mut order_by)?;
         Ok(WindowSpec { partition_by, order_by, frame })
     }
@@ -195,6 +223,7 @@ impl Resolver<'_> {
     fn frame_bound(
         &mut self,
         bound: FrameBound,
+        rounding: Rounding,
         key_type: Option<&DataType>,
         scope: &Scope,
     ) -> Result<WindowFrameBound> {
@@ -207,6 +236,8 @@ impl Resolver<'_> {
         };
         let offset = self.expression(id, scope)?;
         let offset = self.constant_argument(id.into(), "the offset of a frame", &offset)?;
+        // Spark casts the offset to the type of the key.
+        let offset = rescaled(&offset, key_type, rounding).filter(|_| self.is_postgres()).unwrap_or(offset);
         let mut offset = self.frame_offset(id, &offset, key_type)?;
         let is_negative = offset < ScalarValue::new_zero(&offset.data_type())?;
         if is_negative && self.is_postgres() {
@@ -263,4 +294,19 @@ impl Resolver<'_> {
             })
         })
     }
+}
+
+/// A decimal offset with the scale of a decimal key that has fewer places.
+fn rescaled(offset: &ScalarValue, key_type: Option<&DataType>, rounding: Rounding) -> Option<ScalarValue> {
+    let (ScalarValue::Decimal128(Some(value), _, scale), DataType::Decimal128(_, key_scale)) = (offset, key_type?)
+    else {
+        return None;
+    };
+    let unit = 10_i128.checked_pow(u32::try_from(scale.checked_sub(*key_scale)?).ok()?)?;
+    let is_up = matches!(rounding, Rounding::Up) && *value > 0 && value % unit != 0;
+    Some(ScalarValue::Decimal128(
+        Some(value.div_euclid(unit) + i128::from(is_up)),
+        DECIMAL128_MAX_PRECISION,
+        *key_scale,
+    ))
 }
