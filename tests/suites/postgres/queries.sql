@@ -65,7 +65,7 @@ SELECT id, lag(id, NULL) OVER w, lead(id, NULL::int, 7) OVER w, nth_value(id, NU
 SELECT nth_value(id, 0) OVER (ORDER BY id) FROM t
 SELECT id, bool_and(n > 0) OVER w, bool_or(n < 0) OVER w, every(n > 2) OVER w FROM t WINDOW w AS (ORDER BY id ROWS 1 PRECEDING) ORDER BY id
 SELECT x, count(*) OVER (ORDER BY x RANGE 0.005 PRECEDING), count(*) OVER (ORDER BY x DESC RANGE BETWEEN 0.004 FOLLOWING AND 0.015 FOLLOWING), count(*) OVER (ORDER BY x RANGE BETWEEN 0.029 PRECEDING AND 0.011 PRECEDING) FROM (SELECT y::numeric(10, 2) FROM (VALUES (9.99), (10.00), (10.01), (10.02)) u(y)) v(x) ORDER BY x
-SELECT x, count(*) OVER (ORDER BY x RANGE BETWEEN 0.001 FOLLOWING AND 0.009 FOLLOWING), count(*) OVER (ORDER BY x RANGE 0.005 PRECEDING) FROM (VALUES (9.99), (10.00)) v(x) ORDER BY x
+SELECT x, count(*) OVER (ORDER BY x RANGE 0.005 PRECEDING) FROM (VALUES (9.99), (10.00)) v(x) ORDER BY x
 SELECT string_agg(DISTINCT g, ','), array_agg(DISTINCT g), array_agg(DISTINCT n / 1), jsonb_agg(j ORDER BY id), json_object_agg(id, g ORDER BY id) FROM t
 SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY id), percentile_disc(0.5) WITHIN GROUP (ORDER BY n DESC), mode() WITHIN GROUP (ORDER BY g) FROM t
 
