@@ -40,14 +40,9 @@ impl Session {
             }
             return if otherwise == Otherwise::Leave { Ok(done("DROP TABLE")) } else { Err(self.no_table(name).await) };
         }
-        let is_in_transaction = self.transaction().is_some();
-        // Rows that others commit before the end of the transaction would be lost unseen. A damaged table can be dropped.
-        if is_in_transaction && let Ok(Some(table)) = sight.open(tables, name).await {
-            sight.lock_rows();
-            sight.note_read(&table);
-        }
         let (edit, folder) = self.dropped(&sight, name).await?;
         let answer = self.change(&edit, "DROP TABLE").await?;
+        let is_in_transaction = self.transaction().is_some();
         let purged = match &edit {
             Edit::DropTable { path, .. } if is_purge && !is_in_transaction => tables.at(path),
             _ => None,
@@ -160,6 +155,11 @@ impl Session {
         let (is_in_transaction, is_located) = (self.transaction().is_some(), objects.location(name).is_some());
         if is_in_transaction && is_located {
             return Err(refused("a table in a schema with a LOCATION loses its files at once: COMMIT first"));
+        }
+        // Rows that others commit before the end of the transaction would be lost unseen. A damaged table can be dropped.
+        if is_in_transaction && let Ok(Some(table)) = sight.open(tables, name).await {
+            sight.lock_rows();
+            sight.note_read(&table);
         }
         if !is_in_transaction {
             // A folder that is written after its table was dropped counts as one in use, and stays for ever.
