@@ -12,7 +12,7 @@ use object_store::{ObjectStore, ObjectStoreExt};
 
 use super::expire::{is_due, remove_expired, remove_objects};
 use super::newest::{Mark, find};
-use super::table::Snapshot;
+use super::table::{Snapshot, kernel_permit};
 
 const DEFAULT_INTERVAL: i64 = 10;
 /// A checkpoint names all files. Each commit pays for so many of them.
@@ -96,6 +96,7 @@ async fn write(snapshot: &Snapshot, version: i64) -> Result<()> {
     root.set_path(&format!("{}/", root.path()));
     let (engine, store) = (snapshot.engine(), snapshot.stores().rooted(snapshot.location())?);
     let version = u64::try_from(version).map_err(|error| EngineError::internal(error.to_string()))?;
+    let _permit = kernel_permit(snapshot.location()).await;
     let written = tokio::task::spawn_blocking(move || {
         let kernel = delta_kernel::Snapshot::builder_for(root).at_version(version).build(engine.as_ref())?;
         if kernel.log_segment().checkpoint_version == Some(version) {

@@ -32,6 +32,9 @@ pub(super) const COMMIT_ID: &str = "lakeCommitId";
 /// The operation in `commitInfo` of a commit that has a transaction and no rows, so that nobody else has the transaction.
 pub(super) const FENCE: &str = "FENCE";
 
+/// An entry that prepares a publication is padded to this size, so that the listing of a log says whether one may be in it.
+pub(super) const PREPARE_BYTES: u64 = 1_531;
+
 /// The domain in which the log keeps the highest number of a row, and its name there.
 pub(super) const ROW_TRACKING: &str = "delta.rowTracking";
 const ROW_ID_MARK: &str = "rowIdHighWaterMark";

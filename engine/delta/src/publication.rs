@@ -23,7 +23,7 @@ mod staged_table;
 pub use apply::{INCOMPLETE, finish_all};
 pub(crate) use decision::Marker;
 pub use decision::RECORDS;
-pub(crate) use entries::{MARKER, PREPARE_BYTES};
+pub(crate) use entries::MARKER;
 pub use entries::{PREPARE, relabel};
 pub(crate) use lock::{Lock, catch_up, is_decided};
 pub use publish::{PENDING, Publication};

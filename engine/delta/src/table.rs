@@ -24,6 +24,7 @@ use url::Url;
 
 pub use self::annotations::COLUMN_METADATA;
 pub(crate) use self::annotations::annotate;
+pub(crate) use self::replaying::kernel_permit;
 use self::segment::Outline;
 use self::transactions::TransactionCache;
 use super::columns::{Columns, Mapping};
@@ -426,7 +427,9 @@ impl Snapshot {
     ) -> Result<T> {
         let scan = self.inner.kernel.scan_builder().build()?;
         let (kernel, engine) = (scan.snapshot().clone(), self.engine());
+        let permit = kernel_permit(self.location()).await;
         let answer = tokio::task::spawn_blocking(move || question(kernel.as_ref(), engine.as_ref())).await;
+        drop(permit);
         match answer.map_err(|error| EngineError::internal(error.to_string()))? {
             Ok(answer) => Ok(answer),
             Err(error) => Err(self.read_error(DeltaTableError::from(error)).await),

@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use super::decision::{Marker, PreparedTable};
 use super::rebase::{Placement, cursor_table};
 use crate::commit::ENGINE;
+use crate::log::PREPARE_BYTES;
 use crate::read_versions::READS;
 
 /// The operation of the entry without rows that comes before a table's part of a publication.
@@ -18,8 +19,6 @@ pub const PREPARE: &str = "PREPARE PUBLISH";
 const ABORT: &str = "ABORT PUBLISH";
 /// The key in the `commitInfo` of a prepared entry that names the publication.
 pub(crate) const MARKER: &str = "lakePublication";
-/// Each such entry is padded to this size, so that the listing of a log says whether one may be in it.
-pub(crate) const PREPARE_BYTES: u64 = 1_531;
 /// The transaction that has the version of a prepared entry until the last entry of its publication sets it to none.
 pub(super) const PREPARED: &str = "lake/prepared";
 /// The key in the `commitInfo` of a reserved entry that has the id of its table.

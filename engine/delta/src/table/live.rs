@@ -70,7 +70,15 @@ impl Snapshot {
         let in_files = schema.project(&in_files.collect::<Vec<_>>()).map_err(DeltaTableError::from)?;
         let scan = self.inner.kernel.scan_builder().with_schema(in_files).build()?;
         let rows = |files: ScanMetadata| Ok(files.scan_files.apply_selection_vector()?.try_into_record_batch()?);
-        Ok(scan.scan_metadata(self.engine()).map(move |files| files.and_then(rows)).boxed())
+        let (location, engine) = (self.location().clone(), self.engine());
+        let replay = async move {
+            let permit = super::kernel_permit(&location).await;
+            scan.scan_metadata(engine).map(move |files| {
+                let _held = &permit;
+                files.and_then(rows)
+            })
+        };
+        Ok(futures::stream::once(replay).flatten().boxed())
     }
 
     /// Counts the live files that are `wanted` on top of `size`, without keeping them.

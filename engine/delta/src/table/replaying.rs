@@ -18,6 +18,7 @@ use deltalake_core::kernel::Snapshot as LogSnapshot;
 use deltalake_core::logstore::LogStoreRef;
 use object_store::path::Path;
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use url::Url;
 
 use super::fallback;
@@ -30,6 +31,18 @@ const FAR_AT_ONCE: usize = 64;
 const SMALL_BYTES: u64 = 32 << 10;
 /// Actions that their decoder has room for at once.
 const FEW_ACTIONS: NonZero<usize> = NonZero::<usize>::MIN.saturating_add(31);
+
+/// Calls of the kernel at once, for local tables and for those in stores. Each holds a thread of the blocking pool while it waits
+/// for files or name lookups, which need another one. Both together must leave some of the 64 that our runtimes have.
+const MAX_KERNEL_CALLS: usize = 24;
+static LOCAL_CALLS: Semaphore = Semaphore::const_new(MAX_KERNEL_CALLS);
+static REMOTE_CALLS: Semaphore = Semaphore::const_new(MAX_KERNEL_CALLS);
+
+/// To be held while the kernel reads the log of the table at `location`. Its holder must not ask for a second one.
+pub(crate) async fn kernel_permit(location: &Url) -> Option<SemaphorePermit<'static>> {
+    let calls = if location.scheme() == "file" { &LOCAL_CALLS } else { &REMOTE_CALLS };
+    calls.acquire().await.ok()
+}
 
 /// The engine for this log, on the runtime of the caller. It passes over the `cut` files of checkpoints.
 pub(super) fn engine(log: &LogStoreRef, cut: &[Path]) -> Arc<dyn Engine> {
@@ -58,6 +71,7 @@ pub(super) async fn open(
     if !root.path().ends_with('/') {
         root.set_path(&format!("{}/", root.path()));
     }
+    let _permit = kernel_permit(&root).await;
     LogSnapshot::try_new_with_engine(engine(log, cut), root, version).await
 }
 
@@ -134,6 +148,20 @@ mod tests {
     use serde_json::json;
 
     use crate::tests::lake;
+
+    #[test]
+    fn more_tables_than_blocking_threads_are_read_at_once() {
+        let mut runtime = tokio::runtime::Builder::new_multi_thread();
+        runtime.worker_threads(2).max_blocking_threads(32).enable_all().build().unwrap().block_on(async {
+            let lake = lake(1);
+            lake.create("t", &[("n", DataType::Int64)], &[]).await;
+            let read = async || {
+                let table = lake.open("t").await;
+                (table.live_files().await.unwrap().len(), table.txn_version("job").await.unwrap())
+            };
+            assert_eq!(futures::future::join_all((0..200).map(|_| read())).await, [(0, None); 200]);
+        });
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn entries_are_replayed_in_their_order_and_only_as_far_as_they_are_needed() {

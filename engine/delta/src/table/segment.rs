@@ -3,7 +3,7 @@
 use delta_kernel::FileMeta;
 
 use super::{LogSnapshot, Snapshot};
-use crate::publication::PREPARE_BYTES;
+use crate::log::PREPARE_BYTES;
 
 /// What the listing of a log says about publications, without a read of any entry.
 #[derive(Clone, Copy, Default)]
