@@ -457,8 +457,8 @@ fn what_dbt_sends_makes_a_table_and_changes_it_in_transactions() -> Result<()> {
         client.simple_query("ROLLBACK").await?;
         assert_eq!(other.query("select id from shop.totals", &[]).await?.len(), 11);
 
-        client.simple_query("create table shop.second as select 1 as id; BEGIN; delete from shop.totals").await?;
-        client.simple_query("delete from shop.second").await?;
+        client.simple_query("create table shop.second as select 1 as id").await?;
+        client.simple_query("BEGIN; delete from shop.totals; delete from shop.second").await?;
         client.simple_query("ROLLBACK").await?;
         assert_eq!(other.query("select id from shop.second", &[]).await?.len(), 1);
         assert_eq!(other.query("select id from shop.totals", &[]).await?.len(), 11);
