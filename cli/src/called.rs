@@ -19,6 +19,8 @@ pub(crate) enum Program {
     Sql,
     /// What looks after tables.
     Table,
+    /// What looks after branches.
+    Branch,
     /// What runs the jobs that are objects of Kubernetes.
     Controller,
     /// What prints completions for a shell.
@@ -79,6 +81,7 @@ fn by_command(word: &str) -> Option<(Program, &'static str)> {
         "check" => Some((Program::Check, "lake check")),
         "sql" => Some((Program::Sql, "lake sql")),
         "table" => Some((Program::Table, "lake table")),
+        "branch" => Some((Program::Branch, "lake branch")),
         "controller" => Some((Program::Controller, "lake controller")),
         "completions" => Some((Program::Completions, "lake completions")),
         _ => None,

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::{Command, CommandFactory, Parser};
 use clap_complete::{Shell, generate};
 use lake_client::options::Options;
-use lake_client::{CheckOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions};
+use lake_client::{BranchOptions, CheckOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions};
 use lake_worker::drain_command;
 
 const NAMES: [&str; 5] = ["lake", "lake-submit", "lake-master", "lake-worker", "lake-gateway"];
@@ -77,6 +77,7 @@ pub(crate) fn command(name: &str) -> Command {
             CheckOptions::command().name("check"),
             SqlOptions::command().name("sql"),
             TableOptions::command().name("table"),
+            BranchOptions::command().name("branch"),
             command("lake-master").name("master"),
             command("lake-worker").name("worker"),
             command("lake-gateway").name("gateway"),

@@ -2,11 +2,15 @@
 //! and says so. Edge.
 
 #[cfg(feature = "local")]
-pub(crate) use open::{Stop, dry_run, is_done, run_attached, run_local, show, test, upgrade, verify};
+pub(crate) use open::{
+    Stop, adopt_settings, dry_run, find_run, fork_at_run, is_done, run_attached, run_local, show, test, upgrade, verify,
+};
 #[cfg(feature = "local")]
 pub(crate) use open::{limit_memory, local_memory, resources};
 #[cfg(not(feature = "local"))]
-pub(crate) use shut::{Stop, dry_run, is_done, run_attached, run_local, show, test, upgrade, verify};
+pub(crate) use shut::{
+    Stop, adopt_settings, dry_run, find_run, fork_at_run, is_done, run_attached, run_local, show, test, upgrade, verify,
+};
 
 /// What a dry run found: text for people and a document for scripts.
 pub(crate) struct Plan {
@@ -50,7 +54,9 @@ mod open {
 
     pub(crate) use lake_engine_driver::Stop;
     use lake_engine_driver::{self as driver, DriverArgs, Python, Resources, Upgraded};
-    use lake_job::{Pipeline, Test};
+    use lake_engine_tables::maintain::Warehouse;
+    use lake_engine_tables::maintain::branches::{self, EarlierRun};
+    use lake_job::{BranchName, Pipeline, Test};
     use lake_proto::channel::Way;
     use lake_proto::host::memory_bytes;
     use lake_proto::v1::{StepProgress, StepRecord, SubmitResponse};
@@ -144,6 +150,32 @@ mod open {
         driver::is_done(pipeline).await
     }
 
+    /// What the tables of a job say of one of its runs.
+    pub(crate) async fn find_run(pipeline: &Pipeline, run: &str) -> Result<EarlierRun, Fault> {
+        branches::find_run(&Warehouse::of(pipeline)?, pipeline, run).await
+    }
+
+    /// Gives `options` the settings of an earlier run, where they name no others. Returns its `now()`.
+    pub(crate) fn adopt_settings(run: &EarlierRun, options: &mut Options) -> i64 {
+        if let Some(settings) = run.settings.clone() {
+            options.params.splice(..0, settings.params);
+            options.full_refresh |= settings.is_full_refresh;
+            if options.only.is_empty() && options.from.is_none() && options.replay.is_none() {
+                options.only = settings.tables;
+            }
+        }
+        run.timestamp_us
+    }
+
+    /// Makes the branch that begins where a run began, and says which inputs are not as they were.
+    pub(crate) async fn fork_at_run(
+        pipeline: &Pipeline,
+        run: EarlierRun,
+        name: &BranchName,
+    ) -> Result<Vec<String>, Fault> {
+        branches::fork_at_run(&Warehouse::of(pipeline)?, pipeline, run, name).await
+    }
+
     fn shown(plan: &(impl Display + Serialize)) -> Result<Plan, Fault> {
         let document = serde_json::to_value(plan)
             .map_err(|error| Fault::new(ErrorClass::Internal, "json", format!("the plan has no JSON form: {error}")))?;
@@ -188,7 +220,7 @@ mod open {
 mod shut {
     use std::path::Path;
 
-    use lake_job::{Pipeline, Test};
+    use lake_job::{BranchName, Pipeline, Test};
     use lake_proto::v1::{StepProgress, StepRecord, SubmitResponse};
     use lake_proto::{ErrorClass, Fault};
     use tokio::sync::watch;
@@ -247,6 +279,25 @@ mod shut {
 
     pub(crate) async fn show(_pipeline: Pipeline, _table: &str, _limit: usize) -> Result<Shown, Fault> {
         Err(no_engine("--show"))
+    }
+
+    /// None is ever found.
+    pub(crate) enum EarlierRun {}
+
+    pub(crate) async fn find_run(_pipeline: &Pipeline, _run: &str) -> Result<EarlierRun, Fault> {
+        Err(no_engine("--reproduce"))
+    }
+
+    pub(crate) fn adopt_settings(run: &EarlierRun, _options: &mut Options) -> i64 {
+        match *run {}
+    }
+
+    pub(crate) async fn fork_at_run(
+        _pipeline: &Pipeline,
+        run: EarlierRun,
+        _name: &BranchName,
+    ) -> Result<Vec<String>, Fault> {
+        match run {}
     }
 
     fn no_engine(what: &str) -> Fault {

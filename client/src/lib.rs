@@ -24,7 +24,7 @@ mod view;
 pub use client::Client;
 pub use command::run;
 #[cfg(feature = "local")]
-pub use command::{ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
+pub use command::{BranchOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
 pub use lake_proto::remedy;
 pub use python::Package;
 pub use python::check::{CheckOptions, Judge};

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{ArgGroup, Parser, ValueEnum};
+use lake_job::BranchName;
 use lake_proto::{LOG_FILTER, quantity};
 use tracing_subscriber::EnvFilter;
 
@@ -135,6 +136,25 @@ pub struct Options {
     /// Go on from the step at which the last run failed, in a job with `publish = "together"`.
     #[arg(long = "continue", conflicts_with_all = ["dry_run", "upgrade", "test", "backfill", "schedule"])]
     pub continues: bool,
+
+    /// Read production, and write beside it on this branch, which is made if it is not there. Exports and steps that follow
+    /// PostgreSQL are left out.
+    #[arg(
+        long,
+        value_name = "NAME",
+        requires = "job",
+        conflicts_with_all = ["upgrade", "verify", "repair", "test", "backfill", "schedule"]
+    )]
+    pub branch: Option<BranchName>,
+
+    /// Run the steps of an earlier run again on a branch, with its versions of tables, its parameters and its `now()`.
+    #[arg(
+        long,
+        value_name = "RUN",
+        requires = "job",
+        conflicts_with_all = ["upgrade", "verify", "repair", "test", "backfill", "schedule", "dry_run", "continues", "submission_id"]
+    )]
+    pub reproduce: Option<String>,
 
     /// Fill every table from scratch.
     #[arg(long, env = "LAKE_FULL_REFRESH", value_parser = BoolishValueParser::new())]
@@ -297,7 +317,7 @@ impl Options {
     /// Whether this process may plan queries or read rows itself.
     pub(crate) fn runs_engine(&self) -> bool {
         let looks_at_job = self.dry_run || self.upgrade || self.verify || self.repair || self.test;
-        let looks_at_tables = self.backfill.is_some() || !self.show.is_empty();
+        let looks_at_tables = self.backfill.is_some() || self.reproduce.is_some() || !self.show.is_empty();
         self.job.is_some() && (self.deploy_mode != DeployMode::Cluster || looks_at_job || looks_at_tables)
     }
 }

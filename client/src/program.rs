@@ -10,7 +10,7 @@ use lake_proto::{ERROR_LOG_FILTER, ErrorClass, Fault};
 use lake_telemetry::{LogFormat, Settings};
 
 #[cfg(feature = "local")]
-use crate::command::{ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
+use crate::command::{BranchOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
 use crate::command::{TokenOptions, report_failure, say};
 use crate::options::{Options, Output};
 use crate::python::check::{CheckOptions, Judge};
@@ -107,6 +107,16 @@ pub fn table(arguments: Vec<OsString>) -> ExitCode {
         return refused(fault);
     }
     run(ERROR_LOG_FILTER, async move || crate::command::table(&options).await)
+}
+
+/// Looks after branches: `lake branch`. The first of the arguments is its name.
+#[cfg(feature = "local")]
+pub fn branch(arguments: Vec<OsString>) -> ExitCode {
+    let options = BranchOptions::parse_from(arguments);
+    if let Err(fault) = crate::engine::limit_memory(None) {
+        return refused(fault);
+    }
+    run(ERROR_LOG_FILTER, async move || crate::command::branch(&options).await)
 }
 
 /// Runs the jobs that are objects of Kubernetes: `lake controller`. The first of the arguments is its name.

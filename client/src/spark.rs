@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use clap::CommandFactory;
+use lake_job::BranchName;
 use lake_proto::{ErrorClass, Fault};
 
 use crate::options::Options;
@@ -58,6 +59,9 @@ const KEPT: [&str; 18] = [
     "--parent-run",
 ];
 
+/// Options that take a value, and only before the job. Behind it they are parameters, which jobs may have by these names.
+const BEFORE_JOB: [&str; 2] = ["--branch", "--reproduce"];
+
 pub(crate) const WAIT: &str = "spark.standalone.submit.waitAppCompletion";
 /// What Airflow says of its own run: namespace, job and run.
 const PARENT: [&str; 3] =
@@ -91,10 +95,10 @@ pub fn translate(arguments: &[String]) -> Result<Translation, Fault> {
             Some((name, value)) if name.starts_with("--") => (name, Some(value.to_owned())),
             _ => (argument.as_str(), None),
         };
-        let takes_value = takes_value(name);
-        if let Some(parameter) =
-            name.strip_prefix("--").filter(|long| spark.submits && !takes_value && !is_option(long))
-        {
+        let takes_value = takes_value(name) || (BEFORE_JOB.contains(&name) && !spark.submits);
+        let is_parameter =
+            |long: &&str| spark.submits && !takes_value && (BEFORE_JOB.contains(&name) || !is_option(long));
+        if let Some(parameter) = name.strip_prefix("--").filter(is_parameter) {
             let value = inline.or_else(|| rest.next().filter(|next| !next.starts_with("--")).cloned());
             let value = value.ok_or_else(|| {
                 let message = format!("{name} is no option, and as a parameter of the job it needs a value");
@@ -178,6 +182,7 @@ impl Spark {
                     value.clone_into(part);
                 }
             }
+            Some((BranchName::SPARK_SETTING, name)) => self.ours.extend(["--branch", name].map(str::to_owned)),
             Some((key, _)) if key.starts_with("spark.") => {
                 self.dropped.insert(format!("--conf {key}"));
             }

@@ -16,14 +16,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lake_engine_base::memory;
-use lake_engine_warehouse::{ClusterOptions, Masters, Warehouse, WarehouseOptions};
-use lake_gateway_base::compute;
+use lake_engine_warehouse::{ClusterOptions, Masters, User, Warehouse, WarehouseOptions};
 use lake_gateway_base::config::NAME;
 use lake_gateway_base::held::Held;
-use lake_gateway_spark::{PrivateOptions, PrivateServer};
+use lake_gateway_base::{branch, compute};
+use lake_gateway_spark::{PrivateOptions, PrivateServer, initial_storage};
 use lake_proto::host::{now_ms, raise_open_files};
 use lake_proto::program::{listen, print, runtime};
-use lake_proto::{ErrorClass, Fault, MASTER_SEARCH};
+use lake_proto::{ErrorClass, Fault, MASTER_SEARCH, app_name};
 use lake_security::{bundle, source};
 use lake_settings::invalid;
 use lake_telemetry::{LogFormat, Settings};
@@ -85,6 +85,10 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
     let (root, storage, spill_directory) = (config.warehouse.clone(), BTreeMap::new(), directory.clone());
     let warehouse = Warehouse::open_private(WarehouseOptions { root, storage, cores, memory_bytes, spill_directory });
     let warehouse = Held::new(warehouse.map_err(|error| error.within("spark.sql.warehouse.dir"))?);
+    if config.branch.is_some() {
+        warehouse.set_program_storage(initial_storage(&config.settings));
+    }
+    let warehouse = branch::open(&warehouse, config.branch.clone(), &User::Administrator).await?;
     let token = format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple());
     let (python, settings) = (config.python.clone(), config.settings.clone());
     let options = PrivateOptions { token: token.clone(), python, settings, cores, memory_bytes, directory };
@@ -99,7 +103,7 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
         id = Box::pin(register(&warehouse, &config)) => id?,
         _ = parent.ended() => return Ok(()),
     };
-    let run = ProgramRun::start(&config);
+    let run = config.branch.is_none().then(|| ProgramRun::start(&config));
     let answer = json!({
         "port": port,
         "token": token,
@@ -123,7 +127,9 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
     if timeout(CLOSE_LIMIT, Box::pin(closing)).await.is_err() {
         tracing::warn!("the gateway ends before its checkpoints and clean-ups");
     }
-    run.finish(&warehouse.program_lineage(), failure).await;
+    if let Some(run) = run {
+        run.finish(&warehouse.program_lineage(), failure).await;
+    }
     Ok(())
 }
 
@@ -137,7 +143,8 @@ async fn register(warehouse: &Held<Arc<Warehouse>>, config: &Config) -> Result<(
             Masters::new(&driver.master_url, MASTER_SEARCH)?.by(bundle::unpack(&driver.credentials)?.to_masters)
         }
     };
-    let (name, above_bytes) = (config.name.clone(), config.cluster_above_bytes);
+    let on_branch = config.branch.as_ref().map(|branch| app_name::on_branch(&config.name, branch.as_str()));
+    let (name, above_bytes) = (on_branch.unwrap_or_else(|| config.name.clone()), config.cluster_above_bytes);
     let cluster = ClusterOptions { masters, certified: bundle::to_workers, name, above_bytes };
     warehouse.register_program(cluster, config.program.clone()).await.map_err(|error| {
         let fault = Fault::from(error);

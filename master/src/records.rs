@@ -69,7 +69,7 @@ impl Master {
         (page, open.count + ended.len())
     }
 
-    /// Steps of ended and running applications, newest application first, for pages of tables and lineage.
+    /// Steps of ended and running applications in production, newest application first, for pages of tables and lineage.
     pub(crate) async fn steps(&self) -> Vec<Ended> {
         let leadership = self.leadership();
         let begun = |state: &State| -> Vec<AppId> {
@@ -83,6 +83,7 @@ impl Master {
             }
         }
         steps.extend(self.ended(|_| true));
+        steps.retain(|(run, _)| !run.is_on_branch());
         steps
     }
 

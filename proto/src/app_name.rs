@@ -6,6 +6,19 @@ use crate::{ErrorClass, Fault};
 /// Characters of a name: it stands in one line of every list.
 const MAX_CHARACTERS: usize = 200;
 
+/// What stands before the branch in the name of a job that runs on one. The name of no job.toml can have it.
+const BRANCH: &str = " (branch ";
+
+/// What the masters call a job on a branch: its runs neither wait for those of production nor count among them.
+pub fn on_branch(job: &str, branch: &str) -> String {
+    format!("{job}{BRANCH}{branch})")
+}
+
+/// Whether the name of a job comes from [`on_branch`].
+pub fn is_on_branch(job: &str) -> bool {
+    job.contains(BRANCH)
+}
+
 /// Refuses a name that nobody could read or look for.
 ///
 /// # Errors

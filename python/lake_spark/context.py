@@ -81,6 +81,7 @@ class SparkContext(Substitute):
             self._private_gateway = Gateway(self._settings)
         except RuntimeError as error:
             raise PySparkRuntimeError(str(error)) from None
+        hadoop.FileSystem.branch = self._settings.get(settings.BRANCH)
         self.applicationId = self._settings["spark.app.id"] = self._private_gateway.application_id
         SparkFiles._root = os.path.join(self._private_gateway.folder, "files")
         self.uiWebUrl = self._private_gateway.ui_url

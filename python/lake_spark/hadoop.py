@@ -9,7 +9,7 @@ import os
 import re
 import shutil
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, ClassVar
 
 from pyarrow import fs
 from pyspark.errors import IllegalArgumentException
@@ -19,6 +19,7 @@ from lake_spark.client import Client
 from lake_spark.errors import JavaError, Substitute, unsupported
 from lake_spark.hadoop_files import ContentSummary, FileStatus, InputStream, OutputStream, RemoteIterator
 from lake_spark.hadoop_path import URI, Path, expand_braces, has_wildcards
+from lake_spark.settings import BRANCH, launch_settings
 
 PREFIX = "spark.hadoop."
 
@@ -84,6 +85,8 @@ class FileSystem(Substitute):
     """The files of this host, or those of one bucket. Failures are `Py4JJavaError`s."""
 
     _remedy = "use os, shutil or pyarrow.fs"
+    # The program's. Files have no branches, so it changes none.
+    branch: ClassVar[str | None] = launch_settings().get(BRANCH)
 
     def __init__(self, root: Path, store: Any) -> None:
         self._root, self._store = root, store
@@ -155,6 +158,7 @@ class FileSystem(Substitute):
     def delete(self, path: Path, recursive: bool = True) -> bool:
         if not self.exists(path) or self.makeQualified(path) == self._root:
             return False
+        self._refuse_on_branch(path)
         if self._is_local and os.path.islink(self._key(path)):
             os.unlink(self._key(path))
         elif self.isFile(path):
@@ -168,6 +172,7 @@ class FileSystem(Substitute):
     @java_errors()
     def rename(self, source: Path, target: Path) -> bool:
         """Moves into `target` when that is a folder, except that a folder takes the place of an empty one."""
+        self._refuse_on_branch(source)
         is_file = self.getFileStatus(source).isFile()
         if self.isDirectory(target) and self._key(source) != self._key(target) and (is_file or self.listStatus(target)):
             if not (is_file or self._is_local):
@@ -192,6 +197,7 @@ class FileSystem(Substitute):
 
     @java_errors()
     def create(self, path: Path, overwrite: bool = True) -> OutputStream:
+        self._refuse_on_branch(path)
         if not overwrite and self.exists(path):
             raise JavaError("org.apache.hadoop.fs.FileAlreadyExistsException", f"File already exists: {path}")
         if self._is_local:
@@ -217,6 +223,10 @@ class FileSystem(Substitute):
 
     def close(self) -> None:
         """Nothing is held open."""
+
+    def _refuse_on_branch(self, path: Path) -> None:
+        if self.branch:
+            raise unsupported(f"a change of {path} on branch '{self.branch}'", "leave it out, because it would change production")
 
     def _key(self, path: Path) -> str:
         return (self._root.authority + self.makeQualified(path).path).rstrip("/") or "/"

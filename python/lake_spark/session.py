@@ -23,7 +23,7 @@ from lake_spark.listeners import StreamingQueryManager
 from lake_spark.names import Names
 from lake_spark.rdd import RDD
 from lake_spark.reader import DataFrameReader
-from lake_spark.settings import launch_settings
+from lake_spark.settings import BRANCH, launch_settings
 from lake_spark.views import Views
 
 ARROW_SETTINGS = ("spark.sql.execution.arrow.pyspark.enabled", "spark.sql.execution.arrow.enabled")
@@ -70,6 +70,8 @@ class SessionBuilder(ClassicSession.Builder):
         url = self._options.get("spark.remote") or os.environ.get("SPARK_REMOTE") or launch_settings().get("spark.remote")
         if not url or url.startswith("local"):
             return None
+        if BRANCH in launch_settings():
+            raise unsupported("--branch with a server of Spark Connect", "leave it out, and connect to sc://HOST/;lake-branch=NAME")
         return ConnectSession.Builder().config(map={**self._options, "spark.remote": url})
 
 

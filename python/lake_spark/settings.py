@@ -11,7 +11,8 @@ import time
 import zoneinfo
 
 SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*):")
-SUBMIT_OPTIONS = {"--master": "spark.master", "--name": "spark.app.name", "--py-files": "spark.submit.pyFiles",
+BRANCH = "spark.lake.branch"
+SUBMIT_OPTIONS = {"--branch": BRANCH, "--master": "spark.master", "--name": "spark.app.name", "--py-files": "spark.submit.pyFiles",
                   "--files": "spark.files", "--packages": "spark.jars.packages", "--jars": "spark.jars",
                   "--driver-memory": "spark.driver.memory", "--driver-java-options": "spark.driver.extraJavaOptions"}
 
@@ -21,6 +22,9 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
     defaults = {"spark.master": os.environ.get("MASTER") or "local[*]", "spark.submit.deployMode": "client",
                 "spark.app.name": os.path.basename(sys.argv[0]) if sys.argv and sys.argv[0].endswith(".py") else "pyspark-shell"}
     settings = {**defaults, **launch_settings(), **chosen}
+    if BRANCH in launch_settings():
+        # A program must not leave the branch that it was started on.
+        settings[BRANCH] = launch_settings()[BRANCH]
     settings["spark.sql.warehouse.dir"] = absolute_path(settings.get("spark.sql.warehouse.dir", "spark-warehouse"))
     jvm_zone = re.search(r"-Duser\.timezone=[\"']?([^\s\"']+)", settings.get("spark.driver.extraJavaOptions", ""))
     settings.setdefault("spark.sql.session.timeZone", jvm_zone[1] if jvm_zone else host_time_zone())

@@ -21,7 +21,8 @@ pub(super) fn announce(options: &Options, pipeline: &Pipeline) {
     }
     let places = destinations(pipeline);
     if !places.is_empty() {
-        say(format_args!("writes to {}", places.join(", ")));
+        let branch = pipeline.branch.as_ref().map(|name| format!("branch {name} of ")).unwrap_or_default();
+        say(format_args!("writes to {branch}{}", places.join(", ")));
     }
 }
 

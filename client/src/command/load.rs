@@ -19,13 +19,25 @@ pub(super) fn pipeline(options: &Options) -> Result<Pipeline, Failed> {
 
 /// The same as it is on another day.
 pub(super) fn pipeline_on(options: &Options, today: NaiveDate) -> Result<Pipeline, Failed> {
-    let load_options = LoadOptions { today, ..load_options(options)? };
+    read(options, &LoadOptions { today, ..load_options(options)? })
+}
+
+/// All steps of `options.job`, only to find its tables: parameters without a value get any.
+pub(super) fn outline(options: &Options) -> Result<Pipeline, Failed> {
+    let (only, from, replay) = (Vec::new(), None, None);
+    read(
+        options,
+        &LoadOptions { samples_params: true, only, from, replay, full_refresh: false, ..load_options(options)? },
+    )
+}
+
+fn read(options: &Options, load_options: &LoadOptions) -> Result<Pipeline, Failed> {
     let no_file = |_: &Path| -> Result<String, String> {
         Err("this job is in no file, and has no others beside it: write the SQL into it".to_owned())
     };
     let read = match &options.text {
-        Some(text) => lake_job::parse(&path(options).display().to_string(), text, &load_options, &no_file),
-        None => lake_job::load(path(options), &load_options),
+        Some(text) => lake_job::parse(&path(options).display().to_string(), text, load_options, &no_file),
+        None => lake_job::load(path(options), load_options),
     };
     let mut pipeline = read.map_err(failed)?;
     // With another one the same submission would be refused as a different one.
@@ -93,6 +105,7 @@ fn load_options(options: &Options) -> Result<LoadOptions, Fault> {
     let trigger = options.trigger.iter().map(|when| ("job.trigger".to_owned(), when.clone()));
     Ok(LoadOptions {
         params: options.params.clone(),
+        samples_params: false,
         overrides: options.overrides.iter().cloned().chain(trigger).collect(),
         default_warehouse: options.default_warehouse.clone().filter(|place| !place.is_empty()),
         only: options.only.clone(),

@@ -3,6 +3,8 @@
 
 mod backfill;
 #[cfg(feature = "local")]
+mod branch;
+#[cfg(feature = "local")]
 mod controller;
 mod destinations;
 #[cfg(feature = "local")]
@@ -18,10 +20,16 @@ mod submit;
 #[cfg(feature = "local")]
 mod table;
 mod test;
+#[cfg(feature = "local")]
+mod timestamp;
 mod token;
 
 use std::io::Write;
 
+#[cfg(feature = "local")]
+pub use branch::BranchOptions;
+#[cfg(feature = "local")]
+pub(crate) use branch::run as branch;
 #[cfg(feature = "local")]
 pub use controller::ControllerOptions;
 #[cfg(feature = "local")]
@@ -133,6 +141,14 @@ fn print_either(output: Output, text: &str, document: &serde_json::Value) -> Res
         Output::Text => print(&text.trim_end()),
         Output::Json => print(document),
     }
+}
+
+/// The same for an answer that has both forms.
+#[cfg(feature = "local")]
+fn print_answer(answer: &(impl std::fmt::Display + serde::Serialize), output: Output) -> Result<(), Fault> {
+    let document = serde_json::to_value(answer);
+    let document = document.map_err(|error| Fault::new(ErrorClass::Internal, "json", error.to_string()))?;
+    print_either(output, &answer.to_string(), &document)
 }
 
 /// One line, or one document, to standard output.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use lake_engine_tables::maintain::Warehouse;
 use lake_job::Pipeline;
 use lake_proto::{ErrorClass, Fault};
 
@@ -17,6 +18,15 @@ pub(super) enum Place {
     Job(Box<Pipeline>),
     /// Those below this URL.
     Warehouse(String),
+}
+
+impl Place {
+    pub(super) fn warehouse(&self) -> Result<Warehouse, Fault> {
+        match self {
+            Self::Job(job) => Warehouse::of(job),
+            Self::Warehouse(root) => Warehouse::at(root),
+        }
+    }
 }
 
 /// What a command line says of the place of its tables.
@@ -58,4 +68,31 @@ pub(super) fn absolute(place: &str) -> Result<String, Fault> {
     let url = lake_job::resolve_location(place, &load::working_directory()?);
     let url = url.map_err(|message| Fault::new(ErrorClass::InvalidJob, "url", message))?;
     Ok(url.trim_end_matches('/').to_owned())
+}
+
+/// A table as the engine looks for it: by its name, or by a URL.
+pub(super) fn table_place(table: &str) -> Result<String, Fault> {
+    if table.contains('/') { absolute(table) } else { Ok(table.to_owned()) }
+}
+
+/// A mistyped folder must not look like a warehouse without tables. An object store has no folders.
+pub(super) fn check_folder(root: &str) -> Result<(), Fault> {
+    if root.contains(':') || !matches!(Path::new(root).try_exists(), Ok(false)) {
+        return Ok(());
+    }
+    let message = format!("there is no folder {root}: expected the warehouse that jobs write their tables to");
+    Err(Fault::new(ErrorClass::NotFound, "warehouse", message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warehouse_whose_folder_is_missing_is_not_found() {
+        let folder = env!("CARGO_MANIFEST_DIR");
+        assert_eq!(check_folder(&format!("{folder}/no-warehouse")).unwrap_err().code, "warehouse");
+        check_folder(folder).unwrap();
+        check_folder("s3://lake/warehouse").unwrap();
+    }
 }

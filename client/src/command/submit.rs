@@ -3,6 +3,7 @@
 //! Standard output gets data only: the driver's id with `--no-wait`, tables with `--show`, the document with
 //! `--output json`. Everything else goes to standard error.
 
+mod branch;
 mod connecting;
 mod here;
 mod last_word;
@@ -189,12 +190,12 @@ impl Run<'_> {
         if let Some(program) = &options.program {
             return Ok(self.program(program).await?);
         }
-        let pipeline = load::pipeline(options)?;
+        let pipeline = Box::pin(branch::pipeline(options)).await?;
         for table in &options.show {
             check_table(&pipeline, table)?;
         }
         self.order = Order::of(&pipeline);
-        self.outcome.name = Some(options.name.clone().unwrap_or_else(|| pipeline.name.clone()));
+        self.outcome.name = Some(options.name.clone().unwrap_or_else(|| pipeline.name_at_masters()));
         if options.upgrade {
             return self.upgrade(pipeline).await;
         }
@@ -349,8 +350,8 @@ pub(super) fn request(options: &Options, pipeline: &Pipeline, submission_id: Str
     let json = pipeline.to_json()?;
     let supervise = !options.no_supervise;
     let submit_options = SubmitOptions {
-        name: options.name.clone().unwrap_or_else(|| pipeline.name.clone()),
-        job_name: pipeline.name.clone(),
+        name: options.name.clone().unwrap_or_else(|| pipeline.name_at_masters()),
+        job_name: pipeline.name_at_masters(),
         total_executor_cores: options.total_executor_cores.unwrap_or(0),
         driver_memory_bytes: options.driver_memory.unwrap_or(DEFAULT_DRIVER_MEMORY_BYTES),
         supervise,

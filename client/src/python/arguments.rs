@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::CommandFactory as _;
+use lake_job::BranchName;
 use lake_proto::{ErrorClass, Fault, LOG_FILTER};
 
 use crate::options::Options;
@@ -13,8 +14,9 @@ pub(super) const DEPLOY_MODE: &str = "spark.submit.deployMode";
 pub(super) const SUPERVISE: &str = "spark.driver.supervise";
 
 /// Options that stand for a setting.
-const SETTINGS: [(&str, &str); 21] = [
+const SETTINGS: [(&str, &str); 22] = [
     ("--archives", "spark.archives"),
+    ("--branch", BranchName::SPARK_SETTING),
     ("--deploy-mode", DEPLOY_MODE),
     ("--driver-class-path", "spark.driver.extraClassPath"),
     ("--driver-cores", "spark.driver.cores"),

@@ -30,7 +30,8 @@ pub async fn checkpoint_if_due(snapshot: &Snapshot, version: i64) -> bool {
         return false;
     }
     let cleaning = async {
-        let is_due = is_due(snapshot, version, interval).await?;
+        // A branch needs all of its entries to be published.
+        let is_due = snapshot.stores().branch().is_none() && is_due(snapshot, version, interval).await?;
         if is_due { remove_expired(snapshot).await } else { Ok(0) }
     };
     match Box::pin(cleaning).await {

@@ -15,6 +15,7 @@ use lake_proto::ErrorClass;
 use object_store::ObjectStore;
 use serde_json::{Value, json};
 
+use super::branching::{self, BranchWrite};
 use super::change::{Change, RESTORE, Reads, Removes};
 use super::columns::Mapping;
 use super::conflict::{Conflict, Intent, Winner, check};
@@ -101,6 +102,7 @@ pub async fn commit_while(
     may_write: MayWrite<'_>,
 ) -> Result<CommitOutcome> {
     snapshot.check_writable()?;
+    let on_branch = Box::pin(BranchWrite::begin(stores, snapshot.location())).await?;
     let (why_outdated, is_committed) =
         tokio::join!(Box::pin(outdated(snapshot)), Box::pin(snapshot.has_committed(&request.txn)));
     // This comes first, because the log of an outdated snapshot may not be readable any more.
@@ -114,7 +116,9 @@ pub async fn commit_while(
     }
     stores.probe(snapshot.location()).await?;
     let attempt = Attempt::new(snapshot, request).await?;
-    Box::pin(attempt.run(stores, may_write)).await
+    let outcome = Box::pin(attempt.run(stores, on_branch, may_write)).await?;
+    Box::pin(branching::confirm(stores)).await?;
+    Ok(outcome)
 }
 
 /// One commit on its way into the log.
@@ -154,7 +158,12 @@ impl<'a> Attempt<'a> {
         Ok(Self { snapshot, request, intent, id, draft })
     }
 
-    async fn run(&self, stores: &Arc<Stores>, may_write: MayWrite<'_>) -> Result<CommitOutcome> {
+    async fn run(
+        &self,
+        stores: &Arc<Stores>,
+        mut on_branch: BranchWrite,
+        may_write: MayWrite<'_>,
+    ) -> Result<CommitOutcome> {
         let location = self.snapshot.location();
         let root = stores.rooted(location)?;
         let root = root.as_ref();
@@ -178,6 +187,7 @@ impl<'a> Attempt<'a> {
             {
                 continue;
             }
+            Box::pin(on_branch.before_put(version, Some(self.snapshot.id()))).await?;
             lake_proto::point::reached("commit-before-put");
             may_write()?;
             let mut entry = position.next(&self.draft, version, chrono::Utc::now().timestamp_millis())?;

@@ -13,6 +13,7 @@ use lake_proto::ErrorClass;
 use serde_json::json;
 use url::Url;
 
+use super::branching;
 use super::columns::physical_path;
 use super::commit::{CONFLICT, CommitRequest, metrics, transactions};
 use super::definition::{MAPPING_MODE, TableDefinition};
@@ -81,10 +82,12 @@ pub(super) async fn create_with_rows(
 async fn put_first(stores: &Arc<Stores>, location: &Url, draft: &Draft) -> Result<Snapshot> {
     stores.probe(location).await?;
     let body = draft.encode()?;
+    Box::pin(branching::fork_new(stores, location)).await?;
     for attempt in 0..ATTEMPTS {
         let answer = put_or_stage(stores, location, 0, body.clone()).await?;
         // Whatever was said: what is there counts.
         if let Some(created) = DeltaTable::open(stores, location).await? {
+            Box::pin(branching::confirm(stores)).await?;
             return Ok(created);
         }
         match answer {

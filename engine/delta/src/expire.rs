@@ -2,8 +2,8 @@
 //! wants to keep. Edge.
 //!
 //! As Spark does it: after a checkpoint, unless `delta.enableExpiredLogCleanup` is off, and by whole days of
-//! `delta.logRetentionDuration`, so that most checkpoints have nothing to do. The log stays whole from the oldest pinned
-//! version on.
+//! `delta.logRetentionDuration`, so that most checkpoints have nothing to do. The log stays whole from the oldest version
+//! on that is pinned, or at which a branch has forked.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -26,8 +26,8 @@ use super::damage::has_cut;
 use super::ledger::log_of;
 use super::log::entry_path;
 use super::log_files::{Kind, Log, LogFile};
-use super::pins;
 use super::table::Snapshot;
+use super::{branching, pins};
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 /// Files that are removed with one request.
@@ -78,7 +78,9 @@ pub(super) async fn remove_expired(table: &Snapshot) -> Result<usize> {
     }
     let log = oldest_files(table, root.as_ref(), moment_ms).await?;
     let pinned = Box::pin(pins::all(table)).await?.first().map(|(_, version)| *version);
-    let mut expired: Vec<&LogFile> = log.expired(moment_ms, pinned);
+    let forks = Box::pin(branching::forks(table)).await?;
+    let bases = forks.iter().map(|fork| fork.first_version - 1).filter(|version| *version >= 0);
+    let mut expired: Vec<&LogFile> = log.expired(moment_ms, bases.chain(pinned).min());
     let last = expired.last().map(|file| file.version);
     if let Some(last) = last
         && !Box::pin(is_whole(root.as_ref(), log.checkpoint_after(last))).await?

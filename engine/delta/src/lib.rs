@@ -23,13 +23,14 @@
 //! data files for readers that know no log. `ancestry` leaves out the commits that a RESTORE has taken back, and [`receipts`]
 //! finds those that another writer has overwritten. [`char_type`] and [`char_comparisons`] have `CHAR` and `VARCHAR`, and
 //! [`column_origin`] finds the scan that a column of a plan comes from. [`publication`] makes staged commits of several tables
-//! visible at once.
+//! visible at once, and [`branching`] has what differs on a branch.
 
 pub mod adopt;
 mod after;
 mod ancestry;
 mod appended;
 mod back;
+pub mod branching;
 pub mod change;
 mod changed;
 pub mod char_comparisons;

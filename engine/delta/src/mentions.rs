@@ -4,7 +4,8 @@ use deltalake_core::kernel::DeletionVectorDescriptor;
 use futures::TryStreamExt;
 use lake_engine_base::Result;
 use lake_engine_stores::if_there;
-use object_store::ObjectStoreExt;
+use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt};
 use serde::Deserialize;
 
 use super::log::{damaged, entry_path};
@@ -40,9 +41,16 @@ pub struct Transaction {
 ///
 /// # Errors
 /// The store's class; `internal` (code `delta-log`) for a damaged entry; those of `take`.
-pub async fn each(table: &Snapshot, version: i64, mut take: impl FnMut(Mention) -> Result<()>) -> Result<bool> {
-    let (root, path) = (table.stores().rooted(table.location())?, entry_path(version));
-    let Some(found) = if_there(root.get(&path).await)? else { return Ok(false) };
+pub async fn each(table: &Snapshot, version: i64, take: impl FnMut(Mention) -> Result<()>) -> Result<bool> {
+    each_at(&*table.stores().rooted(table.location())?, &entry_path(version), take).await
+}
+
+/// As [`each`], for the entry at `path` below a table's `root`.
+///
+/// # Errors
+/// As [`each`].
+pub async fn each_at(root: &dyn ObjectStore, path: &Path, mut take: impl FnMut(Mention) -> Result<()>) -> Result<bool> {
+    let Some(found) = if_there(root.get(path).await)? else { return Ok(false) };
     let mut chunks = found.into_stream();
     let (mut line, mut number) = (Vec::<u8>::new(), 0_u32);
     loop {

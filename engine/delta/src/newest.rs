@@ -72,6 +72,10 @@ pub(super) async fn outdated(snapshot: &Snapshot) -> Result<Option<&'static str>
         Some(newest) if newest.id() != snapshot.id() => Some("was made anew"),
         Some(newest) if newest.version() < snapshot.version() => Some("has lost the end of its log"),
         Some(newest) if newest.version() > snapshot.version() && found.is_none() => Some("had its log cleaned up"),
+        // The entry that it ends with is production's, and hidden by now.
+        Some(_) if snapshot.stores().branch().is_some() && found.is_some() && snapshot.last_entry().is_some() => {
+            Some("was forked by another writer of the branch")
+        }
         Some(_) => None,
     })
 }

@@ -51,7 +51,15 @@ pub async fn all(table: &Snapshot) -> Result<Vec<(PinName, i64)>> {
 /// # Errors
 /// `not-found` (code `table-version`) when there is no such pin; else as [`all`].
 pub(super) async fn version(table: &Snapshot, name: PinName) -> Result<i64> {
-    read(table, name).await?.ok_or_else(|| no_pin(table, name))
+    let version = read(table, name).await?.ok_or_else(|| no_pin(table, name))?;
+    if let Some(branch) = table.stores().branch()
+        && branch.first_version(table.location()).await?.is_some_and(|first| first <= version)
+    {
+        let message =
+            format!("pin '{name}' names a version of production that the branch does not have: read it there");
+        return Err(EngineError::not_found(NO_VERSION, message));
+    }
+    Ok(version)
 }
 
 /// Keeps a version under a name. A repeat does nothing.

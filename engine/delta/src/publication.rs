@@ -7,10 +7,13 @@
 //!
 //! Rooms: `staged` (what a commit leaves in stores that stage), `publish` (the publisher) with `staged_table`, `decision` (the record), `abort` (a publisher that gives up), `apply` (what
 //! follows it, by any process), `lock` (what readers and writers do at a prepared table), `snapshot_set` (readers of
-//! several tables); `entries` (their bytes) and `rebase` (commits of others in between) are pure.
+//! several tables), `branch` (stages the commits of a branch); `entries` (their bytes), `rebase` (commits of others in between) and
+//! `branch_logs` (the entries of a branch as staged ones) are pure.
 
 mod abort;
 mod apply;
+mod branch;
+mod branch_logs;
 mod decision;
 mod entries;
 mod lock;
@@ -21,10 +24,11 @@ mod staged;
 mod staged_table;
 
 pub use apply::{INCOMPLETE, finish_all};
+pub use branch::{is_published, stage_branch};
 pub(crate) use decision::Marker;
 pub use decision::RECORDS;
 pub(crate) use entries::MARKER;
-pub use entries::{PREPARE, relabel};
+pub use entries::relabel;
 pub(crate) use lock::{Lock, catch_up, is_decided};
 pub use publish::{PENDING, Publication};
 pub use snapshot_set::{RACE, SnapshotSet};

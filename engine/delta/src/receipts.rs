@@ -43,7 +43,7 @@ impl Receipt {
 
 /// Whether commits to the table get receipts.
 pub fn has_receipts(table: &Snapshot) -> bool {
-    table.location().scheme() != "file"
+    table.location().scheme() != "file" && table.stores().branch().is_none()
 }
 
 /// The receipts of commits that the log does not have any more. Those of commits that are safe by now are removed.

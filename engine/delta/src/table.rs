@@ -35,7 +35,7 @@ use super::metadata::Reshaping;
 use super::position::Position;
 use super::protocol::{Protocol, is_computed, is_true};
 use super::stats::KnownStatistics;
-use super::{constraints, damage, log, publication};
+use super::{branching, constraints, damage, log, publication};
 
 mod annotations;
 mod fallback;
@@ -120,10 +120,14 @@ impl DeltaTable {
     /// # Errors
     /// `invalid-job` (code `delta-protocol`) for a table we cannot read, else the store's class.
     pub async fn open(stores: &Arc<Stores>, location: &Url) -> Result<Option<Snapshot>> {
-        match Self::open_log(stores, location).await? {
-            Some(table) if table.may_be_prepared() => Box::pin(publication::catch_up(table)).await,
-            found => Ok(found),
+        let found = match Self::open_log(stores, location).await? {
+            Some(table) if table.may_be_prepared() => Box::pin(publication::catch_up(table)).await?,
+            found => found,
+        };
+        if stores.branch().is_some() {
+            Box::pin(branching::check_opened(stores, location, found.as_ref())).await?;
         }
+        Ok(found)
     }
 
     /// As [`Self::open`], with only what is in the log.

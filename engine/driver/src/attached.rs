@@ -28,6 +28,7 @@ use tokio::task::JoinSet;
 use tonic::transport::Channel;
 use tracing::{Instrument, Span};
 
+use super::branch::{IfMissing, enter};
 use super::inputs::profiles;
 use super::lease::Lease;
 use super::program::Launch;
@@ -150,7 +151,10 @@ async fn run(
 
     let places = Places::from_message(start.places);
     let stores = Stores::new(profiles(&pipeline)).with_guard(args.guard.as_ref()).with_places(places);
-    let stores = Arc::new(stores.with_cluster(&start.cluster_profiles)?);
+    let has_begun = !(start.steps.is_empty() && start.settle.is_empty() && start.unsettled.is_empty());
+    let if_missing = if has_begun { IfMissing::Fail } else { IfMissing::Create };
+    let (pipeline, stores) =
+        Box::pin(enter(pipeline, stores.with_cluster(&start.cluster_profiles)?, if_missing)).await?;
     let identity = Identity { run_id: start.app_id, run_number, moment: moment(start.submitted_at_ms) };
     let commits = Arc::new(AtMaster {
         masters: masters.clone(),

@@ -19,6 +19,7 @@ use lake_proto::Fault;
 use lake_proto::quantity::counted;
 use serde::Serialize;
 
+use super::branch::{IfMissing, enter};
 use super::export;
 use super::inputs::{self, Planning};
 use super::query::{self, PlannedStep};
@@ -82,7 +83,8 @@ pub async fn dry_run(pipeline: Pipeline) -> Result<DryRun, Fault> {
 /// # Errors
 /// As [`dry_run`].
 pub async fn dry_run_with(pipeline: Pipeline, functions: &[ScalarUDF]) -> Result<DryRun, Fault> {
-    let stores = Arc::new(Stores::new(inputs::profiles(&pipeline)).with_retry_limit(RetryLimit::Short));
+    let stores = Stores::new(inputs::profiles(&pipeline)).with_retry_limit(RetryLimit::Short);
+    let (pipeline, stores) = Box::pin(enter(pipeline, stores, IfMissing::ReadProduction)).await?;
     let pipeline = catalog::resolved(pipeline, &stores).await?;
     let runtime = runtime(PLANNING_MEMORY_BYTES, &std::env::temp_dir())?;
     let moment = Utc::now();

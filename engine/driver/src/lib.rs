@@ -14,7 +14,7 @@
 //! reports a model to a tracking server. `readers` knows which tables are made of which columns of others.
 //! `program` runs a PySpark program in the place of steps. `retract` adds the deletes that a query over changes lacks.
 //! `connection_limits` holds steps back that would crowd a database. `publish` stages the commits of a run, and publishes them
-//! together.
+//! together. `branch` opens the branch of a run.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
 #![recursion_limit = "256"]
@@ -22,6 +22,7 @@
 mod acknowledge;
 mod attached;
 mod backfill;
+mod branch;
 mod connection_limits;
 pub mod dry_run;
 mod export;

@@ -16,6 +16,7 @@ use lake_telemetry::lineage::Catalogue;
 use tokio::sync::watch;
 use tracing::Instrument;
 
+use super::branch::{IfMissing, enter};
 use super::run::{Commits, Identity, Run};
 use super::stop::Stop;
 use super::{rounds, spans};
@@ -48,7 +49,8 @@ pub async fn run_guarded(
     stop: &Stop,
 ) -> Result<Vec<StepRecord>, Fault> {
     let guard = guard.map(|guard| with_warehouse(guard.clone(), &pipeline.warehouse_root));
-    let stores = Arc::new(Stores::new(super::inputs::profiles(&pipeline)).with_guard(guard.as_ref()));
+    let stores = Stores::new(super::inputs::profiles(&pipeline)).with_guard(guard.as_ref());
+    let (pipeline, stores) = Box::pin(enter(pipeline, stores, IfMissing::Create)).await?;
     let runtime = session::runtime(options.memory_bytes, &options.spill_directory)?;
     let moment = Utc::now();
     let run_number = moment.timestamp_millis();

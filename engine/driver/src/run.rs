@@ -140,6 +140,8 @@ impl Run {
         let progress = Arc::new(Progress::new(&pipeline, progress, commits.keeps_records()));
         let lineage = Arc::new(RunLineage::none());
         let given = pipeline.clone();
+        let moment = pipeline.timestamp_us.and_then(DateTime::from_timestamp_micros).unwrap_or(identity.moment);
+        let identity = Identity { moment, ..identity };
         Self {
             pipeline,
             given,
@@ -205,9 +207,12 @@ impl Run {
         Ok(self)
     }
 
-    /// Also reports this run and its models to where the environment says.
+    /// Also reports this run and its models to where the environment says, unless it is on a branch.
     #[must_use]
     pub(super) fn reported_to(mut self, catalogue: &Catalogue) -> Self {
+        if self.pipeline.branch.is_some() {
+            return self;
+        }
         self.tracking = catalogue.tracking();
         if let Some(lineage) = catalogue.lineage() {
             let run_number = self.identity.run_number;

@@ -14,6 +14,7 @@ use lake_proto::quantity::{count, counted};
 use lake_proto::{Fault, visible};
 use url::Url;
 
+use super::branch::{IfMissing, enter};
 use super::inputs;
 
 const MEMORY_BYTES: usize = 1 << 30;
@@ -36,8 +37,9 @@ pub async fn show(pipeline: Pipeline, table: &str, limit: usize) -> Result<Shown
 }
 
 async fn rows(pipeline: &Pipeline, table: &str, limit: usize) -> Result<Shown> {
-    let stores = Arc::new(Stores::new(inputs::profiles(pipeline)).with_retry_limit(RetryLimit::Short));
-    let pipeline = &catalog::resolved(pipeline.clone(), &stores).await?;
+    let stores = Stores::new(inputs::profiles(pipeline)).with_retry_limit(RetryLimit::Short);
+    let (pipeline, stores) = Box::pin(enter(pipeline.clone(), stores, IfMissing::Fail)).await?;
+    let pipeline = &catalog::resolved(pipeline, &stores).await?;
     let location = match pipeline.tables.iter().find(|step| is_named(&step.name, table)) {
         Some(step) => parse_url(&step.location)?,
         None => quarantine_named(pipeline, table, &stores).await?,

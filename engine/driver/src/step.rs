@@ -10,6 +10,7 @@ use lake_engine_delta::{
     CONFLICT, CommitOutcome, CommitRequest, DIFFERENT, DeltaTable, Snapshot, commit_while, committed,
 };
 use lake_engine_stores::parse_url;
+use lake_engine_tables::maintain::branches::RunSettings;
 use lake_engine_tables::pending_commits;
 use lake_engine_tables::write::quarantine::Quarantine;
 use lake_engine_tables::write::target::Target;
@@ -227,6 +228,7 @@ impl Step<'_> {
             .chain(made_from.metric(&rows.written))
             .chain(made_from.reads.clone())
             .chain(made_from.columns.clone())
+            .chain(RunSettings::metric(&self.run.pipeline, self.run.identity.moment.timestamp_micros()))
             .collect(),
             user_metadata: Some(self.run.identity.run_id.clone()),
         };
@@ -262,9 +264,10 @@ impl Step<'_> {
     }
 
     /// Removes data files that no commit will name. They would be harmless orphans, so a failure to remove one is
-    /// only logged. After a commit of unknown outcome they stay: they may be the table's.
+    /// only logged. After a commit of unknown outcome they stay: they may be the table's. A branch removes no data file.
     async fn discard(&self, Work { rows, quarantine, .. }: &Work, cause: &EngineError) {
-        if matches!(cause.class(), ErrorClass::Unavailable | ErrorClass::Internal) {
+        if matches!(cause.class(), ErrorClass::Unavailable | ErrorClass::Internal) || self.run.pipeline.branch.is_some()
+        {
             return;
         }
         self.remove(&self.location, paths(rows.adds())).await;

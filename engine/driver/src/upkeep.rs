@@ -71,7 +71,8 @@ pub(super) async fn after_commit(run: &Run, table: &Table, location: &Url, versi
         rearrange: is_rearranged(table, run.pipeline.maintain.compact, version),
         vacuum: run.pipeline.maintain.vacuum && version % VACUUM_EVERY == 0,
     };
-    if !due.rearrange && !due.vacuum {
+    // On a branch, files that are written again would conflict with those that production writes again.
+    if (!due.rearrange && !due.vacuum) || run.pipeline.branch.is_some() {
         return;
     }
     match &run.beside {

@@ -122,6 +122,8 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         parent_run: None,
         runs_unchanged: lowering.options.full_refresh,
         continues: lowering.options.continues,
+        branch: None,
+        timestamp_us: None,
     };
     let (options, report) = (lowering.options, &mut lowering.report);
     let pipeline = match &options.replay {

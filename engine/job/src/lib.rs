@@ -20,6 +20,8 @@ use chrono::NaiveDate;
 
 mod as_of;
 mod assemble;
+mod branch;
+mod branch_name;
 mod check;
 mod comments;
 mod decode;
@@ -46,6 +48,7 @@ mod units;
 mod version;
 
 pub use as_of::AsOf;
+pub use branch_name::BranchName;
 pub use comments::without_comments;
 use document::{Node, Place, SourceFile};
 use errors::Report;
@@ -75,6 +78,8 @@ pub const MAX_FILE_BYTES: usize = 1 << 20;
 pub struct LoadOptions {
     /// `--param name=value`; of one name the last value counts.
     pub params: Vec<(String, String)>,
+    /// A parameter without a value gets any of its type, for a job that is only read to find its tables.
+    pub samples_params: bool,
     /// `--conf a.b=value`: values that take the place of those in the file, in this order.
     pub overrides: Vec<(String, String)>,
     /// `--default-warehouse`: takes the place of a `warehouse.root` that the file lacks, or has as a relative path.
@@ -104,6 +109,7 @@ impl LoadOptions {
     pub fn new(today: NaiveDate, working_directory: impl Into<PathBuf>) -> Self {
         Self {
             params: Vec::new(),
+            samples_params: false,
             overrides: Vec::new(),
             default_warehouse: None,
             only: Vec::new(),
@@ -325,7 +331,7 @@ fn understand<T>(
     let declared_params: Vec<String> =
         root.get("params").map_or(&[][..], Node::entries).iter().map(|entry| entry.key.clone()).collect();
     check::check_section(&mut root, "params", schema, &mut report);
-    let params = params::resolve(root.get("params"), &declared_params, &options.params, options.today, &mut report);
+    let params = params::resolve(root.get("params"), &declared_params, options, &mut report);
     params::substitute(&mut root, "", &params, &mut report);
     if let Some(warehouse) = &options.default_warehouse {
         overrides::apply_default_warehouse(&mut root, warehouse, &mut report);

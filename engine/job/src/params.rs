@@ -4,14 +4,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use chrono::NaiveDate;
-
 use crate::decode::decode;
 use crate::document::text::Text;
 use crate::document::{Node, Place, Value};
 use crate::errors::{Code, Report};
-use crate::names;
 use crate::spec::{Param, Scalar};
+use crate::{LoadOptions, names};
 
 /// The parameters of one run.
 #[derive(Debug, Default)]
@@ -32,10 +30,10 @@ impl Params {
 pub(crate) fn resolve(
     section: Option<&Node>,
     declared: &[String],
-    given: &[(String, String)],
-    today: NaiveDate,
+    options: &LoadOptions,
     report: &mut Report,
 ) -> Params {
+    let (given, today) = (&options.params, options.today);
     let mut values: BTreeMap<String, Option<String>> = declared.iter().map(|name| (name.clone(), None)).collect();
     for (name, _) in given.iter().filter(|(name, _)| !values.contains_key(name)) {
         let message = format!("the job has no parameter '{name}'{}", listed(&values));
@@ -66,7 +64,8 @@ pub(crate) fn resolve(
             None => entry.node.place_of("default").clone(),
         };
         let key = format!("params.{name}");
-        let Some(written) = given.or_else(|| param.default.as_ref().map(ToString::to_string)) else {
+        let sample = options.samples_params.then(|| param.kind.sample().to_owned());
+        let Some(written) = given.or_else(|| param.default.as_ref().map(ToString::to_string)).or(sample) else {
             let message = format!("parameter '{name}' has no default and no value was given: add --param {name}=...");
             report.push(entry.place.error(Code::MissingParam, key, message));
             continue;

@@ -9,6 +9,7 @@ use lake_proto::places::Right;
 use lake_proto::{AlertSettings, ErrorClass, Fault};
 use serde::{Deserialize, Serialize};
 
+use crate::branch_name::BranchName;
 use crate::sql::Language;
 
 mod contract;
@@ -94,6 +95,7 @@ pub struct Pipeline {
     /// Every parameter with its value of this run.
     pub params: BTreeMap<String, String>,
     /// Root of the warehouse: an absolute `file://` or `s3://` URL without a trailing slash.
+    #[serde(alias = "branched_root")]
     pub warehouse_root: String,
     /// Storage profiles by URL prefix; the longest prefix wins.
     pub storage: BTreeMap<String, StorageProfile>,
@@ -120,6 +122,12 @@ pub struct Pipeline {
     /// Steps take over what a run that failed has staged: `--continue`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub continues: bool,
+    /// Where its commits go in place of production: `--branch`. Set by [`Self::on_branch`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub branch: Option<BranchName>,
+    /// What `now()` gives in place of the time of the run, in microseconds since the epoch: `--reproduce`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timestamp_us: Option<i64>,
 }
 
 fn first_version() -> u32 {
@@ -149,8 +157,16 @@ impl Pipeline {
     /// # Errors
     /// `internal` (code `json`): none that a job can cause.
     pub fn to_json(&self) -> Result<Vec<u8>, Fault> {
-        serde_json::to_vec(self)
-            .map_err(|error| Fault::new(ErrorClass::Internal, "json", format!("the job has no JSON form: {error}")))
+        let failed = |error| Fault::new(ErrorClass::Internal, "json", format!("the job has no JSON form: {error}"));
+        let json = serde_json::to_vec(self).map_err(failed)?;
+        if self.branch.is_none() {
+            return Ok(json);
+        }
+        // A worker that knows no branches would write production. Without this key it refuses the job.
+        let mut fields: serde_json::Map<_, _> = serde_json::from_slice(&json).map_err(failed)?;
+        let root = fields.remove("warehouse_root");
+        fields.extend(root.map(|root| ("branched_root".to_owned(), root)));
+        serde_json::to_vec(&fields).map_err(failed)
     }
 
     /// Whose SQL the job is written in.

@@ -24,4 +24,5 @@ pub mod session;
 pub mod shared_rows;
 #[cfg(test)]
 mod tests;
+pub mod unread;
 mod worker_cores;

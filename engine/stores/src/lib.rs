@@ -4,10 +4,12 @@
 mod access;
 mod amazon;
 mod answers;
+pub mod branch;
 mod brokers;
 mod cluster;
 mod connector;
 mod credentials;
+mod forked_log;
 mod granted;
 mod guard;
 mod holders;
@@ -45,6 +47,7 @@ use tokio_util::task::TaskTracker;
 use url::Url;
 
 pub use self::access::Access;
+use self::branch::Branch;
 pub use self::brokers::{Brokers, Login, Trusted};
 pub use self::cluster::ClusterProfiles;
 pub use self::guard::{Guard, Purpose};
@@ -86,6 +89,8 @@ pub struct Stores {
     holders: Holders,
     /// Set when commits go here in place of the logs of their tables.
     staged: Option<StagedLogs>,
+    /// Set when the logs of tables are those of a branch.
+    branch: Option<Arc<Branch>>,
 }
 
 impl fmt::Debug for Stores {
@@ -162,6 +167,9 @@ impl Stores {
         if !self.places.are_all() {
             store = Arc::new(granted::Granted::new(store, url, self.places.clone()));
         }
+        if let Some(branch) = &self.branch {
+            store = branch.overlay(url, store);
+        }
         Ok(match &self.staged {
             Some(staged) => staged.overlay(url, store),
             None => store,
@@ -183,6 +191,24 @@ impl Stores {
         self.staged.as_ref()
     }
 
+    /// The branch that these stores read and write; `None` for production.
+    pub fn branch(&self) -> Option<&Arc<Branch>> {
+        self.branch.as_ref()
+    }
+
+    /// The same stores without a branch, and without staged commits.
+    pub fn production(self: &Arc<Self>) -> Arc<Self> {
+        self.branch.as_ref().map_or_else(|| self.unstaged(), |branch| branch.production().clone())
+    }
+
+    /// Refuses on a branch what cannot be kept apart from production.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `branch-refused`), which begins with `what`.
+    pub fn refuse_on_branch(&self, what: &str) -> Result<()> {
+        self.branch.as_ref().map_or(Ok(()), |branch| Err(branch.refusal(what)))
+    }
+
     fn with_staged(&self, staged: Option<StagedLogs>) -> Self {
         Self {
             profiles: self.profiles.clone(),
@@ -197,6 +223,7 @@ impl Stores {
             clean_ups: self.clean_ups.clone(),
             holders: self.holders.clone(),
             staged,
+            branch: self.branch.clone(),
         }
     }
 

@@ -25,10 +25,7 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::Stores;
-
-const LOG_FOLDER: &str = "_delta_log";
-const CHECKPOINT_HINT: &str = "_last_checkpoint";
-const VERSION_DIGITS: usize = 20;
+use super::forked_log::{CHECKPOINT_HINT, LOG_FOLDER, checkpoint_hint, last_version};
 
 /// The staged entries of one table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -142,9 +139,7 @@ impl Bucket {
 
     /// Whether the file is of a version from the fork on: an entry, a checkpoint, a checksum or a compacted range.
     fn hides(&self, path: &Path) -> bool {
-        let Some((name, fork)) = self.fork(path) else { return false };
-        let version = |part: &str| part.parse::<i64>().ok().filter(|_| part.len() == VERSION_DIGITS);
-        name.split('.').map_while(version).any(|version| version >= fork)
+        self.fork(path).is_some_and(|(name, fork)| last_version(name) >= Some(fork))
     }
 }
 
@@ -160,19 +155,6 @@ impl Overlay {
     fn with_staged(&self, staged: Listing, real: Listing) -> Listing {
         let bucket = self.bucket.clone();
         staged.chain(real.try_filter(move |file| std::future::ready(!bucket.hides(&file.location)))).boxed()
-    }
-
-    /// The hint, unless it names a checkpoint that is hidden. Readers then search the log from its beginning.
-    async fn checkpoint_hint(&self, path: &Path, fork: i64, options: GetOptions) -> object_store::Result<GetResult> {
-        #[derive(Deserialize)]
-        struct Hint {
-            version: i64,
-        }
-        let (bytes, copy) = (self.store.get(path).await?.bytes().await?, InMemory::new());
-        if serde_json::from_slice::<Hint>(&bytes).is_ok_and(|hint| hint.version < fork) {
-            copy.put(path, bytes.into()).await?;
-        }
-        copy.get_opts(path, options).await
     }
 }
 
@@ -220,7 +202,7 @@ impl ObjectStore for Overlay {
 
     async fn get_opts(&self, path: &Path, options: GetOptions) -> object_store::Result<GetResult> {
         match self.bucket.fork(path) {
-            Some((CHECKPOINT_HINT, fork)) => self.checkpoint_hint(path, fork, options).await,
+            Some((CHECKPOINT_HINT, fork)) => checkpoint_hint(self.store.as_ref(), path, fork, options).await,
             Some(_) if self.bucket.hides(path) => self.bucket.entries.get_opts(path, options).await,
             _ => self.store.get_opts(path, options).await,
         }

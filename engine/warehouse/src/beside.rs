@@ -80,7 +80,9 @@ impl Warehouse {
         }
         // A program counts on the numbers of its versions, and Delta Lake merges no files unless it is asked to.
         let may_merge = !self.is_private() || is_true(base.properties(), AUTO_COMPACT);
+        // On a branch a merge would conflict with the next one in production.
         if may_merge
+            && self.branch().is_none()
             && wants_merge(base, version)
             && let Ok(turn) = merge.try_lock_owned()
         {

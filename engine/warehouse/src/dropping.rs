@@ -164,7 +164,8 @@ impl Session {
         if !is_in_transaction {
             // A folder that is written after its table was dropped counts as one in use, and stays for ever.
             self.warehouse.beside.wait(&location).await;
-            if is_located || self.warehouse.is_private() {
+            // On a branch the files stay, so the name must not mean its folder any more.
+            if is_located || (self.warehouse.is_private() && self.warehouse.branch().is_none()) {
                 // What was written into the folder by its path, or by another program, was not made under a name.
                 let table = sight.open(tables, name).await?;
                 let is_managed = table.is_some_and(|table| is_located || table.name().is_some());

@@ -8,14 +8,14 @@
 //! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
 //! explains what went wrong, at its place. `cluster` has large queries run on workers, `journal` knows what runs and has run,
 //! `queue` lets so many run at once. `rows` is how a query gets its rows, for
-//! which `remembered` has answers that would be the same again, and `parts` divides them among readers. `unread` ends those that
-//! their clients have left open. `upkeep` keeps tables in order for those who own them, and `beside`
+//! which `remembered` has answers that would be the same again, and `parts` divides them among readers.
+//! `upkeep` keeps tables in order for those who own them, and `beside`
 //! does so by itself after commits.
 //!
 //! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
 //! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
 //! `program` is what only the warehouse of one PySpark program has, and `placement` has its queries and writes run on workers.
-//! `cache` keeps the rows of queries for a session.
+//! `cache` keeps the rows of queries for a session, and `branches` has the warehouse as a branch sees it.
 //! `creating` makes tables, `locations` finds their places, and `altering` changes their metadata.
 //! `file_tables` has the tables that are no Delta tables, and `input_files` lists what a query reads.
 //! `routines` has variables, scripts and functions written in SQL.
@@ -29,6 +29,7 @@ mod altering;
 mod assignment;
 mod beside;
 mod block;
+mod branches;
 mod cache;
 mod changes;
 mod changing;
@@ -75,7 +76,6 @@ mod temporary;
 #[cfg(test)]
 mod tests;
 mod transaction;
-mod unread;
 mod upkeep;
 mod view;
 mod view_commands;

@@ -24,6 +24,7 @@ use lake_engine_delta::CONFLICT;
 use lake_engine_delta::publication::RACE;
 use lake_engine_session::operators;
 use lake_engine_session::planning::{self, physical_plan};
+use lake_engine_session::unread;
 use lake_engine_sql::legacy_times::POLICY;
 use lake_engine_sql::rounding::rounded;
 use lake_engine_tables::catalog::{User, View};
@@ -47,7 +48,7 @@ use super::temporary::TemporaryTable;
 use super::transaction::Transaction;
 use super::view::{Planned, as_stored};
 use super::warehouse::Warehouse;
-use super::{Answer, Prepared, Upkeep, postgres, shown, unread, writes};
+use super::{Answer, Prepared, Upkeep, postgres, shown, writes};
 
 const CLAMPS_CHANGES: &str = "spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled";
 

@@ -186,7 +186,7 @@ impl Session {
         let missing = || EngineError::internal("the warehouse has no folder");
         let mut location = self.warehouse.temporary_location().ok_or_else(missing)?;
         location.path_segments_mut().map_err(|()| missing())?.pop_if_empty().push(&uuid::Uuid::new_v4().to_string());
-        Ok(Folder { stores: self.warehouse.stores.clone(), location })
+        Ok(Folder { stores: self.warehouse.stores.production(), location })
     }
 }
 

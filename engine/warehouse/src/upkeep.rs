@@ -130,7 +130,7 @@ impl Warehouse {
         }
     }
 
-    fn shared_limits(&self) -> Limits {
+    pub(super) fn shared_limits(&self) -> Limits {
         Limits::Shared { cores: self.cores, runtime: self.share() }
     }
 

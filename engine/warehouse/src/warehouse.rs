@@ -29,6 +29,7 @@ use tokio::sync::Mutex;
 use url::Url;
 
 use super::beside::Beside;
+use super::branches::OpenBranches;
 use super::cluster::Cluster;
 use super::column_types::with_types_and_modifiers;
 use super::delta_lake::scan_with_file;
@@ -54,10 +55,11 @@ pub struct Warehouse {
     pub(super) tables: Arc<Tables>,
     pub(super) stored: Stored,
     /// For large queries.
-    pub(super) cluster: OnceLock<Cluster>,
-    limits: OnceLock<Limits>,
+    pub(super) cluster: Arc<OnceLock<Cluster>>,
+    limits: Arc<OnceLock<Limits>>,
     answers: OnceLock<Arc<Answers>>,
-    pub(super) journal: Journal,
+    pub(super) journal: Arc<Journal>,
+    pub(super) branches: OpenBranches,
     pub(super) beside: Beside,
     pub(super) commits: Arc<Commits>,
     pub(super) audit: LogAudit,
@@ -121,30 +123,40 @@ impl Warehouse {
         let stores = Arc::new(Stores::new(profiles).with_retry_limit(RetryLimit::Short));
         let runtime = runtime(memory_bytes, &spill_directory)?;
         let tables = Arc::new(match job {
-            Some(job) => Tables::of(stores.clone(), job)?,
-            None => Tables::below(stores.clone(), location),
+            Some(job) => Tables::of(stores, job)?,
+            None => Tables::below(stores, location),
         });
-        let stored = Stored::new(runtime.clone(), tables.clone());
-        let listed = Mutex::new(None);
-        let (cluster, limits, answers) = (OnceLock::new(), OnceLock::new(), OnceLock::new());
-        let (cores, journal, beside) = (cores.max(1), Journal::default(), Beside::default());
-        Ok(Arc::new(Self {
-            stores,
+        Ok(Arc::new(Self::over(tables, runtime, cores.max(1))))
+    }
+
+    fn over(tables: Arc<Tables>, runtime: Arc<RuntimeEnv>, cores: usize) -> Self {
+        Self {
+            stores: tables.stores.clone(),
+            stored: Stored::new(runtime.clone(), tables.clone()),
             runtime,
             cores,
             tables,
-            stored,
-            cluster,
-            limits,
-            answers,
-            journal,
-            beside,
+            cluster: Arc::default(),
+            limits: Arc::default(),
+            answers: OnceLock::new(),
+            journal: Arc::default(),
+            branches: OpenBranches::default(),
+            beside: Beside::default(),
             commits: Arc::default(),
             audit: LogAudit::default(),
             program: Arc::default(),
-            listed,
+            listed: Mutex::new(None),
             is_private: AtomicBool::default(),
-        }))
+        }
+    }
+
+    /// The same tables through other stores, with the limits and the cluster of this process. It remembers no answers: these are
+    /// known by versions of tables, which a branch counts by itself.
+    pub(super) fn through(&self, stores: Arc<Stores>) -> Self {
+        let (cluster, limits, journal) = (self.cluster.clone(), self.limits.clone(), self.journal.clone());
+        let (program, is_private) = (self.program.clone(), AtomicBool::new(self.is_private()));
+        let own = Self::over(Arc::new(self.tables.through(stores)), self.runtime.clone(), self.cores);
+        Self { cluster, limits, journal, program, is_private, ..own }
     }
 
     /// Has the large queries of sessions that are made from now on run on a cluster, which is asked when the first of them comes.

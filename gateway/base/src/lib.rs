@@ -7,6 +7,7 @@
 //! Never here: the messages of a protocol.
 
 pub mod apart;
+pub mod branch;
 pub mod compute;
 pub mod config;
 pub mod credentials;

@@ -15,6 +15,9 @@ use lake_pg_values::Zone;
 /// The version that clients are shown: they choose their statements by it.
 pub(crate) const VERSION: &str = concat!("15.0 (Lake ", env!("CARGO_PKG_VERSION"), ")");
 
+/// The variable that names the branch of a connection, from its start to its end.
+const BRANCH: &str = "lake.branch";
+
 /// So many variables of applications a connection can have.
 const MOST_CUSTOM: usize = 1_000;
 
@@ -95,6 +98,7 @@ static VARIABLES: &[Variable] = &[
     reported("is_superuser", "off", Rule::Fixed),
     variable("jit", "off", Rule::Switch),
     variable("join_collapse_limit", "8", Rule::Whole(1, 2_147_483_647)),
+    variable(BRANCH, "", Rule::Fixed),
     variable("lc_collate", "C.UTF-8", Rule::Fixed),
     variable("lc_ctype", "C.UTF-8", Rule::Fixed),
     variable("lc_messages", "C", Rule::Free),
@@ -223,6 +227,11 @@ impl Variables {
         reported.map(|variable| (variable.name, self.value(variable)))
     }
 
+    /// What the client has named as its branch; `None` for production.
+    pub(crate) fn branch(&self) -> Option<&str> {
+        self.defaults.get(BRANCH).map(String::as_str)
+    }
+
     /// The longest that a statement may take.
     pub fn statement_timeout(&self) -> Option<Duration> {
         let millis =
@@ -300,7 +309,11 @@ fn checked(variable: &Variable, values: &[String]) -> Result<String, Problem> {
     let lower = value.to_lowercase();
     let invalid = || invalid(variable.name, &value);
     match variable.rule {
-        Rule::Fixed => Err(Problem::new("55P02", format!("parameter \"{}\" cannot be changed", variable.name))),
+        Rule::Fixed => {
+            let problem = Problem::new("55P02", format!("parameter \"{}\" cannot be changed", variable.name));
+            let hint = "name the branch when you connect, as in options='-c lake.branch=dev'";
+            Err(if variable.name == BRANCH { problem.with_hint(hint) } else { problem })
+        }
         Rule::Free => Ok(value),
         Rule::Switch => match lower.as_str() {
             "on" | "true" | "yes" | "1" | "t" | "y" => Ok("on".to_owned()),

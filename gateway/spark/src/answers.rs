@@ -70,6 +70,9 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
                        run it again if it is not there";
         return Err(Fault::new(ErrorClass::Unavailable, "spark-in-doubt", message));
     }
+    if matches!(work, Work::Pipeline(_) | Work::Stream(_)) {
+        client.warehouse.stores().refuse_on_branch("a stream or a pipeline")?;
+    }
     match work {
         Work::Frame(frame) => {
             let observations = match &frame.source {

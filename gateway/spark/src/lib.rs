@@ -73,4 +73,4 @@ mod writing;
 pub use self::check::judge_facts;
 pub use self::files::Files;
 pub use self::port::{PrivateServer, serve};
-pub use self::program::PrivateOptions;
+pub use self::program::{PrivateOptions, initial_storage};

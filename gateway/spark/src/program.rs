@@ -11,6 +11,7 @@ use lake_engine_driver::Resources;
 use lake_engine_warehouse::Warehouse;
 use lake_gateway_base::credentials::of_scheme;
 use lake_gateway_base::held::Held;
+use lake_job::StorageProfile;
 use lake_proto::Fault;
 use lake_settings::invalid;
 use lake_spark_proto::config_request::operation::OpType;
@@ -56,6 +57,13 @@ impl fmt::Debug for Program {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Program").finish_non_exhaustive()
     }
+}
+
+/// The buckets that a program has described in the settings that it starts with.
+pub fn initial_storage(settings: &BTreeMap<String, String>) -> BTreeMap<String, StorageProfile> {
+    let mut s3 = S3Settings::from_environment(|name| std::env::var(name).ok());
+    settings.iter().for_each(|(key, value)| s3.set(key, Some(value)));
+    s3.profiles()
 }
 
 /// All that the program may use besides its warehouse.

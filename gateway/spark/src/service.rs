@@ -70,7 +70,9 @@ impl Service {
     ) -> Result<Arc<Client>, Status> {
         let user = self.sessions.user(&caller.metadata, user.unwrap_or_default().user_id).await?;
         caller.slot.set_logged_in();
-        Box::pin(self.sessions.client(user, session.to_owned(), observed)).await
+        let branch =
+            lake_gateway_base::branch::from_headers(&caller.metadata).map_err(|error| refusal(&error.into()))?;
+        Box::pin(self.sessions.client(user, session.to_owned(), observed, branch)).await
     }
 }
 

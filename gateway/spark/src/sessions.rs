@@ -9,6 +9,7 @@ use lake_engine_warehouse::{User, Warehouse};
 use lake_gateway_base::credentials::{Credentials, of_scheme};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::login::{Proof, Users};
+use lake_job::BranchName;
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
 use ring::digest::{SHA256, digest};
@@ -108,6 +109,7 @@ impl Sessions {
         (name, user): (String, User),
         id: String,
         observed: Option<&str>,
+        branch: Option<BranchName>,
     ) -> Result<Arc<Client>, Status> {
         let observed = observed.filter(|observed| !observed.is_empty());
         let key = (name, id);
@@ -116,6 +118,7 @@ impl Sessions {
             && is_meant(observed, &client.id)
             // An administrator may have ceased to be one.
             && client.user() == user
+            && client.warehouse.branch() == branch.as_ref().or(self.warehouse.branch())
             && !Box::pin(self.has_moved(client)).await
         {
             client.touch();
@@ -135,7 +138,7 @@ impl Sessions {
                            write into the warehouse: SparkSession.builder.getOrCreate() begins a new one";
             return Err(unknown_handle("INVALID_HANDLE.SESSION_CHANGED", message));
         }
-        let client = Box::pin(self.open(user, file, record)).await.map_err(|fault| refusal(&fault))?;
+        let client = Box::pin(self.open(user, branch, file, record)).await.map_err(|fault| refusal(&fault))?;
         let client = self.admit(key, client, here.as_ref(), observed).map_err(|fault| refusal(&fault))?;
         if client.generation > 0 {
             Box::pin(self.write_down(&client)).await;
@@ -154,8 +157,15 @@ impl Sessions {
     }
 
     /// A session with what its record has, if there is one.
-    async fn open(&self, user: User, file: String, record: Option<Record>) -> Result<Arc<Client>, Fault> {
-        let mut client = Box::new(Client::new(&self.warehouse, &self.files, user, &self.stopping)?);
+    async fn open(
+        &self,
+        user: User,
+        branch: Option<BranchName>,
+        file: String,
+        record: Option<Record>,
+    ) -> Result<Arc<Client>, Fault> {
+        let warehouse = lake_gateway_base::branch::open(&self.warehouse, branch, &user).await?;
+        let mut client = Box::new(Client::new(&warehouse, &self.files, user, &self.stopping)?);
         if let Some(record) = &record {
             client.id.clone_from(&record.id);
             client.generation = record.generation.saturating_add(1);

@@ -21,6 +21,9 @@ const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
 /// What is wrong with the rows or the table; those of the store.
 pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
     let Save { query, table, target, buckets } = save;
+    if !matches!(target, Target::Table(_)) {
+        client.warehouse.stores().refuse_on_branch("a write to plain files, a database or a topic")?;
+    }
     let _lent = lend(client, &query.lent).await?;
     match target {
         Target::Files(files, found) => {

@@ -10,6 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures::future::BoxFuture;
 use lake_engine_warehouse::{User, Warehouse};
+use lake_gateway_base::branch;
 use lake_gateway_base::credentials::{Credentials, of_scheme};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::login::{Proof, Users};
@@ -87,7 +88,15 @@ impl Callers {
     /// # Errors
     /// `denied` for a client that must log in, first or again, `resource` when too many are connected.
     pub(super) fn client<'a, T>(&'a self, request: &Request<T>) -> BoxFuture<'a, Result<Arc<Client>, Status>> {
-        Box::pin(self.confirmed(self.login(request), visitor(request).cloned()))
+        let confirmed = self.confirmed(self.login(request), visitor(request).cloned());
+        let branch = branch::from_headers(request.metadata());
+        Box::pin(async move {
+            let client = confirmed.await?;
+            match branch.map_err(Fault::from)? {
+                Some(name) => Ok(client.on_branch(name).await?),
+                None => Ok(client),
+            }
+        })
     }
 
     async fn confirmed(

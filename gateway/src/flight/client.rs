@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use datafusion::common::ScalarValue;
 use lake_engine_warehouse::{Answer, Part, Prepared, Session, User, Warehouse};
-use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
-use lake_job::Language;
+use lake_gateway_base::{apart, branch};
+use lake_job::{BranchName, Language};
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
 
@@ -17,7 +17,10 @@ use super::parameters;
 const MOST_KNOWN: usize = 64;
 
 pub(super) struct Client {
+    pub(super) warehouse: Held<Arc<Warehouse>>,
     session: Held<Session>,
+    /// Its session on the branch that a call has named last.
+    on_branch: Mutex<Option<Arc<Self>>>,
     /// By their text.
     known: Mutex<BTreeMap<String, Held<Prepared>>>,
 }
@@ -25,7 +28,22 @@ pub(super) struct Client {
 impl Client {
     pub(super) fn new(warehouse: &Held<Arc<Warehouse>>, user: User) -> Result<Self, Fault> {
         let session = Held::new(warehouse.session_of(user, Language::DataFusion)?);
-        Ok(Self { session, known: Mutex::default() })
+        Ok(Self { warehouse: warehouse.clone(), session, on_branch: Mutex::default(), known: Mutex::default() })
+    }
+
+    /// The same client on a branch.
+    ///
+    /// # Errors
+    /// As [`branch::open`].
+    pub(super) async fn on_branch(&self, name: BranchName) -> Result<Arc<Self>, Fault> {
+        let known = self.on_branch.lock().clone();
+        if let Some(known) = known.filter(|known| known.warehouse.branch() == Some(&name)) {
+            return Ok(known);
+        }
+        let warehouse = branch::open(&self.warehouse, Some(name), &self.user()).await?;
+        let client = Arc::new(Self::new(&warehouse, self.user())?);
+        *self.on_branch.lock() = Some(client.clone());
+        Ok(client)
     }
 
     /// For whom its statements run.

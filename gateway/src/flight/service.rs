@@ -23,9 +23,8 @@ use bytes::Bytes;
 use datafusion::common::ScalarValue;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
-use lake_engine_warehouse::{Answer, Warehouse};
+use lake_engine_warehouse::Answer;
 use lake_gateway_base::grpc::Settings;
-use lake_gateway_base::held::Held;
 use lake_gateway_base::login::Users;
 use lake_gateway_base::{apart, schemas};
 use lake_metrics::gateway::Tally;
@@ -53,7 +52,6 @@ type Answered<T> = Result<Response<T>, Status>;
 
 pub(super) struct Service {
     callers: Callers,
-    warehouse: Held<Arc<Warehouse>>,
     statement_timeout: Duration,
     stopping: CancellationToken,
     tally: Arc<Tally>,
@@ -66,8 +64,8 @@ impl Service {
     pub(super) fn new(settings: Settings) -> Result<Self, Fault> {
         let Settings { warehouse, users, statement_timeout, stopping, tally, .. } = settings;
         let facts = listing::facts().map_err(|error| Fault::internal(error.to_string()))?;
-        let callers = Callers::new(warehouse.clone(), users.map(Users::of));
-        Ok(Self { callers, warehouse, statement_timeout, stopping, tally, facts })
+        let callers = Callers::new(warehouse, users.map(Users::of));
+        Ok(Self { callers, statement_timeout, stopping, tally, facts })
     }
 
     /// The outcome of a part of a statement, within its limits. Failures are counted.
@@ -238,7 +236,7 @@ impl FlightSqlService for Service {
     ) -> Result<i64, Status> {
         let client = self.callers.client(&request).await?;
         self.tally.statements.add_one();
-        let ingested = ingest::ingest(&self.warehouse, client.user(), client.schema(), command, request.into_inner());
+        let ingested = ingest::ingest(&client.warehouse, client.user(), client.schema(), command, request.into_inner());
         Ok(count(Box::pin(self.limited(Box::pin(ingested))).await?))
     }
 
@@ -381,8 +379,8 @@ impl FlightSqlService for Service {
     }
 
     async fn do_get_schemas(&self, asked: CommandGetDbSchemas, request: Request<Ticket>) -> Answered<Frames> {
-        self.callers.client(&request).await?;
-        let schemas = self.limited(async { Ok(schemas::schemas(&self.warehouse).await?) }).await?;
+        let client = self.callers.client(&request).await?;
+        let schemas = self.limited(async { Ok(schemas::schemas(&client.warehouse).await?) }).await?;
         self.listed(&request, listing::schemas(asked, &schemas)).await
     }
 
@@ -391,8 +389,8 @@ impl FlightSqlService for Service {
     }
 
     async fn do_get_tables(&self, asked: CommandGetTables, request: Request<Ticket>) -> Answered<Frames> {
-        self.callers.client(&request).await?;
-        let entries = self.limited(async { Ok(apart::entries(&self.warehouse).await?) }).await?;
+        let client = self.callers.client(&request).await?;
+        let entries = self.limited(async { Ok(apart::entries(&client.warehouse).await?) }).await?;
         self.listed(&request, listing::tables(asked, &entries)).await
     }
 

@@ -2,9 +2,10 @@
 //!
 //! Rooms: [`ask`] (statements, in sessions like those of other clients), [`csv`] (rows for spreadsheets), [`profile`] (what is in
 //! the columns of a table), [`hidden`] (values that no page shows), [`tables`] (their pages), [`versions`] (all versions of a
-//! table, and what its owner has done with it), [`older`] (one of them), [`visits`] (who has signed in).
+//! table, and what its owner has done with it), [`older`] (one of them), [`branches`], [`visits`] (who has signed in).
 
 mod ask;
+mod branches;
 mod csv;
 mod hidden;
 mod older;
@@ -122,6 +123,8 @@ pub(crate) fn router(pages: Pages) -> Router {
         .route(route::TABLES, get(tables::list))
         .route(route::TABLE, get(tables::one))
         .route(route::VERSIONS, get(versions::list).post(versions::change))
+        .route(route::BRANCHES, get(branches::list))
+        .route(route::BRANCH, get(branches::one))
         .route(route::QUERIES, get(show_queries))
         .route(route::QUERY, get(show_query))
         .route(route::CANCEL, post(cancel))

@@ -5,6 +5,7 @@ use std::env;
 use std::path::PathBuf;
 
 use lake_engine_warehouse::ProgramOptions;
+use lake_job::BranchName;
 use lake_proto::host::memory_bytes;
 use lake_proto::pyspark::{DRIVER_FILE_VARIABLE, DriverFile};
 use lake_proto::v1::DriverIdentity;
@@ -29,6 +30,7 @@ pub(super) struct Config {
     pub(super) python: PathBuf,
     pub(super) name: String,
     pub(super) warehouse: String,
+    pub(super) branch: Option<BranchName>,
     /// URL of the masters; `None` in local mode.
     pub(super) master: Option<String>,
     /// In cluster mode. Its masters take the place of those that the program names.
@@ -76,6 +78,7 @@ impl Config {
             sends_keys_in_clear: get("spark.lake.sendKeysInClear").is_some_and(|on| on.eq_ignore_ascii_case("true")),
         };
         let name = get("spark.app.name").unwrap_or("pyspark-shell").replace(char::is_control, " ");
+        let branch = settings.get(BranchName::SPARK_SETTING).map(|name| name.trim().parse::<BranchName>()).transpose();
         let folders = variable("SPARK_LOCAL_DIRS").or_else(|| get("spark.local.dir").map(str::to_owned));
         let folder = folders.as_deref().and_then(|folders| folders.split(',').next());
         let parent = ["parentJobNamespace", "parentJobName", "parentRunId"]
@@ -84,6 +87,7 @@ impl Config {
             python,
             name: name.chars().take(MAX_NAME_CHARACTERS).collect(),
             warehouse: without_short_scheme(get("spark.sql.warehouse.dir").unwrap_or("spark-warehouse")).to_owned(),
+            branch: branch.map_err(|why| invalid(format!("{}: {why}", BranchName::SPARK_SETTING)))?,
             master,
             driver,
             cluster_above_bytes: size("spark.lake.clusterAbove", CLUSTER_ABOVE_BYTES)?,

@@ -149,7 +149,7 @@ impl Schedule {
                 Vec::new()
             }
             // Also a run that has failed may have changed some.
-            (When::Changed(tables), _) if own != job => {
+            (When::Changed(tables), _) if own != job && !lake_proto::app_name::is_on_branch(job) => {
                 let written = run.steps.values().filter(|step| step.has_changed_rows());
                 written.map(|step| &step.table).filter(|table| tables.contains(*table)).cloned().collect()
             }

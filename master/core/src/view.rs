@@ -178,6 +178,11 @@ impl ApplicationSummary {
         self.job_name.contains(" (PySpark")
     }
 
+    /// Whether its commits go to a branch, and so say nothing of production's tables.
+    pub fn is_on_branch(&self) -> bool {
+        lake_proto::app_name::is_on_branch(&self.job_name)
+    }
+
     /// `2 of 3`. Launches that settle, or follow the loss of a worker, may go beyond the limit, which is then left out.
     pub fn attempt_label(&self) -> String {
         let Self { attempt, max_attempts, .. } = self;

@@ -18,7 +18,7 @@ const DAY_MS: u64 = 86_400_000;
 /// Runs that have not ended and are compared with earlier ones.
 const MOST_OPEN: usize = 100;
 
-/// The last runs of every job.
+/// The last runs of every job in production.
 pub(crate) struct Seen {
     ended: Vec<Ended>,
     open: Vec<Ended>,
@@ -30,7 +30,8 @@ pub(crate) struct Seen {
 impl Seen {
     pub(crate) fn by(master: &Master) -> Self {
         let now_ms = now_ms();
-        let ended = master.lately(EARLIER, now_ms.saturating_sub(DAY_MS));
+        let mut ended = master.lately(EARLIER, now_ms.saturating_sub(DAY_MS));
+        ended.retain(|(run, _)| !run.is_on_branch());
         let jobs: BTreeSet<&str> = ended.iter().map(|(run, _)| run.job_name.as_str()).collect();
         let (open, open_jobs, deadlines) = master.raft.read(|state| {
             let is_open = |job: &&str| state.runs_of(job).next().is_some();
@@ -47,7 +48,7 @@ impl Seen {
                 None => (Arc::new(summary), Arc::default()),
             }
         };
-        let open = open.into_iter().map(with_steps).collect();
+        let open = open.into_iter().filter(|run| !run.summary.is_on_branch()).map(with_steps).collect();
         Self { ended, open, open_jobs, deadlines, now_ms }
     }
 

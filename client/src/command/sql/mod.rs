@@ -27,7 +27,7 @@ use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt as _, StreamExt as _};
 use lake_engine_base::cancellation;
 use lake_engine_warehouse::{
-    self as warehouse, Answer, ClusterOptions, EntryKind, Masters, Session, Warehouse, WarehouseOptions,
+    self as warehouse, Answer, ClusterOptions, EntryKind, Masters, Session, User, Warehouse, WarehouseOptions,
 };
 use lake_job::{Language, StorageProfile};
 use lake_proto::quantity::{count, counted, duration};
@@ -93,8 +93,11 @@ async fn execute(options: &SqlOptions) -> Result<u8, Failed> {
         }
         Place::Warehouse(root) => (Box::pin(Warehouse::open(open(root, BTreeMap::new()))).await, Language::Spark),
     };
-    let warehouse = opened.map_err(Fault::from)?;
+    let mut warehouse = opened.map_err(Fault::from)?;
     warehouse.allow_all_locations();
+    if let Some(name) = &options.branch {
+        warehouse = Box::pin(warehouse.on_branch(name, &User::Administrator)).await.map_err(Fault::from)?;
+    }
     if let Some(master) = &options.master {
         let masters = Masters::new(master, MASTER_SEARCH)?.by(source::way(None, master)?);
         warehouse.use_cluster(ClusterOptions {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Parser, ValueEnum};
+use lake_job::BranchName;
 use lake_proto::quantity::parse_bytes;
 
 use crate::options::parse_pair;
@@ -37,6 +38,10 @@ pub struct SqlOptions {
     /// Value of a parameter of the job; may be repeated.
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parse_pair)]
     pub params: Vec<(String, String)>,
+
+    /// Read production, and write beside it on this branch, which is made if it is not there.
+    #[arg(long, value_name = "NAME")]
+    pub branch: Option<BranchName>,
 
     /// How rows are written.
     #[arg(long, value_enum, value_name = "FORMAT", default_value = "table")]

@@ -1,5 +1,6 @@
 //! Submits a PySpark program in cluster mode. Edge.
 
+use lake_job::BranchName;
 use lake_proto::v1::{Program, SubmitOptions, SubmitRequest};
 use lake_proto::{DEFAULT_DRIVER_MEMORY_BYTES, DEFAULT_MAX_ATTEMPTS, Fault, pyspark};
 use lake_telemetry::trace;
@@ -10,6 +11,8 @@ use super::Run;
 impl Run<'_> {
     pub(super) async fn program(&mut self, program: &Program) -> Result<(), Fault> {
         let name = self.options.name.clone().unwrap_or_else(|| program.main.clone());
+        let branch = program.settings.iter().find(|setting| setting.key == BranchName::SPARK_SETTING);
+        let name = branch.map_or_else(|| name.clone(), |branch| lake_proto::app_name::on_branch(&name, &branch.value));
         self.outcome.name = Some(name.clone());
         // Unlike a job, a program that starts again repeats its writes. So that needs --supervise.
         let supervise = self.options.supervise;

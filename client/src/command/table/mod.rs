@@ -5,7 +5,6 @@
 mod options;
 
 use std::fmt::Display;
-use std::path::Path;
 
 use lake_engine_tables::maintain::{
     self, BisectOptions, Cluster, DiffOptions, Limits, OptimizeOptions, UndoOptions, VacuumOptions, Warehouse,
@@ -19,11 +18,10 @@ use serde::Serialize;
 
 pub use self::options::TableOptions;
 use self::options::Verb;
-use super::place::{Named, Place, absolute};
-use super::{print, report_failure, say};
+use super::place::{Named, check_folder, table_place};
+use super::{print_answer, report_failure, say};
 use crate::directory::Directory;
 use crate::engine;
-use crate::options::Output;
 use crate::report::Failed;
 
 /// Does what the command line says and returns the exit code.
@@ -53,7 +51,7 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
                 report: Some(|done, all| say(format_args!("{} of {} are done", count(done), counted(all, "file")))),
             };
             let directory = Directory::create(None)?;
-            let (table, resources) = (place(table)?, engine::resources(directory.path()));
+            let (table, resources) = (table_place(table)?, engine::resources(directory.path()));
             let done = match master.as_deref().filter(|_| !dry_run) {
                 Some(master) => {
                     let cluster = cluster(master, *total_executor_cores)?;
@@ -67,7 +65,7 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
             let directory = Directory::create(None)?;
             let limits = limits(master.as_deref(), *total_executor_cores, warehouse, &directory)?;
             let wanted = DiffOptions { from: *from, to: *to, keys: keys.clone(), examples: *examples, limits };
-            let found = maintain::diff(warehouse, &place(table)?, &wanted).await;
+            let found = maintain::diff(warehouse, &table_place(table)?, &wanted).await;
             wanted.limits.close().await;
             show(&found?, options)?;
         }
@@ -76,7 +74,7 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
             let (condition, pages) = (condition.clone(), pages.clone());
             let limits = limits(master.as_deref(), *total_executor_cores, warehouse, &directory)?;
             let wanted = BisectOptions { condition, from: *from, to: *to, pages, report, limits };
-            let found = maintain::bisect(warehouse, &place(table)?, &wanted).await;
+            let found = maintain::bisect(warehouse, &table_place(table)?, &wanted).await;
             wanted.limits.close().await;
             show(&found?, options)?;
         }
@@ -87,7 +85,7 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
         Verb::Restore { table, number, moment, pin, dry_run } => {
             let then = number.map(AsOf::Version).or(*moment).or(pin.map(AsOf::Pin));
             let then = then.ok_or_else(|| Fault::new(ErrorClass::InvalidJob, "usage", "name a version or a time"))?;
-            show(&maintain::restore(warehouse, &place(table)?, then, *dry_run).await?, options)?;
+            show(&maintain::restore(warehouse, &table_place(table)?, then, *dry_run).await?, options)?;
         }
         Verb::Vacuum { table, retain, dry_run, allow_loss } => {
             let wanted = VacuumOptions {
@@ -97,14 +95,14 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
                 allow_loss: *allow_loss,
                 report: Some(|files| say(format_args!("looked at {}", counted(files, "file")))),
             };
-            show(&maintain::vacuum(warehouse, &place(table)?, wanted).await?, options)?;
+            show(&maintain::vacuum(warehouse, &table_place(table)?, wanted).await?, options)?;
         }
         Verb::Pin { table, name, then } => {
-            show(&Box::pin(maintain::pin(warehouse, &place(table)?, *name, *then)).await?, options)?;
+            show(&Box::pin(maintain::pin(warehouse, &table_place(table)?, *name, *then)).await?, options)?;
         }
-        Verb::Pins { table } => show(&Box::pin(maintain::pins(warehouse, &place(table)?)).await?, options)?,
+        Verb::Pins { table } => show(&Box::pin(maintain::pins(warehouse, &table_place(table)?)).await?, options)?,
         Verb::Unpin { table, name } => {
-            show(&Box::pin(maintain::unpin(warehouse, &place(table)?, *name)).await?, options)?;
+            show(&Box::pin(maintain::unpin(warehouse, &table_place(table)?, *name)).await?, options)?;
         }
         Verb::List => {
             if let (None, Some(root)) = (&options.job, &options.warehouse) {
@@ -112,9 +110,9 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
             }
             show(&maintain::list(warehouse).await?, options)?;
         }
-        Verb::Show { table } => show(&maintain::show(warehouse, &place(table)?).await?, options)?,
+        Verb::Show { table } => show(&maintain::show(warehouse, &table_place(table)?).await?, options)?,
         Verb::History { table, limit } => {
-            show(&maintain::history(warehouse, &place(table)?, *limit).await?, options)?;
+            show(&maintain::history(warehouse, &table_place(table)?, *limit).await?, options)?;
         }
     }
     Ok(())
@@ -145,15 +143,8 @@ fn report(version: i64, is_met: bool) {
     say(format_args!("version {version} {verb} the condition"));
 }
 
-/// Text for people, or one document for scripts.
 fn show(found: &(impl Display + Serialize), options: &TableOptions) -> Result<(), Fault> {
-    match options.output {
-        Output::Text => print(&found.to_string().trim_end()),
-        Output::Json => {
-            let document = serde_json::to_value(found);
-            print(&document.map_err(|error| Fault::new(ErrorClass::Internal, "json", error.to_string()))?)
-        }
-    }
+    print_answer(found, options.output)
 }
 
 fn warehouse(options: &TableOptions) -> Result<Warehouse, Failed> {
@@ -163,35 +154,5 @@ fn warehouse(options: &TableOptions) -> Result<Warehouse, Failed> {
         warehouse: options.warehouse.as_deref(),
         table: options.verb.table(),
     };
-    match named.place()? {
-        Place::Job(job) => Ok(Warehouse::of(&job)?),
-        Place::Warehouse(root) => Ok(Warehouse::at(&root)?),
-    }
-}
-
-/// A table as the engine looks for it: by its name, or by a URL.
-fn place(table: &str) -> Result<String, Fault> {
-    if table.contains('/') { absolute(table) } else { Ok(table.to_owned()) }
-}
-
-/// A mistyped folder must not look like a warehouse without tables. An object store has no folders.
-fn check_folder(root: &str) -> Result<(), Fault> {
-    if root.contains(':') || !matches!(Path::new(root).try_exists(), Ok(false)) {
-        return Ok(());
-    }
-    let message = format!("there is no folder {root}: expected the warehouse that jobs write their tables to");
-    Err(Fault::new(ErrorClass::NotFound, "warehouse", message))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_warehouse_whose_folder_is_missing_is_not_found() {
-        let folder = env!("CARGO_MANIFEST_DIR");
-        assert_eq!(check_folder(&format!("{folder}/no-warehouse")).unwrap_err().code, "warehouse");
-        check_folder(folder).unwrap();
-        check_folder("s3://lake/warehouse").unwrap();
-    }
+    Ok(named.place()?.warehouse()?)
 }

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use chrono::{DateTime, NaiveDate, NaiveDateTime, Utc};
 use clap::{Parser, Subcommand};
 use lake_job::{AsOf, PinName};
 use lake_proto::quantity;
 
+use crate::command::timestamp::parse_timestamp_ms;
 use crate::options::{Output, parse_memory, parse_pair};
 
 /// Shows the tables of a warehouse and keeps them in order.
@@ -258,20 +258,8 @@ fn parse_version(text: &str) -> Result<AsOf, String> {
     }
 }
 
-/// The history shows whole seconds, so that a time without a part of one means all of it, as far as it has passed.
 fn parse_moment(text: &str) -> Result<AsOf, String> {
-    let text = text.trim();
-    let of_day = |text| Some(NaiveDate::parse_from_str(text, "%Y-%m-%d").ok()?.and_hms_opt(0, 0, 0)?.and_utc());
-    let in_utc = |format: &str| Some(NaiveDateTime::parse_from_str(text, format).ok()?.and_utc());
-    let moment = DateTime::parse_from_rfc3339(text).ok().map(|moment| moment.to_utc());
-    let moment = moment
-        .or_else(|| ["%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M"].into_iter().find_map(in_utc))
-        .or_else(|| of_day(text))
-        .ok_or_else(|| format!("expected a time such as 2026-03-02T05:00:12Z or 2026-03-02 05:00, found '{text}'"))?;
-    let (begin, now) = (moment.timestamp_millis(), Utc::now().timestamp_millis());
-    let is_whole = !text.contains('.') && begin <= now;
-    let moment_ms = if is_whole { now.min(begin + 999) } else { begin };
-    Ok(AsOf::Instant(moment_ms.saturating_mul(1000)))
+    parse_timestamp_ms(text).map(|timestamp_ms| AsOf::Instant(timestamp_ms.saturating_mul(1000)))
 }
 
 /// A number alone would be seconds, where people mean days or hours and would lose versions.

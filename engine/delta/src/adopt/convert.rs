@@ -38,6 +38,8 @@ const NULL_PARTITION: &str = "__HIVE_DEFAULT_PARTITION__";
 /// `not-found` (code `source-files`) without files; `invalid-job` (code `delta-convert`) for a file that is not Parquet, is in
 /// other folders, or has other types than the rest; `conflict` when a table is made there meanwhile; else the store's class.
 pub async fn convert(stores: &Stores, location: &Url, partitions: &Schema) -> Result<()> {
+    // Readers of the plain files would see the files that the branch adds.
+    stores.refuse_on_branch("CONVERT TO DELTA")?;
     let (root, partitions) = (stores.rooted(location)?, table_schema(partitions)?);
     let files = data_files(root.as_ref(), location).await?;
     let (mut columns, mut adds) = (Schema::empty(), Vec::with_capacity(files.len()));

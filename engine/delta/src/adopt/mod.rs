@@ -15,6 +15,7 @@ use url::Url;
 
 pub use self::clone::{CloneDepth, CloneMetrics, TableClone};
 pub use self::convert::convert;
+use crate::branching;
 use crate::commit::ENGINE;
 use crate::log::{COMMIT_ID, Draft, Put, put, read};
 
@@ -36,8 +37,9 @@ async fn put_first(stores: &Stores, location: &Url, mut draft: Draft) -> Result<
     stores.probe(location).await?;
     let (root, id) = (stores.rooted(location)?, uuid::Uuid::new_v4().to_string());
     draft.info.info.insert(COMMIT_ID.to_owned(), json!(id));
+    Box::pin(branching::fork_new(stores, location)).await?;
     let error = match put(root.as_ref(), 0, draft.encode()?).await {
-        Put::Written => return Ok(()),
+        Put::Written => return Box::pin(branching::confirm(stores)).await,
         Put::Doubtful(error) => error.within(format!("cannot create table '{location}'")),
         Put::Exists => {
             let message =
@@ -46,7 +48,7 @@ async fn put_first(stores: &Stores, location: &Url, mut draft: Draft) -> Result<
         }
     };
     let is_ours = read(root.as_ref(), 0).await?.is_some_and(|entry| entry.commit_id == Some(id));
-    if is_ours { Ok(()) } else { Err(error) }
+    if is_ours { Box::pin(branching::confirm(stores)).await } else { Err(error) }
 }
 
 fn unwritable(error: serde_json::Error) -> EngineError {

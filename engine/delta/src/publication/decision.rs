@@ -63,6 +63,16 @@ pub(super) struct PreparedTable {
 }
 
 impl PublicationId {
+    /// A new one, with its record at the table at `location`.
+    pub(super) fn new(stores: &Stores, location: Url) -> Self {
+        Self { location, name: format!("{}{}", prefix(stores), uuid::Uuid::new_v4()) }
+    }
+
+    /// Whether production has begun it, and these stores are those of a branch.
+    pub(super) fn is_of_production(&self, stores: &Stores) -> bool {
+        !self.name.starts_with(&prefix(stores))
+    }
+
     /// `None` while nothing is decided, and when the publisher has removed the record at its end.
     pub(super) async fn read(&self, stores: &Stores) -> Result<Option<Decision>> {
         let Some(found) = if_there(stores.rooted(&self.location)?.get(&self.path()).await)? else { return Ok(None) };
@@ -116,4 +126,8 @@ impl PublicationId {
     fn path(&self) -> Path {
         Path::from(RECORDS).join(format!("{}.json", self.name))
     }
+}
+
+fn prefix(stores: &Stores) -> String {
+    stores.branch().map(|branch| format!("{}.", branch.record().id)).unwrap_or_default()
 }

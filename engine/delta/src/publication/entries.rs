@@ -3,20 +3,22 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use deltalake_core::kernel::CommitInfo;
 use lake_engine_base::{EngineError, Result};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use url::Url;
 
 use super::decision::{Marker, PreparedTable};
 use super::rebase::{Placement, cursor_table};
 use crate::commit::ENGINE;
-use crate::log::PREPARE_BYTES;
+use crate::log::{Draft, PREPARE_BYTES};
 use crate::read_versions::READS;
 
 /// The operation of the entry without rows that comes before a table's part of a publication.
-pub const PREPARE: &str = "PREPARE PUBLISH";
+pub(super) const PREPARE: &str = "PREPARE PUBLISH";
 /// That of the entry that follows it when nothing is published.
-const ABORT: &str = "ABORT PUBLISH";
+pub(super) const ABORT: &str = "ABORT PUBLISH";
 /// The key in the `commitInfo` of a prepared entry that names the publication.
 pub(crate) const MARKER: &str = "lakePublication";
 /// The transaction that has the version of a prepared entry until the last entry of its publication sets it to none.
@@ -36,6 +38,20 @@ pub(super) fn digest(entries: &[String]) -> String {
         hash.update(Sha256::digest(entry));
     }
     hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The entry without rows that keeps a version free for the prepared one.
+pub(super) fn reserved(table_id: &str, now_ms: i64) -> Draft {
+    let info = CommitInfo {
+        timestamp: Some(now_ms),
+        operation: Some(PREPARE.to_owned()),
+        operation_parameters: Some(Default::default()),
+        is_blind_append: Some(true),
+        engine_info: Some(ENGINE.to_owned()),
+        info: [(TABLE_ID.to_owned(), json!(table_id))].into(),
+        ..CommitInfo::default()
+    };
+    Draft { info, ..Draft::default() }
 }
 
 /// The entry that takes the place of the `reserved` one, as `version`.
@@ -74,19 +90,42 @@ pub(super) fn rebased(entry: &str, placements: &[Placement]) -> Result<String> {
     if placements.iter().all(Placement::is_as_staged) {
         return Ok(entry.to_owned());
     }
+    renumbered(entry, |table, staged| {
+        let placement = placements.iter().find(|placement| table.is(&placement.table_id, &placement.location));
+        placement.map_or(staged, |placement| placement.version(staged))
+    })
+}
+
+/// How an entry names a table that it has read.
+#[derive(Clone, Copy)]
+pub(super) enum TableReference<'a> {
+    Id(&'a str),
+    Location(&'a str),
+}
+
+impl TableReference<'_> {
+    pub(super) fn is(self, id: &str, location: &Url) -> bool {
+        match self {
+            Self::Id(named) => named == id,
+            Self::Location(named) => named == location.as_str(),
+        }
+    }
+}
+
+/// An entry with other numbers for the versions that it has read.
+pub(super) fn renumbered(entry: &str, renumber: impl Fn(TableReference<'_>, i64) -> i64) -> Result<String> {
     edit(entry, |action| {
-        let id = action.pointer("/txn/appId").and_then(Value::as_str).and_then(cursor_table);
-        if let Some(placement) = placements.iter().find(|placement| Some(placement.table_id.as_str()) == id)
+        let id = action.pointer("/txn/appId").and_then(Value::as_str).and_then(cursor_table).map(str::to_owned);
+        if let Some(id) = id
             && let Some(version) = action.pointer_mut("/txn/version")
         {
-            *version = json!(version.as_i64().map(|staged| placement.version(staged)));
+            *version = json!(version.as_i64().map(|read| renumber(TableReference::Id(&id), read)));
         }
         if let Some(metric) = action.pointer_mut(&format!("/commitInfo/operationMetrics/{READS}"))
             && let Some(Ok(mut reads)) = metric.as_str().map(serde_json::from_str::<Vec<(String, i64)>>)
         {
             for (location, version) in &mut reads {
-                let placement = placements.iter().find(|placement| placement.location.as_str() == location);
-                *version = placement.map_or(*version, |placement| placement.version(*version));
+                *version = renumber(TableReference::Location(location), *version);
             }
             *metric = json!(json!(reads).to_string());
         }
@@ -119,7 +158,7 @@ pub fn relabel(entry: &str, txn: &(String, i64), run_id: &str) -> Result<String>
 }
 
 /// Changes `commitInfo` and transactions. The lines of files stay as they are spelled.
-fn edit(entry: &str, change: impl Fn(&mut Value)) -> Result<String> {
+pub(super) fn edit(entry: &str, change: impl Fn(&mut Value)) -> Result<String> {
     let mut edited = String::with_capacity(entry.len());
     for line in entry.lines() {
         if line.starts_with(r#"{"commitInfo""#) || line.starts_with(r#"{"txn""#) {
@@ -134,7 +173,7 @@ fn edit(entry: &str, change: impl Fn(&mut Value)) -> Result<String> {
     Ok(edited)
 }
 
-fn transaction(id: &str, version: i64) -> Value {
+pub(super) fn transaction(id: &str, version: i64) -> Value {
     json!({ "txn": { "appId": id, "version": version } })
 }
 

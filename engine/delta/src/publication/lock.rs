@@ -32,6 +32,8 @@ pub(crate) struct Lock {
     holder: Option<Holder>,
     /// The log still names a publication that is over.
     is_stale: bool,
+    /// On a branch that no longer follows production's log, a publication of production never comes.
+    is_forked: bool,
 }
 
 struct Holder {
@@ -44,8 +46,12 @@ struct Holder {
 impl Lock {
     /// As it is at the end of the snapshot.
     pub(crate) async fn find(table: &Snapshot) -> Result<Self> {
-        let mut lock =
-            Self { stores: table.stores().clone(), location: table.location().clone(), holder: None, is_stale: false };
+        let (stores, location) = (table.stores().clone(), table.location().clone());
+        let is_forked = match stores.branch() {
+            Some(branch) => Box::pin(branch.first_version(&location)).await?.is_some(),
+            None => false,
+        };
+        let mut lock = Self { stores, location, holder: None, is_stale: false, is_forked };
         if table.may_be_prepared()
             && let Some(version) = table.txn_version(PREPARED).await?
             && let Some(entry) = read(table.stores().rooted(table.location())?.as_ref(), version).await?
@@ -63,7 +69,8 @@ impl Lock {
         // A program that may write a log in a bucket must not lead us to the files of this host.
         let is_allowed = |id: &PublicationId| id.location.scheme() != "file" || self.location.scheme() == "file";
         let publication = entry.marker.as_ref().map(|marker| marker.publication.clone()).filter(is_allowed);
-        self.is_stale = false;
+        self.is_stale = self.is_forked && publication.as_ref().is_some_and(|id| id.is_of_production(&self.stores));
+        let publication = publication.filter(|_| !self.is_stale);
         let prepared_ms = entry.written_at_ms.unwrap_or_default();
         self.holder = publication.map(|publication| Holder { publication, prepared_ms, seen: Instant::now() });
     }
@@ -71,7 +78,9 @@ impl Lock {
     /// Whether the next version may be written. Otherwise it has helped or waited, and the log is to be read on.
     pub(crate) async fn wait(&mut self) -> Result<bool> {
         let Some(holder) = &self.holder else { return Ok(true) };
-        let (stores, publication) = (self.stores.unstaged(), &holder.publication);
+        let publication = &holder.publication;
+        let stores =
+            if publication.is_of_production(&self.stores) { self.stores.production() } else { self.stores.unstaged() };
         let age_ms = chrono::Utc::now().timestamp_millis().saturating_sub(holder.prepared_ms);
         let is_late = holder.seen.elapsed().max(Duration::from_millis(age_ms.try_into().unwrap_or(0))) >= GRACE;
         let settling = async {

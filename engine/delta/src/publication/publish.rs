@@ -14,6 +14,7 @@ use super::apply::{Applier, INCOMPLETE, apply, incomplete};
 use super::decision::{Decision, Marker, PublicationId};
 use super::entries::{digest, prepare};
 use super::staged_table::{PublishedTable, StagedTable, conflict};
+use crate::branching;
 use crate::commit::{CONFLICT, MayWrite};
 
 /// The code of a publication that is committed, and whose publisher could not write all entries.
@@ -74,6 +75,7 @@ impl Publication {
             [table] if table.entries.len() == 1 && !table.is_positioned => {
                 let entry = Bytes::from(table.entries.concat());
                 let version = Box::pin(table.append(|_| Ok(entry.clone()), may_write)).await?;
+                Box::pin(branching::confirm(&self.stores)).await?;
                 return Ok(Vec::from_iter(table.published(version, &[version])));
             }
             _ => {}
@@ -81,7 +83,7 @@ impl Publication {
         // A table in a bucket never names a record on this host.
         let home = self.tables.iter().map(StagedTable::location).min_by_key(|location| location.scheme() == "file");
         let location = home.cloned().ok_or_else(|| EngineError::internal("a publication has no table"))?;
-        let publication = PublicationId { location, name: uuid::Uuid::new_v4().to_string() };
+        let publication = PublicationId::new(&self.stores, location);
         let mut guard = AbortGuard::new(self.stores.clone(), publication.clone());
         let committed = Box::pin(self.commit(&publication, &mut guard, may_write)).await;
         let decision = match committed {
@@ -134,6 +136,8 @@ impl Publication {
         }
         self.check_cursors()?;
         let tables = self.tables.iter().map(StagedTable::prepared).collect();
+        // From here on the publisher of a branch finds the tables prepared, and waits.
+        Box::pin(branching::confirm(&self.stores)).await?;
         point::reached("publish-before-decision");
         may_write()?;
         let _in_flight = CommitGate::current().pass()?;

@@ -2,17 +2,14 @@
 
 use std::sync::Arc;
 
-use deltalake_core::kernel::CommitInfo;
 use lake_engine_base::Result;
 use lake_engine_stores::{StagedLog, Stores};
-use serde_json::json;
 use url::Url;
 
-use super::entries::{PREPARE, TABLE_ID};
+use super::entries::reserved;
 use super::rebase::ReadCondition;
 use crate::change::Reads;
-use crate::commit::ENGINE;
-use crate::log::{Draft, put_or_stage};
+use crate::log::put_or_stage;
 use crate::position::Position;
 use crate::table::{DeltaTable, Snapshot, normal};
 
@@ -24,16 +21,7 @@ pub(crate) async fn reserve(stores: &Stores, table: &Snapshot, version: i64, pos
         return Ok(false);
     }
     let now_ms = chrono::Utc::now().timestamp_millis();
-    let info = CommitInfo {
-        timestamp: Some(now_ms),
-        operation: Some(PREPARE.to_owned()),
-        operation_parameters: Some(Default::default()),
-        is_blind_append: Some(true),
-        engine_info: Some(ENGINE.to_owned()),
-        info: [(TABLE_ID.to_owned(), json!(table.id()))].into(),
-        ..CommitInfo::default()
-    };
-    let entry = position.next(&Draft { info, ..Draft::default() }, version, now_ms)?.encode()?;
+    let entry = position.next(&reserved(table.id(), now_ms), version, now_ms)?.encode()?;
     put_or_stage(stores, table.location(), version, entry).await?;
     Ok(true)
 }

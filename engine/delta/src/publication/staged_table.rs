@@ -16,6 +16,7 @@ use super::decision::PreparedTable;
 use super::entries::{TABLE_ID, damaged};
 use super::lock::Lock;
 use super::rebase::{Placement, ReadCondition, obstacle};
+use crate::branching::{self, BranchWrite};
 use crate::commit::{CONFLICT, MayWrite};
 use crate::log::{Entry, parse, read};
 use crate::position::Position;
@@ -46,11 +47,13 @@ pub(super) struct StagedTable {
     real: Option<(Snapshot, Lock)>,
     /// The first real version that was not read.
     next_version: i64,
+    on_branch: BranchWrite,
 }
 
 impl StagedTable {
     pub(super) async fn check(staging: &Arc<Stores>, log: StagedLog) -> Result<Self> {
         let (stores, mut table) = (&staging.unstaged(), Self::parse(log)?);
+        table.on_branch = Box::pin(BranchWrite::begin(stores, table.location())).await?;
         let condition = |id: &String| Some((id.clone(), staging.staged()?.extension(id)?));
         table.conditions = table.parsed.iter().filter_map(|entry| condition(entry.commit_id.as_ref()?)).collect();
         table.check_files(stores).await?;
@@ -91,6 +94,7 @@ impl StagedTable {
             is_positioned: false,
             real: None,
             next_version: reserved,
+            on_branch: BranchWrite::default(),
         })
     }
 
@@ -125,8 +129,10 @@ impl StagedTable {
 
     pub(super) async fn create(&mut self, stores: &Arc<Stores>, may_write: MayWrite<'_>) -> Result<()> {
         let Some(creation) = self.creation.take().filter(|_| self.real.is_none()) else { return Ok(()) };
+        Box::pin(branching::fork_new(stores, self.location())).await?;
         may_write()?;
         put_ungated(stores.rooted(self.location())?.as_ref(), 0, creation.into()).await?;
+        self.on_branch = Box::pin(BranchWrite::begin(stores, self.location())).await?;
         Box::pin(self.open(stores)).await.map(drop)
     }
 
@@ -170,6 +176,7 @@ impl StagedTable {
                 self.follow().await?;
                 continue;
             }
+            Box::pin(self.on_branch.before_put(self.next_version, Some(&self.placement.table_id))).await?;
             may_write()?;
             let body = entry(self.next_version)?;
             let Some(found) = put_or_read(root.as_ref(), self.next_version, body.clone()).await? else { break };

@@ -172,5 +172,6 @@ fn locations(table: &Table) -> Result<Vec<Url>> {
 }
 
 fn path(run: &Run) -> Path {
-    Path::from(format!("_lake/staged/job-{}.json", run.pipeline.name))
+    let branch = run.stores.branch().map(|branch| format!(".{}", branch.record().id)).unwrap_or_default();
+    Path::from(format!("_lake/staged/job-{}{branch}.json", run.pipeline.name))
 }

@@ -33,6 +33,16 @@ impl ParamType {
         }
     }
 
+    /// Some value of this type.
+    pub(crate) const fn sample(self) -> &'static str {
+        match self {
+            Self::String => "a",
+            Self::Int | Self::Float => "1",
+            Self::Date => "today",
+            Self::Bool => "false",
+        }
+    }
+
     /// The value in its one spelling; `None` when it is no value of this type.
     pub fn canonical(self, written: &str, today: NaiveDate) -> Option<String> {
         let trimmed = written.trim();

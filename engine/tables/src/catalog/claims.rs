@@ -6,6 +6,7 @@
 use futures::TryStreamExt as _;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaTable, remove_objects};
+use lake_engine_stores::branch::forks_at;
 use lake_job::TableName;
 use object_store::path::Path;
 use object_store::{ObjectStoreExt as _, PutPayload};
@@ -40,9 +41,14 @@ impl Tables {
     /// # Errors
     /// That of the store.
     pub async fn claim_folder(&self, name: &TableName, folder: &Url) -> Result<bool> {
-        let (claims, claim) = (self.stores.rooted(&self.claims()?)?, Path::from(name.to_string()));
+        let (claims, claim) = (self.stores.production().rooted(&self.claims()?)?, Path::from(name.to_string()));
         if self.has_foreign_files(folder).await? {
             return Ok(false);
+        }
+        // The files are those of a table that a branch has made, or that production has made since the branch's base.
+        let is_hidden = self.stores.branch().is_some() && DeltaTable::is_at(&self.stores.production(), folder).await?;
+        if is_hidden || !forks_at(&self.stores, folder).await?.is_empty() {
+            return Ok(true);
         }
         if !self.has_files(folder).await? {
             claims.put(&claim, PutPayload::new()).await?;
@@ -61,7 +67,7 @@ impl Tables {
     /// # Errors
     /// That of the store.
     pub async fn release_claim(&self, name: &TableName) -> Result<()> {
-        let claims = self.stores.rooted(&self.claims()?)?;
+        let claims = self.stores.production().rooted(&self.claims()?)?;
         remove_objects(claims.as_ref(), vec![Path::from(name.to_string())]).await?;
         Ok(())
     }

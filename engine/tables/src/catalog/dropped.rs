@@ -22,6 +22,9 @@ const LOG: &str = "_delta_log";
 /// # Errors
 /// The store's class; as [`Stored::change`].
 pub async fn remove_files(stored: &Stored, now_ms: i64) -> Result<()> {
+    if stored.tables.stores.branch().is_some() {
+        return Ok(());
+    }
     let (objects, tables) = (stored.objects().await?, &stored.tables);
     for (path, at_ms) in &objects.dropped {
         let Some(location) = tables.at(path).filter(|_| now_ms - at_ms > KEPT_MS && !objects.leads_to(path)) else {
@@ -43,11 +46,14 @@ pub async fn remove_files(stored: &Stored, now_ms: i64) -> Result<()> {
     Ok(())
 }
 
-/// Removes the files of a dropped table at once, unless another table is inside its folder.
+/// Removes the files of a dropped table at once, unless another table is inside its folder. On a branch they stay.
 ///
 /// # Errors
 /// The store's class.
 pub async fn remove_table(stores: &Stores, location: &Url) -> Result<()> {
+    if stores.branch().is_some() {
+        return Ok(());
+    }
     let root = stores.rooted(location)?;
     let Some(files) = unused(root.as_ref(), i64::MAX).await? else { return Ok(()) };
     let Some(folder) = location.to_file_path().ok().filter(|_| location.scheme() == "file") else {

@@ -1,6 +1,6 @@
 //! Where tables are, by their names: [`resolved`] and [`placed`] put that into a job. `tables` has those of a warehouse by its
 //! folders, which are the truth; `objects` what folders cannot say, such as views, and `stored` its way into a small table of
-//! the warehouse and back. `grants` says who may do what. `dropped` removes what tables leave behind.
+//! the warehouse and back, as `rows`. `overrides` are the changes of a branch to these. `grants` says who may do what. `dropped` removes what tables leave behind.
 //! `outside` names tables by their paths, and `claims` keeps new tables out of folders with other files.
 //!
 //! Never here: SQL, and what a statement does.
@@ -11,6 +11,8 @@ mod functions;
 mod grants;
 mod objects;
 mod outside;
+mod overrides;
+mod rows;
 mod stored;
 mod tables;
 #[cfg(test)]
@@ -20,6 +22,7 @@ use std::sync::Arc;
 
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
 use lake_engine_base::Result;
+use lake_engine_stores::branch::Branch;
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::{Pipeline, Read, Table, TableName, location_under};
 use lake_proto::ErrorClass;
@@ -29,6 +32,7 @@ pub use self::functions::{FunctionEdit, SqlFunction, function_exists, no_functio
 pub use self::grants::{Grant, Grantee, Grants, Right, Scope, User, denied};
 pub use self::objects::{Edit, Objects, Otherwise, Place, SchemaOptions, View, folder_path, name_taken, schema_exists};
 pub use self::outside::{Outside, table_url};
+use self::overrides::Overrides;
 pub use self::stored::Stored;
 pub use self::tables::{Found, Tables, named};
 
@@ -163,6 +167,23 @@ fn reads_names(pipeline: &Pipeline) -> bool {
 ///
 /// # Errors
 /// As [`Stored::objects`].
-pub async fn follow(tables: &Arc<Tables>) -> Result<()> {
-    Stored::new(runtime()?, tables.clone()).objects().await.map(drop)
+pub async fn follow(tables: &Arc<Tables>) -> Result<Arc<Objects>> {
+    Stored::new(runtime()?, tables.clone()).objects().await
+}
+
+/// The views, names and comments that a branch has changed, for people.
+///
+/// # Errors
+/// The store's class.
+pub(crate) async fn changes_of(branch: &Branch) -> Result<Vec<String>> {
+    Ok(Overrides::read(branch).await?.labels())
+}
+
+/// Commits these changes to the catalogue of `tables`.
+///
+/// # Errors
+/// `conflict` (code `branch-conflict`) when production has changed the same objects; as [`Stored::change`].
+pub(crate) async fn merge(branch: &Branch, tables: Tables) -> Result<()> {
+    let overrides = Overrides::read(branch).await?;
+    Box::pin(Stored::new(runtime()?, Arc::new(tables)).replace(&|objects| overrides.merge(objects))).await
 }

@@ -6,9 +6,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray};
-use arrow::compute::cast;
-use arrow::datatypes::{DataType, Field, Schema};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::collect;
 use lake_engine_base::{EngineError, Result};
@@ -17,12 +14,13 @@ use lake_engine_delta::{
     checkpoint_if_due, commit, plan_write,
 };
 use lake_engine_session::session::{local_config, session};
-use lake_job::{Language, TableName};
+use lake_job::TableName;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
-use serde::Serialize;
 
-use super::objects::{Edit, Objects, Place, SchemaOptions, View};
+use super::objects::{Edit, Objects};
+use super::overrides::Overrides;
+use super::rows::{add, columns, to_batch, to_rows};
 use super::tables::Tables;
 
 /// Changes of others that one of ours is done again after.
@@ -30,26 +28,6 @@ const ATTEMPTS: usize = 50;
 /// The transaction by which a change knows its own commit.
 const TRANSACTION: &str = "lake/catalog";
 const FILE_BYTES: u64 = 128 << 20;
-const COLUMNS: [&str; 7] = ["kind", "schema", "name", "definition", "dialect", "columns", "comment"];
-const VIEW: &str = "view";
-const SCHEMA: &str = "schema";
-const TABLE: &str = "table";
-/// The comment of a column, whose name is the definition.
-const COLUMN: &str = "column";
-/// A table that is not in the folder of its name; without a definition, the name means none.
-const PLACE: &str = "place";
-/// Tables at a URL. Versions that do not know these kinds refuse the catalogue, and so never take the name for another table.
-const EXTERNAL: &str = "external table";
-const MANAGED: &str = "managed table";
-/// The location of a schema is the definition, and its properties stand in the place of columns.
-const SCHEMA_OPTIONS: &str = "schema options";
-/// A dropped table whose files are there still.
-const DROPPED: &str = "dropped";
-/// Rights are comments on columns of a table that cannot be, because versions that do not know them keep such comments and refuse
-/// what is of another kind. What a right is to, and whose it is, stands in the place of the column's name.
-const GRANTS: (&str, &str) = (".lake", "grants");
-/// Functions are stored in the same way, so that older versions still open the warehouse.
-const FUNCTIONS: (&str, &str) = (".lake", "functions");
 
 /// The catalogue table of one warehouse, there or not.
 pub struct Stored {
@@ -75,6 +53,9 @@ impl Stored {
     /// # Errors
     /// When the store cannot be asked now.
     pub(super) async fn is_there(&self) -> Result<bool> {
+        if self.tables.stores.branch().is_some() {
+            return Ok(true);
+        }
         match self.tables.folder(&Self::name()) {
             Some(location) => DeltaTable::is_at(&self.tables.stores, &location).await,
             None => Ok(false),
@@ -86,12 +67,21 @@ impl Stored {
     /// # Errors
     /// That of the store; `internal` (code `catalog`) for a row that cannot be read.
     pub async fn objects(&self) -> Result<Arc<Objects>> {
-        let objects = match self.open().await? {
-            Some(snapshot) => self.of(&snapshot).await?,
-            None => Arc::default(),
-        };
+        let mut objects = self.in_table().await?;
+        if let Some(branch) = self.tables.stores.branch() {
+            branch.check_readable().await?;
+            objects = Box::pin(Overrides::read(branch)).await?.apply(&objects)?;
+        }
         self.tables.follow(&objects);
         Ok(objects)
+    }
+
+    /// Without the changes of a branch.
+    async fn in_table(&self) -> Result<Arc<Objects>> {
+        match self.open().await? {
+            Some(snapshot) => self.of(&snapshot).await,
+            None => Ok(Arc::default()),
+        }
     }
 
     /// Makes one change.
@@ -117,20 +107,33 @@ impl Stored {
     }
 
     async fn attempt(&self, edits: &[Edit]) -> Result<()> {
+        let Some(branch) = self.tables.stores.branch() else {
+            return Box::pin(self.replace(&|objects| objects.after_all(edits))).await;
+        };
+        if edits.iter().any(|edit| matches!(edit, Edit::Grant(_))) {
+            self.tables.stores.refuse_on_branch("GRANT or REVOKE")?;
+        }
+        let overrides = Box::pin(Overrides::read(branch)).await?;
+        let before = overrides.apply(&self.in_table().await?)?;
+        Box::pin(overrides.write_next(branch, &before, &before.after_all(edits)?)).await
+    }
+
+    /// Commits what `change` makes of the objects, unless others are faster.
+    pub(super) async fn replace(&self, change: &(dyn Fn(&Objects) -> Result<Objects> + Sync)) -> Result<()> {
         let table = match self.open().await? {
             Some(table) => table,
             // A change that fails or changes nothing makes no table.
-            None if Objects::default().after_all(edits)? == Objects::default() => return Ok(()),
+            None if change(&Objects::default())? == Objects::default() => return Ok(()),
             None => self.create().await?,
         };
         // Others may have made and filled it by now.
         let before = self.of(&table).await?;
-        let after = before.after_all(edits)?;
+        let after = change(&before)?;
         if after == *before {
             return Ok(());
         }
         let session = session(local_config(1), self.runtime.clone(), self.tables.stores.clone());
-        let rows = session.read_batch(rows(&after)?)?.create_physical_plan().await?;
+        let rows = session.read_batch(to_batch(&to_rows(&after)?)?)?.create_physical_plan().await?;
         let plan = plan_write(rows, WriteSpec::new(&table, FILE_BYTES)?)?;
         let written = Written::read(&collect(plan, session.task_ctx()).await?)?;
         // Two changes at once have different numbers, each above all that came before.
@@ -192,158 +195,6 @@ impl Stored {
         *self.read.lock() = Some(read);
         Ok(objects)
     }
-}
-
-fn columns() -> Schema {
-    Schema::new(COLUMNS.map(|name| Field::new(name, DataType::Utf8, true)).to_vec())
-}
-
-/// One thing as a row, by [`COLUMNS`].
-type Row = [Option<String>; COLUMNS.len()];
-
-fn rows(objects: &Objects) -> Result<RecordBatch> {
-    let mut rows: Vec<Row> = Vec::new();
-    let text = |text: &str| Some(text.to_owned());
-    for (name, comment) in &objects.schemas {
-        rows.push([text(SCHEMA), text(name), None, None, None, None, comment.clone()]);
-    }
-    for (name, comment) in &objects.comments {
-        rows.push([text(TABLE), text(&name.schema), text(&name.table), None, None, None, text(comment)]);
-    }
-    for (name, View { definition, language, columns, comment }) in &objects.views {
-        let columns = json(columns.as_ref())?;
-        let (schema, table, language) = (text(&name.schema), text(&name.table), text(dialect(*language)));
-        rows.push([text(VIEW), schema, table, text(definition), language, Some(columns), comment.clone()]);
-    }
-    for (name, columns) in &objects.columns {
-        for (column, comment) in columns {
-            rows.push([text(COLUMN), text(&name.schema), text(&name.table), text(column), None, None, text(comment)]);
-        }
-    }
-    for (whose, rights) in &objects.grants.0 {
-        let (whose, rights) = (json(whose)?, json(rights)?);
-        rows.push([text(COLUMN), text(GRANTS.0), text(GRANTS.1), Some(whose), None, None, Some(rights)]);
-    }
-    for (name, function) in &objects.functions {
-        let (name, function) = (json(name)?, json(function)?);
-        rows.push([text(COLUMN), text(FUNCTIONS.0), text(FUNCTIONS.1), Some(name), None, None, Some(function)]);
-    }
-    for (name, place) in &objects.places {
-        let (kind, path) = match place {
-            Place::At(path) => (PLACE, text(path)),
-            Place::Located { url, is_managed } => (if *is_managed { MANAGED } else { EXTERNAL }, text(url)),
-            Place::Gone => (PLACE, None),
-        };
-        rows.push([text(kind), text(&name.schema), text(&name.table), path, None, None, None]);
-    }
-    for (name, SchemaOptions { location, properties }) in &objects.schema_options {
-        rows.push([text(SCHEMA_OPTIONS), text(name), None, location.clone(), None, Some(json(properties)?), None]);
-    }
-    for (path, at_ms) in &objects.dropped {
-        rows.push([text(DROPPED), None, None, text(path), None, None, Some(at_ms.to_string())]);
-    }
-    let column = |at: usize| -> ArrayRef {
-        Arc::new(rows.iter().map(|row| row.get(at).cloned().flatten()).collect::<StringArray>())
-    };
-    Ok(RecordBatch::try_new(Arc::new(columns()), (0..COLUMNS.len()).map(column).collect())?)
-}
-
-fn json(value: &impl Serialize) -> Result<String> {
-    serde_json::to_string(value).map_err(|error| EngineError::internal(error.to_string()))
-}
-
-fn from_json<T: serde::de::DeserializeOwned>(text: Option<String>, what: &str) -> Result<T> {
-    serde_json::from_str(&text.unwrap_or_default()).map_err(|error| damaged(&format!("{what}: {error}")))
-}
-
-fn add(objects: &mut Objects, batch: &RecordBatch) -> Result<()> {
-    let mut texts = Vec::with_capacity(COLUMNS.len());
-    for name in COLUMNS {
-        let column = batch.column_by_name(name).ok_or_else(|| damaged(&format!("it has no column '{name}'")))?;
-        texts.push(cast(column, &DataType::Utf8)?);
-    }
-    for row in 0..batch.num_rows() {
-        let mut values = texts.iter().map(|column| {
-            let column = column.as_string::<i32>();
-            column.is_valid(row).then(|| column.value(row).to_owned())
-        });
-        let mut next = || values.next().flatten();
-        let (kind, schema, table) = (next().unwrap_or_default(), next().unwrap_or_default(), next());
-        let (definition, language, columns, comment) = (next(), next(), next(), next());
-        let name = TableName { schema, table: table.unwrap_or_default() };
-        match kind.as_str() {
-            SCHEMA => {
-                objects.schemas.insert(name.schema, comment);
-            }
-            TABLE => {
-                objects.comments.insert(name, comment.unwrap_or_default());
-            }
-            VIEW => {
-                let wrong = |error: serde_json::Error| damaged(&format!("the columns of view {name}: {error}"));
-                let columns: Schema = serde_json::from_str(&columns.unwrap_or_default()).map_err(wrong)?;
-                let view = View {
-                    definition: definition.unwrap_or_default(),
-                    language: language_of(language.as_deref(), &name)?,
-                    columns: Arc::new(columns),
-                    comment,
-                };
-                objects.views.insert(name, view);
-            }
-            COLUMN if (name.schema.as_str(), name.table.as_str()) == GRANTS => {
-                let (whose, rights) = (from_json(definition, "a right")?, from_json(comment, "a right")?);
-                Arc::make_mut(&mut objects.grants).0.insert(whose, rights);
-            }
-            COLUMN if (name.schema.as_str(), name.table.as_str()) == FUNCTIONS => {
-                objects.functions.insert(from_json(definition, "a function")?, from_json(comment, "a function")?);
-            }
-            COLUMN => {
-                let comments = objects.columns.entry(name).or_default();
-                comments.insert(definition.unwrap_or_default(), comment.unwrap_or_default());
-            }
-            PLACE => {
-                objects.places.insert(name, definition.map_or(Place::Gone, Place::At));
-            }
-            EXTERNAL | MANAGED => {
-                let url = definition.ok_or_else(|| damaged(&format!("table {name} has no location")))?;
-                objects.places.insert(name, Place::Located { url, is_managed: kind == MANAGED });
-            }
-            SCHEMA_OPTIONS => {
-                let wrong = |error: serde_json::Error| damaged(&format!("the properties of a schema: {error}"));
-                let properties = serde_json::from_str(&columns.unwrap_or_default()).map_err(wrong)?;
-                objects.schema_options.insert(name.schema, SchemaOptions { location: definition, properties });
-            }
-            DROPPED => {
-                let at_ms = comment.as_deref().and_then(|text| text.parse().ok());
-                let at_ms = at_ms.ok_or_else(|| damaged("a dropped table has no time"))?;
-                objects.dropped.insert(definition.unwrap_or_default(), at_ms);
-            }
-            // To write the others back without it would lose it.
-            other => return Err(damaged(&format!("it has a '{other}', which only a newer version of Lake knows"))),
-        }
-    }
-    Ok(())
-}
-
-const fn dialect(language: Language) -> &'static str {
-    match language {
-        Language::DataFusion => "datafusion",
-        Language::Spark => "spark",
-        Language::Postgres => "postgres",
-    }
-}
-
-fn language_of(dialect: Option<&str>, view: &TableName) -> Result<Language> {
-    match dialect {
-        Some("datafusion") => Ok(Language::DataFusion),
-        Some("spark") => Ok(Language::Spark),
-        Some("postgres") => Ok(Language::Postgres),
-        other => Err(damaged(&format!("view {view} is in the language {}", other.unwrap_or("NULL")))),
-    }
-}
-
-fn damaged(why: &str) -> EngineError {
-    let message = format!("the table .lake/catalog of the warehouse cannot be read: {why}");
-    EngineError::new(ErrorClass::Internal, "catalog", message)
 }
 
 #[cfg(test)]

@@ -78,6 +78,14 @@ impl Tables {
         }
     }
 
+    /// The same places through other stores, such as those of a branch.
+    #[must_use]
+    pub fn through(&self, stores: Arc<Stores>) -> Self {
+        let (of_job, outside) = (self.of_job.clone(), self.outside.clone());
+        let allows_all_locations = AtomicBool::new(self.allows_all_locations());
+        Self { of_job, outside, allows_all_locations, ..Self::below(stores, self.root.clone()) }
+    }
+
     /// Lets tables be anywhere, for a process that has the rights of its only user.
     pub fn allow_all_locations(&self) {
         self.allows_all_locations.store(true, Ordering::Relaxed);

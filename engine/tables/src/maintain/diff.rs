@@ -12,6 +12,7 @@ use std::sync::Arc;
 use arrow::compute::can_cast_types;
 use arrow::datatypes::{FieldRef, Schema};
 use datafusion::execution::SendableRecordBatchStream;
+use datafusion::functions::math::expr_fn::round;
 use datafusion::functions_aggregate::expr_fn::sum;
 use datafusion::logical_expr::{Expr, ident, lit, try_cast};
 use datafusion::prelude::{DataFrame, SessionContext};
@@ -105,22 +106,47 @@ async fn compare(table: &Snapshot, wanted: &DiffOptions) -> Result<TableDiff> {
         Some(to) => Box::pin(as_it_was(table, Wanted::of(to, None)?)).await?,
         None => table.clone(),
     };
-    let common = common(from.scan_schema(), to.scan_schema());
-    let keys = keys(&to, &common, &wanted.keys)?;
+    let (keys, examples, limits) = (&wanted.keys, wanted.examples, &wanted.limits);
+    let comparison = Comparison { keys, ignored: &[], decimal_places: None, examples, limits };
+    Box::pin(compare_snapshots(Some(&from), &to, &comparison)).await
+}
+
+/// How rows are compared, and how much is shown.
+pub(super) struct Comparison<'a> {
+    pub(super) keys: &'a [String],
+    /// Columns that are left out.
+    pub(super) ignored: &'a [String],
+    /// Columns of floating-point numbers are rounded to so many.
+    pub(super) decimal_places: Option<u8>,
+    pub(super) examples: usize,
+    pub(super) limits: &'a Limits,
+}
+
+/// Compares two snapshots, which may be of different tables. Without `from` all rows are added, and its version is -1.
+pub(super) async fn compare_snapshots(
+    from: Option<&Snapshot>,
+    to: &Snapshot,
+    wanted: &Comparison<'_>,
+) -> Result<TableDiff> {
+    let is_compared = |name: &str| wanted.ignored.iter().all(|ignored| !ignored.eq_ignore_ascii_case(name));
+    let mut common = common(from.unwrap_or(to).scan_schema(), to.scan_schema());
+    common.retain(|field| is_compared(field.name()));
+    let keys = keys(to, &common, wanted.keys)?;
     let mut found = TableDiff {
-        location: table.location().to_string(),
-        from: from.version(),
+        location: to.location().to_string(),
+        from: from.map_or(-1, Snapshot::version),
         to: to.version(),
-        columns: columns(from.schema(), to.schema()),
+        columns: columns(from.map_or(&Schema::empty(), |from| from.schema().as_ref()), to.schema()),
         keys: keys.iter().filter_map(|at| common.get(*at)).map(|field| field.name().clone()).collect(),
         ..TableDiff::default()
     };
+    found.columns.retain(|column| is_compared(&column.name));
     if common.is_empty() {
         return Ok(found);
     }
     let names: Vec<String> = common.iter().map(|field| field.name().clone()).collect();
     let mut tally = Tally::new(names, keys.clone(), wanted.examples);
-    let mut rows = Box::pin(differing(&from, &to, &common, &keys, wanted)).await?;
+    let mut rows = Box::pin(differing(from, to, &common, &keys, wanted)).await?;
     while let Some(batch) = rows.try_next().await? {
         tally.take(&batch)?;
     }
@@ -131,16 +157,24 @@ async fn compare(table: &Snapshot, wanted: &DiffOptions) -> Result<TableDiff> {
 /// The rows that the versions do not have equally often, each once, with the difference in the last column. Those with equal
 /// keys follow each other, removed ones first.
 async fn differing(
-    from: &Snapshot,
+    from: Option<&Snapshot>,
     to: &Snapshot,
     common: &[FieldRef],
     keys: &[usize],
-    wanted: &DiffOptions,
+    wanted: &Comparison<'_>,
 ) -> Result<SendableRecordBatchStream> {
-    let (removed, added) = Box::pin(difference(to, from)).await?;
+    let (removed, added) = match from {
+        // Two tables may have files of one name, and a file has other values under other physical names of columns.
+        Some(from) if from.location() == to.location() && has_same_mapping(from, to, common) => {
+            Box::pin(difference(to, from)).await?
+        }
+        Some(from) => (from.live_files().await?.to_vec(), to.live_files().await?.to_vec()),
+        None => (Vec::new(), to.live_files().await?.to_vec()),
+    };
+    let from = from.unwrap_or(to);
     let session = session(local_config(wanted.limits.cores()), wanted.limits.runtime()?, to.stores().clone());
-    let removed = side(&session, from, removed, common, -1)?;
-    let rows = removed.union(side(&session, to, added, common, 1)?)?;
+    let removed = side(&session, from, removed, (common, wanted.decimal_places), -1)?;
+    let rows = removed.union(side(&session, to, added, (common, wanted.decimal_places), 1)?)?;
     let columns: Vec<Expr> = (0..common.len()).map(|at| ident(name(at))).collect();
     let rows = rows.aggregate(columns, vec![sum(ident(COUNT)).alias(COUNT)])?;
     let rows = rows.filter(ident(COUNT).not_eq(lit(0_i64)))?;
@@ -161,7 +195,7 @@ fn side(
     session: &SessionContext,
     table: &Snapshot,
     files: Vec<LiveFile>,
-    common: &[FieldRef],
+    (common, decimal_places): (&[FieldRef], Option<u8>),
     count: i64,
 ) -> Result<DataFrame> {
     let own = table.scan_schema().clone();
@@ -169,7 +203,12 @@ fn side(
         let column = ident(field.name());
         let is_same = own.field_with_name(field.name()).is_ok_and(|own| own.data_type() == field.data_type());
         let value = if is_same { column } else { try_cast(column, field.data_type().clone()) };
-        value.alias(name(at))
+        match decimal_places.filter(|_| field.data_type().is_floating()) {
+            // Adding zero turns -0.0 into 0.0.
+            Some(places) => round(vec![value, lit(i32::from(places))]) + try_cast(lit(0), field.data_type().clone()),
+            None => value,
+        }
+        .alias(name(at))
     };
     let columns: Vec<Expr> = common.iter().enumerate().map(value).chain([lit(count).alias(COUNT)]).collect();
     let rows = session.read_table(Arc::new(DeltaTableProvider::over(table.clone(), files)))?;
@@ -186,10 +225,21 @@ fn common(from: &Schema, to: &Schema) -> Vec<FieldRef> {
     let is_common = |field: &&FieldRef| {
         from.field_with_name(field.name()).is_ok_and(|before| {
             let (before, after) = (before.data_type(), field.data_type());
-            before == after || (!before.is_nested() && !after.is_nested() && can_cast_types(before, after))
+            // Nested types may differ in what SQL does not show, such as whether an element may be NULL.
+            let is_alike = sql_type(before) == sql_type(after) || (!before.is_nested() && !after.is_nested());
+            before == after || (is_alike && can_cast_types(before, after))
         })
     };
     to.fields().iter().filter(is_common).cloned().collect()
+}
+
+/// Whether both snapshots read these columns from the same columns of their files.
+fn has_same_mapping(from: &Snapshot, to: &Snapshot, common: &[FieldRef]) -> bool {
+    let physical = |table: &Snapshot, name: &str| {
+        let field = table.columns().logical.field_with_name(name).ok()?;
+        field.metadata().get("delta.columnMapping.physicalName").filter(|physical| *physical != name).cloned()
+    };
+    common.iter().all(|field| physical(from, field.name()) == physical(to, field.name()))
 }
 
 /// What is different in the columns.
@@ -228,15 +278,20 @@ fn keys(table: &Snapshot, common: &[FieldRef], wanted: &[String]) -> Result<Vec<
 impl fmt::Display for TableDiff {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}: version {} to version {}", one_line(&self.location), self.from, self.to)?;
-        for ColumnDiff { name, from, to } in &self.columns {
-            let name = one_line(name);
-            match (from, to) {
-                (None, Some(to)) => writeln!(f, "  new column {name} {}", one_line(to))?,
-                (Some(from), Some(to)) => {
-                    writeln!(f, "  column {name} was {} and is {}", one_line(from), one_line(to))?
-                }
-                (_, None) => writeln!(f, "  column {name} is gone")?,
-            }
+        self.write_changes(f)
+    }
+}
+
+impl TableDiff {
+    /// Whether both sides have the same columns and rows.
+    pub fn is_empty(&self) -> bool {
+        self.columns.is_empty() && (self.added, self.removed, self.changed) == (0, 0, 0)
+    }
+
+    /// The lines below its heading.
+    pub(super) fn write_changes(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for column in &self.columns {
+            writeln!(f, "  {column}")?;
         }
         let (added, removed) = (counted(self.added, "row"), counted(self.removed, "row"));
         match self.keys.as_slice() {
@@ -259,6 +314,17 @@ impl fmt::Display for TableDiff {
             writeln!(f, "  ~ {}: {}", line(keys), one_line(&cells))?;
         }
         Ok(())
+    }
+}
+
+impl fmt::Display for ColumnDiff {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = one_line(&self.name);
+        match (&self.from, &self.to) {
+            (None, Some(to)) => write!(f, "new column {name} {}", one_line(to)),
+            (Some(from), Some(to)) => write!(f, "column {name} was {} and is {}", one_line(from), one_line(to)),
+            (_, None) => write!(f, "column {name} is gone"),
+        }
     }
 }
 

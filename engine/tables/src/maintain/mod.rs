@@ -5,9 +5,10 @@
 //! `vacuum` (removing files that no version needs), `optimize` (merging small files), `restore` (going back to an earlier
 //! version), `diff` (what two versions differ in), `bisect` (which commit broke a condition), `undo` (taking back a run in all
 //! its tables), with `limits` (of queries); `pins` (versions that are kept under a name), `notes` (commits without files),
-//! `rewind` (after a RESTORE of another program). Never here: jobs and their steps.
+//! `rewind` (after a RESTORE of another program), `branches` (comparing, publishing and dropping them). Never here: jobs and their steps.
 
 pub mod bisect;
+pub mod branches;
 pub mod diff;
 mod figures;
 pub mod history;

@@ -8,6 +8,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::pending::{self, Pending};
 use lake_engine_delta::{DeltaTable, Snapshot};
+use lake_engine_stores::branch::Branch;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
 use lake_job::Pipeline;
 use lake_proto::Fault;
@@ -68,6 +69,11 @@ impl Warehouse {
     /// The tables of a process that answers people.
     pub fn over(tables: Arc<Tables>) -> Self {
         Self { tables }
+    }
+
+    /// The same tables as a branch has them.
+    pub(super) fn on(&self, branch: &Arc<Branch>) -> Self {
+        Self { tables: Arc::new(self.tables.through(branch.stores())) }
     }
 
     /// The table with this name, in any spelling, or at this URL.

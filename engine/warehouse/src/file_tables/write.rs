@@ -75,6 +75,7 @@ impl Session {
 
     async fn folder_target(&self, storage: &FileStorage, found: Found, overwrite_mode: &str) -> Result<FolderTarget> {
         let FileStorage { format, location: url, partition_by, mut options, .. } = storage.clone();
+        self.warehouse.stores.refuse_on_branch("to write a table of plain files")?;
         if self.resolve_options.get().is_none() {
             return Err(refused("only a PySpark program writes a table of plain files: run it with spark-submit"));
         }

@@ -16,10 +16,10 @@ use std::sync::atomic::AtomicUsize;
 
 use datafusion::common::ScalarValue;
 use lake_engine_warehouse::{self as warehouse, Session, User, Warehouse};
-use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::interrupts::Interrupts;
 use lake_gateway_base::problem::Problem;
+use lake_gateway_base::{apart, branch};
 use lake_job::Language;
 use parking_lot::Mutex;
 use pgwire::api::Type;
@@ -56,7 +56,7 @@ struct State {
 
 impl Connection {
     /// # Errors
-    /// `internal` when the session cannot be made.
+    /// `internal` when the session cannot be made; as [`branch::open`].
     pub async fn open(
         warehouse: &Held<Arc<Warehouse>>,
         user: User,
@@ -65,10 +65,11 @@ impl Connection {
         variables: Variables,
         interrupts: Arc<Interrupts>,
     ) -> Result<Self, Problem> {
+        let warehouse = branch::open(warehouse, variables.branch().map(branch::parse).transpose()?, &user).await?;
         let session = Held::new(warehouse.session_of(user, Language::Postgres)?);
         session.share_place();
         let backend = Backend::new(identity, session.user().clone(), interrupts.clone());
-        let facts = Arc::new(Facts::new(backend, fixed.backends.clone(), warehouse.clone(), variables));
+        let facts = Arc::new(Facts::new(backend, fixed.backends.clone(), warehouse, variables));
         facts.follow(&session);
         catalog::register(session.context(), fixed, &facts)?;
         let connection = Self { facts, interrupts, copied: Arc::default(), session, state: Mutex::default() };

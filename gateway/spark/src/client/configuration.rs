@@ -6,6 +6,7 @@ use arrow::datatypes::{DataType, Schema};
 use futures::TryStreamExt as _;
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::Answer;
+use lake_job::BranchName;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::Set;
@@ -146,6 +147,7 @@ impl Client {
 
     fn check_settings(&self, has_trigger: &impl Fn(&str) -> bool) -> Result<(), Fault> {
         self.check_pool()?;
+        self.check_branch()?;
         let refusals = self.settings().refusals(has_trigger);
         for (setting, refusal) in refusals {
             if setting.default_value().is_some() || setting.verdict == Verdict::Catalog {
@@ -155,6 +157,16 @@ impl Client {
             self.tolerate(refusal)?;
         }
         Ok(())
+    }
+
+    /// A session that only says it is on a branch would write production.
+    fn check_branch(&self) -> Result<(), Fault> {
+        let (key, actual) = (BranchName::SPARK_SETTING, self.warehouse.branch().map_or("", BranchName::as_str));
+        if self.settings().own().get(key).is_none_or(|named| named.trim().eq_ignore_ascii_case(actual)) {
+            return Ok(());
+        }
+        let remedy = "name the branch at the start, by spark-submit --branch NAME or by sc://HOST/;lake-branch=NAME";
+        Err(unsupported(&format!("a change of {key} in a session"), remedy))
     }
 
     fn check_pool(&self) -> Result<(), Fault> {

@@ -28,7 +28,7 @@ async fn gateway(directory: &TempDir) -> Sessions {
 }
 
 async fn session(sessions: &Sessions, user: &str, id: &str, observed: Option<&str>) -> Result<Arc<Client>, Status> {
-    Box::pin(sessions.client((user.to_owned(), User::Unknown), id.to_owned(), observed)).await
+    Box::pin(sessions.client((user.to_owned(), User::Unknown), id.to_owned(), observed, None)).await
 }
 
 /// Runs a command as the operation `o`.
@@ -236,7 +236,7 @@ async fn the_next_call_follows_the_file_of_users() {
     for (line, expected) in lines {
         std::fs::write(&file, line).unwrap();
         let caller = sessions.user(&metadata, String::new()).await.unwrap();
-        let client = Box::pin(sessions.client(caller, "1".to_owned(), None)).await.unwrap();
+        let client = Box::pin(sessions.client(caller, "1".to_owned(), None, None)).await.unwrap();
         assert_eq!(client.user(), expected);
     }
     for text in [lake_gateway_base::users::line("ann", "new").unwrap(), String::new()] {

@@ -95,6 +95,9 @@ impl Properties {
         if pipeline.publish == lake_job::Publish::Together {
             self.add("lake.job.publish", "together".to_owned());
         }
+        if let Some(branch) = &pipeline.branch {
+            self.add("lake.job.branch", branch.to_string());
+        }
         if !pipeline.ansi {
             self.add("lake.job.ansi", "false".to_owned());
         }
@@ -259,6 +262,8 @@ mod tests {
             runs_unchanged: false,
             publish: lake_job::Publish::Each,
             continues: false,
+            branch: None,
+            timestamp_us: None,
         });
         record.speculates_by_default = true;
         let environment = of(&record, "1.2.3");

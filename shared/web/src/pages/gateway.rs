@@ -1,7 +1,8 @@
-//! The pages of a gateway, for people who ask: a statement and its rows, tables with their versions, what runs. Pure.
+//! The pages of a gateway, for people who ask: a statement and its rows, tables with their versions, branches, what runs. Pure.
 //!
 //! Never here: who may see what, and where rows come from.
 
+mod branches;
 mod chart;
 mod editor;
 mod older;
@@ -9,6 +10,7 @@ mod queries;
 mod tables;
 mod versions;
 
+pub use self::branches::{BranchTable, ListedBranch, branch, branches};
 pub use self::editor::{Editor, LIMITS, Outcome, editor};
 pub use self::older::{Older, older};
 pub use self::queries::{Statement, queries, query};
@@ -33,6 +35,10 @@ pub mod route {
     pub const TABLE: &str = "/tables/{schema}/{table}";
     /// Its versions, and what its owner can have done with it; the forms are sent here, too.
     pub const VERSIONS: &str = "/tables/{schema}/{table}/versions";
+    /// The branches of the warehouse.
+    pub const BRANCHES: &str = "/branches";
+    /// What one of them has that production has not.
+    pub const BRANCH: &str = "/branches/{name}";
     /// What runs and has run.
     pub const QUERIES: &str = "/queries";
     /// One statement with its plan.
@@ -49,7 +55,8 @@ pub mod route {
 
 /// Letters of a value on a page. Downloads have all of them.
 const MOST_LETTERS: usize = 500;
-const PLACES: [(&str, &str); 3] = [("SQL", route::EDITOR), ("Tables", route::TABLES), ("Queries", route::QUERIES)];
+const PLACES: [(&str, &str); 4] =
+    [("SQL", route::EDITOR), ("Tables", route::TABLES), ("Branches", route::BRANCHES), ("Queries", route::QUERIES)];
 
 /// Who looks at a page.
 #[derive(Debug, Clone, PartialEq, Eq)]

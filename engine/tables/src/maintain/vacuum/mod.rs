@@ -15,7 +15,7 @@ use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::ledger::log_of;
 use lake_engine_delta::log_files::Log;
-use lake_engine_delta::{DeltaTable, Snapshot, pins, publication, readable_since, remove_objects};
+use lake_engine_delta::{DeltaTable, Snapshot, branching, pins, publication, readable_since, remove_objects};
 use lake_engine_stores::Stores;
 use lake_proto::Fault;
 use lake_proto::quantity::{bytes, counted, period};
@@ -72,16 +72,20 @@ pub struct Vacuumed {
     pub readable_since: i64,
     /// Tables of the warehouse that cannot be read, so that it is not known what they still need of this one.
     pub unread: Vec<String>,
+    /// Branches that have written the table, and whose files stay.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub branches: Vec<String>,
 }
 
 /// Removes what no version of the table needs that it has had within the retention: data files, deletion vectors, change
-/// files, rows of killed tasks, and what was remembered for steps. Files of pinned versions stay, and those that other
-/// tables of the warehouse still have to read.
+/// files, rows of killed tasks, and what was remembered for steps. Files of pinned versions and of branches stay, and those
+/// that other tables of the warehouse still have to read.
 ///
 /// # Errors
 /// `invalid-job` (code `retention`) when versions would be lost that the table says it keeps; `not-found` (code `table`) when
 /// there is no such table; else the store's class.
 pub async fn vacuum(warehouse: &Warehouse, name: &str, options: VacuumOptions) -> Result<Vacuumed, Fault> {
+    warehouse.tables.stores.refuse_on_branch("VACUUM")?;
     let table = warehouse.open(name).await?;
     let others = Others::of(&table, warehouse).await?;
     Ok(Box::pin(clean(&table, &others, options)).await?)
@@ -124,7 +128,8 @@ async fn clean(table: &Snapshot, others: &Others, options: VacuumOptions) -> Res
     if done.files > 0 && !options.dry_run {
         Box::pin(pins::note_gap(table, since)).await?;
     }
-    Ok(Vacuumed { readable_since: since, unread: others.unread.clone(), ..done })
+    let branches = Box::pin(branching::forks(table)).await?.iter().map(|fork| fork.branch.to_string()).collect();
+    Ok(Vacuumed { readable_since: since, unread: others.unread.clone(), branches, ..done })
 }
 
 async fn sweep(table: &Snapshot, log: &Log, others: &Others, ages: Ages, options: VacuumOptions) -> Result<Vacuumed> {
@@ -274,6 +279,9 @@ impl fmt::Display for Vacuumed {
             writeln!(f, "  and others")?;
         }
         writeln!(f, "versions from {} on can be read", self.readable_since)?;
+        for branch in &self.branches {
+            writeln!(f, "what branch {branch} needs stays until it is dropped")?;
+        }
         for table in &self.unread {
             writeln!(f, "{} cannot be read: what it still needs of this table is not known", one_line(table))?;
         }

@@ -1,4 +1,4 @@
-//! Which files of a table are still needed: by its versions, by its pins, by tables that read it, by commits that others have
+//! Which files of a table are still needed: by its versions, by its pins and branches, by tables that read it, by commits that others have
 //! noted for it. Edge: reads the logs of the warehouse.
 //!
 //! Files are remembered by hashes of their paths: a million of them take some megabytes, and two that are alike keep a file too
@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 
 use deltalake_core::kernel::DeletionVectorDescriptor;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -14,7 +15,9 @@ use lake_engine_delta::ledger::{Removed, objects};
 use lake_engine_delta::log_files::Log;
 use lake_engine_delta::mentions::{self, Mention};
 use lake_engine_delta::pending::Replaces;
-use lake_engine_delta::{Back, DeltaTable, LiveFile, Snapshot, pins, state, written_since};
+use lake_engine_delta::{Back, DeltaTable, LiveFile, Snapshot, branching, pins, state, written_since};
+use lake_engine_stores::Stores;
+use lake_engine_stores::branch::Branch;
 use lake_proto::ErrorClass;
 use object_store::path::Path;
 use url::Url;
@@ -61,19 +64,21 @@ struct Names {
 impl Names {
     /// `None` when the log has no entry of this version.
     async fn of(table: &Snapshot, version: i64) -> Result<Option<Self>> {
-        let (mut names, location) = (Self::default(), table.location());
-        let take = |mention: Mention| {
-            if let Some(file) = mention.add {
-                names.added.add(location, &file.path, file.deletion_vector.as_ref())?;
-            }
-            if let Some(file) = mention.remove {
-                names.removed.add(location, &file.path, file.deletion_vector.as_ref())?;
-            }
-            names.transactions.extend(mention.txn.map(|txn| (txn.app_id, txn.version)));
-            Ok(())
-        };
-        let is_there = Box::pin(mentions::each(table, version, take)).await?;
+        let mut names = Self::default();
+        let is_there =
+            Box::pin(mentions::each(table, version, |mention| names.take(table.location(), mention))).await?;
         Ok(is_there.then_some(names))
+    }
+
+    fn take(&mut self, table: &Url, mention: Mention) -> Result<()> {
+        for file in mention.add.iter().chain(&mention.cdc) {
+            self.added.add(table, &file.path, file.deletion_vector.as_ref())?;
+        }
+        if let Some(file) = mention.remove {
+            self.removed.add(table, &file.path, file.deletion_vector.as_ref())?;
+        }
+        self.transactions.extend(mention.txn.map(|txn| (txn.app_id, txn.version)));
+        Ok(())
     }
 }
 
@@ -84,6 +89,8 @@ pub(super) struct Others {
     cursors: BTreeSet<i64>,
     /// Versions that it has still to go back to, because a run is being taken back.
     versions: BTreeSet<i64>,
+    /// Versions at which branches of the past begin.
+    bases: BTreeSet<i64>,
     /// Files that its next commits bring.
     noted: Vec<LiveFile>,
     /// Tables that could not be asked.
@@ -109,7 +116,7 @@ impl Others {
         }
         let ask = |(name, location): (String, Url)| {
             let table = table.clone();
-            async move { (name, Box::pin(cursors(&table, &location)).await) }
+            async move { (name, Box::pin(cursors(table.stores(), &table, &location)).await) }
         };
         let mut asked = stream::iter(warehouse.tables().await?).map(ask).buffered(TABLES_AT_ONCE);
         while let Some((name, found)) = asked.next().await {
@@ -121,7 +128,22 @@ impl Others {
                 Err(error) => return Err(error),
             }
         }
+        for branch in Branch::all(table.stores(), warehouse.tables.root()).await? {
+            match Box::pin(others.add_branch(table, &branch)).await {
+                Err(error) if !error.is_transient() => others.unread.push(format!("branch {}", branch.record().name)),
+                outcome => outcome?,
+            }
+        }
         Ok(others)
+    }
+
+    /// What a branch needs of a table that it only reads. A table that it has written knows that itself.
+    async fn add_branch(&mut self, table: &Snapshot, branch: &Arc<Branch>) -> Result<()> {
+        for location in branch.tables().await? {
+            self.cursors.extend(Box::pin(cursors(&branch.stores(), table, &location)).await?);
+        }
+        self.bases.extend(branch.first_version(table.location()).await?.map(|first| first - 1));
+        Ok(())
     }
 }
 
@@ -135,8 +157,8 @@ async fn is_open(table: &Snapshot, back: Back) -> Result<bool> {
 }
 
 /// The versions up to which the table at `location` has read the new rows of `table`.
-async fn cursors(table: &Snapshot, location: &Url) -> Result<Vec<i64>> {
-    let Some(other) = DeltaTable::open(table.stores(), location).await? else { return Ok(Vec::new()) };
+async fn cursors(stores: &Arc<Stores>, table: &Snapshot, location: &Url) -> Result<Vec<i64>> {
+    let Some(other) = DeltaTable::open(stores, location).await? else { return Ok(Vec::new()) };
     // `lake/<job>/<table>/from/<name>/<id>`
     let is_cursor = |id: &str| id.contains("/from/") && id.rsplit('/').next() == Some(table.id());
     let transactions = other.transactions().await?.into_iter();
@@ -157,6 +179,8 @@ pub(super) struct Needed {
     seen: i64,
     /// The pinned versions before `since` that are taken into account.
     pinned: BTreeSet<i64>,
+    /// The entries of branches that are taken into account.
+    branch_entries: HashSet<Path>,
 }
 
 impl Needed {
@@ -198,14 +222,34 @@ impl Needed {
             }
         }
         needed.add_memory(table, documents).await?;
+        Box::pin(needed.add_versions(table, others.bases.clone())).await?;
         Box::pin(needed.add_pins(table)).await?;
         Ok(needed)
     }
 
-    /// Adds what pinned versions need, and what was remembered with them.
+    /// Adds what pinned versions and the forks of branches need.
     async fn add_pins(&mut self, table: &Snapshot) -> Result<()> {
-        for (_, version) in pins::all(table).await? {
-            if version >= self.since || !self.pinned.insert(version) {
+        let mut versions: BTreeSet<i64> = pins::all(table).await?.into_iter().map(|(_, version)| version).collect();
+        let (root, mut names) = (table.stores().rooted(table.location())?, Names::default());
+        for fork in Box::pin(branching::forks(table)).await? {
+            versions.insert(fork.first_version - 1);
+            for path in branching::entry_paths(table.stores(), table.location(), &fork).await? {
+                if self.branch_entries.insert(path.clone()) {
+                    Box::pin(mentions::each_at(&*root, &path, |mention| names.take(table.location(), mention))).await?;
+                }
+            }
+        }
+        self.objects.0.extend(names.added.0);
+        let mut documents = BTreeSet::new();
+        add_documents(&mut documents, names.transactions);
+        Box::pin(self.add_memory(table, documents)).await?;
+        Box::pin(self.add_versions(table, versions)).await
+    }
+
+    /// Adds the files of older versions, and what was remembered with them.
+    async fn add_versions(&mut self, table: &Snapshot, versions: BTreeSet<i64>) -> Result<()> {
+        for version in versions {
+            if !(0..self.since).contains(&version) || !self.pinned.insert(version) {
                 continue;
             }
             let Some(then) = Box::pin(pins::open(table, version)).await? else { continue };
@@ -227,7 +271,8 @@ impl Needed {
             objects.add(&location, &file.path, file.deletion_vector.as_ref())
         };
         let (objects, removed) = (Objects::default(), Objects::default());
-        let nothing = Self { objects, removed, feed_since_ms: i64::MAX, since: 0, seen: 0, pinned: BTreeSet::new() };
+        let (pinned, branch_entries) = (BTreeSet::new(), HashSet::new());
+        let nothing = Self { objects, removed, feed_since_ms: i64::MAX, since: 0, seen: 0, pinned, branch_entries };
         table.fold_removed(nothing, take).await
     }
 
@@ -272,7 +317,7 @@ impl Needed {
 
     /// Whether an object is in use that was written at this time.
     pub(super) fn contains(&self, object: Object, path: &Path, written_ms: i64) -> bool {
-        if object == Object::Feed { written_ms >= self.feed_since_ms } else { self.objects.contains(path) }
+        (object == Object::Feed && written_ms >= self.feed_since_ms) || self.objects.contains(path)
     }
 
     /// Whether a commit has removed it.

@@ -30,7 +30,7 @@ type Shared = Arc<Mutex<Rest>>;
 
 /// The same rows. Their query ends when nobody asks for more for `longest_pause`, and the client that comes back then gets an
 /// error.
-pub(super) fn limited(rows: SendableRecordBatchStream, longest_pause: Duration) -> SendableRecordBatchStream {
+pub fn limited(rows: SendableRecordBatchStream, longest_pause: Duration) -> SendableRecordBatchStream {
     let columns = rows.schema();
     let rest: Shared = Arc::new(Mutex::new(Rest::Waits(rows, Instant::now())));
     let watching = SpawnedTask::spawn(watch(rest.clone(), longest_pause));

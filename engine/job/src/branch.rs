@@ -1,0 +1,86 @@
+//! What is left of a job on a branch. Pure.
+
+use crate::branch_name::BranchName;
+use crate::pipeline::{Pipeline, Read, SourceInput, Table};
+use crate::select::keep;
+
+impl Pipeline {
+    /// The job as it runs on a branch: without exports and alerts, and without the steps that follow the log of a database, whose
+    /// slot is production's. Their tables are read as they are.
+    #[must_use]
+    pub fn on_branch(self, branch: BranchName) -> Self {
+        let kept = self.tables.iter().filter(|table| !self.follows_database(table)).map(|table| table.name.clone());
+        let kept = kept.collect();
+        Self { branch: Some(branch), alert: None, parent_run: None, ..keep(self, &kept) }
+    }
+
+    /// What the masters call the job.
+    pub fn name_at_masters(&self) -> String {
+        match &self.branch {
+            Some(branch) => lake_proto::app_name::on_branch(&self.name, branch.as_str()),
+            None => self.name.clone(),
+        }
+    }
+
+    fn follows_database(&self, table: &Table) -> bool {
+        let followed = self
+            .sources
+            .iter()
+            .filter(|source| matches!(source.input, SourceInput::Postgres(_)) && source.input.has_changes());
+        followed.map(|source| Read::Source(source.name.clone())).any(|read| table.reads.contains(&read))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::LoadOptions;
+
+    const JOB: &str = r#"
+        [job]
+        name = "shop"
+        version = 2
+        [warehouse]
+        root = "/lake"
+        [alert]
+        on = ["failed"]
+        [connection.crm]
+        kind = "postgres"
+        url = { env = "CRM" }
+        [[source]]
+        name = "orders"
+        connection = "crm"
+        table = "orders"
+        changes = true
+        [[table]]
+        name = "bronze.orders"
+        from = "orders"
+        mode = "merge"
+        keys = ["id"]
+        [[table]]
+        name = "gold.orders"
+        from = "bronze.orders"
+        mode = "overwrite"
+        [[export]]
+        name = "copy"
+        from = "gold.orders"
+        path = "/out/orders.csv"
+    "#;
+
+    #[test]
+    fn on_a_branch_a_job_reaches_no_slot_and_sends_nothing() {
+        let options = LoadOptions::new(chrono::NaiveDate::MIN, "/");
+        let job = crate::parse("job.toml", JOB, &options, &|_: &Path| Err(String::new())).unwrap();
+        let job = job.on_branch("dev".parse().unwrap());
+        assert_eq!(Vec::from_iter(job.steps().map(|step| step.name.to_string())), ["gold.orders"]);
+        assert!(job.sources.is_empty() && job.alert.is_none());
+        assert_eq!(job.name_at_masters(), "shop (branch dev)");
+
+        let json = job.to_json().unwrap();
+        assert_eq!(Pipeline::from_json(&json).unwrap(), job);
+        // A driver that knows no branches needs this key.
+        assert!(!String::from_utf8(json).unwrap().contains("\"warehouse_root\""));
+    }
+}

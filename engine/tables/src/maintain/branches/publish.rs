@@ -1,0 +1,135 @@
+//! Publishes a branch: its commits and its changes of names become production's at once, and it is dropped. Edge.
+
+use std::fmt;
+use std::sync::Arc;
+
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::publication::{INCOMPLETE, PENDING, Publication, PublishedTable, is_published, stage_branch};
+use lake_engine_delta::{CONFLICT, checkpoint_if_due, wants_checkpoint};
+use lake_engine_stores::branch::{Branch, Seal};
+use lake_job::BranchName;
+use lake_proto::visible::one_line;
+use lake_proto::{ErrorClass, Fault, point};
+use serde::Serialize;
+
+use super::remove::{remove, remove_own_files};
+use super::{label, written_tables};
+use crate::maintain::Warehouse;
+use crate::{catalog, pending_commits};
+
+/// What the publication of a branch has changed, or would.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PublishedBranch {
+    pub branch: BranchName,
+    /// Whether nothing was written.
+    pub dry_run: bool,
+    /// By their names, or else by their roots.
+    pub tables: Vec<String>,
+    /// Views, names and comments.
+    pub objects: Vec<String>,
+}
+
+/// Publishes a branch, and drops it. No row is read or written. A repeat after a failure publishes nothing twice.
+///
+/// # Errors
+/// `not-found` (code `branch`) when there is none, and (code `files-gone`) when its files were removed; `conflict` (code
+/// `branch-conflict`) with all that production has changed in a way that the branch cannot follow; as [`Publication::publish`].
+pub async fn publish(warehouse: &Warehouse, name: &BranchName, dry_run: bool) -> Result<PublishedBranch, Fault> {
+    let branch = super::open(warehouse, name).await?;
+    if dry_run {
+        return Ok(Box::pin(check(warehouse, &branch)).await.map_err(refusal)?.0);
+    }
+    if branch.seal().await?.is_none() {
+        Box::pin(finish_notes(&branch)).await?;
+    }
+    if branch.try_seal(Seal::Publishing).await? != Seal::Publishing {
+        branch.check_readable().await?;
+    }
+    let published = match Box::pin(publish_sealed(warehouse, &branch)).await {
+        Ok(published) => published,
+        // Production may have the commits, so the branch must not get further ones.
+        Err(error) if may_have_published(&error) => return Err(error.into()),
+        Err(error) => {
+            branch.unseal().await?;
+            return Err(refusal(error).into());
+        }
+    };
+    point::reached("branch-after-publish");
+    branch.force_seal(Seal::Dropping { may_be_published: true }).await?;
+    remove(warehouse, &branch).await?;
+    Ok(published)
+}
+
+/// What is to be published; `None` in the place of a publication that production has already.
+async fn check(warehouse: &Warehouse, branch: &Arc<Branch>) -> Result<(PublishedBranch, Option<Publication>)> {
+    let (on_branch, staging) = (warehouse.on(branch), warehouse.tables.stores.production().staging());
+    let (written, names) = (written_tables(&on_branch, branch).await?, on_branch.tables().await?);
+    let mut tables: Vec<String> = written.iter().map(|location| label(&names, location)).collect();
+    tables.sort();
+    let objects = catalog::changes_of(branch).await?;
+    let summary = PublishedBranch { branch: branch.record().name.clone(), dry_run: true, tables, objects };
+    Box::pin(stage_branch(branch, &written, &staging)).await?;
+    if Box::pin(is_published(branch, &staging)).await? {
+        return Ok((summary, None));
+    }
+    Box::pin(catalog::merge(branch, warehouse.tables.through(staging.clone()))).await?;
+    let with_names = |mut error: EngineError| {
+        for (name, location) in &names {
+            error.0.message = error.0.message.replace(&format!("'{location}'"), name);
+        }
+        error
+    };
+    Ok((summary, Some(Box::pin(Publication::check(&staging)).await.map_err(with_names)?)))
+}
+
+async fn publish_sealed(warehouse: &Warehouse, branch: &Arc<Branch>) -> Result<PublishedBranch> {
+    let (summary, publication) = Box::pin(check(warehouse, branch)).await?;
+    if let Some(publication) = publication {
+        // A branch that is being dropped has lost entries.
+        branch.check_readable().await?;
+        for PublishedTable { base, versions } in Box::pin(publication.publish(&|| Ok(()))).await? {
+            if let Some(version) = versions.rev().find(|version| wants_checkpoint(&base, *version)) {
+                Box::pin(checkpoint_if_due(&base, version)).await;
+            }
+        }
+    }
+    // Those that it has made and dropped again.
+    for location in branch.tables().await? {
+        if let Err(error) = Box::pin(remove_own_files(branch, &location)).await {
+            tracing::warn!(table = %location, "files of a table that a branch has dropped stay: {error}");
+        }
+    }
+    Ok(PublishedBranch { dry_run: false, ..summary })
+}
+
+/// Brings quarantines up to date on both sides: a table names only its last note.
+async fn finish_notes(branch: &Arc<Branch>) -> Result<()> {
+    let stores = branch.stores();
+    for location in branch.tables().await? {
+        for stores in [&stores, &stores.production()] {
+            Box::pin(pending_commits::finish(stores, &location, "", &|| Ok(()))).await?;
+        }
+    }
+    Ok(())
+}
+
+fn may_have_published(error: &EngineError) -> bool {
+    matches!(error.class(), ErrorClass::Unavailable | ErrorClass::Internal)
+        || [INCOMPLETE, PENDING].contains(&error.code())
+}
+
+fn refusal(error: EngineError) -> EngineError {
+    if error.code() != CONFLICT {
+        return error;
+    }
+    let message = format!("nothing was published: {error}; repeat the work on a new branch, or in production");
+    EngineError::new(ErrorClass::Conflict, "branch-conflict", message)
+}
+
+impl fmt::Display for PublishedBranch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let done = if self.dry_run { "can be published" } else { "is published, and dropped" };
+        writeln!(f, "branch {} {done}", self.branch)?;
+        self.tables.iter().chain(&self.objects).try_for_each(|name| writeln!(f, "  {}", one_line(name)))
+    }
+}
