@@ -5,6 +5,7 @@ mod alerts;
 mod api;
 mod author;
 mod bad_input;
+mod branches;
 mod browser;
 mod calls;
 mod clickhouse;

@@ -39,7 +39,7 @@ fn job(workspace: &Workspace) -> Result<PathBuf> {
     workspace.file("job.toml", text)
 }
 
-fn kill_at(point: &str, workspace: &Workspace) -> Result<BTreeMap<String, String>> {
+pub(crate) fn kill_at(point: &str, workspace: &Workspace) -> Result<BTreeMap<String, String>> {
     let fired = workspace.path().join("fired");
     std::fs::create_dir_all(&fired)?;
     let environment = [("LAKE_FAULT_POINTS", format!("{point}=kill")), ("LAKE_FAULT_DIR", fired.display().to_string())];

@@ -1,5 +1,6 @@
 //! Publications over real logs on disk. A row is an empty file, known by its name.
 
+mod branches;
 mod hooks;
 mod simulation;
 

@@ -141,7 +141,9 @@ impl Commit {
 fn job(transaction: &str) -> Option<String> {
     let (job, table) = transaction.strip_prefix("lake/")?.split_once('/')?;
     // What belongs to the table is below `lake/state`.
-    (!table.contains('/') && job != "state").then(|| job.to_owned())
+    // A publication names tables by their ids.
+    let is_table = !table.contains('/') && uuid::Uuid::parse_str(table).is_err();
+    (is_table && job != "state").then(|| job.to_owned())
 }
 
 impl fmt::Display for History {
@@ -199,6 +201,7 @@ mod tests {
             ("lake/daily/silver.orders/files.landing", None),
             ("lake/state/deleted", None),
             ("lake/maintain", None),
+            ("lake/published/67e55044-10b1-426f-9247-bb680e5fe0c8", None),
             ("spark/daily/x", None),
         ] {
             assert_eq!(job(id).as_deref(), expected, "{id}");
