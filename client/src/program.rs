@@ -56,6 +56,12 @@ pub fn main(words: &[OsString], package: Package) -> ExitCode {
                     say(format_args!("note: {name} has no meaning here and is left out"));
                 }
                 arguments = translation.arguments;
+                if translation.lacks_branch
+                    && let Some(branch) = crate::python::branch_in_properties(translation.properties_file)
+                {
+                    say(format_args!("note: Spark's properties name the branch {branch}, on which the job runs"));
+                    arguments.push(format!("--branch={branch}"));
+                }
             }
             Err(fault) => return refused(fault),
         }

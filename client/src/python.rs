@@ -18,6 +18,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use lake_job::BranchName;
 use lake_proto::pyspark::{FILE_LISTS, SETTINGS_VARIABLE};
 use lake_proto::{ErrorClass, Fault};
 use rustix::process::{Signal, set_parent_process_death_signal};
@@ -65,6 +66,12 @@ pub(crate) fn launch(arguments: &[OsString], at: usize, package: Package) -> Res
     let mode = resolve_mode(&mut settings)?;
     check_file(&submission.program)?;
     note_libraries(&settings);
+    let names_branch = |word: &OsString| word.to_string_lossy().split('=').next() == Some("--branch");
+    if arguments.iter().any(names_branch) && !settings.contains_key(BranchName::SPARK_SETTING) {
+        say(format_args!(
+            "warning: --branch behind the file is the program's own argument; Lake's stands before the file"
+        ));
+    }
     if mode == DeployMode::Cluster {
         return cluster::options(words.first().map_or("", String::as_str), &submission, settings, arguments);
     }
@@ -126,6 +133,12 @@ fn settings(submission: &Submission) -> Result<Settings, Fault> {
     let file_name = submission.program.rsplit('/').next().unwrap_or_default();
     settings.entry("spark.app.name".to_owned()).or_insert_with(|| file_name.to_owned());
     Ok(settings)
+}
+
+/// The branch that Spark's files of properties name. It is all that a job.toml takes from them, so they need not be there.
+pub(crate) fn branch_in_properties(properties_file: Option<String>) -> Option<String> {
+    let read = |properties_file| settings(&Submission { properties_file, ..Submission::default() }).ok();
+    [properties_file, None].into_iter().find_map(|file| read(file)?.remove(BranchName::SPARK_SETTING))
 }
 
 /// Where the program runs. Leaves that in the settings as Spark names it.

@@ -74,6 +74,10 @@ pub struct Translation {
     pub arguments: Vec<String>,
     /// Names of options without meaning here.
     pub dropped: BTreeSet<String>,
+    /// The value of `--properties-file`.
+    pub properties_file: Option<String>,
+    /// Whether a job is submitted, and the command line names no branch for it.
+    pub lacks_branch: bool,
 }
 
 /// Whether a program of this name is asked in Spark's spelling.
@@ -135,6 +139,7 @@ fn is_option(long: &str) -> bool {
 struct Spark {
     ours: Vec<String>,
     dropped: BTreeSet<String>,
+    properties_file: Option<String>,
     deploy_mode: Option<String>,
     local: bool,
     submits: bool,
@@ -169,6 +174,9 @@ impl Spark {
             "--master" if value == "local" || value.starts_with("local[") => self.local_master(&value),
             _ if DROPPED.contains(&name) => {
                 self.dropped.insert(name.to_owned());
+                if name == "--properties-file" {
+                    self.properties_file = Some(value);
+                }
             }
             _ => self.ours.extend([name.to_owned(), value]),
         }
@@ -203,6 +211,7 @@ impl Spark {
     }
 
     fn finish(self, program: String) -> Translation {
+        let lacks_branch = self.submits && !self.ours.iter().any(|word| BEFORE_JOB.contains(&word.as_str()));
         let mut arguments = vec![program];
         arguments.extend(self.ours);
         if self.submits {
@@ -215,7 +224,7 @@ impl Spark {
                 arguments.extend(["--parent-run".to_owned(), self.parent.join("/")]);
             }
         }
-        Translation { arguments, dropped: self.dropped }
+        Translation { arguments, dropped: self.dropped, properties_file: self.properties_file, lacks_branch }
     }
 }
 

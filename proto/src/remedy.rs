@@ -57,8 +57,13 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
             "take back the later runs first, or accept the loss that the message describes with --allow-loss"
         }
         "undo-waits" => "repeat the command",
+        "branch" => "'lake branch list' shows the branches, and 'lake branch create' makes one",
+        "branch-conflict" => "make a new branch, repeat the work there, and drop this one",
+        "branch-closed" => "connect again, or repeat a 'lake branch publish' or 'drop' that was cut off",
+        "branch-differs" => "look at the rows with 'lake sql --branch'; production is as it was",
+        "branch-refused" => "leave it out on a branch",
         "diff-keys" => "name columns that both versions have",
-        "files-gone" => "take a later version, or copy the files that the message names back from a backup",
+        "files-gone" => "copy the files that the message names back from a backup, or do without that version",
         "retention" => "keep the versions, or accept the loss that the message describes with --allow-loss",
         "no-warehouse" => "run it beside a job.toml, or add --job job.toml or --warehouse DIR",
         "delta-overtaken" => "do not run the same job from two places at once, and check the clocks; submit it again",

@@ -151,6 +151,8 @@ class FileSystem(Substitute):
 
     @java_errors()
     def mkdirs(self, path: Path) -> bool:
+        if not self.exists(path):
+            self._refuse_on_branch(path)
         self._store.create_dir(self._key(path))
         return True
 

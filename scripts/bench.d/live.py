@@ -57,11 +57,11 @@ def live(arguments: argparse.Namespace, scratch: pathlib.Path, debezium: pathlib
     return {**figures, **medians, "runs": {"append": appended, "merge": merged, **rates}}
 
 
-def followed(folder: pathlib.Path, mode: str, change: str, rows: int, minutes: int) -> Figures:
+def followed(folder: pathlib.Path, mode: str, change: str, rows: int, minutes: int, *options: str) -> Figures:
     """When changes at the fixed rate are visible, minute by minute, with the memory of the cluster."""
     with server(folder, rows) as postgres, Cluster(folder / "cluster") as cluster:
         table = folder / "warehouse/silver/events"
-        job = cluster.detached(JOBS / f"live-{mode}.toml", "--conf", f"warehouse.root={folder / 'warehouse'}")
+        job = cluster.detached(JOBS / f"live-{mode}.toml", "--conf", f"warehouse.root={folder / 'warehouse'}", *options)
         wait_for("the copy of the table", lambda: any(table.glob("*.parquet")) and len(list(table.glob("_delta_log/*.json"))) > 1, 120)
         script = folder / "change.sql"
         script.write_text(change)

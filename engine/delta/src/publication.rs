@@ -24,7 +24,7 @@ mod staged;
 mod staged_table;
 
 pub use apply::{INCOMPLETE, finish_all};
-pub use branch::{is_published, stage_branch};
+pub use branch::{has_reached_production, is_published, stage_branch};
 pub(crate) use decision::Marker;
 pub use decision::RECORDS;
 pub(crate) use entries::MARKER;

@@ -76,7 +76,7 @@ impl Session {
             // Without a query the files were probably meant to be its rows. With one they may be those of a failed attempt.
             None if !has_query && clauses.location.is_some() => {
                 if let Some(url) = tables.location_by(&placement.sight.objects, name)
-                    && tables.has_files(&url).await?
+                    && tables.is_occupied(&url).await?
                 {
                     return Err(not_empty(name, &url));
                 }

@@ -159,12 +159,14 @@ impl Session {
         if let Some(folder) = objects.schema_options.get(&name.schema).and_then(|options| options.location.as_ref()) {
             super::writes::check_name(name)?;
             let mut url = parse_url(&format!("{folder}/{}", name.table))?;
-            // A table that was renamed keeps its folder.
-            if objects.has_alias(name, url.as_str()) {
+            // A table that was renamed keeps its folder, and so does one that a branch has dropped.
+            tables.check_location(&url)?;
+            if objects.has_alias(name, url.as_str())
+                || (self.warehouse.branch().is_some() && tables.is_occupied(&url).await?)
+            {
                 url = parse_url(&format!("{url}-{}", uuid::Uuid::new_v4()))?;
             }
-            tables.check_location(&url)?;
-            if tables.has_files(&url).await? {
+            if tables.is_occupied(&url).await? {
                 return Err(not_empty(name, &url));
             }
             return Ok(Some(self.registration(name, &url, true)));

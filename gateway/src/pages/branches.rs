@@ -76,14 +76,14 @@ pub(super) async fn one(
 fn listed(branch: branches::ListedBranch) -> ListedBranch {
     ListedBranch {
         name: branch.name.into(),
-        state: branch.state.to_owned(),
+        state: branch.state.to_string(),
         created_at_ms: branch.created_at_ms.try_into().unwrap_or(0),
         as_of_ms: branch.as_of_ms.map(|at_ms| at_ms.try_into().unwrap_or(0)),
         tables: branch.tables.try_into().unwrap_or(u64::MAX),
     }
 }
 
-fn shown(NamedDiff { table: name, state, diff }: NamedDiff, hidden: &Hidden) -> BranchTable {
+fn shown(NamedDiff { table: name, state, definition, diff }: NamedDiff, hidden: &Hidden) -> BranchTable {
     let TableDiff { columns, added, removed, changed, added_rows, removed_rows, changed_rows, .. } =
         diff.unwrap_or_default();
     let examples = [
@@ -93,8 +93,8 @@ fn shown(NamedDiff { table: name, state, diff }: NamedDiff, hidden: &Hidden) -> 
     ];
     BranchTable {
         name,
-        state: state.to_owned(),
-        columns: columns.iter().map(ToString::to_string).collect(),
+        state: state.to_string(),
+        columns: columns.iter().map(ToString::to_string).chain(definition).collect(),
         counts: [added, removed, changed],
         examples: examples.map(|(title, grid)| (title, hidden.rows(grid))).into(),
     }

@@ -133,6 +133,57 @@ def test_appends_and_views_of_both_sides_are_merged_and_the_same_view_is_not(pro
     assert "view s.v" in refused(project, "branch-conflict", "branch", "publish", "late")
 
 
+@pytest.mark.parametrize(("on_branch", "in_production", "named"), [
+    ("INSERT INTO s.t VALUES (2)", "DROP TABLE s.t; CREATE TABLE s.t AS SELECT 3 AS id", "s/t"),
+    ("DROP TABLE s.t; CREATE TABLE s.t AS SELECT 2 AS id", "INSERT INTO s.t VALUES (3)", "s.t"),
+    ("ALTER TABLE s.t RENAME TO s.old; DROP TABLE s.old", "INSERT INTO s.t VALUES (3)", "s.t"),
+    ("ALTER TABLE s.t RENAME TO s.u", "CREATE TABLE s.u AS SELECT 3 AS id", "s.u"),
+    ("CREATE VIEW s.u AS SELECT 2 AS id", "CREATE TABLE s.u AS SELECT 3 AS id", "s.u"),
+    ("CREATE TABLE s.u AS SELECT 2 AS id", "ALTER TABLE s.t RENAME TO s.u", "s.u"),
+    ("CREATE TABLE s.u AS SELECT 2 AS id", "CREATE VIEW s.u AS SELECT 3 AS id", "s.u"),
+    ("ALTER TABLE s.t RENAME TO s.u", "REVOKE SELECT ON s.t FROM ann", "the rights of ann"),
+])
+def test_no_publication_takes_rows_or_a_revoke_from_either_side(project, on_branch, in_production, named):
+    sql(project, "CREATE TABLE s.t AS SELECT 1 AS id; GRANT SELECT ON s.t TO ann")
+    sql(project, on_branch, on="dev")
+    assert branch(project, "publish", "dev", "--dry-run")["dry_run"]
+    sql(project, in_production)
+    assert named in refused(project, "branch-conflict", "branch", "publish", "dev")
+    assert branch(project, "list")["branches"][0]["state"] == "open"
+
+
+def test_the_diff_has_new_columns_definitions_and_the_versions_of_a_history(project):
+    project.job('[[source]]\nname = "s"\nformat = "csv"\npath = "in.csv"\n[[table]]\nname = "s.history"\nfrom = "s"\nmode = "scd2"\nkeys = ["id"]\n')
+    project.write("in.csv", "id,amount\n1,1\n")
+    project.run()
+    sql(project, "CREATE TABLE s.t AS SELECT 1 AS id; CREATE TABLE s.u AS SELECT 1 AS id")
+    sql(project, "ALTER TABLE s.t ADD COLUMNS (tax int, tags array<string>); UPDATE s.t SET tax = 5; "
+                 "ALTER TABLE s.u ADD CONSTRAINT positive CHECK (id > 0)", on="dev")
+    project.write("in.csv", "id,amount\n1,2\n")
+    project.run("--branch", "dev")
+    history, widened, checked = branch(project, "diff", "dev", "--keys", "s.t=id")["tables"]
+    assert [[cell["column"] for cell in row["cells"]] for row in history["diff"]["changed_rows"]] == [["valid_to"]]
+    assert len(history["diff"]["added_rows"]) == 1
+    assert widened["diff"]["changed_rows"][0]["cells"] == [{"column": "tax", "from": None, "to": "5"}]
+    assert checked["state"] == "redefined" and "constraints.positive" in checked["definition"][0]
+
+
+def test_tables_of_a_branch_are_in_the_way_of_no_other(project):
+    sql(project, f"CREATE TABLE s.t AS SELECT 1 AS id; CREATE SCHEMA far LOCATION '{project.folder}/far'; CREATE TABLE far.t AS TABLE s.t")
+    for on in ("dev", "other", None):
+        sql(project, "CREATE TABLE s.copy DEEP CLONE s.t; CREATE TABLE far.u AS TABLE s.t; DROP TABLE far.t; "
+                     "CREATE TABLE far.t AS SELECT 7 AS id", on=on)
+        assert sql(project, "SELECT c.id, u.id, t.id FROM s.copy c, far.u u, far.t t", on=on) == ["1,1,7"]
+
+
+def test_a_file_of_sparks_properties_names_the_branch_of_a_job(shop):
+    properties = shop.write("spark.conf", "spark.lake.branch dev\n")
+    (shop.folder / "spark-submit").symlink_to(PROGRAMS / "lake-submit")
+    subprocess.run([shop.folder / "spark-submit", "--master", "local", "--properties-file", properties, "job.toml", "rate=2"],
+                   cwd=shop.folder, env=shop.environment, check=True)
+    assert (shop.rows("silver.orders"), sql(shop, "SELECT total FROM gold.total", on="dev")) == ([(1, 20)], ["60"])
+
+
 def test_our_clean_up_keeps_what_branches_need_until_they_are_dropped(project):
     sql(project, "CREATE TABLE s.t AS SELECT 1 AS id; CREATE TABLE s.read AS SELECT 1 AS id")
     sql(project, "INSERT INTO s.t VALUES (2); CREATE TABLE own.t AS SELECT 1 AS id", on="dev")
@@ -220,7 +271,13 @@ def flight_rows(gateway, text, headers):
 
 
 def test_each_protocol_of_the_gateway_reads_and_writes_a_branch(project):
-    sql(project, "CREATE TABLE s.t (id int, secret string) TBLPROPERTIES ('lake.sensitive' = 'secret'); CREATE TABLE s.u (id int)")
+    project.job('''[[table]]
+name = "s.t"
+sql = "SELECT 1 AS id, 'a' AS secret WHERE false"
+mode = "append"
+sensitive = ["secret"]''')
+    project.run()
+    sql(project, "CREATE TABLE s.u (id int)")
     with processes.Gateway(project.folder, project.folder / "warehouse", programs=PROGRAMS) as gateway:
         production, dev = connect(gateway), connect(gateway, on="dev")
         production.execute("INSERT INTO s.t VALUES (1, 'a'), (2, 'a')")
@@ -262,6 +319,11 @@ def test_the_rights_of_today_hold_on_every_branch(project):
             for statement in ("TABLE s.t", "TABLE s.closed", "INSERT INTO s.t VALUES (3)"):
                 with pytest.raises(psycopg.errors.InsufficientPrivilege):
                     session.execute(statement)
+        sql(project, "GRANT CREATE ON SCHEMA s TO ann")
+        sessions[0].execute("CREATE TABLE s.mine AS SELECT 7 AS id")
+        sql(project, "ALTER TABLE s.closed RENAME TO s.mine")
+        assert sessions[0].execute("TABLE s.mine").fetchall() == [(7,)]
+        assert "s.mine" in refused(project, "branch-conflict", "branch", "publish", "dev")
         with pytest.raises(psycopg.Error, match="has no branch 'new'"):
             connect(gateway, on="new")
     refused(project, "branch-refused", "sql", "--branch", "dev", "GRANT SELECT ON s.t TO ann")

@@ -61,9 +61,8 @@ def test_what_production_would_notice_is_refused(submit, tmp_path):
     (tmp_path / "data/plain").mkdir()
     (tmp_path / "data/plain/a.csv").write_text("1\n")
     before = files(tmp_path / "data")
-    done = submit("--branch", "dev", START.replace("other", "dev") + """
+    done = submit("--branch", "dev", "# Databricks notebook source" + START.replace("other", "dev") + """
 import os
-from pyspark.dbutils import DBUtils
 t = os.path.abspath("data/t")
 for call in (
     lambda: spark.range(1).write.mode("overwrite").csv("data/plain"),
@@ -71,7 +70,8 @@ for call in (
     lambda: spark.sql(f"VACUUM delta.`{t}`"),
     lambda: spark.sql(f"GENERATE symlink_format_manifest FOR TABLE delta.`{t}`"),
     lambda: spark.readStream.format("delta").load(t).writeStream.format("delta").option("checkpointLocation", "data/c").start("data/u"),
-    lambda: DBUtils(spark).fs.rm(t, True),
+    lambda: dbutils.fs.rm(t, True),
+    lambda: dbutils.fs.mkdirs(t + "2"),
     lambda: (spark.conf.set("spark.lake.branch", "other"), spark.sql(f"DELETE FROM delta.`{t}`")),
 ):
     try:
@@ -80,7 +80,7 @@ for call in (
     except Exception as error:
         print("refused" if "branch" in str(error) else error)
 """)
-    assert done.stdout.split() == ["refused"] * 7, done.stdout + done.stderr
+    assert done.stdout.split() == ["refused"] * 8, done.stdout + done.stderr
     assert files(tmp_path / "data") == before
 
 

@@ -40,9 +40,12 @@ async fn execute(options: &BranchOptions) -> Result<u8, Failed> {
             print_answer(&found, output)?;
             return Ok(if *exit_code { verdict(&found) } else { 0 });
         }
-        Verb::Publish { name, dry_run } => {
+        Verb::Publish { name, dry_run: true } => {
+            print_answer(&Box::pin(branches::check_publication(&warehouse()?, name)).await?, output)?;
+        }
+        Verb::Publish { name, dry_run: false } => {
             let warehouse = warehouse()?;
-            let published = Box::pin(branches::publish(&warehouse, name, *dry_run)).await;
+            let published = Box::pin(branches::publish(&warehouse, name)).await;
             warehouse.flush().await;
             print_answer(&published?, output)?;
         }

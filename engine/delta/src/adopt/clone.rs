@@ -94,7 +94,9 @@ impl TableClone {
     pub async fn create(&self, location: &Url) -> Result<CloneMetrics> {
         let stores = self.source.stores();
         let protocol = self.protocol(BTreeSet::new())?;
-        if stores.rooted(location)?.list(None).try_next().await?.is_some() {
+        let has_files = stores.rooted(location)?.list(None).try_next().await?.is_some();
+        // Branches and production make their tables in the same folder.
+        if has_files && lake_engine_stores::branch::forks_at(stores, location).await?.is_empty() {
             let message = format!("'{location}' has files and is no Delta table: name an empty folder for the clone");
             return Err(EngineError::invalid("delta-create", message));
         }

@@ -364,7 +364,7 @@ async fn commit_through(lake: &Lake, applied_but_lost: u32, lost: u32) -> (Resul
     let adds = lake.write(&base, &rows("a", 1, 10)).await.adds;
     let store = unreliable(&base, applied_but_lost, lost);
     let attempt = Attempt::new(&base, request(Change::append(), adds, 1)).await.unwrap();
-    let outcome = attempt.run(&store, &|| Ok(())).await;
+    let outcome = attempt.run(&store, BranchWrite::default(), &|| Ok(())).await;
     (outcome, lake.open("t").await)
 }
 
@@ -399,7 +399,7 @@ async fn a_commit_that_may_not_be_written_any_more_is_not_and_one_in_doubt_is_no
     let left = AtomicU32::new(1);
     let once = || if one_less(&left) { Ok(()) } else { Err(EngineError::unavailable("lease-expired", "late")) };
     let attempt = Attempt::new(&base, request(Change::append(), adds, 1)).await.unwrap();
-    assert_eq!(attempt.run(&store, &once).await.unwrap_err().code(), "lease-expired");
+    assert_eq!(attempt.run(&store, BranchWrite::default(), &once).await.unwrap_err().code(), "lease-expired");
     assert_eq!(lake.open("t").await.version(), 0);
 }
 

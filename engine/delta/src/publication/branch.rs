@@ -64,6 +64,22 @@ pub async fn is_published(branch: &Branch, staging: &Arc<Stores>) -> Result<bool
     )))
 }
 
+/// Whether some table of production has commits of this branch.
+///
+/// # Errors
+/// As [`DeltaTable::open`].
+pub async fn has_reached_production(branch: &Arc<Branch>) -> Result<bool> {
+    let production = branch.stores().production();
+    for location in branch.tables().await? {
+        if let Some(table) = Box::pin(DeltaTable::open(&production, &location)).await?
+            && table.txn_version(&marker(branch)).await?.is_some()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// The transaction by which a table of production says that it has the commits of a branch.
 fn marker(branch: &Branch) -> String {
     format!("lake/branch.{}", branch.record().id)

@@ -17,6 +17,7 @@ use super::entries::{TABLE_ID, damaged};
 use super::lock::Lock;
 use super::rebase::{Placement, ReadCondition, obstacle};
 use crate::branching::{self, BranchWrite};
+use crate::checkpoint::{checkpoint_if_due, wants_checkpoint};
 use crate::commit::{CONFLICT, MayWrite};
 use crate::log::{Entry, parse, read};
 use crate::position::Position;
@@ -31,6 +32,15 @@ pub struct PublishedTable {
     pub base: Snapshot,
     /// From its first entry to its last.
     pub versions: RangeInclusive<i64>,
+}
+
+impl PublishedTable {
+    /// Writes the checkpoint of the last of its versions that is due one.
+    pub async fn checkpoint_if_due(self) {
+        if let Some(version) = self.versions.rev().find(|version| wants_checkpoint(&self.base, *version)) {
+            Box::pin(checkpoint_if_due(&self.base, version)).await;
+        }
+    }
 }
 
 pub(super) struct StagedTable {

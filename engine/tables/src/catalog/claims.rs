@@ -17,6 +17,38 @@ use super::tables::Tables;
 const CLAIMS: &str = ".lake/claims";
 
 impl Tables {
+    /// Whether a folder has files besides hidden ones, such as `.gitkeep`.
+    ///
+    /// # Errors
+    /// That of the store.
+    pub async fn has_files(&self, folder: &Url) -> Result<bool> {
+        let store = self.stores.rooted(folder)?;
+        let mut files = store.list(None);
+        while let Some(file) = files.try_next().await? {
+            if file.location.filename().is_some_and(|name| !name.starts_with(['.', '_'])) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether a folder has files beside which no new Delta table belongs.
+    ///
+    /// # Errors
+    /// That of the store.
+    pub async fn is_occupied(&self, folder: &Url) -> Result<bool> {
+        Ok(self.has_files(folder).await?
+            && (!self.has_unseen_table(folder).await?
+                || DeltaTable::is_at(&self.stores, folder).await?
+                || self.has_foreign_files(folder).await?))
+    }
+
+    /// Whether the files may be those of a table that a branch has made, or that production has made since this branch's base.
+    async fn has_unseen_table(&self, folder: &Url) -> Result<bool> {
+        let is_hidden = self.stores.branch().is_some() && DeltaTable::is_at(&self.stores.production(), folder).await?;
+        Ok(is_hidden || !forks_at(&self.stores, folder).await?.is_empty())
+    }
+
     /// Whether a folder has files that no running or failed write of a Delta table leaves.
     ///
     /// # Errors
@@ -45,9 +77,7 @@ impl Tables {
         if self.has_foreign_files(folder).await? {
             return Ok(false);
         }
-        // The files are those of a table that a branch has made, or that production has made since the branch's base.
-        let is_hidden = self.stores.branch().is_some() && DeltaTable::is_at(&self.stores.production(), folder).await?;
-        if is_hidden || !forks_at(&self.stores, folder).await?.is_empty() {
+        if self.has_unseen_table(folder).await? {
             return Ok(true);
         }
         if !self.has_files(folder).await? {

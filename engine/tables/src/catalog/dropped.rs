@@ -15,6 +15,8 @@ const DAY_MS: i64 = 86_400_000;
 /// Files of a dropped table stay so long.
 const KEPT_MS: i64 = 7 * DAY_MS;
 const LOG: &str = "_delta_log";
+/// A table that only a branch has has no other log.
+const FORKS: &str = "_lake/branches";
 
 /// Removes the files of tables that were dropped long before `now_ms`. Folders stay that were written since, because a program
 /// that does not know the names of the warehouse has a table there, and those with another table inside.
@@ -83,7 +85,7 @@ async fn remove_all(root: &dyn ObjectStore, files: Vec<Path>) -> Result<()> {
 async fn unused(root: &dyn ObjectStore, at_ms: i64) -> Result<Option<Vec<Path>>> {
     let (mut files, mut listed) = (Vec::new(), root.list(None));
     while let Some(file) = listed.try_next().await? {
-        let is_of_other = file.location.to_string().contains(&format!("/{LOG}/"));
+        let is_of_other = [LOG, FORKS].iter().any(|log| file.location.as_ref().contains(&format!("/{log}/")));
         if is_of_other || file.last_modified.timestamp_millis() > at_ms {
             return Ok(None);
         }

@@ -32,6 +32,7 @@ pub use self::functions::{FunctionEdit, SqlFunction, function_exists, no_functio
 pub use self::grants::{Grant, Grantee, Grants, Right, Scope, User, denied};
 pub use self::objects::{Edit, Objects, Otherwise, Place, SchemaOptions, View, folder_path, name_taken, schema_exists};
 pub use self::outside::{Outside, table_url};
+pub(crate) use self::overrides::NameChanges;
 use self::overrides::Overrides;
 pub use self::stored::Stored;
 pub use self::tables::{Found, Tables, named};
@@ -171,12 +172,12 @@ pub async fn follow(tables: &Arc<Tables>) -> Result<Arc<Objects>> {
     Stored::new(runtime()?, tables.clone()).objects().await
 }
 
-/// The views, names and comments that a branch has changed, for people.
+/// The views, names and comments that a branch has changed.
 ///
 /// # Errors
 /// The store's class.
-pub(crate) async fn changes_of(branch: &Branch) -> Result<Vec<String>> {
-    Ok(Overrides::read(branch).await?.labels())
+pub(crate) async fn changes_of(branch: &Branch) -> Result<NameChanges> {
+    Overrides::read(branch).await?.changes()
 }
 
 /// Commits these changes to the catalogue of `tables`.
@@ -184,6 +185,6 @@ pub(crate) async fn changes_of(branch: &Branch) -> Result<Vec<String>> {
 /// # Errors
 /// `conflict` (code `branch-conflict`) when production has changed the same objects; as [`Stored::change`].
 pub(crate) async fn merge(branch: &Branch, tables: Tables) -> Result<()> {
-    let overrides = Overrides::read(branch).await?;
-    Box::pin(Stored::new(runtime()?, Arc::new(tables)).replace(&|objects| overrides.merge(objects))).await
+    let (overrides, now_ms) = (Overrides::read(branch).await?, chrono::Utc::now().timestamp_millis());
+    Box::pin(Stored::new(runtime()?, Arc::new(tables)).replace(&|objects| overrides.merge(objects, now_ms))).await
 }

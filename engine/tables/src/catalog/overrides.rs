@@ -2,24 +2,24 @@
 //!
 //! The catalogue table does not fork as others do. A branch would go on with the rights of that day.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::TryStreamExt;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
 use lake_engine_stores::branch::Branch;
+use lake_job::TableName;
 use lake_proto::ErrorClass;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStoreExt, PutMode};
 use serde::{Deserialize, Serialize};
 
-use super::objects::Objects;
-use super::rows::{Row, add, is_grant, key, label, to_batch, to_rows};
+use super::grants::Scope;
+use super::objects::{Objects, Place};
+use super::rows::{Key, Row, add, grant, key, keys_of_name, label, to_batch, to_rows};
 
 const FOLDER: &str = "catalog";
-
-type Key = [Option<String>; 4];
 
 /// All of one branch. Each change writes them whole, under the next number.
 #[derive(Debug, Default)]
@@ -36,9 +36,23 @@ struct Override {
 }
 
 impl Override {
-    fn row(&self) -> Option<&Row> {
-        self.after.as_ref().or(self.before.as_ref())
+    fn is_change(&self) -> bool {
+        self.before != self.after
     }
+}
+
+/// What a branch has done to the names of tables and views.
+#[derive(Debug, Default)]
+pub(crate) struct NameChanges {
+    /// For people.
+    pub(crate) labels: Vec<String>,
+    /// The paths or URLs of managed tables that it has dropped.
+    pub(crate) dropped: BTreeSet<String>,
+    /// Names that it has given another folder, or none.
+    pub(crate) moved: BTreeSet<TableName>,
+    /// Views that production did not have.
+    pub(crate) new_views: BTreeSet<TableName>,
+    pub(crate) dropped_views: BTreeSet<TableName>,
 }
 
 impl Overrides {
@@ -47,9 +61,9 @@ impl Overrides {
         let files: Vec<ObjectMeta> = documents.list(Some(&Path::from(FOLDER))).try_collect().await?;
         let number = |file: &ObjectMeta| file.location.filename()?.strip_suffix(".json")?.parse::<u64>().ok();
         let Some(number) = files.iter().filter_map(number).max() else { return Ok(Self::default()) };
-        let rows: Vec<Override> =
+        let rows: Vec<(Key, Override)> =
             serde_json::from_slice(&documents.get(&path(number)).await?.bytes().await?).map_err(damaged)?;
-        Ok(Self { number, rows: rows.into_iter().filter_map(|row| Some((key(row.row()?), row))).collect() })
+        Ok(Self { number, rows: rows.into_iter().collect() })
     }
 
     /// Adds the difference between two states of the branch's catalogue.
@@ -65,7 +79,15 @@ impl Overrides {
             let new = || Override { before: before.get(key).cloned(), after: None };
             self.rows.entry(key.clone()).or_insert_with(new).after = after.get(key).cloned();
         }
-        let rows = Vec::from_iter(self.rows.values().filter(|row| row.before != row.after));
+        // Rights are to names, so such a name must go on to mean what it does now, whatever production puts there.
+        let granted = self.rows.iter().filter(|(_, row)| row.is_change() && row.after.is_some());
+        let name = |(key, _)| if let Some((Scope::Table(name), _)) = grant(key) { Some(name) } else { None };
+        let pinned: BTreeSet<Key> = granted.filter_map(name).flat_map(|name| keys_of_name(&name)).collect();
+        for key in &pinned {
+            let row = after.get(key).cloned();
+            self.rows.entry(key.clone()).or_insert(Override { before: row.clone(), after: row });
+        }
+        let rows = Vec::from_iter(self.rows.iter().filter(|(key, row)| row.is_change() || pinned.contains(*key)));
         let (body, path) = (serde_json::to_vec(&rows).map_err(damaged)?, path(self.number + 1));
         let documents = branch.documents()?;
         branch.check_writable().await?;
@@ -87,32 +109,57 @@ impl Overrides {
     /// # Errors
     /// `conflict` (code `branch-conflict`) when production has changed rights that the branch has carried to another name.
     pub(super) fn apply(&self, production: &Arc<Objects>) -> Result<Arc<Objects>> {
-        if self.rows.is_empty() { Ok(production.clone()) } else { self.over(production, is_grant).map(Arc::new) }
+        if self.rows.is_empty() {
+            return Ok(production.clone());
+        }
+        self.over(production, |key| grant(key).is_some()).map(Arc::new)
     }
 
     /// The catalogue after the branch is published.
     ///
     /// # Errors
     /// `conflict` (code `branch-conflict`) with each object that both have changed.
-    pub(super) fn merge(&self, production: &Objects) -> Result<Objects> {
-        self.over(production, |_| true)
+    pub(super) fn merge(&self, production: &Objects, now_ms: i64) -> Result<Objects> {
+        let mut merged = self.over(production, is_named)?;
+        // The files of a table stay for some time after production has lost it.
+        for (path, at_ms) in &mut merged.dropped {
+            *at_ms = production.dropped.get(path).copied().unwrap_or(now_ms);
+        }
+        Ok(merged)
     }
 
-    /// What is changed, for people. Rights and the folders of dropped tables only follow the names.
-    pub(super) fn labels(&self) -> Vec<String> {
-        let rows = self.rows.values().filter_map(Override::row);
-        let is_named = |row: &&Row| !is_grant(row) && row.get(1).is_some_and(Option::is_some);
-        let mut labels: Vec<String> = rows.filter(is_named).map(label).collect();
+    pub(super) fn changes(&self) -> Result<NameChanges> {
+        let changed = || self.rows.iter().filter(|(_, row)| row.is_change());
+        let before = to_objects(changed().filter_map(|(_, row)| row.before.clone()))?;
+        let after = to_objects(changed().filter_map(|(_, row)| row.after.clone()))?;
+        // Rights and the folders of dropped tables only follow the names.
+        let named = changed().map(|(key, _)| key).filter(|key| is_named(key) && grant(key).is_none());
+        let mut labels: Vec<String> = named.map(label).collect();
         labels.dedup();
-        labels
+        let is_kept = |place: &Place| after.places.values().any(|other| other == place);
+        let located = before.places.values().filter(|place| !is_kept(place)).filter_map(|place| match place {
+            Place::Located { url, is_managed: true } => Some(url),
+            _ => None,
+        });
+        Ok(NameChanges {
+            labels,
+            dropped: after.dropped.keys().chain(located).cloned().collect(),
+            moved: before.places.keys().chain(after.places.keys()).cloned().collect(),
+            dropped_views: before.views.keys().filter(|name| !after.views.contains_key(*name)).cloned().collect(),
+            new_views: after.views.keys().filter(|name| !before.views.contains_key(*name)).cloned().collect(),
+        })
     }
 
-    fn over(&self, production: &Objects, must_be_unchanged: fn(&Row) -> bool) -> Result<Objects> {
+    fn over(&self, production: &Objects, must_be_unchanged: fn(&Key) -> bool) -> Result<Objects> {
         let (mut rows, mut conflicts) = (by_key(production)?, Vec::new());
+        let gains = self.rows.iter().filter(|(key, row)| row.after.is_some() && rows.get(*key) != row.after.as_ref());
+        let gainers: BTreeSet<_> = gains.filter_map(|(key, _)| Some(grant(key)?.1)).collect();
         for (key, change) in &self.rows {
             let now = rows.remove(key);
-            if now != change.before && now != change.after {
-                conflicts.extend(change.row().filter(|row| must_be_unchanged(row)).map(label));
+            // A right that both have removed may be one that the branch has carried to another name.
+            let may_be_carried = || now.is_none() && grant(key).is_some_and(|(_, grantee)| gainers.contains(&grantee));
+            if now != change.before && (now != change.after || may_be_carried()) && must_be_unchanged(key) {
+                conflicts.push(label(key));
             }
             rows.extend(change.after.clone().map(|row| (key.clone(), row)));
         }
@@ -123,10 +170,19 @@ impl Overrides {
             );
             return Err(EngineError::new(ErrorClass::Conflict, "branch-conflict", message));
         }
-        let mut objects = Objects::default();
-        add(&mut objects, &to_batch(&Vec::from_iter(rows.into_values()))?)?;
-        Ok(objects)
+        to_objects(rows.into_values())
     }
+}
+
+/// All rows but those of the folders of dropped tables.
+fn is_named([_, schema, ..]: &Key) -> bool {
+    schema.is_some()
+}
+
+fn to_objects(rows: impl Iterator<Item = Row>) -> Result<Objects> {
+    let mut objects = Objects::default();
+    add(&mut objects, &to_batch(&Vec::from_iter(rows))?)?;
+    Ok(objects)
 }
 
 fn by_key(objects: &Objects) -> Result<BTreeMap<Key, Row>> {

@@ -10,6 +10,7 @@ use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
 use serde::Serialize;
 
+use super::grants::{Grantee, Scope};
 use super::objects::{Objects, Place, SchemaOptions, View};
 
 const COLUMNS: [&str; 7] = ["kind", "schema", "name", "definition", "dialect", "columns", "comment"];
@@ -41,7 +42,9 @@ pub(super) fn columns() -> Schema {
 pub(super) type Row = [Option<String>; COLUMNS.len()];
 
 /// What a row is about: no two rows of a catalogue have the same key.
-pub(super) fn key(row: &Row) -> [Option<String>; 4] {
+pub(super) type Key = [Option<String>; 4];
+
+pub(super) fn key(row: &Row) -> Key {
     let [kind, schema, name, definition, ..] = row.clone();
     match kind.as_deref() {
         Some(PLACE | EXTERNAL | MANAGED) => [Some(PLACE.to_owned()), schema, name, None],
@@ -50,18 +53,29 @@ pub(super) fn key(row: &Row) -> [Option<String>; 4] {
     }
 }
 
-/// Whether the row has rights.
-pub(super) fn is_grant([kind, schema, name, ..]: &Row) -> bool {
-    (kind.as_deref(), schema.as_deref(), name.as_deref()) == (Some(COLUMN), Some(GRANTS.0), Some(GRANTS.1))
+/// What the rights of a row are to, and whose they are.
+pub(super) fn grant([kind, schema, name, whose]: &Key) -> Option<(Scope, Grantee)> {
+    let is_grant =
+        (kind.as_deref(), schema.as_deref(), name.as_deref()) == (Some(COLUMN), Some(GRANTS.0), Some(GRANTS.1));
+    serde_json::from_str(whose.as_deref().filter(|_| is_grant)?).ok()
+}
+
+/// The keys of the rows that say what a name means.
+pub(super) fn keys_of_name(name: &TableName) -> [Key; 2] {
+    [PLACE, VIEW].map(|kind| [Some(kind.to_owned()), Some(name.schema.clone()), Some(name.table.clone()), None])
 }
 
 /// What a message calls the object of a row.
-pub(super) fn label(row: &Row) -> String {
-    let [kind, schema, name, detail] = key(row).map(Option::unwrap_or_default);
+pub(super) fn label(key: &Key) -> String {
+    if let Some((scope, grantee)) = grant(key) {
+        return format!("the rights of {} to {scope}", grantee.as_deref().unwrap_or("PUBLIC"));
+    }
+    let [kind, schema, name, detail] = key.clone().map(Option::unwrap_or_default);
     let name = TableName { schema, table: name };
     match kind.as_str() {
-        _ if is_grant(row) => format!("the rights {detail}"),
         COLUMN if (name.schema.as_str(), name.table.as_str()) == FUNCTIONS => format!("function {detail}"),
+        // What a materialized view or a table of files remembers.
+        COLUMN if detail.starts_with('.') => format!("the definition of {name}"),
         COLUMN => format!("the comment on {name}.{detail}"),
         TABLE => format!("the comment on {name}"),
         SCHEMA | SCHEMA_OPTIONS => format!("schema {}", name.schema),

@@ -115,7 +115,22 @@ impl Stored {
         }
         let overrides = Box::pin(Overrides::read(branch)).await?;
         let before = overrides.apply(&self.in_table().await?)?;
-        Box::pin(overrides.write_next(branch, &before, &before.after_all(edits)?)).await
+        let after = before.after_all(edits)?;
+        // The fork says which rows the branch has dropped: later ones of production keep it from being published.
+        for edit in edits {
+            let location = match edit {
+                Edit::DropTable { path, .. } => self.tables.at_place(path),
+                Edit::UnregisterTable { name, path } if !before.is_external(name) => self.tables.at_place(path),
+                _ => None,
+            };
+            // A damaged table can be dropped.
+            if let Some(location) = location
+                && let Ok(Some(table)) = Box::pin(DeltaTable::open(&branch.stores(), &location)).await
+            {
+                branch.ensure_fork(table.location(), table.version() + 1, Some(table.id())).await?;
+            }
+        }
+        Box::pin(overrides.write_next(branch, &before, &after)).await
     }
 
     /// Commits what `change` makes of the objects, unless others are faster.
@@ -199,11 +214,14 @@ impl Stored {
 
 #[cfg(test)]
 mod tests {
+    use arrow::array::AsArray;
+    use arrow::datatypes::{DataType, Field, Schema};
     use lake_engine_session::session::runtime;
     use lake_engine_stores::{Profiles, Stores};
+    use lake_job::Language;
 
     use super::*;
-    use crate::catalog::objects::Otherwise;
+    use crate::catalog::objects::{Otherwise, View};
     use crate::catalog::{Grant, Right, Scope, User, named};
 
     fn stored(directory: &std::path::Path) -> Stored {
@@ -247,7 +265,7 @@ mod tests {
     fn versions_that_know_no_rights_take_them_for_comments_and_keep_them() {
         let mut objects = Objects::default();
         Arc::make_mut(&mut objects.grants).own(&named("gold.a"), &User::Named("ann".to_owned()));
-        let batch = rows(&objects).unwrap();
+        let batch = to_batch(&to_rows(&objects).unwrap()).unwrap();
         let row: Vec<&str> = batch.columns().iter().map(|column| column.as_string::<i32>().value(0)).collect();
         let whose = r#"[{"table":{"schema":"gold","table":"a"}},"ann"]"#;
         assert_eq!(row, ["column", ".lake", "grants", whose, "", "", r#"["own"]"#]);

@@ -6,7 +6,6 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use futures::TryStreamExt as _;
 use futures::future::join_all;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::newest::{Mark, is_newest, mark};
@@ -186,21 +185,6 @@ impl Tables {
         url.as_str().strip_prefix(self.root.as_str().trim_end_matches('/'))?.strip_prefix('/')
     }
 
-    /// Whether a folder has files besides hidden ones, such as `.gitkeep`.
-    ///
-    /// # Errors
-    /// That of the store.
-    pub async fn has_files(&self, folder: &Url) -> Result<bool> {
-        let store = self.stores.rooted(folder)?;
-        let mut files = store.list(None);
-        while let Some(file) = files.try_next().await? {
-            if file.location.filename().is_some_and(|name| !name.starts_with(['.', '_'])) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
     /// The path below the root of a table that is in the warehouse, there or not; else as [`Self::location`].
     pub fn path(&self, objects: &Objects, name: &TableName) -> Option<String> {
         let is_folder = |part: &str| !part.is_empty() && !part.starts_with('.') && !part.contains(['/', '\\']);
@@ -289,6 +273,11 @@ impl Tables {
         segments.pop_if_empty().extend(path.split('/'));
         drop(segments);
         Some(location)
+    }
+
+    /// The place of which [`Self::stored_place`] has said this.
+    pub(crate) fn at_place(&self, place: &str) -> Option<Url> {
+        if place.contains("://") { parse_url(place).ok() } else { self.at(place) }
     }
 
     /// The folder of this name.

@@ -16,6 +16,7 @@ use datafusion::functions::math::expr_fn::round;
 use datafusion::functions_aggregate::expr_fn::sum;
 use datafusion::logical_expr::{Expr, ident, lit, try_cast};
 use datafusion::prelude::{DataFrame, SessionContext};
+use datafusion::scalar::ScalarValue;
 use futures::TryStreamExt;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
@@ -32,7 +33,7 @@ pub use self::rows::{Cell, ChangedCell, ChangedRow};
 use super::{Limits, Warehouse};
 
 /// The property of tables whose rows are known by their keys.
-const KEYS: &str = "lake.keys";
+pub(super) const KEYS: &str = "lake.keys";
 /// How often a row is in the later version more than in the earlier one.
 const COUNT: &str = "count";
 
@@ -107,7 +108,8 @@ async fn compare(table: &Snapshot, wanted: &DiffOptions) -> Result<TableDiff> {
         None => table.clone(),
     };
     let (keys, examples, limits) = (&wanted.keys, wanted.examples, &wanted.limits);
-    let comparison = Comparison { keys, ignored: &[], decimal_places: None, examples, limits };
+    let comparison =
+        Comparison { keys, ignored: &[], compares_new_columns: false, decimal_places: None, examples, limits };
     Box::pin(compare_snapshots(Some(&from), &to, &comparison)).await
 }
 
@@ -116,6 +118,8 @@ pub(super) struct Comparison<'a> {
     pub(super) keys: &'a [String],
     /// Columns that are left out.
     pub(super) ignored: &'a [String],
+    /// Columns that only the later side has count as NULL on the other.
+    pub(super) compares_new_columns: bool,
     /// Columns of floating-point numbers are rounded to so many.
     pub(super) decimal_places: Option<u8>,
     pub(super) examples: usize,
@@ -130,6 +134,10 @@ pub(super) async fn compare_snapshots(
 ) -> Result<TableDiff> {
     let is_compared = |name: &str| wanted.ignored.iter().all(|ignored| !ignored.eq_ignore_ascii_case(name));
     let mut common = common(from.unwrap_or(to).scan_schema(), to.scan_schema());
+    if let Some(from) = from.filter(|_| wanted.compares_new_columns) {
+        let is_new = |field: &&FieldRef| from.scan_schema().field_with_name(field.name()).is_err();
+        common.extend(to.scan_schema().fields().iter().filter(is_new).cloned());
+    }
     common.retain(|field| is_compared(field.name()));
     let keys = keys(to, &common, wanted.keys)?;
     let mut found = TableDiff {
@@ -200,7 +208,8 @@ fn side(
 ) -> Result<DataFrame> {
     let own = table.scan_schema().clone();
     let value = |(at, field): (usize, &FieldRef)| {
-        let column = ident(field.name());
+        let column =
+            if own.field_with_name(field.name()).is_ok() { ident(field.name()) } else { lit(ScalarValue::Null) };
         let is_same = own.field_with_name(field.name()).is_ok_and(|own| own.data_type() == field.data_type());
         let value = if is_same { column } else { try_cast(column, field.data_type().clone()) };
         match decimal_places.filter(|_| field.data_type().is_floating()) {

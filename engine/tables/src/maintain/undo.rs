@@ -1,8 +1,6 @@
 //! Taking back a run: each table that it wrote gets back what it had before, in one step for all of them. Edge.
 //!
-//! One of the tables decides. Its commit names a note for each of the others, which follow it as a quarantine follows its
-//! table (docs/adr/0015-quarantines-follow-their-tables.md). So a process that is lost leaves either nothing, or something
-//! that the next step on the deciding table, or the next undo, brings to its end.
+//! The commits are staged and published together (docs/adr/0102-staged-commits-are-published-together.md).
 
 mod commits;
 
@@ -13,12 +11,13 @@ use std::sync::Arc;
 use chrono::Utc;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::pending::{self, Pending, Replaces};
-use lake_engine_delta::{Back, CommitOutcome, DeltaTable, Snapshot, checkpoint_if_due, commit};
+use lake_engine_delta::pending::{self, Replaces};
+use lake_engine_delta::publication::{PENDING, Publication};
+use lake_engine_delta::{Back, DeltaTable, Snapshot, commit};
 use lake_engine_stores::Stores;
+use lake_proto::Fault;
 use lake_proto::quantity::counted;
 use lake_proto::visible::one_line;
-use lake_proto::{ErrorClass, Fault};
 use serde::Serialize;
 use url::Url;
 
@@ -26,7 +25,7 @@ use self::commits::{Seen, Written, readers, recent};
 use super::{UNDO, Warehouse};
 use crate::pending_commits;
 
-/// Application id of the transactions. Those of tables that follow have a number behind it.
+/// Application id of the transactions.
 const TRANSACTION: &str = "lake/undo";
 const TABLES_AT_ONCE: usize = 8;
 /// Commits of each table that are looked at, from the newest one back. Where the run has some of them, its earlier ones are found,
@@ -120,7 +119,7 @@ async fn take_back(
     may_change: MayChange<'_>,
 ) -> Result<Undone> {
     if !wanted.dry_run {
-        // What an earlier undo may have left to do.
+        // Formats 1 and 2 have notes of an undo that some tables have still to follow.
         for location in tables.values() {
             Box::pin(pending_commits::finish(stores, location, "", &|| Ok(()))).await?;
         }
@@ -164,16 +163,12 @@ async fn take_back(
     }
     undone.tables.iter().try_for_each(|table| may_change(&table.name))?;
     refuse_loss(&undone, wanted)?;
-    // Nothing begins that cannot come to its end.
-    for (table, back) in &written {
-        Box::pin(back.way(table)).await?;
-    }
-    if !wanted.dry_run {
-        if let Some(number) = Box::pin(decide(&written, &wanted.run)).await?
-            && let Some((deciding, _)) = written.first()
-        {
-            Box::pin(follow(deciding, number)).await?;
+    if wanted.dry_run {
+        for (table, back) in &written {
+            Box::pin(back.way(table)).await?;
         }
+    } else {
+        Box::pin(restore_together(stores, &written, &wanted.run)).await?;
         Box::pin(forget(&seen, &written)).await?;
         for ((table, _), undone) in written.iter().zip(&mut undone.tables) {
             let newest = DeltaTable::open(stores, table.location()).await?;
@@ -183,53 +178,28 @@ async fn take_back(
     Ok(undone)
 }
 
-/// Brings the first table back, which decides that the others follow it. Gives the number of the undo.
-async fn decide(written: &[(&Snapshot, Back)], run: &str) -> Result<Option<i64>> {
-    let Some(((deciding, back), others)) = written.split_first() else { return Ok(None) };
-    let way = Box::pin(back.way(deciding)).await?;
-    let (number, note) = (next_number(written).await?, format!("{UNDO}{run}"));
-    let mut named = Vec::with_capacity(2 * others.len());
-    for (place, (other, back)) in others.iter().enumerate() {
-        let txn = (follower(place), number);
-        let pending = Pending {
-            txn: txn.clone(),
-            location: other.location().clone(),
-            adds: Vec::new(),
-            rows: 0,
-            replaces: Replaces::Back(*back),
-            run_id: note.clone(),
-        };
-        // The second one says that notes of earlier attempts mean nothing.
-        named.extend([pending.note(deciding).await?, txn]);
+async fn restore_together(stores: &Arc<Stores>, written: &[(&Snapshot, Back)], run: &str) -> Result<()> {
+    let staging = stores.staging();
+    for (table, back) in written {
+        let removed = || EngineError::not_found("undo-run", format!("table '{}' was removed", table.location()));
+        let table = DeltaTable::open(&staging, table.location()).await?.ok_or_else(removed)?;
+        let last_number = table.txn_version(TRANSACTION).await?.unwrap_or_default();
+        let txn = (TRANSACTION.to_owned(), Utc::now().timestamp_millis().max(last_number + 1));
+        let (base, request) = Box::pin(back.way(&table)).await?.request(txn, Vec::new(), Some(format!("{UNDO}{run}")));
+        Box::pin(commit(&staging, &base, request)).await?;
     }
-    let (base, request) = way.request((TRANSACTION.to_owned(), number), named, Some(note));
-    let outcome = Box::pin(commit(deciding.stores(), &base, request)).await;
-    if let Err(error) = &outcome
-        && error.class() == ErrorClass::Conflict
-    {
-        // It is not there and will not be.
-        remove_notes(deciding, number).await;
+    let publication = Box::pin(Publication::check(&staging)).await?;
+    let published = Box::pin(publication.publish(&|| Ok(()))).await.map_err(|error| match error.code() {
+        PENDING => EngineError::unavailable("undo-waits", format!("the run is taken back: {error}")),
+        _ => error,
+    })?;
+    for table in published {
+        Box::pin(table.checkpoint_if_due()).await;
     }
-    if let CommitOutcome::Committed(version) = outcome? {
-        checkpoint_if_due(deciding, version).await;
-    }
-    Ok(Some(number))
+    Ok(())
 }
 
-/// Brings the other tables back.
-async fn follow(deciding: &Snapshot, number: i64) -> Result<()> {
-    Box::pin(pending_commits::finish(deciding.stores(), deciding.location(), "", &|| Ok(()))).await?;
-    let left = pending::notes(deciding.stores(), deciding.location()).await?;
-    let left: Vec<&str> =
-        left.iter().filter(|note| is_ours(&note.pending, number)).map(|note| note.pending.location.as_str()).collect();
-    if left.is_empty() {
-        return Ok(());
-    }
-    let message = format!("the run is taken back, and {} have still to follow: repeat the command", left.join(", "));
-    Err(EngineError::unavailable("undo-waits", message))
-}
-
-/// Removes what earlier undos still wanted of these tables: others had written them before they followed.
+/// Removes the notes of earlier undos about these tables: others had written them before they followed.
 async fn forget(seen: &[Seen], written: &[(&Snapshot, Back)]) -> Result<()> {
     for Seen { table, .. } in seen {
         for note in pending::notes(table.stores(), table.location()).await? {
@@ -240,42 +210,6 @@ async fn forget(seen: &[Seen], written: &[(&Snapshot, Back)]) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// Larger than the number of each undo that one of the tables has seen.
-async fn next_number(written: &[(&Snapshot, Back)]) -> Result<i64> {
-    let mut number = Utc::now().timestamp_millis();
-    for (table, _) in written {
-        let ids = std::iter::once(TRANSACTION.to_owned()).chain((0..written.len()).map(follower));
-        for id in ids {
-            number = number.max(table.txn_version(&id).await?.map_or(0, |last| last + 1));
-        }
-    }
-    Ok(number)
-}
-
-/// Application id of the table that follows at this place.
-fn follower(place: usize) -> String {
-    format!("{TRANSACTION}/{place}")
-}
-
-fn is_ours(pending: &Pending, number: i64) -> bool {
-    pending.txn.1 == number && pending.txn.0.starts_with(TRANSACTION)
-}
-
-/// Notes that stay mean nothing either, so a failure is only logged.
-async fn remove_notes(table: &Snapshot, number: i64) {
-    let removed = async {
-        for note in pending::notes(table.stores(), table.location()).await? {
-            if is_ours(&note.pending, number) {
-                note.remove(table).await?;
-            }
-        }
-        Ok::<_, EngineError>(())
-    };
-    if let Err(error) = removed.await {
-        tracing::warn!(table = %table.location(), "notes of an undo could not be removed: {error}");
-    }
 }
 
 fn no_run(wanted: &UndoOptions, tables: usize) -> EngineError {

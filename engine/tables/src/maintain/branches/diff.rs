@@ -9,19 +9,19 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaTable, Snapshot, Wanted, as_it_was, branching};
 use lake_engine_stores::branch::Branch;
 use lake_engine_stores::parse_url;
-use lake_job::BranchName;
+use lake_job::{BranchName, change};
 use lake_proto::Fault;
 use lake_proto::visible::one_line;
 use serde::Serialize;
 use url::Url;
 
-use super::{label, written_tables};
+use super::{definition, label, written_tables};
 use crate::catalog::{self, Right, Scope, User, named};
 use crate::maintain::diff::{Comparison, compare_snapshots};
 use crate::maintain::{Limits, TableDiff, Warehouse};
 
-/// The audit column that differs between a run and its reproduction.
-const RUN_ID: &str = "_run_id";
+/// Columns of ours that differ between a run and its reproduction: its id, and the times of its commits.
+const OF_RUN: [&str; 2] = ["_run_id", change::SEQUENCE];
 
 /// What is compared, and how much of it is shown.
 #[derive(Debug, Clone)]
@@ -59,16 +59,39 @@ pub struct BranchDiff {
 pub struct NamedDiff {
     /// Its name, or else its root.
     pub table: String,
-    /// `same`, `changed`, `new` or `dropped`.
-    pub state: &'static str,
+    pub state: TableState,
+    /// Differences in partitions, `NOT NULL`, constraints and properties, for people.
+    pub definition: Vec<String>,
     /// From production's version to the branch's; null when the branch has dropped the table.
     pub diff: Option<TableDiff>,
+}
+
+/// A table of a branch beside production's.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TableState {
+    Same,
+    /// Columns and rows are the same, and its definition is not.
+    Redefined,
+    Changed,
+    New,
+    Dropped,
+}
+
+impl fmt::Display for TableState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 impl BranchDiff {
     /// The tables whose columns or rows differ.
     pub fn differing(&self) -> Vec<&str> {
-        self.tables.iter().filter(|table| table.state != "same").map(|table| table.table.as_str()).collect()
+        self.tables
+            .iter()
+            .filter(|table| !matches!(table.state, TableState::Same | TableState::Redefined))
+            .map(|table| table.table.as_str())
+            .collect()
     }
 }
 
@@ -107,7 +130,7 @@ pub async fn diff(warehouse: &Warehouse, name: &BranchName, wanted: &BranchDiffO
     }
     let may_list = wanted.tables.is_empty()
         && grants.iter().all(|grants| grants.allows(&wanted.user, Right::Select, &Scope::Warehouse));
-    let objects = if may_list { catalog::changes_of(&branch).await? } else { Vec::new() };
+    let objects = if may_list { catalog::changes_of(&branch).await?.labels } else { Vec::new() };
     Ok(BranchDiff { branch: name.clone(), tables, objects })
 }
 
@@ -136,7 +159,7 @@ async fn sides(
         };
         return only.iter().map(find).collect();
     }
-    let written = written_tables(on_branch, branch).await?;
+    let written = written_tables(on_branch, branch, &catalog::changes_of(branch).await?).await?;
     for location in &written {
         branch.fork(location).await?.ok_or_else(|| branching::removed(branch, location))?;
     }
@@ -173,26 +196,37 @@ async fn compare(
     let Some(to) = open(on_branch, table, after.as_ref()).await? else {
         return match from {
             None if !wanted.tables.is_empty() => Err(no_table(table)),
-            from => Ok(from.map(|_| NamedDiff { table: table.to_owned(), state: "dropped", diff: None })),
+            from => Ok(from.map(|_| NamedDiff {
+                table: table.to_owned(),
+                state: TableState::Dropped,
+                definition: Vec::new(),
+                diff: None,
+            })),
         };
     };
     let mut ignored = wanted.ignored.clone();
-    ignored.extend(base.and_then(|base| base.run.as_ref()).map(|_| RUN_ID.to_owned()));
-    let (keys, limits) = (wanted.keys.get(table).map_or(&[][..], Vec::as_slice), &wanted.limits);
+    if base.is_some_and(|base| base.run.is_some()) {
+        ignored.extend(OF_RUN.map(str::to_owned));
+    }
+    let identity = from.as_ref().map(|from| definition::identity(from, &to, &ignored)).unwrap_or_default();
+    let (keys, limits) = (wanted.keys.get(table).unwrap_or(&identity), &wanted.limits);
     let comparison = Comparison {
         keys,
         ignored: &ignored,
+        compares_new_columns: true,
         decimal_places: wanted.decimal_places,
         examples: wanted.examples,
         limits,
     };
     let diff = Box::pin(compare_snapshots(from.as_ref(), &to, &comparison)).await?;
+    let definition = from.as_ref().map(|from| definition::differences(from, &to)).unwrap_or_default();
     let state = match from {
-        None => "new",
-        Some(_) if diff.is_empty() => "same",
-        Some(_) => "changed",
+        None => TableState::New,
+        Some(_) if diff.is_empty() && definition.is_empty() => TableState::Same,
+        Some(_) if diff.is_empty() => TableState::Redefined,
+        Some(_) => TableState::Changed,
     };
-    Ok(Some(NamedDiff { table: table.to_owned(), state, diff: Some(diff) }))
+    Ok(Some(NamedDiff { table: table.to_owned(), state, definition, diff: Some(diff) }))
 }
 
 async fn open(warehouse: &Warehouse, table: &str, location: Option<&Url>) -> Result<Option<Snapshot>> {
@@ -213,8 +247,9 @@ impl fmt::Display for BranchDiff {
         if self.tables.is_empty() && self.objects.is_empty() {
             return writeln!(f, "branch {} has changed nothing", self.branch);
         }
-        for NamedDiff { table, state, diff } in &self.tables {
+        for NamedDiff { table, state, definition, diff } in &self.tables {
             writeln!(f, "{}: {state}", one_line(table))?;
+            definition.iter().try_for_each(|line| writeln!(f, "  {}", one_line(line)))?;
             diff.iter().filter(|diff| !diff.is_empty()).try_for_each(|diff| diff.write_changes(f))?;
         }
         self.objects.iter().try_for_each(|object| writeln!(f, "{}: changed", one_line(object)))

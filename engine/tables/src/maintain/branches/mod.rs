@@ -1,18 +1,23 @@
 //! The branches of a warehouse: making, listing and dropping them (docs/adr/0103-branches.md). Edge.
 //!
-//! Rooms: `diff` (what a branch has that production has not), `publish` (its commits become production's), `remove` (what goes with
+//! Rooms: `diff` (what a branch has that production has not) with `definition`,
+//! `publish` (its commits become production's), `names` (tables that
+//! a publication would take from production), `remove` (what goes with
 //! it), `reproduce` (a branch that begins where an earlier run began).
 
+mod definition;
 mod diff;
+mod names;
 mod publish;
 mod remove;
 mod reproduce;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::branching;
 use lake_engine_stores::branch::{Base, Branch, Seal};
 use lake_job::BranchName;
 use lake_proto::Fault;
@@ -20,12 +25,13 @@ use lake_proto::visible::aligned;
 use serde::Serialize;
 use url::Url;
 
-pub use self::diff::{BranchDiff, BranchDiffOptions, NamedDiff, diff};
-pub use self::publish::{PublishedBranch, publish};
+pub use self::diff::{BranchDiff, BranchDiffOptions, NamedDiff, TableState, diff};
+pub use self::publish::{PublishedBranch, check_publication, publish};
 pub use self::remove::drop_branch;
 pub use self::reproduce::{EarlierRun, RunSettings, find_run, fork_at_run};
 use super::Warehouse;
 use super::figures::{known, time};
+use crate::catalog::{self, NameChanges};
 
 /// The branches of a warehouse, in the order of their names.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -43,8 +49,22 @@ pub struct ListedBranch {
     pub as_of_ms: Option<i64>,
     /// How many tables it has written.
     pub tables: usize,
-    /// `open`, `publishing` or `dropping`.
-    pub state: &'static str,
+    pub state: BranchState,
+}
+
+/// Only an open branch takes commits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum BranchState {
+    Open,
+    Publishing,
+    Dropping,
+}
+
+impl fmt::Display for BranchState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
+    }
 }
 
 /// Makes a branch. With `as_of_ms` it shows all tables as they were then.
@@ -74,9 +94,9 @@ pub async fn list(warehouse: &Warehouse) -> Result<Branches, Fault> {
 
 async fn listed(branch: &Branch) -> Result<ListedBranch> {
     let state = match branch.seal().await? {
-        None => "open",
-        Some(Seal::Publishing) => "publishing",
-        Some(Seal::Dropping { .. }) => "dropping",
+        None => BranchState::Open,
+        Some(Seal::Publishing) => BranchState::Publishing,
+        Some(Seal::Dropping { .. }) => BranchState::Dropping,
     };
     let (record, tables) = (branch.record(), branch.tables().await?.len());
     let as_of_ms = record.base.as_ref().map(|base| base.timestamp_ms);
@@ -88,11 +108,23 @@ async fn open(warehouse: &Warehouse, name: &BranchName) -> Result<Arc<Branch>> {
 }
 
 /// The tables that a branch has written and not dropped since. `warehouse` is as the branch has it.
-async fn written_tables(warehouse: &Warehouse, branch: &Branch) -> Result<Vec<Url>> {
-    let objects = crate::catalog::follow(&warehouse.tables).await?;
-    let dropped = objects.dropped.keys().filter(|path| !objects.leads_to(path));
-    let dropped: Vec<Url> = dropped.filter_map(|path| warehouse.tables.at(path)).collect();
-    Ok(branch.tables().await?.into_iter().filter(|location| !dropped.contains(location)).collect())
+///
+/// # Errors
+/// `conflict` (code `branch-conflict`) when production has dropped one of them.
+async fn written_tables(warehouse: &Warehouse, branch: &Branch, changes: &NameChanges) -> Result<Vec<Url>> {
+    let (objects, tables) = (catalog::follow(&warehouse.tables).await?, &warehouse.tables);
+    let unnamed = |places: &mut dyn Iterator<Item = &String>| -> BTreeSet<Url> {
+        places
+            .filter(|place| place.contains("://") || !objects.leads_to(place))
+            .filter_map(|place| tables.at_place(place))
+            .collect()
+    };
+    let (by_branch, by_either) = (unnamed(&mut changes.dropped.iter()), unnamed(&mut objects.dropped.keys()));
+    let written = Vec::from_iter(branch.tables().await?.difference(&by_branch).cloned());
+    match written.iter().find(|location| by_either.contains(location)) {
+        Some(location) => Err(branching::removed(branch, location)),
+        None => Ok(written),
+    }
 }
 
 /// What people call the table at `location`, of these by their names.
@@ -106,7 +138,8 @@ impl fmt::Display for Branches {
             return writeln!(f, "there is no branch: --branch NAME makes one");
         }
         let row = |branch: &ListedBranch| {
-            let (name, state, as_of) = (branch.name.to_string(), branch.state.to_owned(), known(branch.as_of_ms, time));
+            let (name, state, as_of) =
+                (branch.name.to_string(), branch.state.to_string(), known(branch.as_of_ms, time));
             [name, state, time(branch.created_at_ms), as_of, branch.tables.to_string()]
         };
         let mut rows = vec![["BRANCH", "STATE", "CREATED", "AS OF", "TABLES"].map(str::to_owned)];

@@ -4,14 +4,17 @@ use std::fmt;
 use std::sync::Arc;
 
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::publication::{INCOMPLETE, PENDING, Publication, PublishedTable, is_published, stage_branch};
-use lake_engine_delta::{CONFLICT, checkpoint_if_due, wants_checkpoint};
+use lake_engine_delta::CONFLICT;
+use lake_engine_delta::publication::{
+    INCOMPLETE, PENDING, Publication, has_reached_production, is_published, stage_branch,
+};
 use lake_engine_stores::branch::{Branch, Seal};
 use lake_job::BranchName;
 use lake_proto::visible::one_line;
 use lake_proto::{ErrorClass, Fault, point};
 use serde::Serialize;
 
+use super::names::check_no_table_is_lost;
 use super::remove::{remove, remove_own_files};
 use super::{label, written_tables};
 use crate::maintain::Warehouse;
@@ -34,12 +37,10 @@ pub struct PublishedBranch {
 /// # Errors
 /// `not-found` (code `branch`) when there is none, and (code `files-gone`) when its files were removed; `conflict` (code
 /// `branch-conflict`) with all that production has changed in a way that the branch cannot follow; as [`Publication::publish`].
-pub async fn publish(warehouse: &Warehouse, name: &BranchName, dry_run: bool) -> Result<PublishedBranch, Fault> {
+pub async fn publish(warehouse: &Warehouse, name: &BranchName) -> Result<PublishedBranch, Fault> {
     let branch = super::open(warehouse, name).await?;
-    if dry_run {
-        return Ok(Box::pin(check(warehouse, &branch)).await.map_err(refusal)?.0);
-    }
-    if branch.seal().await?.is_none() {
+    let was_open = branch.seal().await?.is_none();
+    if was_open {
         Box::pin(finish_notes(&branch)).await?;
     }
     if branch.try_seal(Seal::Publishing).await? != Seal::Publishing {
@@ -49,6 +50,12 @@ pub async fn publish(warehouse: &Warehouse, name: &BranchName, dry_run: bool) ->
         Ok(published) => published,
         // Production may have the commits, so the branch must not get further ones.
         Err(error) if may_have_published(&error) => return Err(error.into()),
+        // Another publisher was faster.
+        Err(_) if Box::pin(has_reached_production(&branch)).await? => {
+            Box::pin(publish_sealed(warehouse, &branch)).await?
+        }
+        // Another publisher may have the right that this one lacks.
+        Err(error) if !was_open && error.class() == ErrorClass::Denied => return Err(error.into()),
         Err(error) => {
             branch.unseal().await?;
             return Err(refusal(error).into());
@@ -60,19 +67,30 @@ pub async fn publish(warehouse: &Warehouse, name: &BranchName, dry_run: bool) ->
     Ok(published)
 }
 
+/// What [`publish`] would do. Nothing is written.
+///
+/// # Errors
+/// As there.
+pub async fn check_publication(warehouse: &Warehouse, name: &BranchName) -> Result<PublishedBranch, Fault> {
+    let branch = super::open(warehouse, name).await?;
+    Ok(Box::pin(check(warehouse, &branch)).await.map_err(refusal)?.0)
+}
+
 /// What is to be published; `None` in the place of a publication that production has already.
 async fn check(warehouse: &Warehouse, branch: &Arc<Branch>) -> Result<(PublishedBranch, Option<Publication>)> {
     let (on_branch, staging) = (warehouse.on(branch), warehouse.tables.stores.production().staging());
-    let (written, names) = (written_tables(&on_branch, branch).await?, on_branch.tables().await?);
+    let changes = catalog::changes_of(branch).await?;
+    let (written, names) = (written_tables(&on_branch, branch, &changes).await?, on_branch.tables().await?);
     let mut tables: Vec<String> = written.iter().map(|location| label(&names, location)).collect();
     tables.sort();
-    let objects = catalog::changes_of(branch).await?;
+    let objects = changes.labels.clone();
     let summary = PublishedBranch { branch: branch.record().name.clone(), dry_run: true, tables, objects };
     Box::pin(stage_branch(branch, &written, &staging)).await?;
     if Box::pin(is_published(branch, &staging)).await? {
         return Ok((summary, None));
     }
     Box::pin(catalog::merge(branch, warehouse.tables.through(staging.clone()))).await?;
+    Box::pin(check_no_table_is_lost(warehouse, branch, &changes, &names)).await?;
     let with_names = |mut error: EngineError| {
         for (name, location) in &names {
             error.0.message = error.0.message.replace(&format!("'{location}'"), name);
@@ -87,10 +105,8 @@ async fn publish_sealed(warehouse: &Warehouse, branch: &Arc<Branch>) -> Result<P
     if let Some(publication) = publication {
         // A branch that is being dropped has lost entries.
         branch.check_readable().await?;
-        for PublishedTable { base, versions } in Box::pin(publication.publish(&|| Ok(()))).await? {
-            if let Some(version) = versions.rev().find(|version| wants_checkpoint(&base, *version)) {
-                Box::pin(checkpoint_if_due(&base, version)).await;
-            }
+        for table in Box::pin(publication.publish(&|| Ok(()))).await? {
+            Box::pin(table.checkpoint_if_due()).await;
         }
     }
     // Those that it has made and dropped again.

@@ -1,7 +1,9 @@
 //! Runs over several tables on disk, taken back.
 
 use arrow::datatypes::DataType;
+use lake_engine_delta::pending::Pending;
 use lake_engine_delta::{Change, CommitRequest, reads_metric};
+use lake_proto::ErrorClass;
 
 use super::*;
 use crate::maintain::history;
@@ -33,6 +35,18 @@ async fn write(lake: &Lake, table: &str, run: i64, change: Change, reads: &[&Sna
     commit(&lake.stores, &base, request).await.unwrap();
 }
 
+/// What format 2 has left of an undo of run 2 whose process was lost: `a` is back, and its note says that `b` follows.
+async fn leave_undo_note(lake: &Lake) -> Snapshot {
+    let (a, b, back) = (lake.open("a").await, lake.open("b").await, Back { to: 1, from: 2 });
+    let (txn, run_id) = (("lake/undo/0".to_owned(), 7), "undo app-2".to_owned());
+    let (location, replaces) = (b.location().clone(), Replaces::Back(back));
+    let pending = Pending { txn: txn.clone(), location, adds: Vec::new(), rows: 0, replaces, run_id: run_id.clone() };
+    let named = vec![pending.note(&a).await.unwrap(), txn];
+    let (base, request) = back.way(&a).await.unwrap().request(("lake/undo".to_owned(), 7), named, Some(run_id));
+    commit(&lake.stores, &base, request).await.unwrap();
+    a
+}
+
 /// This run, unless something would be lost.
 fn of_run(run: &str) -> UndoOptions {
     UndoOptions { run: run.to_owned(), dry_run: false, allow_loss: false }
@@ -60,7 +74,7 @@ async fn a_run_is_taken_back_in_all_tables_that_it_wrote_and_only_once() {
 
     let undone = undo(&warehouse(&lake), &wanted).await.unwrap();
     assert_eq!(counts(&lake).await, ["1", "1", "0"]);
-    assert_eq!(undone.to_string(), "a: version 3 is as version 1 was\nb: version 3 is as version 1 was\n");
+    assert_eq!(undone.to_string(), "a: version 4 is as version 1 was\nb: version 4 is as version 1 was\n");
     for table in ["a", "b"] {
         let newest = history(&warehouse(&lake), table, 1).await.unwrap().commits.remove(0);
         assert_eq!((newest.job, newest.run.as_deref()), (None, Some("undo app-2")), "{table}");
@@ -95,11 +109,9 @@ async fn rows_of_later_runs_are_lost_only_when_that_is_allowed_and_readers_are_s
 }
 
 #[tokio::test]
-async fn an_undo_whose_process_is_lost_is_brought_to_its_end_by_the_next_one() {
+async fn the_note_of_an_undo_in_format_2_is_finished_by_the_next_undo() {
     let lake = written().await;
-    let (a, b) = (lake.open("a").await, lake.open("b").await);
-    let back = Back { to: 1, from: 2 };
-    decide(&[(&a, back), (&b, back)], "app-2").await.unwrap();
+    let a = leave_undo_note(&lake).await;
     assert_eq!(counts(&lake).await, ["1", "2", "0"]);
     let undone = undo(&warehouse(&lake), &of_run("app-2")).await.unwrap();
     assert_eq!((undone.done_before.len(), counts(&lake).await), (2, vec!["1".into(), "1".into(), "0".into()]));
@@ -109,9 +121,7 @@ async fn an_undo_whose_process_is_lost_is_brought_to_its_end_by_the_next_one() {
 #[tokio::test]
 async fn a_table_that_others_wrote_before_it_followed_goes_back_with_a_repeat() {
     let lake = written().await;
-    let (a, b) = (lake.open("a").await, lake.open("b").await);
-    let back = Back { to: 1, from: 2 };
-    decide(&[(&a, back), (&b, back)], "app-2").await.unwrap();
+    let a = leave_undo_note(&lake).await;
     write(&lake, "b", 4, Change::append(), &[]).await;
     let wanted = of_run("app-2");
     let error = undo(&warehouse(&lake), &wanted).await.unwrap_err();
@@ -125,10 +135,9 @@ async fn a_table_that_others_wrote_before_it_followed_goes_back_with_a_repeat() 
 async fn tables_that_others_write_meanwhile_stay_as_they_are() {
     let lake = written().await;
     let (a, b) = (lake.open("a").await, lake.open("b").await);
-    write(&lake, "a", 5, Change::append(), &[]).await;
+    write(&lake, "b", 5, Change::append(), &[]).await;
     let back = Back { to: 1, from: 2 };
-    let error = decide(&[(&a, back), (&b, back)], "app-2").await.unwrap_err();
+    let error = restore_together(&lake.stores, &[(&a, back), (&b, back)], "app-2").await.unwrap_err();
     assert_eq!(error.class(), ErrorClass::Conflict, "{error}");
-    assert_eq!(counts(&lake).await, ["7", "2", "0"]);
-    assert!(pending::notes(&lake.stores, a.location()).await.unwrap().is_empty());
+    assert_eq!(counts(&lake).await, ["2", "7", "0"]);
 }

@@ -229,9 +229,12 @@ impl Sweep<'_> {
                 Some(known) => known,
                 None => {
                     let root = self.table.stores().rooted(self.table.location())?;
-                    let log = Path::parse(format!("{folder}/_delta_log"))
-                        .map_err(|error| EngineError::invalid("object-path", error.to_string()))?;
-                    let is_table = root.list(Some(&log)).next().await.transpose()?.is_some();
+                    let mut is_table = false;
+                    for log in ["_delta_log", "_lake/branches"] {
+                        let log = Path::parse(format!("{folder}/{log}"))
+                            .map_err(|error| EngineError::invalid("object-path", error.to_string()))?;
+                        is_table = is_table || root.list(Some(&log)).next().await.transpose()?.is_some();
+                    }
                     self.folders.insert(folder.to_owned(), is_table);
                     is_table
                 }

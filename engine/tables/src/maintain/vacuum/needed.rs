@@ -128,7 +128,14 @@ impl Others {
                 Err(error) => return Err(error),
             }
         }
-        for branch in Branch::all(table.stores(), warehouse.tables.root()).await? {
+        let branches = match Branch::all(table.stores(), warehouse.tables.root()).await {
+            Err(error) if error.class() == ErrorClass::Denied => {
+                others.unread.push("the list of branches".to_owned());
+                Vec::new()
+            }
+            found => found?,
+        };
+        for branch in branches {
             match Box::pin(others.add_branch(table, &branch)).await {
                 Err(error) if !error.is_transient() => others.unread.push(format!("branch {}", branch.record().name)),
                 outcome => outcome?,

@@ -76,6 +76,9 @@ pub fn with_params(
     let Some(written) = &record.written else {
         return Err(refused(summary, "the text of its job.toml was not kept; submit the file with --param"));
     };
+    if before.branch.is_some() {
+        return Err(refused(summary, "it ran on a branch; submit the file with --branch and --param"));
+    }
     let options = LoadOptions {
         params: before.params.clone().into_iter().chain(params).collect(),
         overrides: written.overrides.clone(),

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use chrono::NaiveDate;
-use lake_job::{LoadOptions, Start};
+use lake_job::{BranchName, LoadOptions, Start};
 use lake_proto::{DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, Fault, quantity, v1};
 use serde::Deserialize;
 use serde_json::Value;
@@ -75,6 +75,8 @@ pub fn create(body: &[u8], fresh_id: String, today: NaiveDate) -> Result<Created
              'sql_file', and absolute paths"
         ))
     })?;
+    let branch = properties.remove(BranchName::SPARK_SETTING).map(|name| name.parse::<BranchName>()).transpose();
+    let branch = branch.map_err(|error| invalid(format!("sparkProperties: {}: {error}", BranchName::SPARK_SETTING)))?;
     let mut load = LoadOptions::new(today, "");
     arguments(request.app_args.unwrap_or_default(), &mut load)?;
     let mut submit =
@@ -84,11 +86,14 @@ pub fn create(body: &[u8], fresh_id: String, today: NaiveDate) -> Result<Created
     }
     let no_files =
         |_: &std::path::Path| Err("a job that comes by REST has no files: write the query in 'sql'".to_owned());
-    let pipeline = lake_job::parse("job.toml", &text, &load, &no_files)?;
+    let mut pipeline = lake_job::parse("job.toml", &text, &load, &no_files)?;
+    if let Some(branch) = branch {
+        pipeline = pipeline.on_branch(branch);
+    }
     let json = pipeline.to_json()?;
     let options = v1::SubmitOptions {
-        name: submit.name.unwrap_or_else(|| pipeline.name.clone()),
-        job_name: pipeline.name,
+        name: submit.name.unwrap_or_else(|| pipeline.name_at_masters()),
+        job_name: pipeline.name_at_masters(),
         total_executor_cores: submit.cores,
         driver_memory_bytes: submit.memory,
         supervise: submit.supervise,

@@ -25,9 +25,9 @@ pub struct ListedBranch {
 pub struct BranchTable {
     /// Its name.
     pub name: String,
-    /// `same`, `changed`, `new` or `dropped`.
+    /// `same`, `redefined`, `changed`, `new` or `dropped`.
     pub state: String,
-    /// A sentence for each column that differs.
+    /// A sentence for each column or property that differs.
     pub columns: Vec<String>,
     /// How many rows only the branch has, only production has, and both have with other values.
     pub counts: [u64; 3],

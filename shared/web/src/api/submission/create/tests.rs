@@ -163,3 +163,11 @@ fn an_invalid_job_gets_the_same_message_as_from_lake_submit() {
     let missing = asked(&request(&["ds=not-a-day"], &[])).unwrap_err();
     assert_eq!(missing.code, "param-type");
 }
+
+#[test]
+fn a_job_runs_on_the_branch_that_its_properties_name() {
+    let sent = asked(&request(&[], &[("spark.lake.branch", "dev")])).unwrap().request;
+    assert_eq!(Pipeline::from_json(&sent.pipeline).unwrap().branch, Some("dev".parse().unwrap()));
+    assert_eq!(sent.options.unwrap().job_name, "orders (branch dev)");
+    assert!(asked(&request(&[], &[("spark.lake.branch", "")])).is_err());
+}
