@@ -5,11 +5,12 @@
 //! Spark's spelling of it), [`command`] (one file per verb), [`view`] (progress on a terminal and as lines),
 //! [`report`] and [`remedy`] (what is printed in the end), [`order`] (of steps), [`engine`] (the only door to the engine,
 //! behind the feature `local`, as are `command/init`, `command/sql` and `command/controller`) with [`directory`] (what it spills)
-//! and [`signals`] (what ends it). `python` starts a PySpark program.
+//! and [`signals`] (what ends it). `python` starts a PySpark program, which `command_line` finds.
 //! Never here: scheduling, plans, anything a job means.
 
 pub mod client;
 mod command;
+mod command_line;
 mod directory;
 mod engine;
 pub mod options;

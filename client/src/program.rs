@@ -23,7 +23,7 @@ const CONNECTION_THREADS: usize = 1;
 /// Runs the program with these arguments, the first of which is its name. A PySpark program runs with `package`.
 pub fn main(words: &[OsString], package: Package) -> ExitCode {
     let mut arguments: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    if let Some(at) = python::find_program(&arguments) {
+    if let Some(at) = crate::command_line::find_program(&arguments) {
         return match python::launch(words, at, package) {
             Ok(options) => {
                 let log_filter = options.log_filter().to_owned();

@@ -23,7 +23,6 @@ use lake_proto::pyspark::{FILE_LISTS, SETTINGS_VARIABLE};
 use lake_proto::{ErrorClass, Fault};
 use rustix::process::{Signal, set_parent_process_death_signal};
 
-pub(crate) use self::arguments::find_program;
 use self::arguments::{DEPLOY_MODE, MASTER, Submission, local_path, usage};
 pub use self::package::Package;
 use crate::command::say;

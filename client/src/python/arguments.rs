@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use clap::CommandFactory as _;
 use lake_job::BranchName;
 use lake_proto::{ErrorClass, Fault, LOG_FILTER};
 
-use crate::options::Options;
-use crate::spark;
+use crate::command_line::takes_value;
 
 pub(super) const MASTER: &str = "spark.master";
 pub(super) const DEPLOY_MODE: &str = "spark.submit.deployMode";
@@ -58,24 +56,6 @@ pub(super) struct Submission {
     pub(super) loads_defaults: bool,
     /// Options of `lake-submit` that only cluster mode has.
     pub(super) cluster_options: Vec<String>,
-}
-
-/// The place of the submitted file among the arguments, if it is a Python program. The first argument is the command's name.
-pub(crate) fn find_program(arguments: &[String]) -> Option<usize> {
-    let is_python = |word: &str| word.ends_with(".py");
-    if !arguments.iter().any(|word| is_python(word)) {
-        return None;
-    }
-    let mut words = arguments.iter().enumerate().skip(1);
-    while let Some((at, word)) = words.next() {
-        if !word.starts_with('-') {
-            return is_python(word).then_some(at);
-        }
-        if takes_value(word) {
-            words.next();
-        }
-    }
-    None
 }
 
 impl Submission {
@@ -153,19 +133,10 @@ pub(super) fn usage(message: impl Into<String>) -> Fault {
     Fault::new(ErrorClass::InvalidJob, "usage", message)
 }
 
-/// Whether the next word belongs to this option, in Spark's spelling or in ours.
-fn takes_value(option: &str) -> bool {
-    if spark::takes_value(option) {
-        return true;
-    }
-    let (command, long) = (Options::command(), option.strip_prefix("--"));
-    let mut known = command.get_arguments();
-    long.is_some() && known.any(|argument| argument.get_long() == long && argument.get_action().takes_values())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::command_line::find_program;
 
     fn words(line: &str) -> Vec<String> {
         line.split(' ').map(str::to_owned).collect()

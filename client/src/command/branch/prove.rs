@@ -15,8 +15,8 @@ use super::options::Comparison;
 use super::{diff, verdict};
 use crate::command::place::{Named, Place, absolute};
 use crate::command::{print_answer, say};
+use crate::command_line::find_program;
 use crate::options::Output;
-use crate::python::find_program;
 use crate::report::Failed;
 
 /// Spark's, in the working directory.
