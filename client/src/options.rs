@@ -147,7 +147,7 @@ pub struct Options {
     )]
     pub branch: Option<BranchName>,
 
-    /// Run the steps of an earlier run again on a branch, with its versions of tables, its parameters and its `now()`.
+    /// Repeat the steps of RUN on a branch, with its versions of tables, its parameters and its `now()`.
     #[arg(
         long,
         value_name = "RUN",

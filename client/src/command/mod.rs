@@ -5,6 +5,8 @@ mod backfill;
 #[cfg(feature = "local")]
 mod branch;
 #[cfg(feature = "local")]
+mod common_options;
+#[cfg(feature = "local")]
 mod controller;
 mod destinations;
 #[cfg(feature = "local")]

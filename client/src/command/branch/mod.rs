@@ -13,7 +13,7 @@ use lake_proto::{ErrorClass, Fault};
 
 pub use self::options::BranchOptions;
 use self::options::{Comparison, Verb};
-use super::place::{Named, check_folder, table_place};
+use super::place::{check_folder, table_place};
 use super::{print_answer, print_either, report_failure};
 use crate::directory::Directory;
 use crate::engine;
@@ -22,15 +22,14 @@ use crate::report::Failed;
 
 /// Does what the command line says and returns the exit code.
 pub(crate) async fn run(options: &BranchOptions) -> u8 {
-    Box::pin(execute(options)).await.unwrap_or_else(|failed| report_failure(failed, options.output))
+    Box::pin(execute(options)).await.unwrap_or_else(|failed| report_failure(failed, options.common.output))
 }
 
 async fn execute(options: &BranchOptions) -> Result<u8, Failed> {
-    let (job, root, output) = (options.job.as_deref(), options.warehouse.as_deref(), options.output);
-    if let (None, Some(root)) = (job, root) {
+    let (named, output) = (options.common.named(None), options.common.output);
+    if let (None, Some(root)) = (named.job, named.warehouse) {
         check_folder(root)?;
     }
-    let named = Named { job, params: &options.params, warehouse: root, table: None };
     let warehouse = || Ok::<_, Failed>(named.place()?.warehouse()?);
     match &options.verb {
         Verb::List => print_answer(&branches::list(&warehouse()?).await?, output)?,

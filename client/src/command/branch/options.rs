@@ -1,36 +1,25 @@
 //! The command line of `lake branch`. Edge: reads the environment.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 use lake_job::BranchName;
 
+use crate::command::common_options::CommonOptions;
 use crate::command::timestamp::parse_timestamp_ms;
-use crate::options::{Output, parse_pair};
+use crate::options::parse_pair;
 
 /// Shows, compares, publishes and drops the branches of a warehouse.
 ///
 /// The warehouse is that of the job.toml in this folder, unless another place is named. --branch NAME of lake submit and lake sql
-/// writes to a branch. A TIME is in UTC unless it has an offset: 2026-03-02T05:00:12Z, 2026-03-02 05:00 or 2026-03-02.
+/// writes to a branch. The warehouse of a PySpark program is its spark.sql.warehouse.dir.
+/// A TIME is in UTC unless it has an offset: 2026-03-02T05:00:12Z, 2026-03-02 05:00 or 2026-03-02.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "lake branch", max_term_width = 100, after_help = EXAMPLES)]
 pub struct BranchOptions {
-    /// Folder or URL of the warehouse, when no job is named. For a PySpark program it is spark.sql.warehouse.dir.
-    #[arg(long, global = true, value_name = "PLACE", env = "LAKE_WAREHOUSE")]
-    pub warehouse: Option<String>,
-
-    /// The job whose tables, warehouse and storage profiles are used.
-    #[arg(long, global = true, value_name = "job.toml")]
-    pub job: Option<PathBuf>,
-
-    /// Value of a parameter of the job; may be repeated.
-    #[arg(long = "param", global = true, value_name = "NAME=VALUE", value_parser = parse_pair)]
-    pub params: Vec<(String, String)>,
-
-    /// What to print on standard output: text, or one JSON document.
-    #[arg(long, global = true, value_enum, value_name = "FORMAT", default_value = "text", env = "LAKE_OUTPUT")]
-    pub output: Output,
+    /// Where the tables are, and the form of the answer.
+    #[command(flatten)]
+    pub common: CommonOptions,
 
     /// What to do.
     #[command(subcommand)]

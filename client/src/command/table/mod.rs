@@ -18,7 +18,7 @@ use serde::Serialize;
 
 pub use self::options::TableOptions;
 use self::options::Verb;
-use super::place::{Named, check_folder, table_place};
+use super::place::{check_folder, table_place};
 use super::{print_answer, report_failure, say};
 use crate::directory::Directory;
 use crate::engine;
@@ -28,7 +28,7 @@ use crate::report::Failed;
 pub(crate) async fn run(options: &TableOptions) -> u8 {
     match Box::pin(execute(options)).await {
         Ok(()) => 0,
-        Err(failed) => report_failure(failed, options.output),
+        Err(failed) => report_failure(failed, options.common.output),
     }
 }
 
@@ -105,7 +105,7 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
             show(&Box::pin(maintain::unpin(warehouse, &table_place(table)?, *name)).await?, options)?;
         }
         Verb::List => {
-            if let (None, Some(root)) = (&options.job, &options.warehouse) {
+            if let (None, Some(root)) = (&options.common.job, &options.common.warehouse) {
                 check_folder(root)?;
             }
             show(&maintain::list(warehouse).await?, options)?;
@@ -144,15 +144,9 @@ fn report(version: i64, is_met: bool) {
 }
 
 fn show(found: &(impl Display + Serialize), options: &TableOptions) -> Result<(), Fault> {
-    print_answer(found, options.output)
+    print_answer(found, options.common.output)
 }
 
 fn warehouse(options: &TableOptions) -> Result<Warehouse, Failed> {
-    let named = Named {
-        job: options.job.as_deref(),
-        params: &options.params,
-        warehouse: options.warehouse.as_deref(),
-        table: options.verb.table(),
-    };
-    Ok(named.place()?.warehouse()?)
+    Ok(options.common.named(options.verb.table()).place()?.warehouse()?)
 }

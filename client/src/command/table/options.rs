@@ -1,14 +1,14 @@
 //! The command line of `lake table`. Edge: reads the environment.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
 use lake_job::{AsOf, PinName};
 use lake_proto::quantity;
 
+use crate::command::common_options::CommonOptions;
 use crate::command::timestamp::parse_timestamp_ms;
-use crate::options::{Output, parse_memory, parse_pair};
+use crate::options::parse_memory;
 
 /// Shows the tables of a warehouse and keeps them in order.
 ///
@@ -17,21 +17,9 @@ use crate::options::{Output, parse_memory, parse_pair};
 #[derive(Debug, Clone, Parser)]
 #[command(name = "lake table", max_term_width = 100, after_help = EXAMPLES)]
 pub struct TableOptions {
-    /// Folder or URL of the warehouse, when no job is named.
-    #[arg(long, global = true, value_name = "PLACE", env = "LAKE_WAREHOUSE")]
-    pub warehouse: Option<String>,
-
-    /// The job whose tables, warehouse and storage profiles are used.
-    #[arg(long, global = true, value_name = "job.toml")]
-    pub job: Option<PathBuf>,
-
-    /// Value of a parameter of the job; may be repeated.
-    #[arg(long = "param", global = true, value_name = "NAME=VALUE", value_parser = parse_pair)]
-    pub params: Vec<(String, String)>,
-
-    /// What to print on standard output: text, or one JSON document.
-    #[arg(long, global = true, value_enum, value_name = "FORMAT", default_value = "text", env = "LAKE_OUTPUT")]
-    pub output: Output,
+    /// Where the tables are, and the form of the answer.
+    #[command(flatten)]
+    pub common: CommonOptions,
 
     /// What to do.
     #[command(subcommand)]
@@ -348,7 +336,7 @@ mod tests {
     fn places_may_stand_before_and_behind_the_verb() {
         for words in ["--job a.toml history x.y", "history x.y --job a.toml", "history --job a.toml x.y"] {
             let options = parse(words).unwrap();
-            assert_eq!(options.job, Some(PathBuf::from("a.toml")), "{words}");
+            assert_eq!(options.common.job, Some("a.toml".into()), "{words}");
             assert!(matches!(&options.verb, Verb::History { table, limit: 20 } if table == "x.y"), "{words}");
         }
         for words in ["", "history", "shrink x.y", "list x.y", "vacuum x.y --retain soon", "vacuum x.y --retain 7"] {
