@@ -67,14 +67,10 @@ impl Gateway {
     pub(crate) async fn start(config: Config) -> Result<Self, Fault> {
         let addresses = addresses(&config).await?;
         let asked = endpoints::read(&config.endpoints)?;
-        let users: Option<(ScramAuth, Arc<Users>)> = match &config.users {
-            Some(file) => {
-                check_users(file).await?;
-                let users = Arc::new(Users::of(file.clone()));
-                Some((ScramAuth::new(users.clone()), users))
-            }
-            None => None,
-        };
+        if let Some(file) = &config.users {
+            check_users(file).await?;
+        }
+        let users = config.users.clone().map(Users::of);
         let certificate = config.tls.as_ref().map(|(file, key)| Certificate::open(file, key)).transpose()?;
         let tls = certificate.as_ref().map(|certificate| certificate.acceptor(PROTOCOL));
         let grpc_tls = certificate.as_ref().map(|certificate| certificate.acceptor(grpc::PROTOCOL));
@@ -119,7 +115,7 @@ impl Gateway {
         let (stopping, tally) = (CancellationToken::new(), Arc::new(Tally::default()));
         let settings = grpc::Settings {
             warehouse: warehouse.clone(),
-            users: config.users.clone(),
+            users: users.clone(),
             tls: grpc_tls,
             places: places.clone(),
             statement_timeout,
@@ -127,7 +123,7 @@ impl Gateway {
             tally: tally.clone(),
         };
         let view = http::View {
-            endpoints: endpoints::router(asked, &warehouse, &config),
+            endpoints: endpoints::router(asked, &warehouse, users.clone(), &config),
             hosts: config.webui_allowed_hosts.iter().cloned().chain([config.host.clone()]).collect(),
             started: Instant::now(),
             places: places.clone(),
@@ -137,11 +133,11 @@ impl Gateway {
             warehouse: warehouse.clone(),
             tally,
         };
-        let catalog = Catalog { warehouse: warehouse.clone(), users: config.users.clone().map(Users::of) };
+        let catalog = Catalog { warehouse: warehouse.clone(), users: users.clone() };
         let shared = Arc::new(Shared {
             warehouse: warehouse.clone(),
             fixed: Fixed::load(address.port())?,
-            users,
+            users: users.clone().map(Arc::new).map(|users| (ScramAuth::new(users.clone()), users)),
             cancels: Arc::new(Cancels::default()),
             places,
             is_encrypted: tls.is_some(),
@@ -150,7 +146,7 @@ impl Gateway {
             stopping: stopping.clone(),
             processes: RandomPidSecretKeyGenerator::default(),
         });
-        let pages = Pages::new(shared.clone(), config.users.clone().map(Users::of));
+        let pages = Pages::new(shared.clone(), users);
         let warehouse = shared.warehouse.clone();
         let (mut doors, for_connect) = (JoinSet::new(), settings.clone());
         doors.spawn(take_clients(Listener::new(listener), tls, shared));

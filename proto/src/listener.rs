@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
-use std::net::{Shutdown, SocketAddr};
+use std::net::{IpAddr, Shutdown, SocketAddr};
 use std::os::fd::AsFd as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -59,6 +59,7 @@ pub struct Slot(SlotHandle);
 pub struct SlotHandle {
     connections: Arc<Mutex<Connections>>,
     id: u64,
+    address: Option<IpAddr>,
 }
 
 impl Listener {
@@ -142,7 +143,8 @@ impl Listener {
         self.last_id += 1;
         let connection = Anonymous { socket, pending_since: Some(Instant::now()) };
         lock(&self.connections).anonymous.insert(self.last_id, connection);
-        Ok(Slot(SlotHandle { connections: self.connections.clone(), id: self.last_id }))
+        let address = stream.peer_addr().ok().map(|peer| peer.ip());
+        Ok(Slot(SlotHandle { connections: self.connections.clone(), id: self.last_id, address }))
     }
 }
 
@@ -162,6 +164,11 @@ impl Drop for Slot {
 }
 
 impl SlotHandle {
+    /// Of the other end; `None` when that was gone at once.
+    pub const fn address(&self) -> Option<IpAddr> {
+        self.address
+    }
+
     /// The client may use the service: its connection is never closed for another one.
     pub fn set_logged_in(&self) {
         let mut open = lock(&self.connections);

@@ -30,6 +30,7 @@ pub mod parquet_file;
 pub mod places;
 pub mod priority;
 pub mod query_share;
+pub mod redaction;
 pub mod spreadsheet;
 pub mod sql_type;
 pub mod switches;

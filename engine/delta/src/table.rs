@@ -360,6 +360,19 @@ impl Snapshot {
         &self.inner.properties
     }
 
+    /// The columns that are marked as sensitive, in lower case.
+    pub fn sensitive_columns(&self) -> impl Iterator<Item = String> {
+        let names = self.properties().get(lake_job::SENSITIVE).map_or("", String::as_str);
+        names.split(',').filter(|name| !name.is_empty()).map(str::to_lowercase)
+    }
+
+    /// Keeps values out of the errors of the current step or statement, if the table has sensitive columns.
+    pub fn redact_errors(&self) {
+        if self.sensitive_columns().next().is_some() {
+            lake_engine_base::redaction::Redaction::current().enable();
+        }
+    }
+
     /// The conditions every row must meet besides NOT NULL, name and SQL: CHECK constraints, and what columns demand.
     pub fn constraints(&self) -> Vec<(String, String)> {
         let checks = constraints::of_properties(&self.inner.properties);

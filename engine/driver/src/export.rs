@@ -67,6 +67,7 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
     let planning = run.planning(&planned);
     let session = planning.session(local_config(run.runner.cores().min(CORES)))?;
     let inputs = Box::pin(pinned(planning, table, &session, known.as_ref(), Needed::Rows)).await?;
+    inputs.tables().for_each(lake_engine_delta::Snapshot::redact_errors);
     run.report(index, StepEvent::Pinned(&inputs));
     for text in &inputs.warnings() {
         run.report(index, StepEvent::Noted { text, is_warning: true });

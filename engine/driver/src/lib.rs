@@ -47,6 +47,7 @@ mod retract;
 mod rounds;
 mod run;
 mod script;
+mod sensitive;
 mod settle;
 pub mod show;
 mod spans;

@@ -3,8 +3,6 @@
 //! A run of a job is one run there, and each of its steps another one inside it. Every driver of a submission reports the
 //! same runs. Never here: anything that a step waits for, or fails by.
 
-pub(super) mod columns;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -14,6 +12,7 @@ use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, new_rows};
 use lake_engine_connectors::source;
+use lake_engine_session::column_lineage as columns;
 use lake_engine_stores::Stores;
 use lake_engine_tables::write;
 use lake_job::{ExportTarget, Pipeline, Read, Table, TableInput};
@@ -310,7 +309,7 @@ fn planned(query: &LogicalPlan) -> Planned {
     Planned {
         inputs,
         columns: query.schema().fields().iter().map(|field| column(field)).collect(),
-        lineage: columns::of(query),
+        lineage: columns::origins_by_column(query),
         versions: BTreeMap::new(),
     }
 }

@@ -37,7 +37,7 @@ use super::inputs::{self, Needed, Pinned, Planned, Planning, register};
 use super::made_from::MadeFrom;
 use super::report::StepEvent;
 use super::step::{Step, Work};
-use super::{freshness, readers, script, unchanged, warnings, watermark};
+use super::{freshness, readers, script, sensitive, unchanged, warnings, watermark};
 
 /// Writes the step's rows as data files that no log names yet. `None` when its table has these rows already.
 ///
@@ -53,6 +53,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let planning = Planning { usage: Some(&*usage), ..run.planning(&planned) };
     let session = planning.session(run.runner.session_config())?;
     let inputs = Box::pin(register(planning, table, &session, target.as_ref(), Needed::Rows)).await?;
+    inputs.tables().for_each(Snapshot::redact_errors);
     step.report(StepEvent::Pinned(&inputs));
     for text in &warnings::retired_switches(&run.pipeline, table) {
         step.report(StepEvent::Noted { text, is_warning: false });
@@ -76,6 +77,7 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
     let frame = Box::pin(answered(planning, &session, frame)).await?;
     step.report(StepEvent::Resolved(frame.logical_plan()));
     made_from.columns = readers::metric(&run.pipeline, table, &inputs, frame.logical_plan());
+    let table: &Table = &sensitive::with_derived(table, frame.logical_plan(), &inputs, target.as_ref());
     let frame = Box::pin(as_written(step, table, frame, &inputs, target.as_ref(), &session)).await?;
     let query = frame.logical_plan();
     let plan = physical_plan(&session, query).await.map_err(|error| places::in_query(table, error))?;
@@ -130,7 +132,7 @@ async fn finish(
             step.report(StepEvent::Noted { text: &text, is_warning: true });
         }
     }
-    step.report(StepEvent::Violating(&violating(step, inputs, target, &rows.written)));
+    step.report(StepEvent::Violating(&violating(step, table, inputs, target, &rows.written)));
     rows.states.extend(Box::pin(inputs.states(&run.stores, &step.location, run.identity.run_number)).await?);
     let moved = watermark::moved(&run.pipeline, table, target, rows);
     rows.states.extend(moved.state);
@@ -209,12 +211,18 @@ async fn warn(
 }
 
 /// Some of the rows that violate expectations, without what the job, the tables that it reads or the step's table call sensitive.
-fn violating(step: &Step<'_>, inputs: &Pinned, target: &Target, written: &Written) -> Vec<ViolatingRows> {
+fn violating(
+    step: &Step<'_>,
+    table: &Table,
+    inputs: &Pinned,
+    target: &Target,
+    written: &Written,
+) -> Vec<ViolatingRows> {
     let target = match target {
         Target::Exists(table) => Some(table),
         Target::New(_) => None,
     };
-    let of_job = step.run.pipeline.tables.iter().map(|table| &table.properties);
+    let of_job = step.run.pipeline.tables.iter().chain([table]).map(|table| &table.properties);
     let properties = of_job.chain(inputs.tables().chain(target).map(Snapshot::properties));
     let sensitive = properties.filter_map(|properties| properties.get(SENSITIVE));
     expectations::violating(step.table, written, sensitive.map(String::as_str))

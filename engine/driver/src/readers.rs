@@ -10,6 +10,7 @@ use std::sync::Arc;
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::Result;
 use lake_engine_delta::{Snapshot, history};
+use lake_engine_session::column_lineage;
 use lake_engine_stores::Stores;
 use lake_engine_tables::catalog::{self, Found, Tables};
 use lake_engine_tables::write::{Difference, Loss};
@@ -17,7 +18,6 @@ use lake_job::{Pipeline, Table, TableInput};
 use serde::{Deserialize, Serialize};
 
 use super::inputs::Pinned;
-use super::lineage::columns;
 
 /// Its name among the metrics of a commit.
 pub(super) const METRIC: &str = "lakeCommitColumns";
@@ -60,7 +60,7 @@ pub(super) fn metric(
         return None;
     }
     let mut read = Read { job: pipeline.name.clone(), columns: BTreeMap::new() };
-    for source in columns::needed(query) {
+    for source in column_lineage::needed(query) {
         let shown = inputs.shown.iter().find(|shown| !shown.is_older && shown.read.name.to_lowercase() == source.table);
         if let Some(table) = shown.and_then(|shown| shown.table.as_ref()) {
             read.columns.entry(root(table)).or_default().insert(source.column);

@@ -34,7 +34,7 @@ use super::progress::Progress;
 use super::publish::{self, Staging};
 use super::report::StepEvent;
 use super::upkeep::Beside;
-use super::{acknowledge, export, query, spans, step, unchanged};
+use super::{acknowledge, export, query, sensitive, spans, step, unchanged};
 
 /// What a run is called in the tables it writes, and when it takes place: the same for every attempt of it.
 #[derive(Debug, Clone)]
@@ -444,7 +444,9 @@ impl Run {
             }
             let planning = self.planning(&planned);
             let session = planning.session(local_config(1))?;
-            match query::plan(planning, table, &session).instrument(spans::plan(&table.name.to_string())).await {
+            let plan =
+                Box::pin(query::plan(planning, table, &session).instrument(spans::plan(&table.name.to_string())));
+            match sensitive::redaction(&self.pipeline).scope(plan).await {
                 Ok(step) => {
                     planned.insert(table.name.clone(), step.columns);
                 }

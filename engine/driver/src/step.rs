@@ -15,7 +15,7 @@ use lake_engine_tables::pending_commits;
 use lake_engine_tables::write::quarantine::Quarantine;
 use lake_engine_tables::write::target::Target;
 use lake_engine_tables::write::{self, Uncommitted, expectations};
-use lake_job::Table;
+use lake_job::{SENSITIVE, Table};
 use lake_proto::v1::StepRecord;
 use lake_proto::{ErrorClass, StepState, point};
 use tracing::Instrument;
@@ -25,13 +25,17 @@ use super::made_from::MadeFrom;
 use super::other_writers::{open_target, report_warnings};
 use super::report::StepEvent;
 use super::run::{Run, transaction};
-use super::{export, inputs, quarantine, query, record, spans, trained, upkeep};
+use super::{export, inputs, quarantine, query, record, sensitive, spans, trained, upkeep};
 
 /// Attempts of a step that others keep from committing.
 const ATTEMPTS: usize = 10;
 
 /// Runs the step at `index` of the run's pipeline to its commit, or to the end of its export.
 pub(super) async fn execute(run: &Run, index: usize) -> Result<StepRecord> {
+    sensitive::redaction(&run.pipeline).scope(Box::pin(execute_with_retries(run, index))).await
+}
+
+async fn execute_with_retries(run: &Run, index: usize) -> Result<StepRecord> {
     if let Some(export) = run.pipeline.export(index) {
         return Box::pin(export::execute(run, index, export)).await;
     }
@@ -70,6 +74,7 @@ async fn attempt(run: &Run, index: usize, table: &Table, is_new: &mut bool) -> R
     step.report(StepEvent::Started);
     let target = Box::pin(open_target(run, index, table)).await?;
     *is_new = target.is_none();
+    target.iter().filter(|_| !table.properties.contains_key(SENSITIVE)).for_each(Snapshot::redact_errors);
     step.report(StepEvent::Opened { version: target.as_ref().map(Snapshot::version) });
     if let Some(target) = &target {
         // A failure of the question must not cut a commit to the quarantine short, so both run to their end.

@@ -28,10 +28,11 @@ use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
 
 use crate::planning::recursion::MAX_CARRIED_BYTES;
+use crate::security_barrier::SecurityBarrierExec;
 use crate::shared_rows::SharedRowsExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 16;
+pub const VERSION: u32 = 17;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
@@ -66,6 +67,7 @@ wire_nodes!(
     PostgresScanExec,
     PythonMapExec,
     RangeExec,
+    SecurityBarrierExec,
     SharedRowsExec
 );
 

@@ -9,9 +9,11 @@
 
 mod checkpoints;
 pub mod codec;
+pub mod column_lineage;
 pub mod effects;
 pub mod functions;
 mod join_order;
+pub mod leakproof;
 pub mod operators;
 pub mod partition_order;
 pub mod partition_settings;
@@ -20,6 +22,8 @@ pub mod program_lineage;
 pub mod repeatable;
 pub mod runner;
 pub mod scan_location;
+pub mod security_barrier;
+pub mod sensitive;
 pub mod session;
 pub mod shared_rows;
 #[cfg(test)]

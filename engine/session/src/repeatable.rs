@@ -51,6 +51,8 @@ use lake_engine_optimizer::rules::whole_batches;
 use lake_engine_optimizer::workarounds::distinct_aggregates;
 use lake_engine_postgres::PostgresScanExec;
 
+use crate::security_barrier::SecurityBarrierExec;
+
 /// Aggregates whose result does not depend on the order of their input.
 const ANY_ORDER: [&str; 25] = [
     "approx_distinct",
@@ -249,7 +251,7 @@ fn is_row_by_row(node: &Arc<dyn ExecutionPlan>) -> bool {
     let is_writer = node.is::<ShuffleWriterExec>() || node.is::<SortShuffleWriterExec>();
     let is_limit = node.is::<GlobalLimitExec>() || node.is::<LocalLimitExec>();
     let is_plain = node.is::<FilterExec>() || node.is::<ProjectionExec>() || node.is::<UnnestExec>();
-    let is_plain = is_plain || whole_batches::is_one(node.as_ref());
+    let is_plain = is_plain || whole_batches::is_one(node.as_ref()) || node.is::<SecurityBarrierExec>();
     is_ours || is_writer || is_limit || is_plain || node.is::<CooperativeExec>() || node.is::<BufferExec>()
 }
 

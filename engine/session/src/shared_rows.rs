@@ -21,7 +21,10 @@ use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use lake_engine_base::batches::shaped;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, properties};
+use lake_engine_operators::python::PythonMapExec;
 use lake_engine_unnest::shared_rows::SharedId;
+
+use crate::security_barrier::SecurityBarrierExec;
 
 const NAME: &str = "SharedRowsExec";
 /// Rows up to this size stay in memory, where no pool counts them.
@@ -36,10 +39,17 @@ pub fn has_shared_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
     plan.is::<SharedRowsExec>() || plan.children().into_iter().any(has_shared_rows)
 }
 
-/// Connects the readers of each id for one run of the plan, and opens them.
+/// Connects the readers of each id for one run of the plan, and opens them. Security barriers are opened in the same walk, because
+/// either may hide the other.
 pub(crate) fn link(plan: Plan) -> Result<Plan> {
     let mut slots: BTreeMap<SharedId, Slot> = BTreeMap::new();
     let linked = plan.transform_down(|node| {
+        if let Some(barrier) = node.downcast_ref::<SecurityBarrierExec>() {
+            return Ok(Transformed::yes(barrier.opened()));
+        }
+        if let Some(python) = node.downcast_ref::<PythonMapExec>().filter(|_| node.children().is_empty()) {
+            return Ok(Transformed::yes(Arc::new(python.with_input(link(python.input().clone())?)) as Plan));
+        }
         let Some(reader) = node.downcast_ref::<SharedRowsExec>() else { return Ok(Transformed::no(node)) };
         let slot = slots.entry(reader.id).or_default().clone();
         Ok(Transformed::yes(Arc::new(SharedRowsExec { slot, is_open: true, ..reader.clone() }) as Plan))
@@ -53,6 +63,9 @@ pub(crate) fn link(plan: Plan) -> Result<Plan> {
 /// Those of nodes that are rebuilt over other inputs.
 pub fn close(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let closed = plan.transform_down(|node| {
+        if let Some(barrier) = node.downcast_ref::<SecurityBarrierExec>() {
+            return Ok(Transformed::yes(barrier.closed()));
+        }
         let Some(reader) = node.downcast_ref::<SharedRowsExec>() else { return Ok(Transformed::no(node)) };
         Ok(Transformed::yes(Arc::new(SharedRowsExec { is_open: false, ..reader.clone() }) as Plan))
     });

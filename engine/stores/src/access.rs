@@ -1,6 +1,8 @@
 //! The host that this process runs on, as far as jobs may use it: their settings, and the places that they name. Edge;
 //! `guard` decides.
 
+use std::fs::File;
+use std::io::Read as _;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,7 +10,7 @@ use std::sync::Arc;
 use lake_engine_base::{EngineError, Result};
 use lake_job::Setting;
 use lake_proto::ErrorClass;
-use lake_proto::folders::{self, MAX_TOKEN_FILE_BYTES, REPLICATED_LOG, WORKERS_START};
+use lake_proto::folders::{self, HEAD_BYTES, MAX_TOKEN_FILE_BYTES, REPLICATED_LOG, WORKERS_START};
 use lake_proto::host::this_process;
 
 use super::guard::{Guard, Place, Purpose, Reach, Refusal};
@@ -62,15 +64,15 @@ impl Access {
     pub fn check(&self, purpose: Purpose, path: &Path) -> Result<()> {
         let Some(guard) = &self.0 else { return Ok(()) };
         let (real, there) = followed(path);
-        let is_of_daemon = there.ancestors().any(is_of_daemon) || has_token(&there);
+        let is_of_daemon = there.ancestors().any(is_of_daemon) || has_credentials(&there, purpose);
         let place = Place { named: path, real, is_of_daemon };
         guard.place(purpose, &place).map_err(|refusal| {
             let path = path.display();
             let option = purpose.option();
             purpose.denied(match refusal {
                 Refusal::Closed => format!(
-                    "'{path}' leads into a folder of the cluster's own programs, to a token or into /proc, which no job may \
-                     use, whatever {option} of the worker names; put what the job needs into another folder"
+                    "'{path}' leads into a folder of the cluster's own programs, to a token, a file of users or a key, or into \
+                     /proc, which no job may use, whatever {option} of the worker names; put what the job needs into another folder"
                 ),
                 Refusal::NotNamed => format!(
                     "'{path}' is in no folder that {option} of {} names; add its folder there and restart the program, \
@@ -173,10 +175,24 @@ fn is_of_daemon(folder: &Path) -> bool {
     [REPLICATED_LOG, WORKERS_START].iter().any(|file| folder.join(file).is_file())
 }
 
-/// Whether a file has a token of the cluster: those lie where operators have put them.
-fn has_token(file: &Path) -> bool {
-    let is_small = file.metadata().is_ok_and(|found| found.is_file() && found.len() <= MAX_TOKEN_FILE_BYTES);
-    is_small && std::fs::read(file).is_ok_and(|content| folders::has_token(&content))
+/// Whether a file has a token of the cluster, the users of a gateway or a private key: those lie where operators have put them.
+/// A key may be a secret of the job, for a database or a broker.
+fn has_credentials(file: &Path, purpose: Purpose) -> bool {
+    let Some(size) = file.metadata().ok().filter(std::fs::Metadata::is_file).map(|found| found.len()) else {
+        return false;
+    };
+    // Scans ask for each range of a data file.
+    if size > MAX_TOKEN_FILE_BYTES && file.extension().is_some_and(|extension| extension == "parquet") {
+        return false;
+    }
+    let mut head = Vec::new();
+    if File::open(file).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head)).is_err() {
+        return false;
+    }
+    let text = String::from_utf8_lossy(&head);
+    (size <= MAX_TOKEN_FILE_BYTES && folders::has_token(&head))
+        || folders::has_users(&text)
+        || (purpose == Purpose::Data && folders::has_private_key(&text))
 }
 
 /// A variable without the line end that `echo` and files with CR LF leave in secrets.

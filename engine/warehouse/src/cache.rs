@@ -108,6 +108,7 @@ impl Session {
         rows: SendableRecordBatchStream,
         columns: SchemaRef,
     ) -> Result<Arc<dyn TableProvider>> {
+        self.exposure.has_checkpoints.store(true, Ordering::Relaxed);
         Ok(Arc::new(Box::pin(CachedTable::from_rows(rows, columns, self.warehouse.share())).await?))
     }
 

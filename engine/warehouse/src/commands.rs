@@ -201,7 +201,12 @@ impl Session {
         if grant.rights.is_empty() {
             return Ok(done(command));
         }
-        self.change(&Edit::Grant(grant), command).await
+        let (before, edit) = (self.sight().await?.objects, Edit::Grant(grant));
+        let answer = self.change(&edit, command).await?;
+        if before.grants.is_open() && !before.after(edit)?.grants.is_open() {
+            *self.warning.lock() = Some(dependents::first_grant_warning(&before));
+        }
+        Ok(answer)
     }
 
     /// Changes the catalogue.

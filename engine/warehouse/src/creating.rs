@@ -9,6 +9,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{CLUSTER_BY, COMMENT, DEFAULT, GENERATED, TableDefinition, is_protocol_property};
 use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_session::planning;
+use lake_engine_session::sensitive;
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
 use lake_engine_tables::properties;
@@ -26,7 +27,7 @@ use super::locations::{Placement, not_empty};
 use super::postgres::modifiers::with_modifiers;
 use super::session::Session;
 use super::statement::refused;
-use super::view::Planned;
+use super::view::{Planned, view_plan};
 use super::{Answer, materialized, partition_columns, writes};
 
 impl Session {
@@ -92,6 +93,9 @@ impl Session {
             (None, _) => self.define(&columns, clauses, found.as_ref())?,
         };
         Box::pin(self.copy_columns(&placement.sight, clauses, &mut definition)).await?;
+        if has_query {
+            sensitive::mark(&mut definition.properties, sensitive::output_columns(&planned.plan, view_plan));
+        }
         let operation = match (otherwise, has_query && clauses.like.is_none()) {
             (_, true) if clauses.must_exist => "REPLACE TABLE AS SELECT",
             (_, false) if clauses.must_exist => "REPLACE TABLE",

@@ -6,6 +6,7 @@
 use lake_engine_tables::catalog::{Edit, Objects, View};
 use lake_job::TableName;
 
+use super::file_tables::FileStorage;
 use super::statement::Reading;
 use super::view::{default_schema, stored_query};
 
@@ -37,6 +38,17 @@ pub(super) fn readers_warning(objects: &Objects, name: &TableName) -> Option<Str
          query: {}",
         listed(readers)
     ))
+}
+
+/// What stays open after the grant that closes a warehouse. It names every view, because each is to be looked at.
+pub(super) fn first_grant_warning(objects: &Objects) -> String {
+    let jobs = "jobs do not check these rights: close the tables to them with 'lake submit token grant'";
+    let views = objects.views.iter().filter(|(_, view)| FileStorage::parse(&view.definition).is_none());
+    let views: Vec<String> = views.map(|(name, _)| name.to_string()).collect();
+    if views.is_empty() {
+        return jobs.to_owned();
+    }
+    format!("{jobs}; these views go on reading all tables for those who may read the view: {}", views.join(", "))
 }
 
 /// The first names, and the number of the others.

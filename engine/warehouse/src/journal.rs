@@ -15,6 +15,7 @@ use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use futures::{StreamExt as _, stream};
 use lake_engine_base::commit_gate::{COMMIT_GRACE, CommitGate, IN_DOUBT};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_session::security_barrier::has_barrier;
 use lake_engine_tables::catalog::User;
 use lake_proto::{ErrorClass, Fault, QueryState};
 use parking_lot::Mutex;
@@ -177,9 +178,9 @@ impl Entry {
 pub(super) struct Watch(Arc<Entry>);
 
 impl Watch {
-    /// Shows this plan from now on.
+    /// Shows this plan from now on, unless it would say something about rows that a view hides.
     pub(super) fn follow(&self, plan: &Arc<dyn ExecutionPlan>) {
-        self.0.progress.lock().plan = Some(plan.clone());
+        self.0.progress.lock().plan = Some(plan.clone()).filter(|plan| !has_barrier(plan));
     }
 
     /// Shows that it gets a remembered answer.

@@ -6,7 +6,7 @@
 //! UPDATE and its like, which `changing` applies, `grammar` reads statements, `delta_lake` those that no parser has,
 //! `commands` is what a session does with all of
 //! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
-//! explains what went wrong, at its place. `cluster` has large queries run on workers, `journal` knows what runs and has run,
+//! explains what went wrong, at its place. `journal` knows what runs and has run,
 //! `queue` lets so many run at once. `rows` is how a query gets its rows, for
 //! which `remembered` has answers that would be the same again, and `parts` divides them among readers.
 //! `upkeep` keeps tables in order for those who own them, and `beside`
@@ -34,7 +34,6 @@ mod cache;
 mod changes;
 mod changing;
 mod char_types;
-mod cluster;
 mod column_metadata;
 mod column_types;
 mod commands;
@@ -91,14 +90,13 @@ use arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::physical_plan::SendableRecordBatchStream;
 pub use lake_engine_functions::{show_intervals, with_calendar_intervals};
 pub use lake_engine_session::program_lineage::ProgramLineage;
+pub use lake_engine_session::runner::offload::ClusterOptions;
 pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::conditions;
 pub use lake_engine_sql::overflow::ADDEND;
 use lake_engine_tables::catalog::View;
 pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User, table_url};
 use lake_job::{Language, StorageProfile, TableName};
-use lake_proto::Fault;
-use lake_proto::channel::Way;
 use lake_proto::v1::RowChanges;
 
 pub use self::cache::ORDER_SENSITIVE;
@@ -137,19 +135,6 @@ pub struct WarehouseOptions {
     pub memory_bytes: usize,
     /// Where they spill to; made when it is not there.
     pub spill_directory: PathBuf,
-}
-
-/// A cluster whose workers run large queries. They must reach the tables by the same URLs.
-#[derive(Clone)]
-pub struct ClusterOptions {
-    /// Its masters.
-    pub masters: Masters,
-    /// Makes the way to workers of what a master sends to a process without a certificate of its own.
-    pub certified: fn(&[u8]) -> std::result::Result<Way, Fault>,
-    /// What people see on their pages.
-    pub name: String,
-    /// A query that is expected to read more bytes of tables runs there.
-    pub above_bytes: u64,
 }
 
 /// What queries leave for each other.

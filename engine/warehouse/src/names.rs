@@ -5,7 +5,7 @@
 //! `pg_catalog`), then among the tables of the warehouse, then among its views. A catalogue that the session does not have is the
 //! warehouse by another name, such as `spark_catalog` or the database of a client.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -57,6 +57,8 @@ pub(super) struct Names {
     opened: Arc<Mutex<BTreeMap<TableName, Rows>>>,
     /// Schema and name of what was not found.
     missing: Mutex<Vec<(String, String)>>,
+    /// The stored tables and views that were read, also through views.
+    inputs: Mutex<BTreeSet<TableName>>,
 }
 
 /// What a session has besides the warehouse.
@@ -130,7 +132,7 @@ impl Names {
         moment: DateTime<Utc>,
     ) -> Arc<Self> {
         let (above, opened, missing) = (Vec::new(), Arc::default(), Mutex::default());
-        Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing })
+        Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing, inputs: Mutex::default() })
     }
 
     /// For the query of a view, which sees `own`.
@@ -143,7 +145,7 @@ impl Names {
         let user = if is_temporary { self.user.clone() } else { sight.objects.grants.owner(view) };
         let (moment, missing) = (self.moment, Mutex::default());
         let own = Own { reader: self.own.reader.clone(), locals: LocalVariables::default(), ..own };
-        Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing })
+        Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing, inputs: Mutex::default() })
     }
 
     /// The time zone in which views count; `None` is UTC.
@@ -190,7 +192,7 @@ impl Names {
             let schema = if schema == PUBLIC { String::new() } else { schema };
             let name = TableName { schema, table: table.to_lowercase() };
             let is_view = self.sight.objects.views.contains_key(&name) || self.temporary_view(&name.table).is_some();
-            if !is_view && !self.is_own(&name) && self.held(&name).is_none() && self.check(&name).is_ok() {
+            if !is_view && !self.is_own(&name) && self.held(&name).is_none() && self.may_read(&name).is_ok() {
                 names.push(name);
             }
         }
@@ -242,7 +244,7 @@ impl Names {
             if name.table != NUMBERED {
                 self.check(name)?;
             }
-            return Ok(Some(known));
+            return Ok(Some(self.for_reader(known)));
         }
         let rows: Rows = match self.sight.open(&self.warehouse.tables, name).await? {
             Some(table) => {
@@ -260,14 +262,36 @@ impl Names {
             },
         };
         self.hold(name, rows.clone());
-        Ok(Some(rows))
+        Ok(Some(self.for_reader(rows)))
     }
 
-    /// Refuses a table or view of the warehouse that may not be read.
+    /// A view is a security barrier for the author of a query who may not read all that the view reads.
+    fn for_reader(&self, rows: Rows) -> Rows {
+        let Some(view) = rows.downcast_ref::<view::Behind>() else { return rows };
+        self.inputs.lock().extend(view.inputs.iter().cloned());
+        if view.inputs.iter().all(|input| self.may_read(input).is_ok()) {
+            return rows;
+        }
+        let barrier = view.with_barrier();
+        // Its scan does so too, but recursive queries and caches plan that later, or not at all.
+        barrier.redact_errors();
+        Arc::new(barrier)
+    }
+
+    pub(super) fn inputs(&self) -> BTreeSet<TableName> {
+        self.inputs.lock().clone()
+    }
+
+    /// Refuses a table or view of the warehouse that may not be read. Every read passes here, so it is noted as an input.
     ///
     /// # Errors
     /// `denied` (code `no-right`).
     pub(super) fn check(&self, name: &TableName) -> Result<()> {
+        self.inputs.lock().insert(name.clone());
+        self.may_read(name)
+    }
+
+    fn may_read(&self, name: &TableName) -> Result<()> {
         self.warehouse.tables.check_right(&self.sight.objects.grants, &self.user, Right::Select, name)
     }
 

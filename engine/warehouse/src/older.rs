@@ -81,6 +81,7 @@ impl Older {
             };
         };
         names.check(&name)?;
+        newest.redact_errors();
         let table = Box::pin(as_it_was(&newest, wanted)).await?;
         Box::pin(names.warehouse.tables.check_files(&name, &table)).await?;
         let rows: Arc<dyn TableProvider> = Arc::new(DeltaTableProvider::new(table));

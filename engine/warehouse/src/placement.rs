@@ -23,6 +23,7 @@ use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_engine_session::program_lineage::Reads;
 use lake_engine_session::runner::cluster::ClusterRunner;
 use lake_engine_session::runner::local::LocalRunner;
+use lake_engine_session::runner::offload::{can_travel, label};
 use lake_engine_session::runner::{Query, QueryRunner, fresh_query_id};
 use lake_engine_session::scan_location::scan_location;
 use lake_engine_session::session::{for_cluster, for_workers};
@@ -33,7 +34,6 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use url::Url;
 
-use super::cluster::{can_travel, label};
 use super::program::ProgramState;
 use super::warehouse::Warehouse;
 

@@ -9,6 +9,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaFilesScanExec, Written};
 use lake_engine_session::program_lineage::{ProgramLineage, Reads};
 use lake_engine_session::runner::ProgramOptions;
+use lake_engine_session::runner::offload::Cluster;
 use lake_engine_session::scan_location::scan_location;
 use lake_job::StorageProfile;
 use lake_proto::Fault;
@@ -16,7 +17,6 @@ use lake_proto::host::now_ms;
 use parking_lot::Mutex;
 use url::Url;
 
-use super::cluster::Cluster;
 use super::placement::Fallback;
 use super::warehouse::Warehouse;
 use super::{ClusterOptions, WarehouseOptions};

@@ -1,8 +1,10 @@
 //! One client's view of a warehouse: its language, settings and temporary views. Edge.
 
+mod explain;
 mod frames;
 mod pinned;
 mod queries;
+mod sensitive;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -13,8 +15,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use datafusion::common::ScalarValue;
-use datafusion::logical_expr::{ExplainOption, LogicalPlan, LogicalPlanBuilder, ScalarUDF};
-use datafusion::physical_plan::execute_stream;
+use datafusion::logical_expr::{ExplainOption, LogicalPlan, ScalarUDF};
 use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::EvalMode;
@@ -22,8 +23,7 @@ use lake_engine_base::memory::Account;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
 use lake_engine_delta::publication::RACE;
-use lake_engine_session::operators;
-use lake_engine_session::planning::{self, physical_plan};
+use lake_engine_session::planning;
 use lake_engine_session::unread;
 use lake_engine_sql::legacy_times::POLICY;
 use lake_engine_sql::rounding::rounded;
@@ -83,6 +83,7 @@ pub struct Session {
     pub(super) was_on_cluster: AtomicBool,
     /// The last one that its client has not taken.
     pub(super) warning: Mutex<Option<String>>,
+    pub(super) exposure: sensitive::Exposure,
     /// What its client has set, by the keys of Spark.
     spark_settings: Mutex<BTreeMap<String, String>>,
 }
@@ -111,6 +112,7 @@ impl Session {
             place_of_parts,
             was_on_cluster: AtomicBool::new(false),
             warning: Mutex::default(),
+            exposure: sensitive::Exposure::default(),
             spark_settings: Mutex::default(),
         })
     }
@@ -239,7 +241,7 @@ impl Session {
         let watch = running.watch();
         let changed = Box::pin(self.changed_location(&prepared.asked)).await;
         let account = Account::open().with_quota(self.warehouse.quota(&self.user));
-        let start = account.scope(Box::pin(self.start(prepared, parameters, &watch)));
+        let start = account.scope(Box::pin(self.redacting(Box::pin(self.start(prepared, parameters, &watch)))));
         // The rows of other statements report a commit, which a kill must not turn into a failure.
         let is_query = matches!(*prepared.asked, Asked::Rows(_) | Asked::Explanation { .. });
         let answer = running.answer(start).await;
@@ -336,12 +338,7 @@ impl Session {
         match asked {
             Asked::Explanation { verbose, analyze, format, .. } => {
                 let options = ExplainOption::default().with_verbose(*verbose).with_analyze(*analyze);
-                let Planned { context, plan, .. } = planned;
-                let plan = LogicalPlanBuilder::from(plan)
-                    .explain_option_format(options.with_format(format.clone()))?
-                    .build()?;
-                let plan = Box::pin(physical_plan(&context, &plan)).await?;
-                Ok(Answer::Rows(execute_stream(operators::substitute(plan)?, self.task_context(&context))?))
+                Box::pin(self.explain(planned, options.with_format(format.clone()))).await
             }
             Asked::QueryColumns(_) => {
                 stream(shown::columns(planning::columns(&planned.context, &planned.plan)?.as_ref())?)

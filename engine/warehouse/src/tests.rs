@@ -21,6 +21,8 @@ use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_driver::{Resources, Stop, run_local};
 use lake_job::{AsOf, Language, LoadOptions};
+use lake_proto::Fault;
+use lake_proto::channel::Way;
 use lake_proto::{ErrorClass, MASTER_SEARCH};
 use tempfile::TempDir;
 use tokio::sync::watch;

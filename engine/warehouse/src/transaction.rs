@@ -79,6 +79,7 @@ impl Sight {
         if let Some(isolated) = &self.isolated {
             found = Box::pin(isolated.isolation.version(&isolated.committed, name, found)).await?;
         }
+        found.iter().for_each(Snapshot::redact_errors);
         Ok(found.map(|found| self.changed(&found).map_or_else(|| found.clone(), |(table, _)| table.clone())))
     }
 

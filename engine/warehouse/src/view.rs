@@ -3,26 +3,19 @@
 //! It is a plan of its own below the scan, because the rules of one language would change the meaning of the other.
 
 mod old_names;
+mod provider;
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema, SchemaRef};
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
-use datafusion::catalog::{Session, TableProvider};
+use datafusion::catalog::TableProvider;
 use datafusion::common::Column;
-use datafusion::common::tree_node::TreeNode;
-use datafusion::datasource::source_as_provider;
-use datafusion::error::Result as DataFusionResult;
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{
-    Expr, LogicalPlan, LogicalPlanBuilder, TableProviderFilterPushDown, TableScan, TableType,
-};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
-use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
@@ -31,9 +24,7 @@ use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_operators::python::Called;
-use lake_engine_session::partition_order::{is_serial, serial};
-use lake_engine_session::session::{for_workers, is_for_cluster};
-use lake_engine_session::{planning, shared_rows};
+use lake_engine_session::planning;
 use lake_engine_sql::legacy_times::mark_patterns;
 use lake_engine_sql::limits::PlanSize;
 use lake_engine_sql::postgres::{LiteralZone, stored_columns};
@@ -47,6 +38,8 @@ use lake_engine_tables::catalog::View;
 use lake_engine_unnest::shared_rows::RandomSources;
 use lake_job::{Language, TableName};
 
+use self::provider::view_size;
+pub(super) use self::provider::{Behind, reads_view, view_plan};
 use super::column_types::typed_scan;
 use super::delta_lake::with_feeds;
 use super::file_tables::FileStorage;
@@ -142,15 +135,6 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         }
         Err(error) => Err(Box::pin(mistakes::explained(names, query, error)).await),
     }
-}
-
-fn view_size(scan: &TableScan) -> Option<PlanSize> {
-    let provider = source_as_provider(&scan.source).ok()?;
-    provider.downcast_ref::<Behind>().map(|view| view.size)
-}
-
-fn view_plan(provider: &dyn TableProvider) -> Option<&LogicalPlan> {
-    provider.downcast_ref::<Behind>().map(|view| &view.plan)
 }
 
 /// The plan with the values at one moment in place of `now()` and its like.
@@ -254,7 +238,7 @@ pub(super) fn as_read_in(language: Language, rows: Arc<dyn TableProvider>) -> Ar
         return rows;
     }
     let typed = match rows.downcast_ref::<Behind>() {
-        Some(view) => view.in_postgres.clone(),
+        Some(view) => view.in_postgres.clone().map(|view| view as Arc<dyn TableProvider>),
         None => rows.downcast_ref::<DeltaTableProvider>().and_then(typed_scan),
     };
     typed.unwrap_or(rows)
@@ -324,7 +308,8 @@ pub(super) async fn planned(
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }
-    let planned = Box::pin(plan(context, &names.below(name, own), &query)).await.map_err(within)?;
+    let below = names.below(name, own);
+    let planned = Box::pin(plan(context, &below, &query)).await.map_err(within)?;
     let Planned { context, plan, has_time } = planned;
     let mut columns = clauses.columns;
     if columns.is_empty() && view.language == Language::Spark && !view.columns.metadata().contains_key(SPARK_NAMES) {
@@ -332,7 +317,7 @@ pub(super) async fn planned(
     }
     let plan = original_columns(plan, view, &columns).map_err(within)?;
     let plan = with_listed_columns(plan, &columns, view.language).map_err(within)?;
-    let behind = |plan: LogicalPlan, in_postgres| -> Result<Arc<dyn TableProvider>> {
+    let behind = |plan: LogicalPlan, in_postgres| -> Result<Arc<Behind>> {
         let schema = planning::columns(&context, &plan).map_err(within)?;
         // What a plan gives may be NULL in fewer places than it says.
         let fields: Vec<Field> =
@@ -347,11 +332,13 @@ pub(super) async fn planned(
             schema: Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone())),
             declared: Some(view.columns.clone()),
             in_postgres,
+            inputs: below.inputs(),
+            comparable: None,
         }))
     };
     let stored = as_stored(plan.clone(), view.language).map_err(within)?;
     let has_own_types = stored.schema().fields() != plan.schema().fields();
-    behind(stored, has_own_types.then(|| behind(plan, None)).transpose()?)
+    Ok(behind(stored, has_own_types.then(|| behind(plan, None)).transpose()?)?)
 }
 
 /// The rows of a query that is no view, as if it were one.
@@ -363,98 +350,18 @@ pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn Ta
     let name = TableName { schema: String::new(), table: "a query".to_owned() };
     let schema = planning::columns(&context, &plan)?;
     let size = PlanSize::measure(&plan, view_size)?;
-    Ok(Arc::new(Behind { name, size, language, context, plan, has_time, schema, declared: None, in_postgres: None }))
-}
-
-/// What a scan of a view reads.
-pub(super) struct Behind {
-    pub(super) name: TableName,
-    pub(super) language: Language,
-    pub(super) context: SessionContext,
-    pub(super) plan: LogicalPlan,
-    /// With the views that it reads.
-    size: PlanSize,
-    /// As [`Planned`] has it.
-    pub(super) has_time: bool,
-    schema: SchemaRef,
-    /// The columns that a view was made with, which have their metadata.
-    pub(super) declared: Option<SchemaRef>,
-    /// The same view with the types that only PostgreSQL's language has, where its query gives some.
-    in_postgres: Option<Arc<dyn TableProvider>>,
-}
-
-impl fmt::Debug for Behind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "View({})", self.name)
-    }
-}
-
-#[async_trait]
-impl TableProvider for Behind {
-    fn schema(&self) -> SchemaRef {
-        self.schema.clone()
-    }
-
-    fn table_type(&self) -> TableType {
-        lake_engine_unnest::view_type(&self.plan)
-    }
-
-    /// Those that mean the same in every language are evaluated here, too, so that tables leave out files.
-    fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DataFusionResult<Vec<TableProviderFilterPushDown>> {
-        let support = |filter: &&Expr| {
-            if is_plain(filter) {
-                TableProviderFilterPushDown::Inexact
-            } else {
-                TableProviderFilterPushDown::Unsupported
-            }
-        };
-        Ok(filters.iter().map(support).collect())
-    }
-
-    async fn scan(
-        &self,
-        session: &dyn Session,
-        projection: Option<&Vec<usize>>,
-        filters: &[Expr],
-        limit: Option<usize>,
-    ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
-        let mut plan = LogicalPlanBuilder::from(self.plan.clone());
-        if let Some(filter) = filters.iter().cloned().reduce(Expr::and) {
-            plan = plan.filter(filter)?;
-        }
-        if let Some(projection) = projection {
-            let names = projection.iter().filter_map(|at| self.schema.fields().get(*at));
-            plan = plan.project(names.map(|field| Expr::Column(Column::new_unqualified(field.name()))))?;
-        }
-        if let Some(limit) = limit {
-            plan = plan.limit(0, Some(limit))?;
-        }
-        let plan = plan.build()?;
-        if is_serial(session.config()) {
-            return shared_rows::close(Box::pin(planning::physical_plan(&serial(&self.context), &plan)).await?);
-        }
-        if is_for_cluster(session.config()) {
-            let context = for_workers(&self.context, session.config().options());
-            return shared_rows::close(Box::pin(planning::physical_plan(&context, &plan)).await?);
-        }
-        shared_rows::close(Box::pin(planning::physical_plan(&self.context, &plan)).await?)
-    }
-}
-
-/// Whether it only compares columns and values: casts and functions have other results in another language.
-fn is_plain(filter: &Expr) -> bool {
-    let is_other = |node: &Expr| {
-        Ok(!matches!(
-            node,
-            Expr::Column(_)
-                | Expr::Literal(..)
-                | Expr::BinaryExpr(_)
-                | Expr::Not(_)
-                | Expr::IsNull(_)
-                | Expr::IsNotNull(_)
-                | Expr::InList(_)
-                | Expr::Between(_)
-        ))
-    };
-    filter.exists(is_other).is_ok_and(|has_other| !has_other)
+    let (declared, in_postgres, inputs, comparable) = (None, None, BTreeSet::new(), None);
+    Ok(Arc::new(Behind {
+        name,
+        size,
+        language,
+        context,
+        plan,
+        has_time,
+        schema,
+        declared,
+        in_postgres,
+        inputs,
+        comparable,
+    }))
 }

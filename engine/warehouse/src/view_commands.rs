@@ -3,8 +3,6 @@
 use std::sync::Arc;
 
 use arrow::datatypes::Schema;
-use datafusion::common::tree_node::TreeNodeRecursion;
-use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::COMMENT;
@@ -20,7 +18,7 @@ use crate::grammar::{Alteration, ViewClauses};
 use crate::session::Session;
 use crate::statement::{Asked, refused};
 use crate::view::{
-    Behind, PROPERTY, Planned, QUERY_COLUMNS, TABLE_SCHEMAS, as_stored, with_listed_columns, with_settings,
+    Behind, PROPERTY, Planned, QUERY_COLUMNS, TABLE_SCHEMAS, as_stored, reads_view, with_listed_columns, with_settings,
 };
 
 impl Session {
@@ -169,18 +167,4 @@ impl Session {
         self.warehouse.forget_names().await;
         Ok(Some(done("ALTER VIEW")))
     }
-}
-
-fn reads_view(plan: &LogicalPlan, is_wanted: &dyn Fn(&Behind) -> bool) -> datafusion::error::Result<bool> {
-    let mut is_read = false;
-    plan.apply_with_subqueries(|node| {
-        if let LogicalPlan::TableScan(scan) = node
-            && let Ok(rows) = source_as_provider(&scan.source)
-            && let Some(view) = rows.downcast_ref::<Behind>()
-        {
-            is_read = is_read || is_wanted(view) || reads_view(&view.plan, is_wanted)?;
-        }
-        Ok(TreeNodeRecursion::Continue)
-    })?;
-    Ok(is_read)
 }

@@ -18,6 +18,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_files::with_table_files;
 use lake_engine_optimizer::clock_changes;
+use lake_engine_session::runner::offload::Cluster;
 use lake_engine_session::session::{builder, local_config, runtime, session_in, spark_at};
 use lake_engine_sql::overflow;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
@@ -30,7 +31,6 @@ use url::Url;
 
 use super::beside::Beside;
 use super::branches::OpenBranches;
-use super::cluster::Cluster;
 use super::column_types::with_types_and_modifiers;
 use super::delta_lake::scan_with_file;
 use super::file_tables::FileStorage;

@@ -1,7 +1,6 @@
 //! Ports of gRPC: their connections, with TLS where the gateway has a certificate. Edge: sockets.
 
 use std::io;
-use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -26,6 +25,7 @@ use tonic::transport::Server;
 use tonic::transport::server::Connected;
 
 use crate::held::Held;
+use crate::login::Users;
 
 /// What clients name the protocol when they begin with TLS.
 pub const PROTOCOL: &[u8] = b"h2";
@@ -42,7 +42,7 @@ const LAST_WORDS: Duration = Duration::from_secs(2);
 pub struct Settings {
     pub warehouse: Held<Arc<Warehouse>>,
     /// The file of users. Without it everybody is who they say.
-    pub users: Option<PathBuf>,
+    pub users: Option<Users>,
     /// With it clients must encrypt what they send.
     pub tls: Option<TlsAcceptor>,
     /// One for each client that may be connected.

@@ -17,4 +17,5 @@ pub mod interrupts;
 pub mod login;
 pub mod problem;
 pub mod schemas;
+mod throttle;
 pub mod users;

@@ -4,10 +4,14 @@
 use std::collections::hash_map::RandomState;
 use std::fmt;
 use std::hash::BuildHasher;
+use std::net::IpAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Instant;
 
 use async_trait::async_trait;
 use lake_engine_warehouse::User;
+use parking_lot::Mutex;
 use pgwire::api::auth::sasl::scram::{SCRAM_ITERATIONS, ScramSecret};
 use pgwire::api::auth::{AuthSource, LoginInfo, Password};
 use pgwire::error::PgWireResult;
@@ -15,15 +19,18 @@ use tokio::task::spawn_blocking;
 
 use crate::credentials::Credentials;
 use crate::problem::Problem;
+use crate::throttle::Throttle;
 use crate::users::{self, Account, Known};
 
 const KEY_BYTES: usize = 32;
 
-/// The file with the users.
+/// The file with the users. Clones count wrong passwords together.
+#[derive(Clone)]
 pub struct Users {
     file: PathBuf,
     /// Makes salts for names that are not in it.
     unknown: RandomState,
+    throttle: Arc<Mutex<Throttle>>,
 }
 
 /// Who has logged in, and what the file said of them then.
@@ -35,32 +42,54 @@ pub struct Proof {
 
 impl Users {
     pub fn of(file: PathBuf) -> Self {
-        Self { file, unknown: RandomState::new() }
+        Self { file, unknown: RandomState::new(), throttle: Arc::default() }
     }
 
     /// Who this is, for clients that send their password; `None` when it is wrong.
     ///
     /// # Errors
     /// When the file cannot be read.
-    pub async fn log_in(&self, credentials: Credentials) -> Result<Option<User>, Problem> {
-        Ok(self.prove(credentials).await?.map(|proof| proof.account.user))
+    pub async fn log_in(&self, credentials: Credentials, address: Option<IpAddr>) -> Result<Option<User>, Problem> {
+        Ok(self.prove(credentials, address).await?.map(|proof| proof.account.user))
     }
 
     /// The same for a login that lasts: see [`Self::holds`].
     ///
     /// # Errors
     /// When the file cannot be read.
-    pub async fn prove(&self, credentials: Credentials) -> Result<Option<Proof>, Problem> {
+    pub async fn prove(&self, credentials: Credentials, address: Option<IpAddr>) -> Result<Option<Proof>, Problem> {
         let Credentials { name, password } = credentials;
         let known = self.known(&name).await?;
         let account = known.account();
         let verifier = known.verifier;
         // It is slow on purpose.
         let is_right = spawn_blocking(move || users::accepts(&verifier, &password)).await.unwrap_or(false);
-        if !is_right {
-            tracing::warn!(user = name, "login refused: wrong name or password");
+        let Some(account) = account.filter(|_| is_right) else {
+            self.record_failure(&name, address).await;
+            return Ok(None);
+        };
+        self.record_success(&name, address).await;
+        Ok(Some(Proof { name, account }))
+    }
+
+    /// Logs and counts a wrong name or password. Returns when the client may get its answer.
+    pub async fn record_failure(&self, name: &str, address: Option<IpAddr>) {
+        tracing::warn!(
+            user = name,
+            address = address.map(tracing::field::display),
+            "login refused: wrong name or password"
+        );
+        let delay = self.throttle.lock().fail(self.unknown.hash_one(name), address, Instant::now());
+        tokio::time::sleep(delay).await;
+    }
+
+    /// Notes a right password. Returns when the client may get its answer.
+    pub async fn record_success(&self, name: &str, address: Option<IpAddr>) {
+        let delay = self.throttle.lock().succeed(self.unknown.hash_one(name), address, Instant::now());
+        // Even a sleep without a length waits for the next tick of the timer, and endpoints log in with each request.
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
         }
-        Ok(account.filter(|_| is_right).map(|account| Proof { name, account }))
     }
 
     /// Whether a login still counts: the line of its user is as it was.

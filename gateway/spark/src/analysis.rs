@@ -139,6 +139,8 @@ fn sections(plans: &[(String, String)], mode: ExplainMode) -> String {
             physical,
         ],
         ExplainMode::Cost => vec![optimized, physical, ("physical_plan_with_stats", "Statistics")],
+        // A query over a view that hides rows from its reader has no physical plan to show.
+        _ if plans.iter().all(|(kind, _)| kind != physical.0) => vec![optimized],
         _ => vec![physical],
     };
     let mut text = String::new();

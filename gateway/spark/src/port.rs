@@ -6,7 +6,6 @@ use std::time::Duration;
 use lake_engine_warehouse::Warehouse;
 use lake_gateway_base::grpc::{self, Settings};
 use lake_gateway_base::held::Held;
-use lake_gateway_base::login::Users;
 use lake_proto::Fault;
 use lake_proto::channel::MAX_MESSAGE_BYTES;
 use lake_proto::listener::{GRACE, Listener};
@@ -38,7 +37,7 @@ const CANCEL_LIMIT: Duration = Duration::from_secs(2);
 pub async fn serve(listener: TcpListener, settings: Settings, files: Arc<Files>) -> Result<(), Fault> {
     let Settings { warehouse, users, tls, statement_timeout, stopping, .. } = settings;
     let ending = stopping.child_token();
-    let sessions = Arc::new(Sessions::new(warehouse, files, users.map(Users::of), ending.clone())?);
+    let sessions = Arc::new(Sessions::new(warehouse, files, users, ending.clone())?);
     let tasks = TaskTracker::new();
     let service = Service { sessions: sessions.clone(), tasks: tasks.clone(), statement_timeout };
     let listener = Listener::new(listener).with_limit(MOST_SOCKETS, GRACE);

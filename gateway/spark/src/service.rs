@@ -68,7 +68,8 @@ impl Service {
         session: &str,
         observed: Option<&str>,
     ) -> Result<Arc<Client>, Status> {
-        let user = self.sessions.user(&caller.metadata, user.unwrap_or_default().user_id).await?;
+        let user =
+            self.sessions.user(&caller.metadata, caller.slot.address(), user.unwrap_or_default().user_id).await?;
         caller.slot.set_logged_in();
         let branch =
             lake_gateway_base::branch::from_headers(&caller.metadata).map_err(|error| refusal(&error.into()))?;
@@ -261,7 +262,10 @@ impl SparkConnectService for Service {
 
     async fn release_session(&self, request: Request<ReleaseSessionRequest>) -> Answer<ReleaseSessionResponse> {
         let (caller, request) = split(request);
-        let (name, _) = self.sessions.user(&caller.metadata, request.user_context.unwrap_or_default().user_id).await?;
+        let (name, _) = self
+            .sessions
+            .user(&caller.metadata, caller.slot.address(), request.user_context.unwrap_or_default().user_id)
+            .await?;
         let released = Box::pin(self.sessions.release(name, request.session_id.clone())).await;
         Ok(Response::new(ReleaseSessionResponse {
             session_id: request.session_id,

@@ -1,6 +1,7 @@
 //! The sessions of all clients, and who may have one. Edge.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,7 +67,12 @@ impl Sessions {
     ///
     /// # Errors
     /// `denied` for a wrong name or password.
-    pub(super) async fn user(&self, metadata: &MetadataMap, said: String) -> Result<(String, User), Status> {
+    pub(super) async fn user(
+        &self,
+        metadata: &MetadataMap,
+        address: Option<IpAddr>,
+        said: String,
+    ) -> Result<(String, User), Status> {
         let header = metadata.get("authorization").and_then(|header| header.to_str().ok()).unwrap_or_default();
         if let Some(program) = &self.files.program {
             if !program.accepts(header) {
@@ -86,7 +92,7 @@ impl Sessions {
         {
             return Ok((name, proof.account.user));
         }
-        match users.prove(credentials).await {
+        match users.prove(credentials, address).await {
             Ok(Some(proof)) => {
                 let user = proof.account.user.clone();
                 let mut known = self.known.lock();

@@ -28,7 +28,7 @@ use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::login::Users;
 use lake_gateway_base::{apart, compute};
 use lake_gateway_postgres::types::Zone;
-use lake_http::{prefix, status_of};
+use lake_http::{Remote, prefix, status_of};
 use lake_job::{Endpoint, LoadOptions, PathPart};
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
@@ -172,8 +172,13 @@ fn too_many(most: u32, wait: Duration) -> Response {
 }
 
 /// Answers these endpoints, to the users of the gateway if it has some.
-pub(crate) fn router(all: Vec<Endpoint>, warehouse: &Held<Arc<Warehouse>>, config: &Config) -> Router {
-    let (warehouse, users) = (warehouse.clone(), config.users.clone().map(Users::of));
+pub(crate) fn router(
+    all: Vec<Endpoint>,
+    warehouse: &Held<Arc<Warehouse>>,
+    users: Option<Users>,
+    config: &Config,
+) -> Router {
+    let warehouse = warehouse.clone();
     let usual = if config.statement_timeout.is_zero() { LONGEST } else { config.statement_timeout };
     let longest = stricter(usual, config.max_statement_timeout);
     let (pace, ready) = (Mutex::default(), Mutex::default());
@@ -238,11 +243,12 @@ async fn missing(uri: Uri) -> Response {
 async fn admit(State(endpoints): State<Arc<Endpoints>>, mut request: Request, next: Next) -> Response {
     let root = format!("{}{ROOT}", prefix(request.headers()).unwrap_or_default());
     let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
+    let address = request.extensions().get::<Remote>().map(|remote| remote.address);
     let caller = match (&endpoints.users, header.and_then(Credentials::parse)) {
         (None, _) => Some(Caller { name: String::new(), user: User::Unknown, root }),
         (Some(users), Some(credentials)) => {
             let name = credentials.name.clone();
-            users.log_in(credentials).await.unwrap_or_default().map(|user| Caller { name, user, root })
+            users.log_in(credentials, address).await.unwrap_or_default().map(|user| Caller { name, user, root })
         }
         (Some(_), None) => None,
     };

@@ -144,7 +144,10 @@ impl Callers {
         let proof = match &self.users {
             Some(users) => {
                 let name = credentials.name.clone();
-                let proof = users.prove(credentials).await.map_err(|problem| denied(&problem.message))?;
+                let proof = users
+                    .prove(credentials, visitor.0.slot.address())
+                    .await
+                    .map_err(|problem| denied(&problem.message))?;
                 Some(proof.ok_or_else(|| denied(&format!("wrong password, or no user '{name}'")))?)
             }
             None => None,

@@ -25,7 +25,6 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
 use lake_engine_warehouse::Answer;
 use lake_gateway_base::grpc::Settings;
-use lake_gateway_base::login::Users;
 use lake_gateway_base::{apart, schemas};
 use lake_metrics::gateway::Tally;
 use lake_proto::{ErrorClass, Fault};
@@ -64,7 +63,7 @@ impl Service {
     pub(super) fn new(settings: Settings) -> Result<Self, Fault> {
         let Settings { warehouse, users, statement_timeout, stopping, tally, .. } = settings;
         let facts = listing::facts().map_err(|error| Fault::internal(error.to_string()))?;
-        let callers = Callers::new(warehouse, users.map(Users::of));
+        let callers = Callers::new(warehouse, users);
         Ok(Self { callers, statement_timeout, stopping, tally, facts })
     }
 

@@ -25,7 +25,7 @@ use lake_gateway_base::credentials::Credentials;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::login::Users;
 use lake_gateway_base::schemas::{self, PUBLIC};
-use lake_http::status_of;
+use lake_http::{Remote, status_of};
 use lake_job::TableName;
 use lake_proto::{ErrorClass, Fault};
 use serde::Deserialize;
@@ -95,9 +95,10 @@ pub(crate) fn router(catalog: Catalog) -> Router {
 /// Lets through who may see the names of tables, and says who it is.
 async fn check(State(catalog): State<Arc<Catalog>>, mut request: Request, next: Next) -> Response {
     let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
+    let address = request.extensions().get::<Remote>().map(|remote| remote.address);
     let user = match (&catalog.users, header.and_then(Credentials::parse)) {
         (None, _) => Some(User::Unknown),
-        (Some(users), Some(credentials)) => users.log_in(credentials).await.unwrap_or_default(),
+        (Some(users), Some(credentials)) => users.log_in(credentials, address).await.unwrap_or_default(),
         (Some(_), None) => None,
     };
     if let Some(user) = user {

@@ -30,6 +30,12 @@ impl Hidden {
         Self { names: entries.iter().flat_map(|entry| sensitive(&entry.columns)).collect(), known: None }
     }
 
+    /// Also these columns, whose names are in lower case.
+    pub(super) fn with_columns(mut self, columns: impl IntoIterator<Item = String>) -> Self {
+        self.names.extend(columns);
+        self
+    }
+
     fn hides(&self, column: &str) -> bool {
         let column = column.to_lowercase();
         self.names.contains(&column) || self.known.as_ref().is_some_and(|known| !known.contains(&column))

@@ -179,7 +179,7 @@ async fn sign_in(
     let SignIn { user: name, password, back } = given;
     // It is read first, so that a password which is replaced meanwhile does not pass for the new one.
     let account = users.account(&name).await;
-    let logged_in = users.log_in(Credentials { name: name.clone(), password }).await;
+    let logged_in = users.log_in(Credentials { name: name.clone(), password }, Some(remote.address)).await;
     match logged_in.map(|user| user.and(account)) {
         Ok(Some(account)) => {
             let cookie = pages.visits.begin(name, account, &headers);

@@ -13,6 +13,7 @@ use lake_engine_warehouse::{EntryKind, User};
 use lake_gateway_base::apart;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::catalog::Relation;
+use lake_job::Language;
 use lake_web::pages::gateway::{self as page, Failure, Listed, Table, TableColumn, Visitor};
 
 use super::ask::{Session, failure};
@@ -132,7 +133,16 @@ pub(super) async fn hidden(pages: &Pages, relation: &Relation<'_>) -> Result<Hid
         return Ok(Hidden::of_table(&entry.columns));
     }
     let entries = apart::entries(&pages.shared.warehouse).await?;
-    Ok(Hidden::of_all(&entries))
+    if entry.kind == EntryKind::Table {
+        return Ok(Hidden::of_all(&entries));
+    }
+    let (warehouse, name) = (pages.shared.warehouse.clone(), entry.name.clone());
+    let derived = apart::apart(move || async move {
+        Box::pin(warehouse.session(Language::DataFusion)?.sensitive_view_columns(&name)).await
+    });
+    // Nothing is known of a view that cannot be planned just now.
+    let all = |_| entry.columns.fields().iter().map(|field| field.name().to_lowercase()).collect();
+    Ok(Hidden::of_all(&entries).with_columns(derived.await.unwrap_or_else(all)))
 }
 
 /// How many rows of a quarantine violate each expectation.

@@ -1052,7 +1052,12 @@ fn with_the_first_grant_tables_are_closed_to_others_over_each_protocol() -> Resu
     denied("bob", "grant select on gold.buckets to bob")?;
     for grant in ["grant staff to ann", "grant usage on schema gold to staff", "grant select on gold.buckets to staff"]
     {
-        assert_eq!(psql("root", grant)?, (String::new(), String::new()), "{grant}");
+        let (output, notices) = psql("root", grant)?;
+        let is_first = grant == "grant staff to ann";
+        assert_eq!(
+            (output.as_str(), notices.contains("jobs do not check"), notices.is_empty()),
+            ("", is_first, !is_first)
+        );
     }
     assert_eq!(psql("ann", read)?.0, "10\n");
     for (user, command) in [("bob", read), ("ann", "delete from gold.buckets"), ("ann", "create table gold.t (a int)")]
@@ -1096,7 +1101,7 @@ fn pages_have_the_rights_of_who_signed_in_and_an_administrator_cancels_for_other
     let mut gateway = Gateway::start(&["--users", &users])?;
     let address = gateway.process.listening("http")?;
     let granted = gateway.psql_as("root", "right", &["grant select on gold.buckets to ann"])?;
-    assert_eq!(granted, (String::new(), String::new()));
+    assert!(granted.0.is_empty() && granted.1.contains("jobs do not check these rights"), "{granted:?}");
     let (root, ann, bob) = (sign_in(&address, "root")?, sign_in(&address, "ann")?, sign_in(&address, "bob")?);
     let page = |cookie: &str, path: &str| -> Result<String> {
         Ok(request(&address, &format!("GET {path}"), &[("Cookie", cookie)], "")?.text()?.to_owned())

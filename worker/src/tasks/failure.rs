@@ -11,6 +11,7 @@ use ballista_core::error::BallistaError;
 use datafusion::error::DataFusionError;
 use lake_engine_base::EngineError;
 use lake_engine_base::error::io_below;
+use lake_engine_base::redaction::redact_running;
 use lake_proto::v1::{FetchFailure, TaskFailed};
 use lake_proto::{ErrorClass, Fault, codes};
 
@@ -84,6 +85,11 @@ impl Failed {
     fn unwritable(directory: &Path, reason: &str) -> Self {
         let message = format!("cannot write below {}: {reason}", directory.display());
         Self::from(EngineError::new(ErrorClass::Resource, codes::WORK_DIR, message))
+    }
+
+    /// The same without values of rows.
+    pub(super) fn redacted(self) -> Self {
+        Self { fault: redact_running(self.fault.into()).into(), ..self }
     }
 
     /// The wire message.

@@ -8,6 +8,7 @@ use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionConfig;
 use lake_engine_base::memory::QueryPool;
+use lake_engine_base::redaction;
 use lake_engine_operators::python::Pool;
 use lake_engine_session::session::{cluster_config, task_context, with_settings};
 use lake_engine_stores::{Guard, Profiles, RetryLimit, Stores};
@@ -37,6 +38,8 @@ pub(super) struct Query {
     pub(super) id: QueryId,
     /// The application it belongs to; for people.
     pub(super) app_id: String,
+    /// Whether the errors of its tasks must have no values of rows.
+    pub(super) redacts_errors: bool,
     /// Stops all its attempts.
     pub(super) token: CancellationToken,
     /// Its attempts, until each has really ended.
@@ -62,6 +65,7 @@ impl Query {
         Self {
             id,
             app_id: message.app_id.clone(),
+            redacts_errors: message.settings.iter().any(|setting| setting.key == redaction::SETTING),
             token: CancellationToken::new(),
             attempts: TaskTracker::new(),
             broadcasts: Broadcasts::default(),

@@ -54,6 +54,7 @@ impl Tasks {
         let counted = outcome.as_ref().map(|output| output.metrics.clone()).unwrap_or_default();
         let metrics = metrics(&counters, started, counted);
         let failed = outcome.is_err();
+        let outcome = if query.redacts_errors { outcome.map_err(Failed::redacted) } else { outcome };
         let outcome = self.outcome(&id, outcome, &token);
         if life == self.life.load(Ordering::Acquire) {
             // In the outbox before it is off the list, so that no heartbeat misses both.

@@ -12,6 +12,7 @@ use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::utils::conjunction_opt;
 use datafusion::physical_plan::ExecutionPlan;
+use lake_engine_base::redaction::Redaction;
 use lake_engine_base::worklist;
 use lake_engine_stores::Stores;
 use url::Url;
@@ -39,6 +40,7 @@ pub struct DeltaTableProvider {
     files: Files,
     /// Whether [`ROW_NUMBER`] is among the columns.
     is_numbered: bool,
+    sensitive_columns: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -66,7 +68,8 @@ impl DeltaTableProvider {
     pub fn new(snapshot: Snapshot) -> Self {
         let (stores, location) = (snapshot.stores().clone(), snapshot.location().clone());
         let columns = snapshot.columns().clone();
-        Self { stores, location, columns, files: Files::OfTable(snapshot), is_numbered: false }
+        let sensitive_columns = snapshot.sensitive_columns().collect();
+        Self { stores, location, columns, files: Files::OfTable(snapshot), is_numbered: false, sensitive_columns }
     }
 
     /// The rows of `files` only, which are live in the snapshot: the survivors of a replacement, for example.
@@ -105,7 +108,14 @@ impl DeltaTableProvider {
 
     /// The rows of files below `location` that no log names.
     pub fn apart(stores: Arc<Stores>, location: Url, columns: Columns, files: Vec<LiveFile>) -> Self {
-        Self { stores, location, columns, files: Files::These(files.into()), is_numbered: false }
+        Self {
+            stores,
+            location,
+            columns,
+            files: Files::These(files.into()),
+            is_numbered: false,
+            sensitive_columns: Vec::new(),
+        }
     }
 
     /// The table, if these are all of its rows at one version.
@@ -114,6 +124,11 @@ impl DeltaTableProvider {
             Files::OfTable(snapshot) => Some(snapshot),
             Files::WithFileColumns(_) | Files::These(_) => None,
         }
+    }
+
+    /// As [`Snapshot::sensitive_columns`].
+    pub fn sensitive_columns(&self) -> &[String] {
+        &self.sensitive_columns
     }
 
     pub(crate) const fn columns(&self) -> &Columns {
@@ -247,6 +262,9 @@ impl TableProvider for DeltaTableProvider {
         conditions: &[Expr],
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
+        if !self.sensitive_columns.is_empty() {
+            Redaction::current().enable();
+        }
         let columns = &self.columns;
         let schema = DFSchema::try_from(columns.scan.as_ref().clone())?;
         let physical = |filter: &Expr| session.create_physical_expr(filter.clone(), &schema);

@@ -116,6 +116,17 @@ impl PythonMapExec {
         Ok(Self { is_open: true, ..Self::closed(function, projection, only_input(NAME, inputs)?)? })
     }
 
+    /// What the function reads, also while the node is closed.
+    pub const fn input(&self) -> &Arc<dyn ExecutionPlan> {
+        &self.input
+    }
+
+    /// The same over another plan with the same rows.
+    #[must_use]
+    pub fn with_input(&self, input: Arc<dyn ExecutionPlan>) -> Self {
+        Self { input, ..self.clone() }
+    }
+
     fn closed(function: Arc<Ready>, projection: Vec<usize>, input: Arc<dyn ExecutionPlan>) -> DataFusionResult<Self> {
         let columns = EquivalenceProperties::new(Arc::new(function.columns.project(&projection)?));
         let one = Partitioning::UnknownPartitioning(1);

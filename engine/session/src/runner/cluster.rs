@@ -13,6 +13,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionConfig;
 use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::redaction::{self, Redaction};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
 use lake_proto::channel::{MAX_MESSAGE_BYTES, Way};
@@ -117,7 +118,10 @@ impl ClusterRunner {
     fn request(&self, query: &Query, unreachable: &[String]) -> Result<v1::RunQueryRequest> {
         let profiles =
             serde_json::to_vec(self.stores.profiles()).map_err(|error| EngineError::internal(error.to_string()))?;
-        let settings = query.config.to_key_value_pairs();
+        let mut settings = Vec::from_iter(query.config.to_key_value_pairs().into_iter().filter_map(setting));
+        if Redaction::current().is_enabled() {
+            settings.push(v1::Setting { key: redaction::SETTING.to_owned(), value: true.to_string() });
+        }
         let explicit = query.config.get_extension::<PartitionSettings>().unwrap_or_default();
         Ok(v1::RunQueryRequest {
             driver: Some(self.driver.clone()),
@@ -125,7 +129,7 @@ impl ClusterRunner {
             label: query.label.clone(),
             plan: codec::encode_query(&query.plan)?.into(),
             codec_version: codec::VERSION,
-            settings: settings.into_iter().filter_map(setting).chain(explicit.0.iter().cloned()).collect(),
+            settings: settings.into_iter().chain(explicit.0.iter().cloned()).collect(),
             profiles: profiles.into(),
             estimated_scan_bytes: query.estimated_scan_bytes,
             estimated_join_pairs: estimated_join_pairs(&query.plan),

@@ -12,6 +12,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Sendable
 use datafusion::prelude::SessionConfig;
 use futures::TryStreamExt;
 use lake_engine_base::memory::Account;
+use lake_engine_base::redaction::Redaction;
 use lake_engine_base::{EngineError, Result};
 use lake_proto::v1::StageProgress;
 use tokio::sync::watch;
@@ -88,7 +89,7 @@ impl QueryRunner for LocalRunner {
         };
         // What the others hold is given back before the failure is reported.
         tasks.shutdown().await;
-        ended?;
+        ended.map_err(|error| Redaction::current().apply(error))?;
         progress.send_replace(vec![stage(&plan, partitions, done.load(Ordering::Relaxed))]);
         Ok(outputs.into_iter().flatten().collect())
     }

@@ -5,6 +5,7 @@ mod application;
 pub mod cluster;
 mod course;
 pub mod local;
+pub mod offload;
 mod results;
 mod route;
 

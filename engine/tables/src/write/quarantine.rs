@@ -16,7 +16,7 @@ use lake_engine_delta::{
 };
 use lake_engine_keyed::decision::ABSENT;
 use lake_engine_stores::{Stores, parse_url};
-use lake_job::{Evolution, Pipeline, Replaced, Table};
+use lake_job::{Evolution, Pipeline, Replaced, SENSITIVE, Table};
 use url::Url;
 
 use super::evolve;
@@ -55,6 +55,7 @@ impl Quarantine {
                     },
                     Evolution::AddColumns | Evolution::Overwrite => extended(there, &quarantine_columns(rows)?)?,
                 };
+                let there = marked(there, table)?;
                 let spec = WriteSpec::new(&there, table.target_file_size_bytes)?;
                 (Target::Exists(there), spec)
             }
@@ -63,7 +64,7 @@ impl Quarantine {
                     name: name.to_string(),
                     schema: Arc::new(quarantine_columns(rows)?),
                     partition_by: Vec::new(),
-                    properties: BTreeMap::new(),
+                    properties: BTreeMap::from_iter(sensitive_property(table)),
                 };
                 let spec = WriteSpec::create(&location, &new, table.target_file_size_bytes)?;
                 (Target::New(new), spec)
@@ -71,6 +72,18 @@ impl Quarantine {
         };
         Ok(Some((Self { location, target, replaces: Replaces::Nothing }, spec)))
     }
+}
+
+/// A quarantine has the values of its table, and so the same sensitive columns.
+fn sensitive_property(table: &Table) -> Option<(String, String)> {
+    table.properties.get_key_value(SENSITIVE).map(|(key, names)| (key.clone(), names.clone()))
+}
+
+fn marked(there: Snapshot, table: &Table) -> Result<Snapshot> {
+    let changed = sensitive_property(table).filter(|(key, names)| there.properties().get(key) != Some(names));
+    let Some(property) = changed else { return Ok(there) };
+    let (schema, partition_by) = (there.schema().clone(), there.partition_columns().to_vec());
+    there.reshaped(&Shape { schema, partition_by, properties: vec![property] })
 }
 
 /// The quarantine with the columns that only `given` has behind its own, and with types that are as wide.

@@ -69,6 +69,7 @@ impl Session {
         label: &str,
     ) -> Result<SendableRecordBatchStream> {
         let account = Account::open().with_quota(self.warehouse.quota(&self.user));
+        let redaction = self.redaction();
         let start = async {
             let physical = Box::pin(physical_plan(context, plan)).await?;
             match Box::pin(self.warehouse.program_rows(context, plan, &physical, label)).await? {
@@ -76,6 +77,7 @@ impl Session {
                 None => Ok(execute_in_order(operators::substitute(physical)?, self.task_context(context))?),
             }
         };
-        Ok(account.stream(account.scope(Box::pin(start)).await?))
+        let rows = account.scope(Box::pin(redaction.scope(Box::pin(start)))).await?;
+        Ok(account.stream(redaction.stream(rows)))
     }
 }

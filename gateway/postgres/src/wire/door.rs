@@ -156,7 +156,20 @@ impl Door {
             }
             _ => return Err(Problem::fatal("08P01", "expected a login").into()),
         };
-        outcome.map_err(|error| denied(client, error))
+        let Some((_, users)) = &self.shared.users else { return outcome };
+        let name = client.metadata().get(METADATA_USER).cloned().unwrap_or_default();
+        let address = Some(client.socket_addr().ip());
+        match &outcome {
+            Ok(AuthOutcome::Authenticated { .. }) => users.record_success(&name, address).await,
+            Err(PgWireError::InvalidPassword(_)) => {
+                users.record_failure(&name, address).await;
+                return Err(
+                    Problem::fatal("28P01", format!("password authentication failed for user \"{name}\"")).into()
+                );
+            }
+            _ => {}
+        }
+        outcome
     }
 
     /// Opens the connection of a client that has logged in.
@@ -233,14 +246,4 @@ impl ServerParameterProvider for Client {
         let variables = self.connection().ok()?.facts.variables();
         Some(variables.reported().map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
-}
-
-/// The refusal of a login, in the log as well.
-fn denied(client: &impl ClientInfo, error: PgWireError) -> PgWireError {
-    if !matches!(error, PgWireError::InvalidPassword(_)) {
-        return error;
-    }
-    let user = client.metadata().get(METADATA_USER).map(String::as_str).unwrap_or_default();
-    tracing::warn!(user, address = %client.socket_addr().ip(), "login refused: wrong name or password");
-    Problem::fatal("28P01", format!("password authentication failed for user \"{user}\"")).into()
 }

@@ -235,13 +235,13 @@ async fn the_next_call_follows_the_file_of_users() {
     ];
     for (line, expected) in lines {
         std::fs::write(&file, line).unwrap();
-        let caller = sessions.user(&metadata, String::new()).await.unwrap();
+        let caller = sessions.user(&metadata, None, String::new()).await.unwrap();
         let client = Box::pin(sessions.client(caller, "1".to_owned(), None, None)).await.unwrap();
         assert_eq!(client.user(), expected);
     }
     for text in [lake_gateway_base::users::line("ann", "new").unwrap(), String::new()] {
         std::fs::write(&file, text).unwrap();
-        let refused = sessions.user(&metadata, String::new()).await.unwrap_err();
+        let refused = sessions.user(&metadata, None, String::new()).await.unwrap_err();
         assert!(refused.message().contains("wrong password"), "{refused}");
     }
 }

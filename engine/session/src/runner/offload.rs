@@ -13,40 +13,58 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine_base::Result;
 use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_operators::python::{Need, is_refusal, need, opened};
-use lake_engine_session::codec;
-use lake_engine_session::functions::functions;
-use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
-use lake_engine_session::runner::{Application, Query, QueryRunner, fresh_query_id};
-use lake_engine_session::session::{for_cluster, for_workers, has_same_cores, task_context};
 use lake_engine_stores::Stores;
+use lake_proto::channel::Way;
 use lake_proto::pools::Pool;
-use lake_proto::{ErrorClass, quantity};
+use lake_proto::{ErrorClass, Fault, quantity};
 use parking_lot::Mutex;
 
-use super::ClusterOptions;
+use super::{Application, Masters, Query, QueryRunner, fresh_query_id};
+use crate::codec;
+use crate::functions::functions;
+use crate::planning::{estimated_scan_bytes, physical_plan};
+use crate::security_barrier::has_barrier;
+use crate::session::{for_cluster, for_workers, has_same_cores, task_context};
 
 /// Of a statement, for the pages of the masters.
 const LABEL_CHARACTERS: usize = 200;
 
+/// A cluster whose workers run large queries. They must reach the tables by the same URLs.
+#[derive(Clone)]
+pub struct ClusterOptions {
+    /// Its masters.
+    pub masters: Masters,
+    /// Makes the way to workers of what a master sends to a process without a certificate of its own.
+    pub certified: fn(&[u8]) -> std::result::Result<Way, Fault>,
+    /// What people see on their pages.
+    pub name: String,
+    /// A query that is expected to read more bytes of tables runs there.
+    pub above_bytes: u64,
+}
+
 /// The cluster of a warehouse.
-pub(super) struct Cluster {
-    pub(super) application: Application,
+pub struct Cluster {
+    /// What the masters know this process as.
+    pub application: Application,
     /// Where pools are defined, each is an application of its own, with its limit of cores.
     by_pool: Mutex<BTreeMap<String, Arc<Application>>>,
-    pub(super) above_bytes: u64,
+    /// As [`ClusterOptions`] has it.
+    pub above_bytes: u64,
     /// The cores that the last query was planned for.
     last_config: Mutex<Option<SessionConfig>>,
 }
 
 /// A query as it is planned for the cores that the cluster last had. Mostly it still has them.
-pub(super) struct Trial {
+pub struct Trial {
     last: Option<SessionConfig>,
     session: SessionContext,
-    pub(super) plan: Arc<dyn ExecutionPlan>,
+    /// For those cores.
+    pub plan: Arc<dyn ExecutionPlan>,
 }
 
 impl Cluster {
-    pub(super) fn new(options: ClusterOptions, warehouse: String, stores: Arc<Stores>) -> Self {
+    /// Registers nothing before the first query.
+    pub fn new(options: ClusterOptions, warehouse: String, stores: Arc<Stores>) -> Self {
         let ClusterOptions { masters, name, certified, above_bytes } = options;
         Self {
             application: Application::new(masters, name, warehouse, stores, certified),
@@ -56,7 +74,11 @@ impl Cluster {
         }
     }
 
-    pub(super) async fn trial(&self, session: &SessionContext, query: &LogicalPlan) -> Result<Trial> {
+    /// Plans a query for the cores that the cluster last had.
+    ///
+    /// # Errors
+    /// As [`physical_plan`].
+    pub async fn trial(&self, session: &SessionContext, query: &LogicalPlan) -> Result<Trial> {
         let last = self.last_config.lock().clone();
         let session =
             last.as_ref().map_or_else(|| for_cluster(session, 1), |last| for_workers(session, last.options()));
@@ -69,7 +91,7 @@ impl Cluster {
     ///
     /// # Errors
     /// `unavailable` when no master or no worker is there for it; what goes wrong in its tasks.
-    pub(super) async fn rows(
+    pub async fn rows(
         &self,
         pool: Option<&Pool>,
         session: &SessionContext,
@@ -102,6 +124,8 @@ impl Cluster {
             }
             Err(error) => {
                 let (read, limit) = (quantity::bytes(read), quantity::bytes(self.above_bytes));
+                // Its size says which files of a closed table the conditions have left.
+                let read = if has_barrier(plan) { "much".to_owned() } else { read };
                 let why = format!("the query reads {read}, and what reads more than {limit} runs on the cluster");
                 return Err(error.within(why));
             }
@@ -126,7 +150,8 @@ impl Cluster {
         }
     }
 
-    pub(super) async fn close(&self) {
+    /// Ends its applications.
+    pub async fn close(&self) {
         self.application.close().await;
         let by_pool = std::mem::take(&mut *self.by_pool.lock());
         for application in by_pool.into_values() {
@@ -155,7 +180,10 @@ fn table_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
 
 /// Whether masters and workers understand the plan. They do not know what a session has of its own, such as the catalogue of
 /// PostgreSQL.
-pub(super) fn can_travel(plan: &Arc<dyn ExecutionPlan>, session: &SessionContext) -> Result<bool> {
+///
+/// # Errors
+/// As [`fresh_query_id`].
+pub fn can_travel(plan: &Arc<dyn ExecutionPlan>, session: &SessionContext) -> Result<bool> {
     let codec = codec::codec();
     let Ok(bytes) = codec::encode_plan(plan, codec.as_ref()) else { return Ok(false) };
     let (id, runtime) = (fresh_query_id()?, Arc::new(RuntimeEnv::default()));
@@ -164,7 +192,7 @@ pub(super) fn can_travel(plan: &Arc<dyn ExecutionPlan>, session: &SessionContext
 }
 
 /// The statement on one line, not all of it when it is long.
-pub(super) fn label(text: &str) -> String {
+pub fn label(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
     match line.char_indices().nth(LABEL_CHARACTERS) {
         Some((end, _)) => format!("{}…", line.get(..end).unwrap_or_default()),

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema, JoinType};
 use datafusion::logical_expr::expr::InSubquery;
+use datafusion::logical_expr::utils::grouping_set_to_exprlist;
 use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan};
 use lake_engine_base::new_rows::plain_name;
 use lake_engine_unnest::shared_rows::as_shared;
@@ -16,25 +17,25 @@ use lake_telemetry::lineage::Transformation;
 
 /// A column of something that is read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Source {
+pub struct Source {
     /// As the query names it, folded.
-    pub(crate) table: String,
+    pub table: String,
     /// As the table names it.
-    pub(crate) column: String,
+    pub column: String,
 }
 
 /// What a column is made of.
-pub(super) type Origins = BTreeMap<Source, Transformation>;
+pub type Origins = BTreeMap<Source, Transformation>;
 
 /// The query's columns, in order, each with what it is made of; of some that is nothing, such as literals.
-pub(super) fn of(query: &LogicalPlan) -> Vec<(String, Origins)> {
+pub fn origins_by_column(query: &LogicalPlan) -> Vec<(String, Origins)> {
     let names = query.schema().fields().iter().map(|field| field.name().clone());
     names.zip(origins(query)).collect()
 }
 
 /// The columns without which the query would fail or give other columns: those that it names anywhere, and those that a `*`
 /// brings into its rows.
-pub(crate) fn needed(query: &LogicalPlan) -> BTreeSet<Source> {
+pub fn needed(query: &LogicalPlan) -> BTreeSet<Source> {
     let mut found: BTreeSet<Source> = origins(query).into_iter().flat_map(Origins::into_keys).collect();
     // The walks themselves have no errors.
     let _ = query.apply_with_subqueries(|node| {
@@ -118,8 +119,11 @@ fn origins(plan: &LogicalPlan) -> Vec<Origins> {
         LogicalPlan::Projection(projection) => of_expressions(&projection.expr, &projection.input),
         LogicalPlan::Aggregate(aggregate) => {
             let input = origins(&aggregate.input);
-            let expressions = aggregate.group_expr.iter().chain(&aggregate.aggr_expr);
-            expressions.map(|expression| of_expression(expression, aggregate.input.schema(), &input)).collect()
+            let made = |expression: &Expr| of_expression(expression, aggregate.input.schema(), &input);
+            let keys = grouping_set_to_exprlist(&aggregate.group_expr).unwrap_or_default();
+            let has_id = matches!(aggregate.group_expr.first(), Some(Expr::GroupingSet(_)));
+            let keys = keys.into_iter().map(made).chain(has_id.then(Origins::new));
+            keys.chain(aggregate.aggr_expr.iter().map(made)).collect()
         }
         LogicalPlan::Window(window) => {
             let mut all = origins(&window.input);
@@ -266,7 +270,7 @@ mod tests {
     /// `column <- table.column kind, …` for each column of the query.
     async fn reported(sql: &str) -> Vec<String> {
         let frame = session().sql(sql).await.unwrap();
-        let reported = of(frame.logical_plan()).into_iter().map(|(column, origins)| {
+        let reported = origins_by_column(frame.logical_plan()).into_iter().map(|(column, origins)| {
             let origin =
                 |(source, kind): (&Source, &Transformation)| format!("{}.{} {kind:?}", source.table, source.column);
             format!("{column} <- {}", origins.iter().map(origin).collect::<Vec<_>>().join(", "))
@@ -359,7 +363,7 @@ mod tests {
         use datafusion::logical_expr::lit;
 
         let frame = session().table("shops").await.unwrap().with_column("_run_id", lit("app-1")).unwrap();
-        let reported = of(frame.logical_plan());
+        let reported = origins_by_column(frame.logical_plan());
         let made: Vec<(&str, usize)> = reported.iter().map(|(name, origins)| (name.as_str(), origins.len())).collect();
         assert_eq!(made, [("id", 1), ("City", 1), ("_run_id", 0)]);
     }

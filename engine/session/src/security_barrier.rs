@@ -1,0 +1,119 @@
+//! The operator above a view that hides rows from its reader. No expression of the reader gets below it. Pure.
+//!
+//! While the plan around it is optimized it is a leaf, so that no rule can move anything through it, whatever rules there are
+//! (docs/adr/0104-security-barriers-and-redacted-errors.md).
+
+use std::fmt;
+use std::sync::Arc;
+
+use datafusion::common::Statistics;
+use datafusion::common::stats::Precision;
+use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::error::Result;
+use datafusion::execution::{SendableRecordBatchStream, TaskContext};
+use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_plan::statistics::StatisticsContext;
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs};
+use lake_engine_base::wire_node::{Expressions, WireNode, only_input};
+use lake_engine_operators::python::PythonMapExec;
+
+const NAME: &str = "SecurityBarrierExec";
+
+type Plan = Arc<dyn ExecutionPlan>;
+
+/// The finished plan of a view behind a barrier.
+pub fn protect(plan: Plan) -> Plan {
+    Arc::new(SecurityBarrierExec { input: plan, is_open: false })
+}
+
+/// Whether a finished plan has a barrier. Then its shape and its metrics say something about hidden rows.
+pub fn has_barrier(plan: &Plan) -> bool {
+    let hidden_input = plan.downcast_ref::<PythonMapExec>().map(PythonMapExec::input);
+    plan.is::<SecurityBarrierExec>()
+        || hidden_input.is_some_and(has_barrier)
+        || plan.children().into_iter().any(has_barrier)
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct SecurityBarrierExec {
+    input: Plan,
+    /// An open one shows its input, for the cut into stages and the choice of operators.
+    is_open: bool,
+}
+
+impl SecurityBarrierExec {
+    pub(crate) fn opened(&self) -> Plan {
+        Arc::new(Self { is_open: true, ..self.clone() })
+    }
+
+    pub(crate) fn closed(&self) -> Plan {
+        protect(self.input.clone())
+    }
+}
+
+impl DisplayAs for SecurityBarrierExec {
+    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(NAME)
+    }
+}
+
+impl ExecutionPlan for SecurityBarrierExec {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn properties(&self) -> &Arc<PlanProperties> {
+        self.input.properties()
+    }
+
+    fn children(&self) -> Vec<&Plan> {
+        if self.is_open { vec![&self.input] } else { Vec::new() }
+    }
+
+    fn maintains_input_order(&self) -> Vec<bool> {
+        vec![true; self.children().len()]
+    }
+
+    fn benefits_from_input_partitioning(&self) -> Vec<bool> {
+        vec![false; self.children().len()]
+    }
+
+    /// Bounds may be values of hidden rows, and the estimate of a filter evaluates its expression on them.
+    fn statistics_from_inputs(&self, _: &[Arc<Statistics>], args: &StatisticsArgs) -> Result<Arc<Statistics>> {
+        let mut statistics = Arc::unwrap_or_clone(StatisticsContext::new().compute(self.input.as_ref(), args)?);
+        for column in &mut statistics.column_statistics {
+            column.min_value = Precision::Absent;
+            column.max_value = Precision::Absent;
+            column.sum_value = Precision::Absent;
+        }
+        Ok(Arc::new(statistics))
+    }
+
+    fn apply_expressions(
+        &self,
+        _: &mut dyn FnMut(&PhysicalExprRef) -> Result<TreeNodeRecursion>,
+    ) -> Result<TreeNodeRecursion> {
+        Ok(TreeNodeRecursion::Continue)
+    }
+
+    fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> Result<Plan> {
+        let Some(input) = children.pop() else { return Ok(self) };
+        Ok(Arc::new(Self { input, is_open: self.is_open }))
+    }
+
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
+        self.input.execute(partition, context)
+    }
+}
+
+impl WireNode for SecurityBarrierExec {
+    const KIND: u8 = 22;
+
+    fn to_bytes(&self, _: &Expressions<'_>) -> Result<Vec<u8>> {
+        Ok(Vec::new())
+    }
+
+    fn from_bytes(_: &[u8], inputs: &[Plan], _: &Expressions<'_>) -> Result<Self> {
+        Ok(Self { input: only_input(NAME, inputs)?, is_open: true })
+    }
+}

@@ -1,0 +1,32 @@
+//! EXPLAIN. Edge.
+
+use datafusion::logical_expr::{ExplainFormat, ExplainOption, LogicalPlanBuilder};
+use datafusion::physical_plan::execute_stream;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_session::operators;
+use lake_engine_session::planning::physical_plan;
+use lake_proto::ErrorClass;
+
+use super::Session;
+use crate::Answer;
+use crate::view::{Behind, Planned, reads_view};
+
+impl Session {
+    /// A query over a security barrier gets its logical plan only. The physical one follows the statistics of hidden rows.
+    pub(super) async fn explain(&self, planned: Planned, mut options: ExplainOption) -> Result<Answer> {
+        let Planned { context, plan, .. } = planned;
+        if reads_view(&plan, &Behind::is_barrier)? {
+            if options.analyze {
+                let message = "EXPLAIN ANALYZE would count rows that a view hides from you: leave out ANALYZE";
+                return Err(EngineError::new(ErrorClass::Denied, "no-right", message));
+            }
+            context.state_ref().write().config_mut().options_mut().explain.logical_plan_only = true;
+            if options.format == ExplainFormat::Tree {
+                options.format = ExplainFormat::Indent;
+            }
+        }
+        let plan = LogicalPlanBuilder::from(plan).explain_option_format(options)?.build()?;
+        let plan = Box::pin(physical_plan(&context, &plan)).await?;
+        Ok(Answer::Rows(execute_stream(operators::substitute(plan)?, self.task_context(&context))?))
+    }
+}

@@ -1,0 +1,175 @@
+//! A planned view as a table of the query that reads it. Edge.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use async_trait::async_trait;
+use datafusion::catalog::{Session, TableProvider};
+use datafusion::common::Column;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::datasource::source_as_provider;
+use datafusion::error::Result as DataFusionResult;
+use datafusion::logical_expr::{
+    Expr, LogicalPlan, LogicalPlanBuilder, TableProviderFilterPushDown, TableScan, TableType,
+};
+use datafusion::physical_plan::ExecutionPlan;
+use datafusion::prelude::SessionContext;
+use lake_engine_base::Result;
+use lake_engine_base::redaction::Redaction;
+use lake_engine_session::partition_order::{is_serial, serial};
+use lake_engine_session::session::{for_workers, is_for_cluster};
+use lake_engine_session::{leakproof, planning, security_barrier, shared_rows};
+use lake_engine_sql::limits::PlanSize;
+use lake_job::{Language, TableName};
+
+/// What a scan of a view reads.
+#[derive(Clone)]
+pub(crate) struct Behind {
+    pub(crate) name: TableName,
+    pub(crate) language: Language,
+    pub(crate) context: SessionContext,
+    pub(crate) plan: LogicalPlan,
+    /// With the views that it reads.
+    pub(super) size: PlanSize,
+    /// As [`super::Planned`] has it.
+    pub(crate) has_time: bool,
+    pub(super) schema: SchemaRef,
+    /// The columns that a view was made with, which have their metadata.
+    pub(crate) declared: Option<SchemaRef>,
+    /// The same view with the types that only PostgreSQL's language has, where its query gives some.
+    pub(super) in_postgres: Option<Arc<Self>>,
+    /// The stored tables and views that it reads, also through other views.
+    pub(crate) inputs: BTreeSet<TableName>,
+    /// Set when it is a security barrier: the columns whose comparisons may be pushed into its plan.
+    pub(super) comparable: Option<Vec<String>>,
+}
+
+impl Behind {
+    /// The same view for a reader from whom it may hide rows.
+    pub(crate) fn with_barrier(&self) -> Self {
+        Self {
+            comparable: Some(leakproof::comparable_columns(&self.plan, &self.schema, view_plan)),
+            in_postgres: self.in_postgres.as_ref().map(|view| Arc::new(view.with_barrier())),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) const fn is_barrier(&self) -> bool {
+        self.comparable.is_some()
+    }
+
+    /// Keeps values out of the errors of the current statement, if an expression of the view may fail on a row that it hides.
+    pub(crate) fn redact_errors(&self) {
+        if self.is_barrier() && leakproof::can_fail(&self.plan, view_plan) {
+            Redaction::current().enable();
+        }
+    }
+
+    async fn physical_plan(&self, session: &dyn Session, plan: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
+        let context = if is_serial(session.config()) {
+            serial(&self.context)
+        } else if is_for_cluster(session.config()) {
+            for_workers(&self.context, session.config().options())
+        } else {
+            self.context.clone()
+        };
+        Box::pin(planning::physical_plan(&context, plan)).await
+    }
+}
+
+impl fmt::Debug for Behind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "View({})", self.name)
+    }
+}
+
+#[async_trait]
+impl TableProvider for Behind {
+    fn schema(&self) -> SchemaRef {
+        self.schema.clone()
+    }
+
+    fn table_type(&self) -> TableType {
+        lake_engine_unnest::view_type(&self.plan)
+    }
+
+    /// Those that mean the same in every language are evaluated here, too, so that tables leave out files.
+    fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DataFusionResult<Vec<TableProviderFilterPushDown>> {
+        let support = |filter: &&Expr| {
+            let may_leak = self.comparable.as_ref().is_some_and(|columns| !leakproof::is_leakproof(filter, columns));
+            if is_plain(filter) && !may_leak {
+                TableProviderFilterPushDown::Inexact
+            } else {
+                TableProviderFilterPushDown::Unsupported
+            }
+        };
+        Ok(filters.iter().map(support).collect())
+    }
+
+    async fn scan(
+        &self,
+        session: &dyn Session,
+        projection: Option<&Vec<usize>>,
+        filters: &[Expr],
+        limit: Option<usize>,
+    ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
+        let mut plan = LogicalPlanBuilder::from(self.plan.clone());
+        if let Some(filter) = filters.iter().cloned().reduce(Expr::and) {
+            plan = plan.filter(filter)?;
+        }
+        if let Some(projection) = projection {
+            let names = projection.iter().filter_map(|at| self.schema.fields().get(*at));
+            plan = plan.project(names.map(|field| Expr::Column(Column::new_unqualified(field.name()))))?;
+        }
+        if let Some(limit) = limit {
+            plan = plan.limit(0, Some(limit))?;
+        }
+        self.redact_errors();
+        let plan = shared_rows::close(self.physical_plan(session, &plan.build()?).await?)?;
+        Ok(if self.is_barrier() { security_barrier::protect(plan) } else { plan })
+    }
+}
+
+pub(super) fn view_size(scan: &TableScan) -> Option<PlanSize> {
+    let provider = source_as_provider(&scan.source).ok()?;
+    provider.downcast_ref::<Behind>().map(|view| view.size)
+}
+
+pub(crate) fn view_plan(provider: &dyn TableProvider) -> Option<&LogicalPlan> {
+    provider.downcast_ref::<Behind>().map(|view| &view.plan)
+}
+
+/// Whether the plan reads such a view, also through subqueries and other views.
+pub(crate) fn reads_view(plan: &LogicalPlan, is_wanted: &dyn Fn(&Behind) -> bool) -> DataFusionResult<bool> {
+    let mut is_read = false;
+    plan.apply_with_subqueries(|node| {
+        if let LogicalPlan::TableScan(scan) = node
+            && let Ok(rows) = source_as_provider(&scan.source)
+            && let Some(view) = rows.downcast_ref::<Behind>()
+        {
+            is_read = is_read || is_wanted(view) || reads_view(&view.plan, is_wanted)?;
+        }
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(is_read)
+}
+
+/// Whether it only compares columns and values: casts and functions have other results in another language.
+fn is_plain(filter: &Expr) -> bool {
+    let is_other = |node: &Expr| {
+        Ok(!matches!(
+            node,
+            Expr::Column(_)
+                | Expr::Literal(..)
+                | Expr::BinaryExpr(_)
+                | Expr::Not(_)
+                | Expr::IsNull(_)
+                | Expr::IsNotNull(_)
+                | Expr::InList(_)
+                | Expr::Between(_)
+        ))
+    };
+    filter.exists(is_other).is_ok_and(|has_other| !has_other)
+}
