@@ -1,5 +1,7 @@
 //! What is left of a job on a branch. Pure.
 
+use lake_proto::{ErrorClass, Fault};
+
 use crate::branch_name::BranchName;
 use crate::pipeline::{Pipeline, Read, SourceInput, Table};
 use crate::select::keep;
@@ -12,6 +14,18 @@ impl Pipeline {
         let kept = self.tables.iter().filter(|table| !self.follows_database(table)).map(|table| table.name.clone());
         let kept = kept.collect();
         Self { branch: Some(branch), alert: None, parent_run: None, ..keep(self, &kept) }
+    }
+
+    /// Refuses a job of which [`Self::on_branch`] has left nothing.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `branch-refused`).
+    pub fn check_branch_has_steps(&self) -> Result<(), Fault> {
+        if self.tables.is_empty() {
+            let message = "no step is left that can run on a branch: choose tables that follow no database";
+            return Err(Fault::new(ErrorClass::InvalidJob, "branch-refused", message));
+        }
+        Ok(())
     }
 
     /// What the masters call the job.

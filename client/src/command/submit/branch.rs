@@ -28,10 +28,7 @@ fn on_branch(whole: Pipeline, name: &BranchName) -> Result<Pipeline, Fault> {
     for export in &whole.exports {
         say(format_args!("note: {} is not sent from a branch", export.step.name));
     }
-    if pipeline.tables.is_empty() {
-        let message = "no step is left that can run on a branch: choose tables that follow no database";
-        return Err(Fault::new(ErrorClass::InvalidJob, "branch-refused", message));
-    }
+    pipeline.check_branch_has_steps()?;
     Ok(pipeline)
 }
 

@@ -1,9 +1,8 @@
 //! The branches of a warehouse: making, listing and dropping them (docs/adr/0103-branches.md). Edge.
 //!
-//! Rooms: `diff` (what a branch has that production has not) with `definition`,
-//! `publish` (its commits become production's), `names` (tables that
-//! a publication would take from production), `remove` (what goes with
-//! it), `reproduce` (a branch that begins where an earlier run began).
+//! Rooms: `diff` (what a branch has that production has not) with `definition`, `publish` (its commits become production's),
+//! `names` (tables that a publication would take from production), `remove` (what goes with it),
+//! `reproduce` (a branch that begins where an earlier run began).
 
 mod definition;
 mod diff;

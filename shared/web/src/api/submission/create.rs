@@ -89,6 +89,7 @@ pub fn create(body: &[u8], fresh_id: String, today: NaiveDate) -> Result<Created
     let mut pipeline = lake_job::parse("job.toml", &text, &load, &no_files)?;
     if let Some(branch) = branch {
         pipeline = pipeline.on_branch(branch);
+        pipeline.check_branch_has_steps()?;
     }
     let json = pipeline.to_json()?;
     let options = v1::SubmitOptions {

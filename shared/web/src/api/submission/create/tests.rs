@@ -171,3 +171,12 @@ fn a_job_runs_on_the_branch_that_its_properties_name() {
     assert_eq!(sent.options.unwrap().job_name, "orders (branch dev)");
     assert!(asked(&request(&[], &[("spark.lake.branch", "")])).is_err());
 }
+
+#[test]
+fn a_job_that_only_follows_a_database_is_refused_on_a_branch() {
+    let job = "[job]\nname = 'j'\n[warehouse]\nroot = 's3://lake'\n[connection.c]\nkind = 'postgres'\nurl = { env = 'C' }\n\
+               [[source]]\nname = 's'\nconnection = 'c'\ntable = 't'\nchanges = true\n\
+               [[table]]\nname = 'a.b'\nfrom = 's'\nmode = 'merge'\nkeys = ['id']\n";
+    assert!(asked(&request(&[], &[(JOB, job)])).is_ok());
+    assert_eq!(asked(&request(&[], &[(JOB, job), ("spark.lake.branch", "dev")])).unwrap_err().code, "branch-refused");
+}
