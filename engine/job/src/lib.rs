@@ -341,6 +341,11 @@ fn understand<T>(
         return report.finish(None);
     }
 
+    let version = root.get("job").and_then(|job| job.get("version"));
+    if version.is_some_and(|version| matches!(version.value, document::Value::Integer(2..))) {
+        params::bind::bind_all(&mut root, "", &params);
+    }
+
     let path = location::normal(&options.working_directory.join(file));
     let folder = path.parent().unwrap_or(Path::new("/")).to_owned();
     let language = Language::DataFusion;

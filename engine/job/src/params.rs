@@ -1,6 +1,8 @@
 //! Parameters: what is declared, the value each one has in this run, and `${name}` in every value of the file and
 //! of its SQL files. Pure: today's date is an argument.
 
+pub(crate) mod bind;
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -8,6 +10,7 @@ use crate::decode::decode;
 use crate::document::text::Text;
 use crate::document::{Node, Place, Value};
 use crate::errors::{Code, Report};
+use crate::pipeline::ParamType;
 use crate::spec::{Param, Scalar};
 use crate::{LoadOptions, names};
 
@@ -16,6 +19,7 @@ use crate::{LoadOptions, names};
 pub(crate) struct Params {
     /// Value by name; `None` when an error about it is already reported.
     values: BTreeMap<String, Option<String>>,
+    types: BTreeMap<String, ParamType>,
 }
 
 impl Params {
@@ -40,6 +44,7 @@ pub(crate) fn resolve(
         let error = Place::flag(format!("--param {name}")).error(Code::UnknownParam, "", message);
         report.suggest(error, name, values.keys());
     }
+    let mut types = BTreeMap::new();
     for entry in section.map_or(&[][..], Node::entries) {
         let name = &entry.key;
         if !names::is_identifier(name) {
@@ -48,6 +53,7 @@ pub(crate) fn resolve(
             continue;
         }
         let Ok(param) = decode::<Param>(&entry.node) else { continue };
+        types.insert(name.clone(), param.kind);
         // The last one given wins, as on other command lines.
         let given = given.iter().rev().find(|(given, _)| given == name).map(|(_, value)| value.clone());
         if given.is_none() && matches!(&param.default, Some(Scalar::Text(text)) if text.contains("${")) {
@@ -78,7 +84,7 @@ pub(crate) fn resolve(
             }
         }
     }
-    Params { values }
+    Params { values, types }
 }
 
 fn listed(values: &BTreeMap<String, Option<String>>) -> String {

@@ -1,6 +1,6 @@
 -- Regular customers with the chance that they buy nothing in the next 90 days, the greatest first.
 WITH asked AS (
-    SELECT customer_id, country, DATE '${today}' AS day
+    SELECT customer_id, country, :today AS day
     FROM bronze.customers
 )
 SELECT a.customer_id,

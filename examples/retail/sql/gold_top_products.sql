@@ -23,5 +23,5 @@ ranked AS (
 )
 SELECT category, place, product, units, revenue, share_of_category
 FROM ranked
-WHERE place <= ${top}
+WHERE place <= :top
 ORDER BY category, place

@@ -9,5 +9,5 @@ SELECT
 FROM silver.orders AS o
 JOIN silver.products AS p ON p.product_id = o.product_id
 LEFT JOIN silver.customers AS c ON c.customer_id = o.customer_id
-WHERE o.ordered_on = DATE '${ds}'
+WHERE o.ordered_on = :ds
 GROUP BY o.ordered_on, coalesce(c.country, 'unknown'), p.category

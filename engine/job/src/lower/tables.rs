@@ -9,6 +9,7 @@ use crate::as_of::AsOf;
 use crate::document::text::Text;
 use crate::document::{Node, Place, SourceFile};
 use crate::errors::{Code, Error};
+use crate::params::bind::{Syntax, bind};
 use crate::pipeline::{Evolution, ModeName, OnChange, SENSITIVE, Script, Table, TableInput, TableName, WriteMode};
 use crate::{MAX_FILE_BYTES, location, names, params, spec, sql, units};
 
@@ -260,7 +261,9 @@ pub(crate) fn input(
         (None, Some(text), None) => sql_input(text, keys.sql, lowering),
         (None, None, Some(path)) => {
             let text = read_sql_file(&path.text, node.place_of("sql_file"), keys.sql_file, lowering)?;
-            sql_input(&text, keys.sql_file, lowering)
+            let has_markers = lowering.language == sql::Language::Spark && keys.section != "endpoint";
+            let bound = has_markers.then(|| bind(&text, Syntax::Query, &lowering.params)).flatten();
+            sql_input(&bound.unwrap_or(text), keys.sql_file, lowering)
         }
         _ => {
             let given: Vec<&str> =
