@@ -27,6 +27,7 @@ use datafusion::logical_expr::ScalarUDF;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::StreamExt as _;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::redaction::Redaction;
 use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, Result, new_rows, older_versions};
 use lake_engine_connectors::source::stream::{Cursor, Reader, Whole};
@@ -211,7 +212,7 @@ impl Pinned {
     /// What was found out about the files of its sources, each with its source's name.
     pub(super) fn notes(&self) -> Vec<String> {
         let notes = |Shown { read, notes, .. }: &Shown| -> Vec<String> {
-            notes.iter().map(|note| format!("source {}: {note}", read.name)).collect()
+            notes.iter().map(|note| format!("source {}: {}", read.name, without_examples(note))).collect()
         };
         self.shown.iter().flat_map(notes).collect()
     }
@@ -310,6 +311,15 @@ pub(super) async fn register_for(
     }
     Box::pin(older::register(pipeline, table, stores, session, &mut pinned)).await?;
     Ok(pinned)
+}
+
+/// Where errors are redacted, a note about the guessed type of a column keeps only the name of that column.
+fn without_examples(note: &str) -> String {
+    let column = note.split_once("column '").and_then(|(_, rest)| rest.split_once('\''));
+    match column.filter(|_| Redaction::current().is_enabled()) {
+        Some((name, _)) => format!("check the type of column '{name}', or declare it (values may be sensitive)"),
+        None => note.to_owned(),
+    }
 }
 
 /// The step as the one that reads its inputs, run by run.

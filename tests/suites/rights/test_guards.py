@@ -79,6 +79,17 @@ mode = "overwrite"
     assert project.rows("a.b") == [(text, 6, -0.5, datetime.date(2026, 1, 31), False, ":who") for text in sorted(TEXTS)]
 
 
+def test_a_bound_number_is_no_position(project):
+    project.job(PARAMS + """
+[[table]]
+name = "a.b"
+sql = "SELECT i, date_add(:day, :n) AS day FROM VALUES (2, 'a'), (3, 'b') AS t(i, s) ORDER BY :n DESC, s LIMIT :n"
+mode = "overwrite"
+""")
+    project.run("--param", "who=", "--param", "n=1")
+    assert project.rows("a.b") == [(2, datetime.date(2026, 2, 1))]
+
+
 def test_a_bound_parameter_reaches_postgresql_as_a_value(project, tmp_path_factory):
     with processes.Postgres(tmp_path_factory.mktemp("database") / "postgres") as postgres:
         project.job(PARAMS + f"""

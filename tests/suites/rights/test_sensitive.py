@@ -143,3 +143,11 @@ def test_failing_queries_show_the_canary_nowhere(project, cluster, where):
         assert "Oslo" in pages["/tables/hr/renamed"]
         assert [path for path, page in pages.items() if CANARY in page] == []
     assert files_with_canary(project.folder) + files_with_canary(cluster.folder) == []
+
+
+def test_notes_on_types_and_other_columns_of_the_same_step_keep_the_canary(project):
+    project.write("people.csv", "id,ssn\n" + "1,7\n" * 40 + f"2,{CANARY}\n")
+    project.job(LOAD.replace('from = "raw"', 'sql = "SELECT id, ssn, lower(ssn) AS x FROM raw"'))
+    output = project.run()
+    assert "column 'ssn'" in output and CANARY not in output, output
+    assert marks(project, "hr.people") == "ssn,x"

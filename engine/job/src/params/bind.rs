@@ -102,8 +102,9 @@ fn constant(kind: ParamType, value: &str, syntax: Syntax) -> String {
     match kind {
         ParamType::String if is_postgres => format!(" E'{}'", value.replace('\\', r"\\").replace('\'', "''")),
         ParamType::String => format!("'{}'", value.replace('\\', r"\\").replace('\'', r"\'")),
-        // Behind a minus, a negative number would begin a comment.
-        ParamType::Int => format!("({value})"),
+        // A bare number in ORDER BY or GROUP BY would be a position. LIMIT and date_add take no BIGINT.
+        ParamType::Int if value.parse::<i32>().is_ok() => format!(" CAST({value} AS INT)"),
+        ParamType::Int => format!(" CAST({value} AS BIGINT)"),
         ParamType::Float if is_postgres => format!("('{value}'::float8)"),
         ParamType::Float => format!("({value}D)"),
         ParamType::Date => format!(" DATE '{value}'"),
