@@ -39,6 +39,8 @@ def spark(gateway: processes.Gateway, user: str, password: str = PASSWORD) -> Sp
     session = SparkSession.builder.remote(f"sc://localhost:{port}/;token={user}:{password}").create()
     # Or it would try for minutes to say goodbye to a gateway that has ended.
     session.client.set_retry_policies([])
+    # Functions and columns ask this session, which would stay the first one of the process.
+    SparkSession._default_session = SparkSession._active_session.session = session
     return session
 
 

@@ -10,6 +10,7 @@ import psycopg
 import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql.connect.functions import udf
+from pyspark.sql.types import IntegerType, StructType
 
 SEEDS = range(*map(int, os.environ.get("LAKE_SEEDS", "0:60").split(":")))
 
@@ -132,10 +133,10 @@ def test_views_copies_and_changes_of_the_user_stay_above_the_barrier(gateways):
 def test_a_function_in_python_gets_only_visible_rows(tmp_path):
     with doors.start(tmp_path, "--python", sys.executable) as gateway:
         fill(gateway, HOSTILE)
-        spark, number = doors.spark(gateway, "ann"), udf(lambda name: int(name), "int", useArrow=False)
+        spark, number = doors.spark(gateway, "ann"), udf(lambda name: int(name), IntegerType(), useArrow=False)
         for view in ("plain", "by_function", "by_join"):
             assert [row.id for row in spark.table(f"hr.{view}").where(number("name") == 4).collect()] == [4], view
-        passed = spark.table("hr.by_function").where("CAST(name AS int) = 4").select("id").mapInArrow(lambda rows: rows, "id int")
+        passed = spark.table("hr.by_function").where("CAST(name AS int) = 4").select("id").mapInArrow(lambda rows: rows, StructType().add("id", IntegerType()))
         assert [row.id for row in passed.collect()] == [4]
 
 

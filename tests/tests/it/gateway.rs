@@ -1053,7 +1053,7 @@ fn with_the_first_grant_tables_are_closed_to_others_over_each_protocol() -> Resu
     for grant in ["grant staff to ann", "grant usage on schema gold to staff", "grant select on gold.buckets to staff"]
     {
         let (output, notices) = psql("root", grant)?;
-        let is_first = grant == "grant staff to ann";
+        let is_first = grant.starts_with("grant select");
         assert_eq!(
             (output.as_str(), notices.contains("jobs do not check"), notices.is_empty()),
             ("", is_first, !is_first)
