@@ -22,6 +22,7 @@ pub(crate) enum Program {
     /// What looks after branches.
     Branch,
     /// What runs the jobs that are objects of Kubernetes.
+    Login,
     Controller,
     /// What prints completions for a shell.
     Completions,
@@ -82,6 +83,7 @@ fn by_command(word: &str) -> Option<(Program, &'static str)> {
         "sql" => Some((Program::Sql, "lake sql")),
         "table" => Some((Program::Table, "lake table")),
         "branch" => Some((Program::Branch, "lake branch")),
+        "login" => Some((Program::Login, "lake login")),
         "controller" => Some((Program::Controller, "lake controller")),
         "completions" => Some((Program::Completions, "lake completions")),
         _ => None,

@@ -7,7 +7,9 @@ use std::process::ExitCode;
 use clap::{Command, CommandFactory, Parser};
 use clap_complete::{Shell, generate};
 use lake_client::options::Options;
-use lake_client::{BranchOptions, CheckOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions};
+use lake_client::{
+    BranchOptions, CheckOptions, ControllerOptions, InitOptions, LoginOptions, SqlOptions, TableOptions,
+};
 use lake_worker::drain_command;
 
 const NAMES: [&str; 5] = ["lake", "lake-submit", "lake-master", "lake-worker", "lake-gateway"];
@@ -81,6 +83,7 @@ pub(crate) fn command(name: &str) -> Command {
             command("lake-master").name("master"),
             command("lake-worker").name("worker"),
             command("lake-gateway").name("gateway"),
+            LoginOptions::command().name("login"),
             ControllerOptions::command().name("controller"),
             Completions::command().name("completions"),
         ]),

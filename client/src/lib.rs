@@ -23,6 +23,7 @@ pub mod spark;
 mod view;
 
 pub use client::Client;
+pub use command::LoginOptions;
 pub use command::run;
 #[cfg(feature = "local")]
 pub use command::{BranchOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};

@@ -125,6 +125,12 @@ pub fn branch(arguments: Vec<OsString>) -> ExitCode {
     run(ERROR_LOG_FILTER, async move || crate::command::branch(&options).await)
 }
 
+/// Signs on: `lake login`. The first of the arguments is its name.
+pub fn login(arguments: Vec<OsString>) -> ExitCode {
+    let options = crate::command::LoginOptions::parse_from(arguments);
+    run(ERROR_LOG_FILTER, async move || crate::command::login(&options).await)
+}
+
 /// Runs the jobs that are objects of Kubernetes: `lake controller`. The first of the arguments is its name.
 #[cfg(feature = "local")]
 pub fn controller(arguments: Vec<OsString>) -> ExitCode {

@@ -16,11 +16,12 @@ use lake_gateway_base::login::Users;
 use lake_gateway_base::{grpc, users};
 use lake_gateway_postgres::catalog::Fixed;
 use lake_gateway_postgres::variables::Variables;
-use lake_gateway_postgres::wire::{Cancels, Door, Shared, serve_socket};
+use lake_gateway_postgres::wire::{self, Cancels, Door, Shared, serve_socket};
 use lake_gateway_spark as connect;
 use lake_http::Certificate;
 use lake_job::Language;
 use lake_metrics::gateway::Tally;
+use lake_oidc::Provider;
 use lake_proto::listener::{Listener, Slot, first_byte};
 use lake_proto::{ErrorClass, Fault, MASTER_SEARCH};
 use lake_security::{bundle, source};
@@ -35,9 +36,10 @@ use tokio::task::{JoinError, JoinSet};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use crate::audit::AuditWriter;
 use crate::iceberg::Catalog;
 use crate::pages::Pages;
-use crate::{endpoints, flight, http};
+use crate::{endpoints, flight, http, iceberg, pages};
 
 /// Beyond one for each core, which may be busy sending rows: other clients are served meanwhile.
 pub(crate) const SERVICE_THREADS: usize = 2;
@@ -57,6 +59,7 @@ pub(crate) struct Gateway {
     warehouse: Held<Arc<Warehouse>>,
     /// One task for each port, which has the tasks of its clients.
     doors: JoinSet<()>,
+    audit: AuditWriter,
 }
 
 impl Gateway {
@@ -70,7 +73,6 @@ impl Gateway {
         if let Some(file) = &config.users {
             check_users(file).await?;
         }
-        let users = config.users.clone().map(Users::of);
         let certificate = config.tls.as_ref().map(|(file, key)| Certificate::open(file, key)).transpose()?;
         let tls = certificate.as_ref().map(|certificate| certificate.acceptor(PROTOCOL));
         let grpc_tls = certificate.as_ref().map(|certificate| certificate.acceptor(grpc::PROTOCOL));
@@ -88,6 +90,12 @@ impl Gateway {
             spill_directory: config.work_dir.clone(),
         };
         let warehouse = Held::new(Box::pin(Warehouse::open(options)).await?);
+        let provider = config.oidc.clone().map(|settings| Arc::new(Provider::new(settings)));
+        let masters = |url: &String| Ok::<_, Fault>(Masters::new(url, MASTER_SEARCH)?.by(source::way(None, url)?));
+        let masters = config.master.as_ref().map(masters).transpose()?;
+        let users = Users::new(config.users.clone(), provider, warehouse.clone()).with_cluster(masters.clone());
+        let users = Some(users).filter(|_| config.has_logins());
+        let users_of = |protocol| users.as_ref().map(|users| users.for_protocol(protocol));
         warehouse.allow_outside(files.outside.clone());
         warehouse.limit(
             QueryLimits {
@@ -102,8 +110,7 @@ impl Gateway {
         if config.result_cache_bytes > 0 {
             warehouse.remember_answers(config.result_cache_bytes);
         }
-        if let Some(master) = &config.master {
-            let masters = Masters::new(master, MASTER_SEARCH)?.by(source::way(None, master)?);
+        if let Some(masters) = masters {
             let (name, above_bytes) = ("lake gateway".to_owned(), config.cluster_above_bytes);
             warehouse.use_cluster(ClusterOptions { masters, certified: bundle::to_workers, name, above_bytes });
         }
@@ -123,7 +130,7 @@ impl Gateway {
             tally: tally.clone(),
         };
         let view = http::View {
-            endpoints: endpoints::router(asked, &warehouse, users.clone(), &config),
+            endpoints: endpoints::router(asked, &warehouse, users_of(endpoints::PROTOCOL), &config),
             hosts: config.webui_allowed_hosts.iter().cloned().chain([config.host.clone()]).collect(),
             started: Instant::now(),
             places: places.clone(),
@@ -133,11 +140,11 @@ impl Gateway {
             warehouse: warehouse.clone(),
             tally,
         };
-        let catalog = Catalog { warehouse: warehouse.clone(), users: users.clone() };
+        let catalog = Catalog { warehouse: warehouse.clone(), users: users_of(iceberg::PROTOCOL) };
         let shared = Arc::new(Shared {
             warehouse: warehouse.clone(),
             fixed: Fixed::load(address.port())?,
-            users: users.clone().map(Arc::new).map(|users| (ScramAuth::new(users.clone()), users)),
+            users: users_of(wire::PROTOCOL).map(Arc::new).map(|users| (ScramAuth::new(users.clone()), users)),
             cancels: Arc::new(Cancels::default()),
             places,
             is_encrypted: tls.is_some(),
@@ -146,7 +153,8 @@ impl Gateway {
             stopping: stopping.clone(),
             processes: RandomPidSecretKeyGenerator::default(),
         });
-        let pages = Pages::new(shared.clone(), users);
+        let pages = Pages::new(shared.clone(), users_of(pages::PROTOCOL));
+        let audit = AuditWriter::start(&warehouse, config.audit_retention)?;
         let warehouse = shared.warehouse.clone();
         let (mut doors, for_connect) = (JoinSet::new(), settings.clone());
         doors.spawn(take_clients(Listener::new(listener), tls, shared));
@@ -162,7 +170,7 @@ impl Gateway {
         });
         doors.spawn(http::serve(http_listener, view, catalog, pages, certificate, stopping.clone()));
         let listening = [("postgres", address), ("flight", flight), ("connect", connect), ("http", http)];
-        Ok(Self { listening, stopping, warehouse, doors })
+        Ok(Self { listening, stopping, warehouse, doors, audit })
     }
 
     /// Ends the running statements and all connections.
@@ -173,6 +181,7 @@ impl Gateway {
                 tracing::error!("the gateway did not end well: {error}");
             }
         }
+        self.audit.stop().await;
         self.warehouse.close().await;
     }
 }
@@ -183,7 +192,7 @@ async fn addresses(config: &Config) -> Result<Vec<SocketAddr>, Fault> {
     let found = tokio::net::lookup_host((host, config.port)).await;
     let addresses: Vec<SocketAddr> = found.map_err(|error| invalid(format!("host '{host}': {error}")))?.collect();
     let is_open = addresses.iter().any(|address| !address.ip().to_canonical().is_loopback());
-    if is_open && config.users.is_none() && !config.is_insecure {
+    if is_open && !config.has_logins() && !config.is_insecure {
         return Err(invalid(format!(
             "other hosts could read every table at {host}: give --users with a file of users, or --insecure"
         )));

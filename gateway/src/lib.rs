@@ -10,6 +10,7 @@
 //!
 //! Never here: how a query is planned and run, which is in `lake-engine-warehouse`.
 
+mod audit;
 mod daemon;
 mod endpoints;
 mod flight;

@@ -15,7 +15,7 @@ use lake_security::audit::{Entry, digest_of, first_changed};
 use parking_lot::Mutex;
 
 /// gRPC calls that change something for people; of HTTP it is every POST but the sign-in.
-const CHANGES: [&str; 16] = [
+const CHANGES: [&str; 18] = [
     "/lake.v1.Submissions/Submit",
     "/lake.v1.Submissions/Kill",
     "/lake.v1.Submissions/Pause",
@@ -32,6 +32,8 @@ const CHANGES: [&str; 16] = [
     "/lake.v1.Security/RevokeToken",
     "/lake.v1.Security/RotateAuthority",
     "/lake.v1.Security/Grant",
+    "/lake.v1.Security/JoinGrants",
+    "/lake.v1.Security/TransferJob",
 ];
 const ENDING: &str = "jsonl";
 /// Refusals of one day to callers that show nothing valid: a stranger must not be able to fill the disk.

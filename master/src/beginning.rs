@@ -56,6 +56,7 @@ pub(crate) fn create(folder: &Path) -> Result<String, Fault> {
             name: "made before the first start".to_owned(),
             created_at_ms: now,
             expires_at_ms: None,
+            is_login: false,
         });
     }
     let Stored { cluster, certificate, sealed_key, .. } = Stored::of(&authority, &cluster_key)?;

@@ -54,6 +54,8 @@ pub struct Config {
     pub alert_url_file: Option<PathBuf>,
     /// File with the stores and connections of the cluster. Default none.
     pub profiles_file: Option<PathBuf>,
+    /// The provider of single sign-on. Default none.
+    pub oidc: Option<lake_oidc::Settings>,
     /// This master's number in its group, from 1. Default 1.
     pub id: u64,
     /// All masters of the group, with this one; empty for a group of one. Default empty.
@@ -100,6 +102,7 @@ impl Default for Config {
             history_max_count: 10_000,
             alert_url_file: None,
             profiles_file: None,
+            oidc: None,
             id: 1,
             peers: Directory::default(),
             join: false,
@@ -112,7 +115,7 @@ impl Default for Config {
             security: Protection::Permissive,
             is_security_chosen: false,
             log_format: LogFormat::Text,
-            log_level: "info".to_owned(),
+            log_level: lake_proto::LOG_FILTER.to_owned(),
             effective: Vec::new(),
         }
     }

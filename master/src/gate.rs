@@ -74,7 +74,7 @@ async fn decide(security: &Security, parts: &mut Parts) -> Result<Option<Admitte
     };
     let name = name_of(parts);
     let is_for_anyone = rule(&name) == Some(Rule::Anyone);
-    if !is_for_anyone || parts.uri.path() == route::SIGN_IN {
+    if !is_for_anyone || parts.uri.path().starts_with(route::SIGN_IN) && !parts.uri.path().ends_with(".js") {
         check_private(security, parts).map_err(|fault| (StatusCode::FORBIDDEN, fault))?;
     }
     if is_for_anyone {

@@ -16,6 +16,7 @@ mod effects;
 mod fresh;
 mod gate;
 mod history;
+mod joined;
 mod keeper;
 mod leader;
 mod leadership;

@@ -8,6 +8,7 @@ use lake_engine_stores::ClusterProfiles;
 use lake_master_core::view::{self, ApplicationView, Before, Live};
 use lake_master_core::{Application, QueueBound, State, Timeouts, pools};
 use lake_metrics::Tally;
+use lake_oidc::Provider;
 use lake_proto::pools::Pools;
 use lake_proto::v1::EffectiveSetting;
 use lake_proto::{AppId, Fault};
@@ -21,6 +22,7 @@ use crate::config::Config;
 use crate::confirmation::Confirmation;
 use crate::fresh::Fresh;
 use crate::history::History;
+use crate::joined::JoinedWarehouse;
 use crate::leadership::Leadership;
 use crate::samples::Samples;
 use crate::security::Security;
@@ -68,6 +70,8 @@ pub(crate) struct Master {
     pub(crate) samples: Samples,
     /// Of stores and databases, for all jobs.
     pub(crate) profiles: ClusterProfiles,
+    pub(crate) joined: JoinedWarehouse,
+    pub(crate) provider: Option<Arc<Provider>>,
     /// What it runs with.
     pub(crate) settings: Vec<EffectiveSetting>,
     /// Permits for pages that listen for changes.
@@ -121,6 +125,8 @@ impl Master {
             samples: Samples::default(),
             settings,
             profiles,
+            joined: JoinedWarehouse::default(),
+            provider: config.oidc.clone().map(|settings| Arc::new(Provider::new(settings))),
             listeners: Arc::new(Semaphore::new(MOST_LISTENERS)),
             tally,
             started: Instant::now(),

@@ -8,6 +8,7 @@ mod certificates;
 mod files;
 mod invitation;
 mod keys;
+mod logins;
 mod open_callers;
 mod recording;
 mod succession;
@@ -254,17 +255,8 @@ impl Security {
         };
         let token = Token::create(role, authority.pin())?;
         let default = (role == Role::Master).then_some(LIFE_OF_MASTER_TOKEN);
-        self.keep(&token, name, lifetime.or(default)).await?;
+        self.raft.propose(Command::CreateToken(kept(&token, name, lifetime.or(default)))).await?;
         Ok(token)
-    }
-
-    async fn keep(&self, token: &Token, name: String, lifetime: Option<Duration>) -> Result<(), Fault> {
-        let now = now_ms();
-        let expires_at_ms =
-            lifetime.map(|time| now.saturating_add(u64::try_from(time.as_millis()).unwrap_or(u64::MAX)));
-        let (id, role) = (token.id().to_owned(), token.role().name().to_owned());
-        let kept = KeptToken { id, role, digest: token.digest(), name, created_at_ms: now, expires_at_ms };
-        self.raft.propose(Command::CreateToken(kept)).await.map(|_| ())
     }
 
     /// Who calls, by the connection of the call, when that may reach its service. The connection then counts as logged in.
@@ -437,4 +429,12 @@ fn record(token: &KeptToken) -> Result<Record, Fault> {
         digest: token.digest.clone(),
         expires_at_ms: token.expires_at_ms,
     })
+}
+
+/// What the masters keep of a new token.
+fn kept(token: &Token, name: String, lifetime: Option<Duration>) -> KeptToken {
+    let now = now_ms();
+    let expires_at_ms = lifetime.map(|time| now.saturating_add(u64::try_from(time.as_millis()).unwrap_or(u64::MAX)));
+    let (id, role) = (token.id().to_owned(), token.role().name().to_owned());
+    KeptToken { id, role, digest: token.digest(), name, created_at_ms: now, expires_at_ms, is_login: false }
 }

@@ -15,6 +15,7 @@ mod pause;
 mod relay;
 mod schedules;
 mod sign_in;
+mod sign_on;
 mod tables;
 
 use std::sync::Arc;
@@ -44,8 +45,16 @@ pub(crate) fn router(master: Arc<Master>, hosts: Hosts) -> Router {
     // Not for other masters: a stream has no end, and each of them knows when its own visitors should look again.
     let events = Router::new().route(route::EVENTS, get(events::stream)).with_state(Arc::clone(&master));
     let pages = own_router(Arc::clone(&master)).merge(events);
-    let gate = Gate { security: Arc::clone(&master.security), refusal: sign_in::refusal };
-    let router = pages.layer(from_fn_with_state(master, relay::relay)).layer(from_fn_with_state(gate, admit));
+    let sign_on = master.provider.clone().map(|provider| lake_oidc::web::router(provider, master.clone()));
+    let refusal_with_form: fn(&_, &_, _, &_) -> _ = match sign_on {
+        Some(_) => {
+            |headers, uri, status, fault| sign_in::refusal(headers, uri, status, fault, Some(lake_oidc::web::BEGIN))
+        }
+        None => |headers, uri, status, fault| sign_in::refusal(headers, uri, status, fault, None),
+    };
+    let gate = Gate { security: Arc::clone(&master.security), refusal: refusal_with_form };
+    let pages = pages.layer(from_fn_with_state(master, relay::relay)).merge(sign_on.unwrap_or_default());
+    let router = pages.layer(from_fn_with_state(gate, admit));
     harden(router, Guard { hosts, any_host: &PROBES, limits: Limits::default(), refusal }).layer(from_fn(in_span))
 }
 

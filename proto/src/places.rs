@@ -3,6 +3,7 @@
 //! A place is the URL of a folder and stands for all that is below it. Of several that have a URL, the longest decides.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -19,9 +20,15 @@ pub enum Right {
     Write,
 }
 
-/// What an application may use: every place by default, or only those that are named.
+/// What an application may use: every place by default. Each of the two limits must allow it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Places(Option<BTreeMap<String, Right>>);
+pub struct Places {
+    /// Only these, if there is a list.
+    named: Option<BTreeMap<String, Right>>,
+    /// By the grants of a warehouse to `user`; `None` closes a folder. They limit nothing outside these folders.
+    warehouse: Arc<BTreeMap<String, Option<Right>>>,
+    user: String,
+}
 
 impl Right {
     /// Its name in commands and messages.
@@ -40,13 +47,19 @@ impl Right {
 
 impl Places {
     /// These alone, as [`normal`] writes them.
-    pub const fn named(places: BTreeMap<String, Right>) -> Self {
-        Self(Some(places))
+    pub fn named(places: BTreeMap<String, Right>) -> Self {
+        Self { named: Some(places), ..Self::default() }
+    }
+
+    /// The same with what a user may do in the folders of a warehouse.
+    #[must_use]
+    pub fn with_warehouse(self, user: String, warehouse: BTreeMap<String, Option<Right>>) -> Self {
+        Self { warehouse: Arc::new(warehouse), user, ..self }
     }
 
     /// Whether nothing has to be checked.
-    pub const fn are_all(&self) -> bool {
-        self.0.is_none()
+    pub fn are_all(&self) -> bool {
+        self.named.is_none() && self.warehouse.is_empty()
     }
 
     /// Whether an application may do this at a URL.
@@ -54,32 +67,75 @@ impl Places {
     /// # Errors
     /// `denied` when it may not.
     pub fn check(&self, url: &str, right: Right) -> Result<(), Fault> {
-        let Some(places) = &self.0 else { return Ok(()) };
-        let url = url.replacen("s3a://", "s3://", 1);
-        let has = |place: &str| url.strip_prefix(place).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-        let decides = places.iter().filter(|(place, _)| has(place)).max_by_key(|(place, _)| place.len());
-        if decides.is_some_and(|(_, granted)| *granted >= right) {
-            return Ok(());
+        let (url, verb) = (url.replacen("s3a://", "s3://", 1), right.name());
+        if self.named.as_ref().is_some_and(|places| innermost(places, &url).is_none_or(|(_, granted)| *granted < right))
+        {
+            let message = format!(
+                "the token of this job may not {verb} '{url}'; an administrator can allow it with 'lake-submit token grant \
+                 {verb} PLACE --to NAME'"
+            );
+            return Err(Fault::new(ErrorClass::Denied, "grant", message));
         }
-        let right = right.name();
-        let message = format!(
-            "the token of this job may not {right} '{url}'; an administrator can allow it with 'lake-submit token grant \
-             {right} PLACE --to NAME'"
-        );
-        Err(Fault::new(ErrorClass::Denied, "grant", message))
+        self.check_warehouse(&url, right)
+    }
+
+    /// The folders of the warehouse that are inside no other one.
+    pub fn warehouse_roots(&self) -> impl Iterator<Item = &str> {
+        let is_inside = |folder: &str| {
+            folder.rsplit_once('/').is_some_and(|(above, _)| innermost(&self.warehouse, above).is_some())
+        };
+        self.warehouse.keys().map(String::as_str).filter(move |folder| !is_inside(folder))
+    }
+
+    /// As [`Self::check`], by the grants of the warehouse alone. The refusal does not name a file: it may be one of a listing.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right`).
+    pub fn check_warehouse(&self, url: &str, right: Right) -> Result<(), Fault> {
+        if let Some((folder, _)) = innermost(&self.warehouse, url).filter(|(_, granted)| **granted < Some(right)) {
+            let below = url.get(folder.len()..).unwrap_or_default().split('/').take(3);
+            let below = below.take_while(|part| !part.contains(['.', '='])).collect::<Vec<_>>().join("/");
+            let (url, verb) = (format!("{folder}{below}"), right.name());
+            let needed = match right {
+                Right::Read => "SELECT on the whole table, without a policy or a mask",
+                Right::Write => "ALL on the table, without a policy or a mask, or CREATE on the schema of a new one",
+            };
+            let user = if self.user.is_empty() { "a token without a name" } else { &self.user };
+            let message = format!("the runs of {user} may not {verb} '{url}': expected a GRANT of {needed}");
+            return Err(Fault::new(ErrorClass::Denied, "no-right", message));
+        }
+        Ok(())
     }
 
     /// For a message; absent when these are all places.
     pub fn to_message(&self) -> Option<v1::Places> {
-        let place = |(url, right): (&String, &Right)| v1::Place { url: url.clone(), may_write: *right == Right::Write };
-        self.0.as_ref().map(|places| v1::Places { places: places.iter().map(place).collect() })
+        let place = |url: &String, right: Option<Right>| v1::Place {
+            url: url.clone(),
+            may_write: right == Some(Right::Write),
+            is_closed: right.is_none(),
+        };
+        (!self.are_all()).then(|| v1::Places {
+            places: self.named.iter().flatten().map(|(url, right)| place(url, Some(*right))).collect(),
+            is_unlisted: self.named.is_none(),
+            warehouse: self.warehouse.iter().map(|(url, right)| place(url, *right)).collect(),
+            user: self.user.clone(),
+        })
     }
 
     /// What a message says.
     pub fn from_message(message: Option<v1::Places>) -> Self {
-        let place = |place: v1::Place| (place.url, if place.may_write { Right::Write } else { Right::Read });
-        Self(message.map(|message| message.places.into_iter().map(place).collect()))
+        let Some(v1::Places { places, is_unlisted, warehouse, user }) = message else { return Self::default() };
+        let right = |place: &v1::Place| if place.may_write { Right::Write } else { Right::Read };
+        let named = places.iter().map(|place| (place.url.clone(), right(place)));
+        let warehouse = warehouse.iter().map(|place| (place.url.clone(), (!place.is_closed).then(|| right(place))));
+        Self { named: (!is_unlisted).then(|| named.collect()), warehouse: Arc::new(warehouse.collect()), user }
     }
+}
+
+/// The longest place that has this URL.
+fn innermost<'a, T>(places: &'a BTreeMap<String, T>, url: &str) -> Option<(&'a String, &'a T)> {
+    let mut folders = std::iter::successors(Some(url), |folder| folder.rsplit_once('/').map(|(above, _)| above));
+    folders.find_map(|folder| places.get_key_value(folder))
 }
 
 /// A place in the one form in which places are compared.
@@ -150,6 +206,27 @@ mod tests {
         }
         assert!(Places::default().check("s3://any/where", Right::Write).is_ok());
         assert!(Places::named(BTreeMap::new()).check("s3://any/where", Right::Read).is_err());
+    }
+
+    #[test]
+    fn the_grants_of_a_warehouse_limit_only_its_folders_and_open_no_others() {
+        let folders = [("s3://lake/w", None), ("s3://lake/w/gold", Some(Right::Read)), ("s3://lake/w/gold/pay", None)];
+        let folders = BTreeMap::from(folders.map(|(folder, right)| (folder.to_owned(), right)));
+        let alone = Places::default().with_warehouse("ann".to_owned(), folders.clone());
+        let both = places(&[("s3://lake/in", Right::Read)]).with_warehouse("ann".to_owned(), folders);
+        for (url, expected) in [
+            ("s3://lake/in/a", [true, true]),
+            ("s3://lake/w2", [true, false]),
+            ("s3://lake/w/gold/sales/a", [true, false]),
+            ("s3a://lake/w/gold/pay/a", [false, false]),
+            ("s3://lake/w/hr", [false, false]),
+        ] {
+            assert_eq!([&alone, &both].map(|places| places.check(url, Right::Read).is_ok()), expected, "{url}");
+        }
+        assert_eq!(alone.check("s3://lake/w/gold/sales", Right::Write).unwrap_err().code, "no-right");
+        for places in [alone, both] {
+            assert_eq!(Places::from_message(places.to_message()), places);
+        }
     }
 
     #[test]

@@ -13,6 +13,7 @@ mod destinations;
 mod init;
 mod list;
 mod load;
+mod login;
 #[cfg(feature = "local")]
 mod place;
 mod schedule;
@@ -42,6 +43,8 @@ pub(crate) use init::run as init;
 pub use init::{InitOptions, in_shell};
 use lake_proto::{ErrorClass, Fault};
 use lake_security::source;
+pub use login::LoginOptions;
+pub(crate) use login::run as login;
 #[cfg(feature = "local")]
 pub use sql::SqlOptions;
 #[cfg(feature = "local")]

@@ -10,8 +10,8 @@ use lake_proto::masters::Masters;
 use lake_proto::quantity::parse_duration;
 use lake_proto::v1::security_client::SecurityClient;
 use lake_proto::v1::{
-    CreateTokenRequest, GrantRequest, ListTokensRequest, RevokeTokenRequest, RotateAuthorityRequest, TokenInfo,
-    TokenList,
+    CreateTokenRequest, GrantRequest, JoinGrantsRequest, ListTokensRequest, RevokeTokenRequest, RotateAuthorityRequest,
+    TokenInfo, TokenList, TransferJobRequest,
 };
 use lake_proto::visible::one_line;
 use lake_proto::{ErrorClass, Fault};
@@ -87,6 +87,26 @@ enum Verb {
         #[arg(long, value_name = "NAME")]
         from: String,
     },
+    /// Give runs the rights that GRANT has given to the names of their tokens. Without --apply it only prints what would change.
+    JoinGrants {
+        /// The --warehouse of the gateway, as a URL: s3://lakehouse/warehouse, or file:///srv/lake.
+        #[arg(required_unless_present = "undo")]
+        warehouse: Option<String>,
+        /// Let runs ignore GRANT again.
+        #[arg(long, conflicts_with = "warehouse")]
+        undo: bool,
+        /// Make the change.
+        #[arg(long)]
+        apply: bool,
+    },
+    /// Give the name of a job another owner.
+    TransferJob {
+        /// The name of the job.
+        job: String,
+        /// The name of the tokens.
+        #[arg(long, value_name = "NAME")]
+        to: String,
+    },
     /// Replace the authority that signs the cluster's certificates, while everything goes on.
     ///
     /// Masters and workers get other certificates. The former authority counts until the runs that began before have ended;
@@ -101,6 +121,7 @@ Examples:
   lake-submit token revoke 5f0c9a31e7
   lake-submit token grant write s3://lakehouse/silver --to airflow
   lake-submit token withdraw s3://lakehouse/silver --from airflow
+  lake-submit token join-grants s3://lakehouse/warehouse
   lake-submit token rotate-authority";
 
 /// Does it and returns the exit code.
@@ -122,7 +143,8 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
                 let message = "--expires is 0: a token that never counts is of no use";
                 return Err(Fault::new(ErrorClass::InvalidJob, "config", message));
             }
-            let request = CreateTokenRequest { role: role.clone(), name: name.clone(), lifetime_ms: lifetime };
+            let request =
+                CreateTokenRequest { role: role.clone(), name: name.clone(), lifetime_ms: lifetime, is_login: false };
             // Once, because a repeat would be another token. The list finds the leader first.
             masters.call(list).await?;
             let (channel, _) = masters.reach().await?;
@@ -130,8 +152,22 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
             print(&created.into_inner().token)
         }
         Verb::List => {
-            let TokenList { tokens, grants, .. } = masters.call(list).await?;
-            print(&(text(&tokens) + &text_of_grants(&grants)))
+            let TokenList { tokens, grants, warehouse, .. } = masters.call(list).await?;
+            let joined =
+                if warehouse.is_empty() { warehouse } else { format!("\n\nruns obey the grants of {warehouse}") };
+            print(&(text(&tokens) + &text_of_grants(&grants) + &joined))
+        }
+        Verb::JoinGrants { warehouse, apply, .. } => {
+            join_grants(&masters, warehouse.clone().unwrap_or_default(), *apply).await
+        }
+        Verb::TransferJob { job, to } => {
+            let request = &TransferJobRequest { job: job.clone(), owner: to.clone() };
+            masters
+                .call(
+                    |channel: Channel| async move { SecurityClient::new(channel).transfer_job(request.clone()).await },
+                )
+                .await?;
+            print(&format!("job {} belongs to {}", one_line(job), one_line(to)))
         }
         Verb::Grant { right, place, to } => {
             change(&masters, GrantRequest { name: to.clone(), place: place.clone(), right: right.clone() }).await?;
@@ -169,6 +205,19 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
             }
         }
     }
+}
+
+async fn join_grants(masters: &Masters, warehouse: String, apply: bool) -> Result<(), Fault> {
+    let request = &JoinGrantsRequest { warehouse, apply };
+    let join = |channel: Channel| async move { SecurityClient::new(channel).join_grants(request.clone()).await };
+    let mut lines: Vec<String> =
+        masters.call(join).await?.changes.iter().map(|line| one_line(line).to_string()).collect();
+    lines.push(match (apply, request.warehouse.as_str()) {
+        (false, _) => "nothing was changed: repeat the command with --apply".to_owned(),
+        (true, "") => "runs obey the grants of no warehouse".to_owned(),
+        (true, warehouse) => format!("runs obey the grants of {}", one_line(warehouse)),
+    });
+    print(&lines.join("\n"))
 }
 
 async fn change(masters: &Masters, request: GrantRequest) -> Result<(), Fault> {

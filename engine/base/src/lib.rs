@@ -8,6 +8,7 @@
 //! A change here compiles the whole engine again. Never here: what only one crate needs.
 
 pub mod as_of;
+pub mod author;
 pub mod batches;
 pub mod cancellation;
 pub mod column_cache;
@@ -30,6 +31,7 @@ pub mod parquet_file;
 pub mod places;
 pub mod priority;
 pub mod query_share;
+pub mod read_set;
 pub mod redaction;
 pub mod spreadsheet;
 pub mod sql_type;

@@ -301,6 +301,7 @@ fn draft(snapshot: &Snapshot, request: &CommitRequest, removed: &[LiveFile], id:
         read_version: u64::try_from(snapshot.version()).ok(),
         is_blind_append: Some(change.is_blind()),
         engine_info: Some(ENGINE.to_owned()),
+        user_name: lake_engine_base::author::current(),
         user_metadata: request.user_metadata.clone(),
         info: [("operationMetrics".to_owned(), metrics(request, removed)), (COMMIT_ID.to_owned(), json!(id))].into(),
         ..CommitInfo::default()

@@ -208,6 +208,7 @@ fn draft(id: &str, table: &NewTable, declared: Option<&TableDefinition>) -> Resu
         operation_parameters: parameters.as_object().map(|map| map.clone().into_iter().collect()),
         is_blind_append: Some(true),
         engine_info: Some(super::commit::ENGINE.to_owned()),
+        user_name: lake_engine_base::author::current(),
         ..CommitInfo::default()
     };
     Ok(Draft { info, protocol: Some(protocol.action()?), metadata: Some(metadata), ..Draft::default() })

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, Result, author};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_session::runner::cluster::ClusterRunner;
 use lake_engine_session::runner::{Masters, is_over};
@@ -197,7 +197,7 @@ async fn run(
     run.python = args.python.clone();
 
     let recorded = start.steps;
-    let mut steps = Box::pin(async move {
+    let steps = Box::pin(async move {
         let records = match keeps_running {
             true => Box::pin(rounds::execute(run, stop)).await?,
             false => Box::pin(run.execute(recorded)).await?,
@@ -205,6 +205,7 @@ async fn run(
         stores.cleaned_up().await;
         Ok::<_, EngineError>(records)
     });
+    let mut steps = Box::pin(author::scope(Some(start.owner).filter(|owner| !owner.is_empty()), steps));
     let outcome = tokio::select! {
         outcome = &mut steps => outcome,
         ended = spawn_reports(masters, driver, watched.clone(), lease, stop, runner)? => {

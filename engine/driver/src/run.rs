@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::ScalarUDF;
-use lake_engine_base::{EngineError, Result, cancellation};
+use lake_engine_base::{EngineError, Result, author, cancellation};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_postgres::wal;
 use lake_engine_session::runner::QueryRunner;
@@ -338,7 +338,7 @@ impl Run {
             for index in left.extract_if(.., |index| failure.is_none() && waits.get(*index).is_some_and(Vec::is_empty))
             {
                 let step = cancellation::inherit(self.clone().execute_step(index, limits.clone()));
-                running.spawn(step.instrument(spans::step(self, index)));
+                running.spawn(author::scope(author::current(), Box::pin(step)).instrument(spans::step(self, index)));
             }
             let Some(joined) = running.join_next().await else { break };
             let (index, outcome) =

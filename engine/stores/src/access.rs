@@ -153,7 +153,7 @@ impl Purpose {
 
 /// Where a path leads, absolute and without links and `..`; and the part of that which is there. What is missing below
 /// it stays as it is written.
-fn followed(path: &Path) -> (PathBuf, PathBuf) {
+pub(crate) fn followed(path: &Path) -> (PathBuf, PathBuf) {
     if let Ok(real) = path.canonicalize() {
         return (real.clone(), real);
     }

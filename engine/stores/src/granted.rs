@@ -3,13 +3,15 @@
 
 use std::fmt;
 use std::ops::Range;
-use std::sync::Arc;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use lake_engine_base::EngineError;
+use lake_proto::Fault;
 use lake_proto::places::{Places, Right};
 use object_store::path::Path;
 use object_store::{
@@ -17,6 +19,10 @@ use object_store::{
     PutOptions, PutPayload, PutResult, RenameOptions, Result,
 };
 use url::Url;
+
+use crate::access::followed;
+
+const LOCAL: &str = "file://";
 
 /// A store with the rights in it.
 #[derive(Debug)]
@@ -30,29 +36,63 @@ struct Rights {
     /// What stands before the paths of the store.
     root: String,
     places: Places,
+    /// Where the local folders of the warehouse really are, with their URLs.
+    real_roots: OnceLock<Vec<(PathBuf, String)>>,
 }
 
 impl Granted {
     /// The store that holds `url`, rooted at its bucket, or at `/` for files.
     pub(super) fn new(inner: Arc<dyn ObjectStore>, url: &Url, places: Places) -> Self {
-        let root = format!("{}://{}", url.scheme(), url.host_str().unwrap_or_default());
-        Self { inner, rights: Arc::new(Rights { root, places }) }
+        // The local store ignores a host.
+        let root =
+            format!("{}://{}", url.scheme(), url.host_str().filter(|_| url.scheme() != "file").unwrap_or_default());
+        Self { inner, rights: Arc::new(Rights { root, places, real_roots: OnceLock::new() }) }
     }
 }
 
 impl Rights {
     fn check(&self, location: &Path, right: Right) -> Result<()> {
         let url = format!("{}/{location}", self.root);
-        self.places.check(url.trim_end_matches('/'), right).map_err(|refused| {
-            let refused = EngineError::from(refused);
-            object_store::Error::Generic { store: "places", source: refused.into() }
-        })
+        self.places.check(url.trim_end_matches('/'), right).map_err(store_error)?;
+        self.check_target(location, right)
+    }
+
+    /// Grants close the folders of a warehouse and leave all others open, so a link from outside would lead past them.
+    fn check_target(&self, location: &Path, right: Right) -> Result<()> {
+        let real_roots = self.real_roots.get_or_init(|| {
+            let local = self.places.warehouse_roots().filter(|_| self.root == LOCAL);
+            local.filter_map(|url| Some((followed(url.strip_prefix(LOCAL)?.as_ref()).0, url.to_owned()))).collect()
+        });
+        if real_roots.is_empty() {
+            return Ok(());
+        }
+        let (target, _) = followed(format!("/{location}").as_ref());
+        for (real_root, url) in real_roots {
+            if let Ok(below) = target.strip_prefix(real_root) {
+                let url = format!("{url}/{}", below.display());
+                self.places.check_warehouse(url.trim_end_matches('/'), right).map_err(store_error)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// An open folder may have closed ones inside. To leave their files out would be a wrong answer without an error.
+    fn listed(
+        self: &Arc<Self>,
+        files: BoxStream<'static, Result<ObjectMeta>>,
+    ) -> BoxStream<'static, Result<ObjectMeta>> {
+        let rights = Arc::clone(self);
+        files.map(move |file| file.and_then(|file| rights.check(&file.location, Right::Read).map(|()| file))).boxed()
     }
 
     /// Whether all below a prefix may be listed.
     fn check_list(&self, prefix: Option<&Path>) -> Result<()> {
         self.check(prefix.unwrap_or(&Path::default()), Right::Read)
     }
+}
+
+fn store_error(refusal: Fault) -> object_store::Error {
+    object_store::Error::Generic { store: "places", source: EngineError::from(refusal).into() }
 }
 
 /// A list that has nothing but the refusal.
@@ -104,14 +144,14 @@ impl ObjectStore for Granted {
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
         match self.rights.check_list(prefix) {
-            Ok(()) => self.inner.list(prefix),
+            Ok(()) => self.rights.listed(self.inner.list(prefix)),
             Err(error) => refused(error),
         }
     }
 
     fn list_with_offset(&self, prefix: Option<&Path>, offset: &Path) -> BoxStream<'static, Result<ObjectMeta>> {
         match self.rights.check_list(prefix) {
-            Ok(()) => self.inner.list_with_offset(prefix, offset),
+            Ok(()) => self.rights.listed(self.inner.list_with_offset(prefix, offset)),
             Err(error) => refused(error),
         }
     }

@@ -117,6 +117,9 @@ impl Session {
         added: &Schema,
     ) -> Result<()> {
         let is_temporary = sight.temporary.contains_key(name);
+        if !is_temporary {
+            super::rules::check_alteration(&sight.objects, name, alteration)?;
+        }
         let changes_columns =
             |part: &Alteration| matches!(part, Alteration::DropColumns { .. }) || !part.typed_columns().is_empty();
         if !is_temporary && alteration.parts().iter().any(changes_columns) {

@@ -121,7 +121,9 @@ impl Session {
         if !transaction.has_changes() {
             return Ok(());
         }
-        Box::pin(self.commit_changes(transaction)).await.inspect_err(|_| self.restore_temporaries(temporaries))
+        let committed =
+            lake_engine_base::author::scope(self.caller.author(), Box::pin(self.commit_changes(transaction)));
+        committed.await.inspect_err(|_| self.restore_temporaries(temporaries))
     }
 
     /// As [`Self::commit`] for a transaction that has nothing to write; `false` for another one, which stays open.
@@ -277,6 +279,7 @@ impl Session {
     /// # Errors
     /// As [`Self::edit`].
     pub(super) async fn edit_all(&self, edits: Vec<Edit>) -> Result<()> {
+        let edits = Box::pin(self.with_closed_quarantines(edits)).await?;
         if let Some(transaction) = self.transaction().as_mut() {
             cancellation::checkpoint()?;
             transaction.edits.extend(edits);

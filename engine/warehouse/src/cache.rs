@@ -54,7 +54,7 @@ impl CacheEntry {
     /// The cached rows, or a table that caches them at its first scan.
     pub(super) async fn table(&self, names: &Arc<Names>, name: &TableName) -> Result<Option<Arc<dyn TableProvider>>> {
         if self.query.is_none() && !names.is_own(name) {
-            names.check(name)?;
+            names.admit(name)?;
         }
         let slot = self.slot.lock().clone();
         if let Some(table) = slot.get() {

@@ -16,7 +16,7 @@ use super::statement::{Asked, refused};
 use super::transaction::Sight;
 use super::view::Planned;
 use super::writes::{self, Matching, SaveMode, Writing};
-use super::{Answer, Entry, EntryKind, dependents, materialized, mistakes};
+use super::{Answer, Entry, EntryKind, dependents, materialized, mistakes, rules};
 
 impl Session {
     pub(super) async fn insert(&self, insert: &Insert, planned: Planned) -> Result<Answer> {
@@ -180,7 +180,7 @@ impl Session {
 
     /// Whose is what this client makes. Until rights are granted, all belongs to the administrators.
     pub(super) fn owner(&self, sight: &Sight) -> User {
-        if sight.objects.grants.is_open() { User::Administrator } else { self.user.clone() }
+        if sight.objects.grants.is_open() { User::Administrator } else { self.caller.user.clone() }
     }
 
     /// Gives or takes rights, also to each table and view that the schemas `within` have by now.
@@ -198,13 +198,13 @@ impl Session {
             let inside = entries.iter().filter(is_there).filter(|entry| within.contains(&entry.name.schema));
             grant.scopes.extend(inside.map(|entry| Scope::Table(entry.name.clone())));
         }
-        if grant.rights.is_empty() {
+        if grant.rights.is_empty() && grant.columns.is_empty() {
             return Ok(done(command));
         }
         let (before, edit) = (self.sight().await?.objects, Edit::Grant(grant));
         let answer = self.change(&edit, command).await?;
         if before.grants.is_open() && !before.after(edit)?.grants.is_open() {
-            *self.warning.lock() = Some(dependents::first_grant_warning(&before));
+            *self.warning.lock() = dependents::first_grant_warning(&before);
         }
         Ok(answer)
     }
@@ -223,7 +223,8 @@ impl Session {
         // In a transaction a mistake is found now, and not at its end.
         sight.objects.after(edit.clone())?;
         Box::pin(self.edit(edit.clone())).await?;
-        *self.warning.lock() = dependents::warning(&sight.objects, edit);
+        *self.warning.lock() =
+            dependents::warning(&sight.objects, edit).or_else(|| rules::warning(&sight.objects, edit));
         self.warehouse.forget_names().await;
         Ok(done(command))
     }
@@ -253,10 +254,14 @@ impl Session {
                 let message = format!("column '{column}' is not there: {name} has {}", names.join(", "));
                 Err(EngineError::invalid("write-columns", message))
             }
-            Edit::Grant(Grant { scopes, is_revoked: false, .. }) => {
+            Edit::Rule { table, edit } => Box::pin(self.check_rule(table, edit)).await,
+            Edit::Grant(Grant { scopes, columns, is_revoked: false, .. }) => {
                 for scope in scopes {
                     match scope {
-                        Scope::Table(name) => self.check_there(sight, name).await?,
+                        Scope::Table(name) => {
+                            self.check_there(sight, name).await?;
+                            self.check_columns(sight, name, columns).await?;
+                        }
                         Scope::Schema(name) => self.check_schema(sight, name).await?,
                         Scope::Warehouse | Scope::Role(_) => {}
                     }

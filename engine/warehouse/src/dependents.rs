@@ -41,14 +41,14 @@ pub(super) fn readers_warning(objects: &Objects, name: &TableName) -> Option<Str
 }
 
 /// What stays open after the grant that closes a warehouse. It names every view, because each is to be looked at.
-pub(super) fn first_grant_warning(objects: &Objects) -> String {
-    let jobs = "jobs do not check these rights: close the tables to them with 'lake submit token grant'";
+pub(super) fn first_grant_warning(objects: &Objects) -> Option<String> {
+    let jobs = (!objects.grants.binds_jobs()).then(|| super::rules::JOBS_WARNING.to_owned());
     let views = objects.views.iter().filter(|(_, view)| FileStorage::parse(&view.definition).is_none());
-    let views: Vec<String> = views.map(|(name, _)| name.to_string()).collect();
-    if views.is_empty() {
-        return jobs.to_owned();
-    }
-    format!("{jobs}; these views go on reading all tables for those who may read the view: {}", views.join(", "))
+    let views =
+        Some(views.map(|(name, _)| name.to_string()).collect::<Vec<_>>().join(", ")).filter(|views| !views.is_empty());
+    let views =
+        views.map(|views| format!("these views go on reading all tables for those who may read the view: {views}"));
+    jobs.into_iter().chain(views).reduce(|jobs, views| format!("{jobs}; {views}"))
 }
 
 /// The first names, and the number of the others.

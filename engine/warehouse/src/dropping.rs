@@ -87,7 +87,7 @@ impl Session {
         let (mut edits, mut folders) = (Vec::with_capacity(tables.len() + 1), Vec::new());
         for table in &tables {
             // Only the list of the store says which tables there are, so their rights are not among those of the statement.
-            sight.objects.grants.check(&self.user, Right::Own, &Scope::Table(table.clone()))?;
+            sight.objects.grants.check(&self.caller.user, Right::Own, &Scope::Table(table.clone()))?;
             let (edit, folder) = self.dropped(&sight, table).await?;
             edits.push(edit);
             folders.extend(folder);

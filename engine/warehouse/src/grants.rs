@@ -65,8 +65,11 @@ impl Reading<'_> {
         if is_of_tables && rights.remove(&Right::Create) && matches!(privileges, Privileges::Actions(_)) {
             return Err(refused("CREATE is a right to a schema: GRANT CREATE ON SCHEMA … TO …"));
         }
-        let grantees = grantees.iter().map(grantee).collect::<Result<_>>()?;
-        Ok(Asked::Grant { grant: Grant { rights, scopes, grantees, is_revoked }, within })
+        let (grantees, columns) = (grantees.iter().map(grantee).collect::<Result<_>>()?, columns(privileges));
+        if !columns.is_empty() && (!is_of_tables || !within.is_empty()) {
+            return Err(refused("columns are granted on single tables and views: GRANT SELECT (a, b) ON gold.t TO …"));
+        }
+        Ok(Asked::Grant { grant: Grant { rights, columns, scopes, grantees, is_revoked }, within })
     }
 
     /// A schema as names of tables have it.
@@ -93,13 +96,24 @@ fn rights(privileges: &Privileges, is_revoked: bool) -> Result<BTreeSet<Right>> 
                     "a right inside a schema is enough to use it: REVOKE ALL ON SCHEMA, and ON ALL TABLES IN SCHEMA",
                 ));
             }
-            Action::Select { .. } | Action::Insert { .. } | Action::Update { .. } => {
-                return Err(refused("rights are to whole tables: a view can show some of the columns"));
+            Action::Select { .. } => continue,
+            Action::Insert { .. } | Action::Update { .. } => {
+                return Err(refused("only SELECT is granted on single columns: grant INSERT and UPDATE on the table"));
             }
             _ => return Err(refused(GRANTED)),
         });
     }
     Ok(rights)
+}
+
+/// Those after SELECT, in lower case.
+fn columns(privileges: &Privileges) -> BTreeSet<String> {
+    let Privileges::Actions(actions) = privileges else { return BTreeSet::new() };
+    let lists = actions.iter().filter_map(|action| match action {
+        Action::Select { columns } => columns.as_ref(),
+        _ => None,
+    });
+    lists.flatten().map(|column| column.value.to_lowercase()).collect()
 }
 
 /// `GRANT ROLE staff TO ann`
@@ -211,6 +225,7 @@ impl Asked {
                 Edit::CommentOnSchema { name, .. } if name == PUBLIC => (Right::Create, Scope::Schema(String::new())),
                 Edit::CommentOnSchema { name, .. } => (Right::Create, Scope::Schema(name.clone())),
                 Edit::DropView { name, .. }
+                | Edit::Rule { table: name, .. }
                 | Edit::CommentOnTable { name, .. }
                 | Edit::CommentOnColumn { name, .. }
                 | Edit::CommentOnView { name, .. } => (Right::Own, table(name)),
@@ -229,11 +244,11 @@ impl Session {
     pub(super) async fn permit(&self, asked: &Asked) -> Result<()> {
         // Its folder decides, also for administrators.
         if let Some(name) = asked.written_table().filter(|name| Outside::location(name).is_some()) {
-            return self.warehouse.tables.check_right(&Grants::default(), &self.user, Right::Own, name);
+            return self.warehouse.tables.check_right(&Grants::default(), &self.caller.user, Right::Own, name);
         }
         // To look at the catalogue twice would slow queries down.
         let is_query = matches!(asked, Asked::Rows(_) | Asked::Explanation { .. });
-        if is_query || self.user == User::Administrator {
+        if is_query || self.caller.user == User::Administrator {
             return Ok(());
         }
         let sight = self.sight().await?;
@@ -257,9 +272,7 @@ impl Session {
             return Ok(());
         }
         for (right, scope) in asked.needs(objects) {
-            if objects.grants.allows(&self.user, right, &scope) {
-                continue;
-            }
+            let Err(refusal) = objects.grants.check(&self.caller.user, right, &scope) else { continue };
             // What is not there is for the statement to report.
             if let Scope::Table(name) = &scope
                 && !objects.views.contains_key(name)
@@ -268,7 +281,7 @@ impl Session {
             {
                 continue;
             }
-            return Err(denied(right, &scope));
+            return Err(refusal);
         }
         Ok(())
     }

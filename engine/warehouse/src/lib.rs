@@ -6,8 +6,8 @@
 //! UPDATE and its like, which `changing` applies, `grammar` reads statements, `delta_lake` those that no parser has,
 //! `commands` is what a session does with all of
 //! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
-//! explains what went wrong, at its place. `journal` knows what runs and has run,
-//! `queue` lets so many run at once. `rows` is how a query gets its rows, for
+//! explains what went wrong, at its place. `rules` changes policies and masks.
+//! `rows` is how a query gets its rows, for
 //! which `remembered` has answers that would be the same again, and `parts` divides them among readers.
 //! `upkeep` keeps tables in order for those who own them, and `beside`
 //! does so by itself after commits.
@@ -50,7 +50,6 @@ mod grants;
 mod input_files;
 mod inserts;
 mod isolation;
-mod journal;
 mod locations;
 mod materialized;
 mod mistakes;
@@ -64,10 +63,10 @@ mod placement;
 mod postgres;
 mod program;
 mod query;
-mod queue;
 mod remembered;
 mod routines;
 mod rows;
+mod rules;
 mod session;
 mod shown;
 mod statement;
@@ -87,7 +86,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arrow::datatypes::{DataType, Schema, SchemaRef};
-use datafusion::physical_plan::SendableRecordBatchStream;
+pub use lake_engine_activity::journal::{Journal, Recorded};
+pub use lake_engine_activity::{Answer, Caller, audit};
 pub use lake_engine_functions::{show_intervals, with_calendar_intervals};
 pub use lake_engine_session::program_lineage::ProgramLineage;
 pub use lake_engine_session::runner::offload::ClusterOptions;
@@ -95,9 +95,8 @@ pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::conditions;
 pub use lake_engine_sql::overflow::ADDEND;
 use lake_engine_tables::catalog::View;
-pub use lake_engine_tables::catalog::{Grants, Outside, Right, Scope, User, table_url};
+pub use lake_engine_tables::catalog::{Grants, Groups, Outside, Right, Scope, User, table_url};
 use lake_job::{Language, StorageProfile, TableName};
-use lake_proto::v1::RowChanges;
 
 pub use self::cache::ORDER_SENSITIVE;
 pub use self::changes::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
@@ -105,7 +104,6 @@ pub use self::char_types::string_type;
 pub use self::copying::CopyTarget;
 pub use self::file_tables::{FileStorage, ResolveOptions};
 pub use self::isolation::IsolationLevel;
-pub use self::journal::{Journal, Recorded};
 pub use self::mistakes::place;
 pub use self::parts::Part;
 pub use self::postgres::ParsedStatement;
@@ -274,19 +272,4 @@ impl Prepared {
     pub fn part(&self, part: Part) -> Self {
         Self { part: Some(part), ..self.clone() }
     }
-}
-
-/// What a statement gives.
-pub enum Answer {
-    /// Rows as they are made. Dropping the stream ends the query.
-    Rows(SendableRecordBatchStream),
-    /// It has done something.
-    Done {
-        /// What, in PostgreSQL's words where it has some: `CREATE VIEW`, `INSERT 0`.
-        command: String,
-        /// Rows that it has changed, where it has some.
-        rows: Option<u64>,
-        /// What DELETE, UPDATE or MERGE has done to them.
-        changes: Option<RowChanges>,
-    },
 }

@@ -9,7 +9,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::DeltaTable;
 use lake_engine_stores::parse_url;
 use lake_engine_tables::catalog::{
-    Edit, Otherwise, Outside, Place, Right, SchemaOptions, Scope, User, folder_path, schema_exists, table_url,
+    Edit, Otherwise, Outside, Place, Right, SchemaOptions, Scope, folder_path, schema_exists, table_url,
 };
 use lake_job::TableName;
 use url::Url;
@@ -48,7 +48,7 @@ impl Session {
         let (is_taken, mut edits) = (found.is_some(), Vec::new());
         if !is_taken && sight.objects.location(name).is_some() {
             // Its folder was removed, and its name and rights are still another user's.
-            sight.objects.grants.check(&self.user, Right::Own, &Scope::Table(name.clone()))?;
+            sight.objects.grants.check(&self.caller.user, Right::Own, &Scope::Table(name.clone()))?;
         }
         let current = tables.location_by(&sight.objects, name);
         let url = match location {
@@ -60,7 +60,7 @@ impl Session {
                 // A table that was written by its path has the name of its folder, which it now gets for good.
                 if !sight.objects.places.contains_key(name) && !tables.is_elsewhere(name) {
                     if is_taken {
-                        sight.objects.grants.check(&self.user, Right::Own, &Scope::Table(name.clone()))?;
+                        sight.objects.grants.check(&self.caller.user, Right::Own, &Scope::Table(name.clone()))?;
                     }
                     tables.check_location(&url)?;
                     edits.push(self.registration(name, &url, false));
@@ -80,7 +80,7 @@ impl Session {
                 tables.check_location(&url)?;
                 if tables.path_below_root(&url).is_some() {
                     // The folder may be that of any table, now or later.
-                    sight.objects.grants.check(&self.user, Right::Own, &Scope::Warehouse)?;
+                    sight.objects.grants.check(&self.caller.user, Right::Own, &Scope::Warehouse)?;
                 }
                 // The name may be left over from a folder that was removed.
                 if let Some(Place::At(path) | Place::Located { url: path, .. }) = sight.objects.places.get(name) {
@@ -93,7 +93,7 @@ impl Session {
         }
         if !edits.is_empty() {
             super::writes::check_name(name)?;
-            sight.objects.grants.check(&self.user, Right::Create, &Scope::Schema(name.schema.clone()))?;
+            sight.objects.grants.check(&self.caller.user, Right::Create, &Scope::Schema(name.schema.clone()))?;
             sight.objects = sight.objects.after_all(&edits)?.into();
         }
         let is_in_transaction = self.transaction().is_some();
@@ -113,7 +113,8 @@ impl Session {
             self.warehouse.tables.release_claim(name).await?;
         }
         let owner = self.owner(&sight);
-        if is_new && owner != User::Administrator && Outside::location(name).is_none() {
+        // The name may have the owner of a run that never made the table.
+        if is_new && owner != sight.objects.grants.owner(name) && Outside::location(name).is_none() {
             edits.push(Edit::Own { name: name.clone(), owner });
         }
         if !edits.is_empty() {

@@ -127,7 +127,7 @@ impl Session {
             }
             return Err(refused(&format!("{name} is not a materialized view")));
         };
-        let rows = Box::pin(view::planned(&names, name, &view, Own::nothing())).await?;
+        let rows = Box::pin(view::planned(&names.clone().as_owner_of(name), name, &view, Own::nothing())).await?;
         let plan = LogicalPlanBuilder::scan("refreshed", provider_as_source(rows), None)?.build()?;
         // Its columns may have been renamed.
         let columns: Vec<String> = table.schema().fields().iter().map(|field| field.name().clone()).collect();

@@ -5,6 +5,8 @@
 //! `pg_catalog`), then among the tables of the warehouse, then among its views. A catalogue that the session does not have is the
 //! warehouse by another name, such as `spark_catalog` or the database of a client.
 
+mod access;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -17,8 +19,9 @@ use datafusion::catalog::{
 use datafusion::config::{ConfigOptions, MapKeyDedupPolicy};
 use datafusion::error::DataFusionError;
 use datafusion::logical_expr::ScalarUDF;
+use lake_engine_activity::Caller;
 use lake_engine_base::{Result, older_versions};
-use lake_engine_tables::catalog::{Right, User, View};
+use lake_engine_tables::catalog::{User, View, is_audit_table};
 use lake_job::{Language, TableName};
 use lake_syntax::{Plan, Query};
 use parking_lot::Mutex;
@@ -34,7 +37,7 @@ use super::warehouse::Warehouse;
 use super::{materialized, view};
 
 /// The catalogue in which names are that say none.
-const CATALOG: &str = "datafusion";
+pub(super) const CATALOG: &str = "datafusion";
 /// The catalogue in which temporary views hide nothing.
 pub(super) const STORED: &str = "lake_stored";
 
@@ -49,6 +52,8 @@ pub(super) struct Names {
     pub(super) sight: Sight,
     /// With whose rights tables and views are read.
     user: User,
+    /// For whom the statement runs, also in the views that it reads.
+    caller: Arc<Caller>,
     /// What the session has besides the warehouse.
     pub(super) own: Own,
     /// Views whose queries are being planned, the outermost first, and whether they are temporary.
@@ -127,15 +132,16 @@ impl Names {
     pub(super) fn new(
         warehouse: Arc<Warehouse>,
         sight: Sight,
-        user: User,
+        caller: Arc<Caller>,
         own: Own,
         moment: DateTime<Utc>,
     ) -> Arc<Self> {
         let (above, opened, missing) = (Vec::new(), Arc::default(), Mutex::default());
-        Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing, inputs: Mutex::default() })
+        let user = caller.user.clone();
+        Arc::new(Self { warehouse, moment, sight, user, caller, own, above, opened, missing, inputs: Mutex::default() })
     }
 
-    /// For the query of a view, which sees `own`.
+    /// For the query of a view, or the rules of a table, which see `own`.
     pub(super) fn below(&self, view: &TableName, own: Own) -> Arc<Self> {
         let mut above = self.above.clone();
         above.push((view.clone(), own.views.contains_key(view)));
@@ -143,9 +149,9 @@ impl Names {
         // A temporary view gives its client no further rights.
         let is_temporary = own.views.contains_key(view);
         let user = if is_temporary { self.user.clone() } else { sight.objects.grants.owner(view) };
-        let (moment, missing) = (self.moment, Mutex::default());
-        let own = Own { reader: self.own.reader.clone(), locals: LocalVariables::default(), ..own };
-        Arc::new(Self { warehouse, moment, sight, user, own, above, opened, missing, inputs: Mutex::default() })
+        let (moment, missing, caller) = (self.moment, Mutex::default(), self.caller.clone());
+        let own = Own { locals: LocalVariables::default(), ..own };
+        Arc::new(Self { warehouse, moment, sight, user, caller, own, above, opened, missing, inputs: Mutex::default() })
     }
 
     /// The time zone in which views count; `None` is UTC.
@@ -239,60 +245,32 @@ impl Names {
 
     /// The rows of a table or view of the warehouse.
     async fn find_stored(self: &Arc<Self>, name: &TableName) -> Result<Option<Rows>> {
-        if let Some(known) = self.held(name) {
-            // A view above may have opened it with other rights. Those to the rows that a statement changes were looked at.
-            if name.table != NUMBERED {
-                self.check(name)?;
-            }
-            return Ok(Some(self.for_reader(known)));
+        if is_audit_table(name) {
+            return Box::pin(self.audit_table(name)).await;
         }
-        let rows: Rows = match self.sight.open(&self.warehouse.tables, name).await? {
-            Some(table) => {
-                self.check(name)?;
-                materialized::check_populated(&self.sight.objects, name)?;
-                Arc::new(self.sight.rows(&Box::pin(self.sight.snapshots.admit(table)).await?))
-            }
-            None => match self.sight.objects.views.get(name) {
-                // It reads the same tables for everyone.
-                Some(view) => {
-                    self.check(name)?;
-                    Box::pin(view::planned(self, name, view, Own::nothing())).await?
+        let rows: Rows = match self.held(name) {
+            // The rights to the rows that a statement changes were looked at.
+            Some(known) if name.table == NUMBERED => return Ok(Some(known)),
+            // A view above may have opened it with other rights.
+            Some(known) => known,
+            None => match self.sight.open(&self.warehouse.tables, name).await? {
+                Some(table) => {
+                    self.admit(name)?;
+                    materialized::check_populated(&self.sight.objects, name)?;
+                    Arc::new(self.sight.rows(&Box::pin(self.sight.snapshots.admit(table)).await?))
                 }
-                None => return Ok(None),
+                None => match self.sight.objects.views.get(name) {
+                    // It reads the same tables for everyone.
+                    Some(view) => {
+                        self.admit(name)?;
+                        Box::pin(view::planned(self, name, view, Own::nothing())).await?
+                    }
+                    None => return Ok(None),
+                },
             },
         };
         self.hold(name, rows.clone());
-        Ok(Some(self.for_reader(rows)))
-    }
-
-    /// A view is a security barrier for the author of a query who may not read all that the view reads.
-    fn for_reader(&self, rows: Rows) -> Rows {
-        let Some(view) = rows.downcast_ref::<view::Behind>() else { return rows };
-        self.inputs.lock().extend(view.inputs.iter().cloned());
-        if view.inputs.iter().all(|input| self.may_read(input).is_ok()) {
-            return rows;
-        }
-        let barrier = view.with_barrier();
-        // Its scan does so too, but recursive queries and caches plan that later, or not at all.
-        barrier.redact_errors();
-        Arc::new(barrier)
-    }
-
-    pub(super) fn inputs(&self) -> BTreeSet<TableName> {
-        self.inputs.lock().clone()
-    }
-
-    /// Refuses a table or view of the warehouse that may not be read. Every read passes here, so it is noted as an input.
-    ///
-    /// # Errors
-    /// `denied` (code `no-right`).
-    pub(super) fn check(&self, name: &TableName) -> Result<()> {
-        self.inputs.lock().insert(name.clone());
-        self.may_read(name)
-    }
-
-    fn may_read(&self, name: &TableName) -> Result<()> {
-        self.warehouse.tables.check_right(&self.sight.objects.grants, &self.user, Right::Select, name)
+        Box::pin(self.for_reader(name, rows)).await.map(Some)
     }
 
     /// Whether it is a temporary table or view.

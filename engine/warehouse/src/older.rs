@@ -70,8 +70,7 @@ impl Older {
         }
         let key = TableName { schema: older_versions::SCHEMA.to_owned(), table: format!("{name} {wanted:?}") };
         if let Some(known) = names.held(&key) {
-            names.check(&name)?;
-            return Ok(Some(known));
+            return Box::pin(names.for_reader(&name, known)).await.map(Some);
         }
         let objects = &names.sight.objects;
         let Some(newest) = names.warehouse.tables.open_by(objects, &name).await? else {
@@ -80,13 +79,13 @@ impl Older {
                 false => Ok(None),
             };
         };
-        names.check(&name)?;
+        names.admit(&name)?;
         newest.redact_errors();
         let table = Box::pin(as_it_was(&newest, wanted)).await?;
         Box::pin(names.warehouse.tables.check_files(&name, &table)).await?;
         let rows: Arc<dyn TableProvider> = Arc::new(DeltaTableProvider::new(table));
         names.hold(&key, rows.clone());
-        Ok(Some(rows))
+        Box::pin(names.for_reader(&name, rows)).await.map(Some)
     }
 }
 

@@ -70,8 +70,8 @@ impl Session {
     }
 
     async fn planned_at(&self, moment: DateTime<Utc>, query: &Query, parameters: &[ScalarValue]) -> Result<Planned> {
-        let (sight, user) = (self.sight().await?, self.user.clone());
-        let names = Names::new(self.warehouse.clone(), sight, user, self.own(), moment);
+        let (sight, caller) = (self.sight().await?, self.caller.clone());
+        let names = Names::new(self.warehouse.clone(), sight, caller, self.own(), moment);
         let context = self.query_context();
         let mut planned = Box::pin(plan(context, &names, query)).await?;
         if !parameters.is_empty() {

@@ -19,6 +19,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionContext;
 use futures::{StreamExt as _, stream};
 use lake_engine_base::Result;
+use lake_engine_base::read_set::ReadSet;
 use lake_engine_delta::DeltaTableProvider;
 use lake_engine_tables::catalog::User;
 use lake_job::Language;
@@ -145,6 +146,8 @@ struct Kept {
 }
 
 struct Known {
+    /// Of the statement that has run.
+    reads: ReadSet,
     columns: SchemaRef,
     batches: Vec<RecordBatch>,
     bytes: usize,
@@ -186,6 +189,7 @@ impl Answers {
             return Ok(None);
         };
         known.used = now;
+        ReadSet::current().inspect(|reads| reads.add_columns_of(&known.reads));
         let rows = MemoryStream::try_new(known.batches.clone(), known.columns.clone(), None)?;
         kept.found += 1;
         Ok(Some(Box::pin(rows)))
@@ -198,7 +202,8 @@ impl Answers {
         rows: SendableRecordBatchStream,
     ) -> SendableRecordBatchStream {
         let columns = rows.schema();
-        let gathered = Some(Gathered { question, bytes: 0, batches: Vec::new() });
+        let gathered =
+            Some(Gathered { question, reads: ReadSet::current().unwrap_or_default(), bytes: 0, batches: Vec::new() });
         let watched = stream::unfold((self.clone(), rows, gathered), |(answers, mut rows, mut gathered)| async move {
             let next = rows.next().await;
             gathered = match (gathered, &next) {
@@ -221,13 +226,13 @@ impl Answers {
 
     /// Those that were not asked for the longest time make room.
     fn keep(&self, gathered: Gathered, columns: SchemaRef) {
-        let Gathered { question, bytes, batches } = gathered;
+        let Gathered { question, reads, bytes, batches } = gathered;
         let bytes = bytes + question.bytes();
         if bytes > self.most_bytes / SHARE_OF_ONE {
             return;
         }
         let mut kept = self.kept.lock();
-        let known = Known { columns, batches, bytes, used: kept.now };
+        let known = Known { reads, columns, batches, bytes, used: kept.now };
         kept.bytes += bytes;
         let before = kept.answers.insert(Arc::new(question), known);
         kept.bytes -= before.map_or(0, |before| before.bytes);
@@ -241,6 +246,7 @@ impl Answers {
 
 /// The beginning of an answer.
 struct Gathered {
+    reads: ReadSet,
     question: Question,
     bytes: usize,
     batches: Vec<RecordBatch>,

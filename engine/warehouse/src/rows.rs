@@ -17,6 +17,8 @@ use datafusion::physical_plan::union::UnionExec;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream, execute_stream};
 use datafusion::prelude::SessionContext;
 use futures::{StreamExt as _, stream};
+use lake_engine_activity::journal::Watch;
+use lake_engine_activity::queue::{Place, Size, needs_place};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_session::operators;
 use lake_engine_session::partition_order::{
@@ -28,8 +30,6 @@ use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 
 use super::grammar::without_leading_comments;
-use super::journal::Watch;
-use super::queue::{Place, Size, needs_place};
 use super::remembered::Question;
 use super::session::{Session, fingerprint};
 use super::view::{Behind, Planned};
@@ -48,7 +48,7 @@ impl Session {
         }
         let is_work = needs_place(query)?;
         let answers = self.warehouse.answers().filter(|_| is_work && self.may_remember_answers());
-        let question = answers.and_then(|_| Question::of(&self.user, self.language, planned));
+        let question = answers.and_then(|_| Question::of(&self.caller.user, self.language, planned));
         if let (Some(answers), Some(question)) = (answers, &question)
             && let Some(rows) = answers.find(question)?
         {
@@ -124,7 +124,7 @@ impl Session {
     /// The pool of its user; `None` where no pools are defined.
     pub fn pool(&self) -> Option<&Pool> {
         let queue = self.warehouse.queue().filter(|queue| queue.pools().are_configured())?;
-        Some(queue.pool(&self.user).as_ref())
+        Some(queue.pool(&self.caller.user).as_ref())
     }
 
     /// Waits until a query of this client may run. It may at once while another one has the place that they share.
@@ -144,7 +144,7 @@ impl Session {
                     watch.wait(number);
                     self.queue_number.send_replace(number);
                 };
-                Arc::new(queue.enter(&self.user, size, report).await?)
+                Arc::new(queue.enter(&self.caller.user, size, report).await?)
             }
         };
         if let Some(shared) = shared {

@@ -1,5 +1,6 @@
 //! One client's view of a warehouse: its language, settings and temporary views. Edge.
 
+mod audit;
 mod explain;
 mod frames;
 mod pinned;
@@ -18,6 +19,9 @@ use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ExplainOption, LogicalPlan, ScalarUDF};
 use datafusion::physical_plan::memory::MemoryStream;
 use datafusion::prelude::SessionContext;
+use lake_engine_activity::Caller;
+use lake_engine_activity::journal::Watch;
+use lake_engine_activity::queue::{Place, Size};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::memory::Account;
 use lake_engine_base::{EngineError, Result};
@@ -38,9 +42,7 @@ use super::cache::CacheEntry;
 use super::column_metadata::{annotated, with_declared_types};
 use super::commands::done;
 use super::file_tables::ResolveOptions;
-use super::journal::Watch;
 use super::names::{Names, Own, ReaderSettings};
-use super::queue::{Place, Size};
 use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
 use super::statement::{Asked, PUBLIC, Reading};
@@ -55,7 +57,7 @@ const CLAMPS_CHANGES: &str = "spark.databricks.delta.changeDataFeed.timestampOut
 /// One client's: settings, current schema, temporary views. Sessions share nothing else but the warehouse.
 pub struct Session {
     pub(super) warehouse: Arc<Warehouse>,
-    pub(super) user: User,
+    pub(super) caller: Arc<Caller>,
     pub(super) language: Language,
     pub(super) context: SessionContext,
     /// Set when its client expects the answers of Delta Lake.
@@ -89,14 +91,14 @@ pub struct Session {
 }
 
 impl Session {
-    pub(super) fn new(warehouse: Arc<Warehouse>, language: Language, user: User) -> Result<Self> {
+    pub(super) fn new(warehouse: Arc<Warehouse>, language: Language, caller: Caller) -> Result<Self> {
         let context = warehouse.context(language, None, EvalMode::Ansi)?;
         let (views, tables, transaction) = (Mutex::default(), Mutex::default(), Mutex::default());
         let functions = Mutex::default();
         let (queue_number, shared_place, place_of_parts) = (watch::Sender::new(0), OnceLock::new(), Mutex::default());
         Ok(Self {
             warehouse,
-            user,
+            caller: Arc::new(caller),
             language,
             context,
             delta_answers: OnceLock::new(),
@@ -145,7 +147,7 @@ impl Session {
 
     /// For whom its statements run.
     pub fn user(&self) -> &User {
-        &self.user
+        &self.caller.user
     }
 
     /// For doors that register tables and functions of their own, such as `pg_catalog`. Tables of the warehouse are found by
@@ -198,8 +200,8 @@ impl Session {
         }
     }
 
-    pub(super) async fn prepare_asked(&self, asked: Asked, text: &str) -> Result<Prepared> {
-        let planned = match (&asked, asked.query()) {
+    async fn plan_asked(&self, asked: Arc<Asked>, text: &str) -> Result<Prepared> {
+        let planned = match (&*asked, asked.query()) {
             (Asked::Rework(change), _) => Some(Account::current().scope(Box::pin(self.found(change))).await?.planned),
             (_, Some(query)) => Some(Account::current().scope(Box::pin(self.plan_statement(&asked, query))).await?),
             (_, None) => None,
@@ -209,7 +211,7 @@ impl Session {
             Some(planned) => Box::pin(self.parameter_types(&asked, &planned.plan)).await?,
             None => Vec::new(),
         };
-        let columns = match (&asked, &planned) {
+        let columns = match (&*asked, &planned) {
             (Asked::Rows(_), Some(planned)) if self.language == Language::Spark => {
                 annotated(columns(planned, &parameters)?.as_ref(), &planned.plan, &[])
             }
@@ -226,9 +228,9 @@ impl Session {
             }
             _ => Arc::new(Schema::empty()),
         };
-        let is_checked = matches!(asked, Asked::Rows(_));
+        let is_checked = matches!(*asked, Asked::Rows(_));
         let fingerprint = planned.as_ref().filter(|_| is_checked).map(fingerprint);
-        Ok(Prepared { asked: Arc::new(asked), text: text.into(), columns, parameters, fingerprint, part: None })
+        Ok(Prepared { asked, text: text.into(), columns, parameters, fingerprint, part: None })
     }
 
     /// Runs it over the tables as they are now. Dropping the answer's stream cancels the query and frees everything.
@@ -237,10 +239,10 @@ impl Session {
     /// What is wrong with the statement by now; `denied` (code `no-right`) when its user may not run it; those of the store. What
     /// a query meets on its way is in its stream.
     pub async fn run(&self, prepared: &Prepared, parameters: Vec<ScalarValue>) -> Result<Answer> {
-        let running = self.warehouse.journal.begin(&self.user, &prepared.text);
+        let running = self.warehouse.journal.begin(self.event(&prepared.asked, &prepared.text));
         let watch = running.watch();
         let changed = Box::pin(self.changed_location(&prepared.asked)).await;
-        let account = Account::open().with_quota(self.warehouse.quota(&self.user));
+        let account = Account::open().with_quota(self.warehouse.quota(&self.caller.user));
         let start = account.scope(Box::pin(self.redacting(Box::pin(self.start(prepared, parameters, &watch)))));
         // The rows of other statements report a commit, which a kill must not turn into a failure.
         let is_query = matches!(*prepared.asked, Asked::Rows(_) | Asked::Explanation { .. });
@@ -438,8 +440,7 @@ impl Session {
 
     /// What names mean to a statement that begins now.
     pub(super) async fn names(&self) -> Result<Arc<Names>> {
-        let (sight, user) = (self.sight().await?, self.user.clone());
-        Ok(Names::new(self.warehouse.clone(), sight, user, self.own(), self.timestamp()))
+        Ok(Names::new(self.warehouse.clone(), self.sight().await?, self.caller.clone(), self.own(), self.timestamp()))
     }
 
     pub(super) fn own(&self) -> Own {

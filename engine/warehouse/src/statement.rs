@@ -413,13 +413,13 @@ mod tests {
                 ("TRUNCATE TABLE gold.t", "Truncate"),
                 (
                     "GRANT SELECT, INSERT ON gold.t TO Ann, PUBLIC",
-                    "Grant { grant: Grant { rights: {Insert, Select}, scopes: [Table(",
+                    "Grant { grant: Grant { rights: {Insert, Select}, columns: {}, scopes: [Table(",
                 ),
                 (
                     "GRANT USAGE, CREATE ON SCHEMA gold TO ann",
-                    "Grant { grant: Grant { rights: {Create}, scopes: [Schema(",
+                    "Grant { grant: Grant { rights: {Create}, columns: {}, scopes: [Schema(",
                 ),
-                ("GRANT ROLE staff TO ann", "Grant { grant: Grant { rights: {Member}, scopes: [Role("),
+                ("GRANT ROLE staff TO ann", "Grant { grant: Grant { rights: {Member}, columns: {}, scopes: [Role("),
                 (
                     "REVOKE ALL ON ALL TABLES IN SCHEMA gold FROM ann",
                     "Grant { grant: Grant { rights: {Insert, Select, Update, Delete}",
@@ -455,7 +455,8 @@ mod tests {
             ("DROP INDEX t", "INSERT INTO"),
             ("SHOW MATERIALIZED VIEWS", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
             ("SHOW CREATE FUNCTION f", "SHOW TABLES, SHOW SCHEMAS, SHOW COLUMNS"),
-            ("GRANT SELECT (a) ON t TO ann", "a view"),
+            ("GRANT UPDATE (a) ON t TO ann", "only SELECT"),
+            ("GRANT SELECT (a) ON SCHEMA gold TO ann", "single tables"),
             ("GRANT CREATE ON t TO ann", "ON SCHEMA"),
             ("GRANT SELECT ON t TO ann WITH GRANT OPTION", "owners"),
             ("REVOKE USAGE ON SCHEMA gold FROM ann", "REVOKE ALL"),

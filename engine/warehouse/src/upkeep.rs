@@ -7,6 +7,8 @@ use std::fmt;
 use std::time::Duration;
 
 use arrow::array::RecordBatch;
+use lake_engine_activity::Caller;
+use lake_engine_activity::audit::{Event, Kind};
 use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::parse_url;
@@ -113,8 +115,10 @@ impl Warehouse {
     /// # Errors
     /// `denied` (code `no-right`) for others; `conflict` when the table was written since the person looked at it; those of the
     /// functions of [`maintain`].
-    pub async fn keep_in_order(&self, upkeep: &Upkeep, user: &User) -> Result<String> {
-        let running = self.journal.begin(user, &upkeep.to_string());
+    pub async fn keep_in_order(&self, upkeep: &Upkeep, caller: &Caller) -> Result<String> {
+        let (user, event) = (&caller.user, Event::by(Kind::Statement, caller.clone().into()));
+        let (statement, target) = (Some(upkeep.to_string()), Some(upkeep.table.to_string()));
+        let running = self.journal.begin(Event { statement, target, ..event });
         let work = async {
             let command = Box::pin(self.work(upkeep, user)).await?;
             Ok::<_, EngineError>(Answer::Done { command, rows: None, changes: None })
@@ -213,7 +217,7 @@ impl Session {
             return Err(refused("OPTIMIZE, VACUUM and RESTORE are no part of a transaction: COMMIT first"));
         }
         self.check_table(&upkeep.table).await?;
-        let words = Box::pin(self.warehouse.work(upkeep, &self.user)).await;
+        let words = Box::pin(self.warehouse.work(upkeep, &self.caller.user)).await;
         if !upkeep.is_dry_run {
             self.warehouse.forget_names().await;
         }
@@ -223,7 +227,7 @@ impl Session {
     /// The last commits of a table.
     pub(super) async fn history(&self, table: &TableName, most: usize) -> Result<RecordBatch> {
         self.check_table(table).await?;
-        shown::history(&Box::pin(self.warehouse.history(table, &self.user, most)).await?.commits)
+        shown::history(&Box::pin(self.warehouse.history(table, &self.caller.user, most)).await?.commits)
     }
 
     /// Refuses what is no table of the warehouse, and says which one was meant.

@@ -3,13 +3,14 @@
 //! It is a plan of its own below the scan, because the rules of one language would change the meaning of the other.
 
 mod old_names;
+mod postgres_types;
 mod provider;
+mod restriction;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use arrow::datatypes::{Field, Schema, SchemaRef};
-use chrono::{DateTime, Utc};
+use arrow::datatypes::{Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::common::Column;
 use datafusion::execution::session_state::SessionState;
@@ -17,6 +18,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use datafusion::optimizer::AnalyzerRule;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::SessionContext;
+use lake_engine_activity::identity;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
@@ -24,7 +26,6 @@ use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_operators::python::Called;
-use lake_engine_session::planning;
 use lake_engine_sql::legacy_times::mark_patterns;
 use lake_engine_sql::limits::PlanSize;
 use lake_engine_sql::postgres::{LiteralZone, stored_columns};
@@ -40,6 +41,7 @@ use lake_job::{Language, TableName};
 
 use self::provider::view_size;
 pub(super) use self::provider::{Behind, reads_view, view_plan};
+pub(super) use self::restriction::restricted;
 use super::column_types::typed_scan;
 use super::delta_lake::with_feeds;
 use super::file_tables::FileStorage;
@@ -85,6 +87,9 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     let catalogs = Catalogs::new(names.clone(), context.copied_config().options(), language);
     context.register_catalog_list(Arc::new(catalogs));
     Moment(names.moment).set_for_expressions(&context);
+    for function in identity::functions().filter(|function| !names.own.functions.contains_key(function.name())) {
+        context.register_udf(function);
+    }
     let mut state = context.state();
     state.config_mut().set_extension(names.own.routines.visible(&names.own.locals));
     if let Query::Tree(query) = query {
@@ -122,7 +127,7 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             PlanSize::measure(&plan, view_size)?;
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
             let has_time = asks_for_time(&plan)?;
-            let mut plan = rounded(at(names.moment, plan, &state)?, &state)?;
+            let mut plan = rounded(with_constants(names, plan, &state)?, &state)?;
             plan = CharComparisons { view_plan }.analyze(plan, state.config_options())?;
             if names.has_legacy_times() {
                 plan = mark_patterns(plan, names.moment.date_naive(), state.config_options())?;
@@ -137,9 +142,9 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     }
 }
 
-/// The plan with the values at one moment in place of `now()` and its like.
-fn at(moment: DateTime<Utc>, plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
-    let rewrites = ApplyFunctionRewrites::new(vec![Arc::new(Moment(moment))]);
+/// The plan with the values of its statement in place of `now()`, `current_user` and their like.
+fn with_constants(names: &Names, plan: LogicalPlan, state: &SessionState) -> Result<LogicalPlan> {
+    let rewrites = ApplyFunctionRewrites::new(vec![Arc::new(Moment(names.moment)), Arc::new(names.identity())]);
     Ok(rewrites.analyze(plan, state.config_options())?)
 }
 
@@ -308,7 +313,7 @@ pub(super) async fn planned(
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }
-    let below = names.below(name, own);
+    let below = names.below(name, Own { reader: names.own.reader.clone(), ..own });
     let planned = Box::pin(plan(context, &below, &query)).await.map_err(within)?;
     let Planned { context, plan, has_time } = planned;
     let mut columns = clauses.columns;
@@ -318,23 +323,9 @@ pub(super) async fn planned(
     let plan = original_columns(plan, view, &columns).map_err(within)?;
     let plan = with_listed_columns(plan, &columns, view.language).map_err(within)?;
     let behind = |plan: LogicalPlan, in_postgres| -> Result<Arc<Behind>> {
-        let schema = planning::columns(&context, &plan).map_err(within)?;
-        // What a plan gives may be NULL in fewer places than it says.
-        let fields: Vec<Field> =
-            schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
-        Ok(Arc::new(Behind {
-            name: name.clone(),
-            size: PlanSize::measure(&plan, view_size)?,
-            language: view.language,
-            context: context.clone(),
-            plan,
-            has_time,
-            schema: Arc::new(Schema::new_with_metadata(fields, schema.metadata().clone())),
-            declared: Some(view.columns.clone()),
-            in_postgres,
-            inputs: below.inputs(),
-            comparable: None,
-        }))
+        let planned = Planned { context: context.clone(), plan, has_time };
+        let behind = Behind::new(name, view.language, planned).map_err(within)?.nullable();
+        Ok(Arc::new(Behind { declared: Some(view.columns.clone()), in_postgres, inputs: below.inputs(), ..behind }))
     };
     let stored = as_stored(plan.clone(), view.language).map_err(within)?;
     let has_own_types = stored.schema().fields() != plan.schema().fields();
@@ -346,22 +337,6 @@ pub(super) async fn planned(
 /// # Errors
 /// `invalid-job` when types do not go together.
 pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn TableProvider>> {
-    let Planned { context, plan, has_time } = planned;
     let name = TableName { schema: String::new(), table: "a query".to_owned() };
-    let schema = planning::columns(&context, &plan)?;
-    let size = PlanSize::measure(&plan, view_size)?;
-    let (declared, in_postgres, inputs, comparable) = (None, None, BTreeSet::new(), None);
-    Ok(Arc::new(Behind {
-        name,
-        size,
-        language,
-        context,
-        plan,
-        has_time,
-        schema,
-        declared,
-        in_postgres,
-        inputs,
-        comparable,
-    }))
+    Ok(Arc::new(Behind::new(&name, language, planned)?))
 }

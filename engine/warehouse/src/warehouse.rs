@@ -1,5 +1,7 @@
 //! A warehouse that a process has opened: what all of its clients share. Edge.
 
+mod access;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,18 +13,20 @@ use chrono::Utc;
 use datafusion::execution::memory_pool::MemoryLimit;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionContext;
+use lake_engine_activity::Caller;
+use lake_engine_activity::journal::Journal;
+use lake_engine_activity::queue::Queue;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::memory::{self, Account, QueryPool, Quota};
 use lake_engine_base::query_share::Share;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::Snapshot;
 use lake_engine_files::with_table_files;
 use lake_engine_optimizer::clock_changes;
 use lake_engine_session::runner::offload::Cluster;
 use lake_engine_session::session::{builder, local_config, runtime, session_in, spark_at};
 use lake_engine_sql::overflow;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
-use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Right, Stored, Tables, User};
+use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Stored, Tables, User};
 use lake_engine_tables::log_audit::LogAudit;
 use lake_job::{Language, Pipeline, SENSITIVE, TableName};
 use lake_proto::pools::{Pools, Usage};
@@ -35,9 +39,7 @@ use super::column_types::with_types_and_modifiers;
 use super::delta_lake::scan_with_file;
 use super::file_tables::FileStorage;
 use super::isolation::Commits;
-use super::journal::Journal;
 use super::program::ProgramState;
-use super::queue::Queue;
 use super::remembered::Answers;
 use super::session::Session;
 use super::{
@@ -284,41 +286,26 @@ impl Warehouse {
         Ok(self.listed().await?.grants)
     }
 
-    /// A table at the version that it has now, for a user whose programs open its files themselves; `None` when there is none.
-    ///
-    /// # Errors
-    /// `denied` (code `no-right`) when the user may not read it; as [`lake_engine_delta::DeltaTable::open`].
-    pub async fn table(&self, name: &TableName, user: &User) -> Result<Option<Snapshot>> {
-        self.check_reader(name, user).await?;
-        self.tables.open(name).await
-    }
-
     /// A session for one client, whose SQL is in `language`: Spark's of version 2 of jobs, or DataFusion's of version 1, which
     /// is near to that of PostgreSQL. The client may do everything.
     ///
     /// # Errors
     /// `internal` when it cannot be made.
     pub fn session(self: &Arc<Self>, language: Language) -> Result<Session> {
-        self.session_of(User::Administrator, language)
+        self.session_of(Caller::local(&system_user()), language)
     }
 
-    /// The same for a client that may do what this user may.
+    /// The same for a client that may do what its user may.
     ///
     /// # Errors
     /// As [`Self::session`].
-    pub fn session_of(self: &Arc<Self>, user: User, language: Language) -> Result<Session> {
-        Session::new(self.clone(), language, user)
+    pub fn session_of(self: &Arc<Self>, caller: Caller, language: Language) -> Result<Session> {
+        Session::new(self.clone(), language, caller)
     }
 
     /// The statements of all sessions.
     pub fn journal(&self) -> &Journal {
         &self.journal
-    }
-
-    /// Refuses a table that a user may not read.
-    pub(super) async fn check_reader(&self, name: &TableName, user: &User) -> Result<()> {
-        let objects = self.stored.objects().await?;
-        self.tables.check_right(&objects.grants, user, Right::Select, name)
     }
 
     pub(super) fn answers(&self) -> Option<&Arc<Answers>> {
@@ -471,6 +458,11 @@ fn marked(columns: SchemaRef, names: &str) -> SchemaRef {
         fields.push(Arc::new(field.as_ref().clone().with_metadata(metadata)));
     }
     Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
+}
+
+/// What `current_user` gives where nobody logs in, as in Spark.
+fn system_user() -> String {
+    std::env::var("USER").unwrap_or_else(|_| "lake".to_owned())
 }
 
 fn root_url(root: &str) -> Result<Url> {

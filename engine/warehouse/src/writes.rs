@@ -110,6 +110,12 @@ pub(super) fn check_name(name: &TableName) -> Result<()> {
         part.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
             && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
     };
+    if lake_engine_tables::catalog::is_audit_table(name) {
+        return Err(EngineError::invalid(
+            "sql-plan",
+            format!("{name} is the audit of the warehouse: use another name"),
+        ));
+    }
     if is_plain(&name.table) && (name.schema.is_empty() || is_plain(&name.schema)) {
         return Ok(());
     }

@@ -122,6 +122,16 @@ pub async fn table(warehouse: &Held<Arc<Warehouse>>, name: TableName, user: User
     apart(move || async move { warehouse.table(&name, &user).await }).await
 }
 
+/// As [`Warehouse::table_definition`].
+pub async fn table_definition(
+    warehouse: &Held<Arc<Warehouse>>,
+    name: TableName,
+    user: User,
+) -> Result<Option<Snapshot>> {
+    let warehouse = warehouse.clone();
+    apart(move || async move { warehouse.table_definition(&name, &user).await }).await
+}
+
 /// The data files of a table.
 ///
 /// # Errors

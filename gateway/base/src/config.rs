@@ -51,6 +51,10 @@ pub struct Config {
     pub python_timeout: Duration,
     /// File with the users. Without it every client is who it says.
     pub users: Option<PathBuf>,
+    /// The provider of single sign-on, whose users count besides those of the file.
+    pub oidc: Option<lake_oidc::Settings>,
+    /// How long the audit keeps events; zero for no audit.
+    pub audit_retention: Duration,
     /// Whether other hosts may connect without users.
     pub is_insecure: bool,
     /// Files with the certificate and its key. With them clients must encrypt what they send.
@@ -164,6 +168,12 @@ struct Flags {
     /// File with a line for each user, as 'lake-gateway user NAME' prints it; read at each login
     #[arg(long, env = "LAKE_GATEWAY_USERS", value_name = "FILE")]
     users: Option<PathBuf>,
+    /// File with the provider of single sign-on (OpenID Connect)
+    #[arg(long, env = "LAKE_GATEWAY_OIDC_FILE", value_name = "FILE")]
+    oidc_file: Option<PathBuf>,
+    /// How long lake_system.audit keeps logins and statements; 0 for no audit [default: 90d with --users or --oidc-file, else 0]
+    #[arg(long, env = "LAKE_GATEWAY_AUDIT_RETENTION", value_name = "TIME")]
+    audit_retention: Option<String>,
     /// Let other hosts connect without a password
     #[arg(long, env = "LAKE_GATEWAY_INSECURE", action = ArgAction::SetTrue)]
     insecure: Option<bool>,
@@ -286,6 +296,9 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
     let python_memory = settings.pick("python_memory", |keys| &keys.python_memory, "1g".to_owned());
     let python_timeout = settings.pick("python_timeout", |keys| &keys.python_timeout, "10m".to_owned());
     let users = settings.pick("users", |keys| &keys.users, PathBuf::new());
+    let oidc = lake_oidc::Settings::read(&settings.pick("oidc_file", |keys| &keys.oidc_file, PathBuf::new()))?;
+    let retention = if users.as_os_str().is_empty() && oidc.is_none() { "0" } else { "90d" };
+    let retention = settings.pick("audit_retention", |keys| &keys.audit_retention, retention.to_owned());
     let is_insecure = settings.pick("insecure", |keys| &keys.insecure, false);
     let certificate = settings.pick("tls_cert", |keys| &keys.tls_cert, PathBuf::new());
     let key = settings.pick("tls_key", |keys| &keys.tls_key, PathBuf::new());
@@ -327,6 +340,8 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
         python_memory_bytes: bytes("python_memory", &python_memory)?,
         python_timeout: time("python_timeout", &python_timeout)?,
         users: Some(users).filter(given),
+        oidc,
+        audit_retention: time("audit_retention", &retention)?,
         is_insecure,
         tls: certified("--tls", certificate, key)?,
         max_connections,
@@ -349,11 +364,18 @@ fn picked(settings: &mut Settings<Flags>) -> Result<Config, Fault> {
     })
 }
 
+impl Config {
+    /// Whether clients must prove their names.
+    pub const fn has_logins(&self) -> bool {
+        self.users.is_some() || self.oidc.is_some()
+    }
+}
+
 fn validate(config: &Config) -> Result<(), Fault> {
     if config.warehouse.is_empty() {
         return Err(invalid("no warehouse: give --warehouse with the folder or URL that jobs write their tables to"));
     }
-    if config.users.is_none() && config.pools.iter().any(|pool| !pool.members.is_empty()) {
+    if !config.has_logins() && config.pools.iter().any(|pool| !pool.members.is_empty()) {
         return Err(invalid("--pools-file lists members, but clients prove no name: give --users, too"));
     }
     if !config.max_statement_timeout.is_zero() && config.statement_timeout > config.max_statement_timeout {

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_kafka::spark::avro_functions;
-use lake_engine_warehouse::{Session, User, Warehouse};
+use lake_engine_warehouse::{Caller, Session, User, Warehouse};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_job::Language;
@@ -113,10 +113,10 @@ impl Client {
     pub(super) fn new(
         warehouse: &Held<Arc<Warehouse>>,
         files: &Arc<Files>,
-        user: User,
+        caller: Caller,
         stopping: &CancellationToken,
     ) -> Result<Self, EngineError> {
-        let session = warehouse.session_of(user, Language::Spark)?;
+        let session = warehouse.session_of(caller, Language::Spark)?;
         session.answer_as_delta();
         avro_functions().into_iter().for_each(|function| session.add_function(function));
         if warehouse.is_private() {

@@ -18,7 +18,7 @@ use super::client::Client;
 use super::part::Asked;
 use super::problem::unsupported;
 use super::rows::Rows;
-use super::shown::{entry, flags, opened, rows, texts};
+use super::shown::{entry, flags, rows, texts};
 use super::statement::parts;
 use super::tables::foreign;
 
@@ -63,7 +63,10 @@ async fn table(client: &Client, name: &str, wanted: &str) -> Result<Snapshot, Fa
     // The engine says what is wrong with a name.
     client.columns(&format!("SELECT * FROM {name}")).await?;
     let parts = parts(&client.named(name).await?).unwrap_or_default();
-    let found = opened(client, entry(client, &parts).await?.as_ref()).await?;
+    let found = match entry(client, &parts).await? {
+        Some(entry) => lake_gateway_base::apart::table(&client.warehouse, entry.name, client.user()).await?,
+        None => None,
+    };
     found.ok_or_else(|| {
         unsupported(
             &format!("asking for the {wanted} of {name}, which is a view or has plain files,"),

@@ -262,10 +262,8 @@ impl SparkConnectService for Service {
 
     async fn release_session(&self, request: Request<ReleaseSessionRequest>) -> Answer<ReleaseSessionResponse> {
         let (caller, request) = split(request);
-        let (name, _) = self
-            .sessions
-            .user(&caller.metadata, caller.slot.address(), request.user_context.unwrap_or_default().user_id)
-            .await?;
+        let said = request.user_context.unwrap_or_default().user_id;
+        let name = self.sessions.user(&caller.metadata, caller.slot.address(), said).await?.name;
         let released = Box::pin(self.sessions.release(name, request.session_id.clone())).await;
         Ok(Response::new(ReleaseSessionResponse {
             session_id: request.session_id,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::Utc;
-use lake_engine_warehouse::{User, Warehouse};
+use lake_engine_warehouse::{Caller, User, Warehouse};
 use lake_gateway_base::credentials::{Credentials, of_scheme};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::login::{Proof, Users};
@@ -26,6 +26,8 @@ use super::record::Record;
 use super::records::{Records, Stored, file_of};
 use super::restore::restore;
 
+/// As the audit names it.
+const PROTOCOL: &str = "spark-connect";
 /// Clients that go without a word leave theirs in memory for an hour at least.
 const MOST_SESSIONS: usize = 1_000;
 /// A password is slow to check, and comes with every call.
@@ -59,6 +61,7 @@ impl Sessions {
         stopping: CancellationToken,
     ) -> Result<Self, Fault> {
         let records = if files.is_private() { None } else { Some(Records::of(warehouse.root())?) };
+        let users = users.map(|users| users.for_protocol(PROTOCOL));
         let (known, clients) = (Mutex::default(), Mutex::default());
         Ok(Self { warehouse, files, users, known, clients, records, trusted_for: TRUSTED_FOR, stopping })
     }
@@ -72,15 +75,15 @@ impl Sessions {
         metadata: &MetadataMap,
         address: Option<IpAddr>,
         said: String,
-    ) -> Result<(String, User), Status> {
+    ) -> Result<Caller, Status> {
         let header = metadata.get("authorization").and_then(|header| header.to_str().ok()).unwrap_or_default();
         if let Some(program) = &self.files.program {
             if !program.accepts(header) {
                 return Err(denied("this gateway serves only the program that has started it"));
             }
-            return Ok((said, User::Administrator));
+            return Ok(Caller::local(&said));
         }
-        let Some(users) = &self.users else { return Ok((said, User::Unknown)) };
+        let Some(users) = &self.users else { return Ok(Caller::new(User::Unknown, &said, address, PROTOCOL)) };
         let Some(credentials) = credentials(header) else {
             return Err(denied("this gateway has users: connect with ;token=NAME:PASSWORD at the end of the address"));
         };
@@ -90,15 +93,15 @@ impl Sessions {
         if let Some((_, proof)) = known.filter(|(since, _)| since.elapsed() < KNOWN_FOR)
             && users.holds(&proof).await.map_err(|problem| denied(&problem.message))?
         {
-            return Ok((name, proof.account.user));
+            return Ok(users.caller(&proof, address));
         }
         match users.prove(credentials, address).await {
             Ok(Some(proof)) => {
-                let user = proof.account.user.clone();
+                let caller = users.caller(&proof, address);
                 let mut known = self.known.lock();
                 known.retain(|_, (since, _)| since.elapsed() < KNOWN_FOR);
                 known.insert(key, (Instant::now(), proof));
-                Ok((name, user))
+                Ok(caller)
             }
             Ok(None) => Err(denied(&format!("wrong password, or no user '{name}'"))),
             Err(problem) => Err(denied(&problem.message)),
@@ -112,18 +115,18 @@ impl Sessions {
     /// When the client's session has ended, so that it makes a new one; when there are too many; those of the store.
     pub(super) async fn client(
         &self,
-        (name, user): (String, User),
+        caller: Caller,
         id: String,
         observed: Option<&str>,
         branch: Option<BranchName>,
     ) -> Result<Arc<Client>, Status> {
         let observed = observed.filter(|observed| !observed.is_empty());
-        let key = (name, id);
+        let key = (caller.name.clone(), id);
         let here = self.clients.lock().get(&key).cloned();
         if let Some(client) = &here
             && is_meant(observed, &client.id)
             // An administrator may have ceased to be one.
-            && client.user() == user
+            && client.user() == caller.user
             && client.warehouse.branch() == branch.as_ref().or(self.warehouse.branch())
             && !Box::pin(self.has_moved(client)).await
         {
@@ -144,7 +147,7 @@ impl Sessions {
                            write into the warehouse: SparkSession.builder.getOrCreate() begins a new one";
             return Err(unknown_handle("INVALID_HANDLE.SESSION_CHANGED", message));
         }
-        let client = Box::pin(self.open(user, branch, file, record)).await.map_err(|fault| refusal(&fault))?;
+        let client = Box::pin(self.open(caller, branch, file, record)).await.map_err(|fault| refusal(&fault))?;
         let client = self.admit(key, client, here.as_ref(), observed).map_err(|fault| refusal(&fault))?;
         if client.generation > 0 {
             Box::pin(self.write_down(&client)).await;
@@ -165,13 +168,14 @@ impl Sessions {
     /// A session with what its record has, if there is one.
     async fn open(
         &self,
-        user: User,
+        caller: Caller,
         branch: Option<BranchName>,
         file: String,
         record: Option<Record>,
     ) -> Result<Arc<Client>, Fault> {
-        let warehouse = lake_gateway_base::branch::open(&self.warehouse, branch, &user).await?;
-        let mut client = Box::new(Client::new(&warehouse, &self.files, user, &self.stopping)?);
+        let warehouse = lake_gateway_base::branch::open(&self.warehouse, branch, &caller.user).await?;
+        self.users.iter().for_each(|users| users.record_login(&caller));
+        let mut client = Box::new(Client::new(&warehouse, &self.files, caller, &self.stopping)?);
         if let Some(record) = &record {
             client.id.clone_from(&record.id);
             client.generation = record.generation.saturating_add(1);

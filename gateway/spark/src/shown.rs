@@ -218,10 +218,10 @@ pub(super) async fn entry(client: &Client, parts: &[String]) -> Result<Option<En
     Ok(apart::apart(move || async move { warehouse.entry(&wanted).await }).await?)
 }
 
-/// The table of an entry; `None` for a view.
-pub(super) async fn opened(client: &Client, entry: Option<&Entry>) -> Result<Option<Snapshot>, Fault> {
+/// The table of an entry, for its definition; `None` for a view.
+async fn opened(client: &Client, entry: Option<&Entry>) -> Result<Option<Snapshot>, Fault> {
     let Some(entry) = entry else { return Ok(None) };
-    Ok(apart::table(&client.warehouse, entry.name.clone(), client.user()).await?)
+    Ok(apart::table_definition(&client.warehouse, entry.name.clone(), client.user()).await?)
 }
 
 /// None for a view.
@@ -255,7 +255,9 @@ fn facts(entry: &Entry, catalog: &Objects) -> Vec<(&'static str, String)> {
         ("Type", table_type(entry, catalog).to_owned()),
     ];
     if entry.kind == EntryKind::Table {
-        facts.extend([("Provider", "delta".to_owned()), ("Location", entry.location.clone())]);
+        facts.push(("Provider", "delta".to_owned()));
+        // These facts are for every user, and the files have all rows and values.
+        facts.extend(catalog.grants.rules(&entry.name).is_none().then(|| ("Location", entry.location.clone())));
     }
     if let Some(files) = entry.file_storage() {
         facts.extend([("Provider", files.format.name().to_owned()), ("Location", files.location)]);

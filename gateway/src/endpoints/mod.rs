@@ -20,7 +20,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use chrono::Utc;
-use lake_engine_warehouse::{Answer, Prepared, Session, User, Warehouse};
+use lake_engine_warehouse::{Answer, Caller, Prepared, Session, User, Warehouse};
 use lake_gateway_base::config::Config;
 use lake_gateway_base::credentials::Credentials;
 use lake_gateway_base::held::Held;
@@ -62,16 +62,18 @@ struct Endpoints {
 /// A query that was understood for a user.
 #[derive(Clone)]
 struct Ready {
-    user: User,
+    client: Caller,
     session: Held<Session>,
     query: Held<Prepared>,
 }
 
+/// As the audit names it.
+pub(crate) const PROTOCOL: &str = "endpoint";
+
 /// Who asks.
 #[derive(Clone)]
-struct Caller {
-    name: String,
-    user: User,
+struct Requester {
+    client: Caller,
     /// Where the endpoints are for this caller, who may come through a proxy.
     root: String,
 }
@@ -115,18 +117,18 @@ pub(crate) fn read(jobs: &[String]) -> Result<Vec<Endpoint>, Fault> {
 
 impl Endpoints {
     /// The query of an endpoint for this caller. It is planned again each time that it runs, over the tables as they are then.
-    async fn ready(&self, at: usize, endpoint: &Endpoint, caller: &Caller) -> Result<Ready, Fault> {
-        let key = (at, caller.name.clone());
-        if let Some(ready) = self.ready.lock().get(&key).filter(|ready| ready.user == caller.user) {
+    async fn ready(&self, at: usize, endpoint: &Endpoint, caller: &Requester) -> Result<Ready, Fault> {
+        let key = (at, caller.client.name.clone());
+        if let Some(ready) = self.ready.lock().get(&key).filter(|ready| ready.client == caller.client) {
             return Ok(ready.clone());
         }
-        let session = Held::new(self.warehouse.session_of(caller.user.clone(), endpoint.language)?);
+        let session = Held::new(self.warehouse.session_of(caller.client.clone(), endpoint.language)?);
         session.set_ansi(endpoint.ansi)?;
         if let Some(zone) = &endpoint.time_zone {
             session.set_time_zone(zone)?;
         }
         let query = apart::prepare(&session, &endpoint.sql).await?;
-        let made = Ready { user: caller.user.clone(), session, query };
+        let made = Ready { client: caller.client.clone(), session, query };
         let mut ready = self.ready.lock();
         if ready.len() >= MOST_READY {
             ready.clear();
@@ -135,10 +137,10 @@ impl Endpoints {
         Ok(made)
     }
 
-    async fn answer(&self, at: usize, caller: &Caller, in_path: Pairs, in_query: Pairs) -> Result<Response, Fault> {
+    async fn answer(&self, at: usize, caller: &Requester, in_path: Pairs, in_query: Pairs) -> Result<Response, Fault> {
         let endpoint = self.all.get(at).ok_or_else(|| Fault::internal("an endpoint is gone"))?;
         let most = endpoint.requests_per_minute;
-        if let Err(wait) = self.pace.lock().take(at, &caller.name, most, Instant::now()) {
+        if let Err(wait) = self.pace.lock().take(at, &caller.client.name, most, Instant::now()) {
             return Ok(too_many(most, wait));
         }
         let names = endpoint.path.iter().filter_map(|part| match part {
@@ -186,7 +188,7 @@ pub(crate) fn router(
     let mut router = Router::new().route(&format!("{ROOT}/openapi.json"), get(describe));
     for (at, endpoint) in endpoints.all.iter().enumerate() {
         let handler = move |State(endpoints): State<Arc<Endpoints>>,
-                            Extension(caller): Extension<Caller>,
+                            Extension(caller): Extension<Requester>,
                             in_path: Option<extract::Path<Pairs>>,
                             Query(in_query): Query<Pairs>| async move {
             let in_path = in_path.map(|extract::Path(pairs)| pairs).unwrap_or_default();
@@ -209,7 +211,7 @@ fn route(endpoint: &Endpoint) -> String {
 async fn ask(
     endpoints: &Endpoints,
     at: usize,
-    caller: &Caller,
+    caller: &Requester,
     in_path: Pairs,
     in_query: Pairs,
 ) -> Result<Response, Refusal> {
@@ -217,7 +219,7 @@ async fn ask(
     let mut answer = timeout(longest, Box::pin(endpoints.answer(at, caller, in_path.clone(), in_query.clone()))).await;
     if matches!(&answer, Ok(Err(fault)) if fault.code == "columns-changed") {
         // A table has other columns than when the query was understood.
-        endpoints.ready.lock().remove(&(at, caller.name.clone()));
+        endpoints.ready.lock().remove(&(at, caller.client.name.clone()));
         answer = timeout(longest, Box::pin(endpoints.answer(at, caller, in_path, in_query))).await;
     }
     let late = || format!("the answer takes longer than {} s: ask for less", longest.as_secs());
@@ -225,7 +227,7 @@ async fn ask(
     Ok(answer?)
 }
 
-async fn describe(State(endpoints): State<Arc<Endpoints>>, Extension(caller): Extension<Caller>) -> Json<Value> {
+async fn describe(State(endpoints): State<Arc<Endpoints>>, Extension(caller): Extension<Requester>) -> Json<Value> {
     Json(openapi::document(&endpoints.all, &caller.root, endpoints.users.is_some()))
 }
 
@@ -245,15 +247,15 @@ async fn admit(State(endpoints): State<Arc<Endpoints>>, mut request: Request, ne
     let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
     let address = request.extensions().get::<Remote>().map(|remote| remote.address);
     let caller = match (&endpoints.users, header.and_then(Credentials::parse)) {
-        (None, _) => Some(Caller { name: String::new(), user: User::Unknown, root }),
+        (None, _) => Some(Requester { client: Caller::new(User::Unknown, "", None, PROTOCOL), root }),
         (Some(users), Some(credentials)) => {
-            let name = credentials.name.clone();
-            users.log_in(credentials, address).await.unwrap_or_default().map(|user| Caller { name, user, root })
+            users.log_in(credentials, address).await.unwrap_or_default().map(|client| Requester { client, root })
         }
         (Some(_), None) => None,
     };
     let Some(caller) = caller else {
-        let message = "this gateway has users: send a valid name and password with the scheme Basic";
+        let message =
+            "this gateway has users: send a valid name and password with the scheme Basic, or a token as Bearer";
         let fault = Fault::new(ErrorClass::Denied, "login", message);
         let challenge = [(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"lake\""))];
         return (StatusCode::UNAUTHORIZED, challenge, Json(json!({"error": fault}))).into_response();

@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures::future::BoxFuture;
-use lake_engine_warehouse::{User, Warehouse};
+use lake_engine_warehouse::{Caller, User, Warehouse};
 use lake_gateway_base::branch;
 use lake_gateway_base::credentials::{Credentials, of_scheme};
 use lake_gateway_base::held::Held;
@@ -25,6 +25,8 @@ use tonic::{Code, Request, Status};
 
 use super::client::Client;
 
+/// As the audit names it.
+const PROTOCOL: &str = "flight-sql";
 const HEADER: &str = "authorization";
 /// Sessions of clients that have logged in. Few clients say when they go, so the one that was silent the longest makes room.
 const MOST_LOGINS: usize = 1_000;
@@ -80,7 +82,7 @@ impl Visitor {
 
 impl Callers {
     pub(super) fn new(warehouse: Held<Arc<Warehouse>>, users: Option<Users>) -> Self {
-        Self { warehouse, users, logins: Mutex::default() }
+        Self { warehouse, users: users.map(|users| users.for_protocol(PROTOCOL)), logins: Mutex::default() }
     }
 
     /// Whose call it is. The future does not borrow the request, which threads cannot share when it is a stream.
@@ -88,10 +90,19 @@ impl Callers {
     /// # Errors
     /// `denied` for a client that must log in, first or again, `resource` when too many are connected.
     pub(super) fn client<'a, T>(&'a self, request: &Request<T>) -> BoxFuture<'a, Result<Arc<Client>, Status>> {
-        let confirmed = self.confirmed(self.login(request), visitor(request).cloned());
+        let (login, visitor) = (self.login(request), visitor(request).cloned());
+        let signed_on = header(request.metadata()).and_then(Credentials::parse).filter(|found| found.name.is_empty());
         let branch = branch::from_headers(request.metadata());
         Box::pin(async move {
-            let client = confirmed.await?;
+            let login = match (login, signed_on, &visitor) {
+                // A client with a token of its own needs no handshake.
+                (Err(_), Some(credentials), Ok(visitor)) => {
+                    let token = credentials.password.clone();
+                    self.prove(credentials, visitor).await.and_then(|proof| self.begin(token, proof, visitor))
+                }
+                (login, ..) => login,
+            };
+            let client = self.confirmed(login, visitor).await?;
             match branch.map_err(Fault::from)? {
                 Some(name) => Ok(client.on_branch(name).await?),
                 None => Ok(client),
@@ -123,7 +134,7 @@ impl Callers {
                 if let Some(client) = visitor.0.client.get() {
                     return Ok(of_connection(client));
                 }
-                let client = Arc::new(Client::new(&self.warehouse, User::Unknown)?);
+                let client = Arc::new(Client::new(&self.warehouse, stranger(visitor))?);
                 Ok(of_connection(visitor.0.client.get_or_init(|| client)))
             }
         }
@@ -141,29 +152,36 @@ impl Callers {
     /// # Errors
     /// `denied` for a wrong name or password, `resource` when too many clients are connected.
     pub(super) async fn log_in(&self, credentials: Credentials, visitor: &Visitor) -> Result<String, Status> {
-        let proof = match &self.users {
-            Some(users) => {
-                let name = credentials.name.clone();
-                let proof = users
-                    .prove(credentials, visitor.0.slot.address())
-                    .await
-                    .map_err(|problem| denied(&problem.message))?;
-                Some(proof.ok_or_else(|| denied(&format!("wrong password, or no user '{name}'")))?)
-            }
-            None => None,
-        };
+        let (proof, token) = (self.prove(credentials, visitor).await?, new_token()?);
+        self.begin(token.clone(), proof.map(Proof::for_connection), visitor)?;
+        Ok(token)
+    }
+
+    /// `None` where there are no users.
+    async fn prove(&self, credentials: Credentials, visitor: &Visitor) -> Result<Option<Proof>, Status> {
+        let Some(users) = &self.users else { return Ok(None) };
+        let name = credentials.name.clone();
+        let proof =
+            users.prove(credentials, visitor.0.slot.address()).await.map_err(|problem| denied(&problem.message))?;
+        proof.map(Some).ok_or_else(|| denied(&format!("wrong password, or no user '{name}'")))
+    }
+
+    /// A session that is found by this token from now on.
+    fn begin(&self, token: String, proof: Option<Proof>, visitor: &Visitor) -> Result<Login, Status> {
         visitor.take_place()?;
-        let user = proof.as_ref().map_or(User::Unknown, |proof| proof.account.user.clone());
-        let token = new_token()?;
-        let login = Login { client: Arc::new(Client::new(&self.warehouse, user)?), proof, used: Instant::now() };
+        let proved = self.users.as_ref().zip(proof.as_ref());
+        let caller =
+            proved.map_or_else(|| stranger(visitor), |(users, proof)| users.caller(proof, visitor.0.slot.address()));
+        self.users.iter().for_each(|users| users.record_login(&caller));
+        let login = Login { client: Arc::new(Client::new(&self.warehouse, caller)?), proof, used: Instant::now() };
         let mut logins = self.logins.lock();
         while logins.len() >= MOST_LOGINS {
             let silent = logins.iter().min_by_key(|(_, login)| login.used).map(|(token, _)| token.clone());
             let Some(silent) = silent else { break };
             logins.remove(&silent);
         }
-        logins.insert(token.clone(), login);
-        Ok(token)
+        logins.insert(token, login.clone());
+        Ok(login)
     }
 
     /// Ends the session of a client that says it goes.
@@ -186,6 +204,10 @@ pub(super) fn credentials<T>(request: &Request<T>) -> Result<Credentials, Status
 
 pub(super) fn visitor<T>(request: &Request<T>) -> Result<&Visitor, Fault> {
     request.extensions().get::<Visitor>().ok_or_else(|| Fault::internal("a call came over no connection"))
+}
+
+fn stranger(visitor: &Visitor) -> Caller {
+    Caller::new(User::Unknown, "", visitor.0.slot.address(), PROTOCOL)
 }
 
 fn token(metadata: &MetadataMap) -> Option<&str> {

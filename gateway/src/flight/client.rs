@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::common::ScalarValue;
-use lake_engine_warehouse::{Answer, Part, Prepared, Session, User, Warehouse};
+use lake_engine_warehouse::{Answer, Caller, Part, Prepared, Session, Warehouse};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::{apart, branch};
 use lake_job::{BranchName, Language};
@@ -26,8 +26,8 @@ pub(super) struct Client {
 }
 
 impl Client {
-    pub(super) fn new(warehouse: &Held<Arc<Warehouse>>, user: User) -> Result<Self, Fault> {
-        let session = Held::new(warehouse.session_of(user, Language::DataFusion)?);
+    pub(super) fn new(warehouse: &Held<Arc<Warehouse>>, caller: Caller) -> Result<Self, Fault> {
+        let session = Held::new(warehouse.session_of(caller, Language::DataFusion)?);
         Ok(Self { warehouse: warehouse.clone(), session, on_branch: Mutex::default(), known: Mutex::default() })
     }
 
@@ -40,15 +40,15 @@ impl Client {
         if let Some(known) = known.filter(|known| known.warehouse.branch() == Some(&name)) {
             return Ok(known);
         }
-        let warehouse = branch::open(&self.warehouse, Some(name), &self.user()).await?;
-        let client = Arc::new(Self::new(&warehouse, self.user())?);
+        let warehouse = branch::open(&self.warehouse, Some(name), self.session.user()).await?;
+        let client = Arc::new(Self::new(&warehouse, self.caller())?);
         *self.on_branch.lock() = Some(client.clone());
         Ok(client)
     }
 
     /// For whom its statements run.
-    pub(super) fn user(&self) -> User {
-        self.session.user().clone()
+    pub(super) fn caller(&self) -> Caller {
+        Caller::clone(self.session.caller())
     }
 
     /// The schema of names without one.

@@ -19,7 +19,7 @@ use datafusion::physical_plan::streaming::PartitionStream;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _, future};
 use lake_engine_base::EngineError;
-use lake_engine_warehouse::{Answer, Session, User, Warehouse};
+use lake_engine_warehouse::{Answer, Caller, Session, Warehouse};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::schemas::PUBLIC;
@@ -46,7 +46,7 @@ enum Way {
 /// that should not be, `not-found` when none is, `denied` when the user may not write it.
 pub(super) async fn ingest(
     warehouse: &Held<Arc<Warehouse>>,
-    user: User,
+    caller: Caller,
     schema: String,
     command: CommandStatementIngest,
     data: PeekableFlightDataStream,
@@ -59,7 +59,7 @@ pub(super) async fn ingest(
     let columns = batches.schema().cloned().ok_or_else(|| invalid("there are no columns to make a table of"))?;
     let rows = stream::iter(first.map(Ok)).chain(batches.map_err(refused)).boxed();
 
-    let session = Held::new(warehouse.session_of(user, Language::DataFusion)?);
+    let session = Held::new(warehouse.session_of(caller, Language::DataFusion)?);
     let rows: Arc<dyn PartitionStream> = Arc::new(Rows { columns: columns.clone(), rows: Mutex::new(Some(rows)) });
     let source = StreamingTable::try_new(columns.clone(), vec![rows]).map_err(EngineError::from)?;
     let name = TableReference::partial(PUBLIC, SOURCE);

@@ -235,7 +235,8 @@ impl FlightSqlService for Service {
     ) -> Result<i64, Status> {
         let client = self.callers.client(&request).await?;
         self.tally.statements.add_one();
-        let ingested = ingest::ingest(&client.warehouse, client.user(), client.schema(), command, request.into_inner());
+        let ingested =
+            ingest::ingest(&client.warehouse, client.caller(), client.schema(), command, request.into_inner());
         Ok(count(Box::pin(self.limited(Box::pin(ingested))).await?))
     }
 

@@ -19,7 +19,8 @@ use axum::{Extension, Json, Router};
 use bytes::Bytes;
 use lake_engine_delta::columns::Mapping;
 use lake_engine_delta::{LiveFile, Snapshot};
-use lake_engine_warehouse::{EntryKind, User, Warehouse};
+use lake_engine_warehouse::audit::{Event, Kind};
+use lake_engine_warehouse::{Caller, EntryKind, User, Warehouse};
 use lake_gateway_base::apart;
 use lake_gateway_base::credentials::Credentials;
 use lake_gateway_base::held::Held;
@@ -34,6 +35,8 @@ use serde_json::{Value, json};
 use self::metadata::{Table, metadata};
 use self::plan::{File, Scan};
 
+/// As the audit names it.
+pub(crate) const PROTOCOL: &str = "iceberg";
 /// What clients may ask for.
 const ENDPOINTS: [&str; 6] = [
     "GET /v1/{prefix}/namespaces",
@@ -96,13 +99,13 @@ pub(crate) fn router(catalog: Catalog) -> Router {
 async fn check(State(catalog): State<Arc<Catalog>>, mut request: Request, next: Next) -> Response {
     let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
     let address = request.extensions().get::<Remote>().map(|remote| remote.address);
-    let user = match (&catalog.users, header.and_then(Credentials::parse)) {
-        (None, _) => Some(User::Unknown),
+    let caller = match (&catalog.users, header.and_then(Credentials::parse)) {
+        (None, _) => Some(Caller::new(User::Unknown, "", address, PROTOCOL)),
         (Some(users), Some(credentials)) => users.log_in(credentials, address).await.unwrap_or_default(),
         (Some(_), None) => None,
     };
-    if let Some(user) = user {
-        request.extensions_mut().insert(user);
+    if let Some(caller) = caller {
+        request.extensions_mut().insert(caller);
         return next.run(request).await;
     }
     let message = "this catalogue has users: send a valid name and password with the scheme Basic";
@@ -143,10 +146,10 @@ async fn tables(State(catalog): State<Arc<Catalog>>, Path(schema): Path<String>)
 
 async fn table(
     State(catalog): State<Arc<Catalog>>,
-    Extension(user): Extension<User>,
+    Extension(caller): Extension<Caller>,
     Path((schema, table)): Path<(String, String)>,
 ) -> Answer {
-    let snapshot = catalog.open(&schema, &table, user).await?;
+    let snapshot = catalog.open(&schema, &table, caller).await?;
     let files = apart::files(&snapshot).await?;
     let location = snapshot.location().as_str();
     let metadata = metadata(&Table {
@@ -162,7 +165,7 @@ async fn table(
 
 async fn scan(
     State(catalog): State<Arc<Catalog>>,
-    Extension(user): Extension<User>,
+    Extension(caller): Extension<Caller>,
     Path((schema, table)): Path<(String, String)>,
     headers: HeaderMap,
     body: Bytes,
@@ -171,7 +174,7 @@ async fn scan(
         serde_json::from_slice(&body).map_err(|error| refused(format!("the scan cannot be read: {error}")))?;
     scan.has_numeric_times =
         headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"PyIceberg/"));
-    let snapshot = catalog.open(&schema, &table, user).await?;
+    let snapshot = catalog.open(&schema, &table, caller).await?;
     scan.check(snapshot.version(), snapshot.partition_columns())?;
     let mut tasks = Vec::new();
     for file in apart::files(&snapshot).await?.iter() {
@@ -191,7 +194,7 @@ impl Catalog {
         Err(Fault::new(ErrorClass::NotFound, "schema", format!("there is no schema '{name}'")))
     }
 
-    async fn open(&self, schema: &str, table: &str, user: User) -> Result<Snapshot, Fault> {
+    async fn open(&self, schema: &str, table: &str, caller: Caller) -> Result<Snapshot, Fault> {
         let entries = apart::entries(&self.warehouse).await?;
         let name = name(schema, table);
         // Only what is listed: a path is no name.
@@ -199,7 +202,14 @@ impl Catalog {
         if !is_there {
             self.check_schema(schema).await?;
         }
-        let found = if is_there { apart::table(&self.warehouse, name, user).await? } else { None };
+        let (tables, user) = (vec![name.to_string()], caller.user.clone());
+        let found =
+            if is_there { apart::table(&self.warehouse, name, user).await.map_err(Fault::from) } else { Ok(None) };
+        if is_there {
+            let event = Event { tables, ..Event::by(Kind::Files, Arc::new(caller)) };
+            self.warehouse.journal().record(event.with_fault(found.as_ref().err()));
+        }
+        let found = found?;
         let missing = || Fault::new(ErrorClass::NotFound, "table", format!("there is no table '{schema}.{table}'"));
         let snapshot = found.ok_or_else(missing)?;
         if snapshot.columns().mapping != Mapping::None {

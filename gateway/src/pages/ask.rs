@@ -7,7 +7,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use bytes::BytesMut;
 use futures::{FutureExt as _, StreamExt as _};
-use lake_engine_warehouse::{Right, Scope, User};
+use lake_engine_warehouse::{Caller, Right, Scope};
 use lake_gateway_base::compute;
 use lake_gateway_base::interrupts::{deadline, interruptible, timed_out};
 use lake_gateway_base::problem::Problem;
@@ -46,8 +46,8 @@ pub(super) struct Reading {
 }
 
 impl Session {
-    pub(super) async fn open(shared: &Shared, name: &str, user: User) -> Result<Self, Problem> {
-        Ok(Self(Arc::new(Box::pin(shared.connect(name, user)).await?)))
+    pub(super) async fn open(shared: &Shared, client: Caller) -> Result<Self, Problem> {
+        Ok(Self(Arc::new(Box::pin(shared.connect(client)).await?)))
     }
 
     fn connection(&self) -> &Connection {

@@ -10,7 +10,7 @@ use axum::response::{Html, IntoResponse, Response};
 use lake_engine_base::EngineError;
 use lake_engine_tables::maintain::branches::{self, BranchDiffOptions, NamedDiff};
 use lake_engine_tables::maintain::{Cell, ChangedRow, TableDiff};
-use lake_engine_warehouse::User;
+use lake_engine_warehouse::Caller;
 use lake_gateway_base::{apart, branch};
 use lake_proto::{ErrorClass, Fault};
 use lake_web::pages::gateway::{self as page, BranchTable, Column, Grid, ListedBranch, Visitor};
@@ -36,7 +36,7 @@ pub(super) async fn list(State(pages): State<Arc<Pages>>, Extension(visitor): Ex
 pub(super) async fn one(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     Path(name): Path<String>,
 ) -> Response {
     let Ok(name) = branch::parse(&name) else { return missing(&visitor, "There is no such branch.") };
@@ -50,7 +50,7 @@ pub(super) async fn one(
             ignored: Vec::new(),
             decimal_places: None,
             examples: EXAMPLES,
-            user,
+            user: client.user,
             limits,
         };
         let found = Box::pin(branches::diff(&tables, &name, &wanted)).await?;

@@ -10,10 +10,12 @@ mod csv;
 mod hidden;
 mod older;
 mod profile;
+mod sign_in;
 mod tables;
 mod versions;
 mod visits;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -25,20 +27,21 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Form, Router};
 use futures::{StreamExt as _, stream};
-use lake_engine_warehouse::{Recorded, User};
-use lake_gateway_base::credentials::Credentials;
+use lake_engine_warehouse::{Caller, Recorded, User};
 use lake_gateway_base::login::Users;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::wire::Shared;
-use lake_http::{CSRF_HEADER, Remote, caller, is_from_tls, opened_page, refusal_in_text, status_of};
+use lake_http::{CSRF_HEADER, Remote, caller, opened_page, refusal_in_text, status_of};
 use lake_proto::{ErrorClass, Fault};
+use lake_web::pages::assets;
 use lake_web::pages::gateway::{self as page, Editor, LIMITS, Outcome, Statement, Visitor, route};
-use lake_web::pages::{after_sign_in, assets};
 use serde::Deserialize;
 
 use self::ask::{Reading, Reply, Session, failure};
 use self::visits::Visits;
 
+/// As the audit names it.
+pub(crate) const PROTOCOL: &str = "page";
 /// Who asks where there are no users.
 const NOBODY: &str = "web";
 
@@ -69,15 +72,6 @@ struct Sealed {
     csrf: String,
 }
 
-#[derive(Debug, Deserialize)]
-struct SignIn {
-    user: String,
-    password: String,
-    /// The page that was asked for.
-    #[serde(default)]
-    back: String,
-}
-
 impl Pages {
     pub(crate) fn new(shared: Arc<Shared>, users: Option<Users>) -> Self {
         Self { shared, users, visits: Visits::default() }
@@ -93,19 +87,20 @@ impl Pages {
     }
 
     /// Who asks, and with whose rights their statements run. A sign-in counts while the line of its user stays as it was.
-    async fn visitor(&self, headers: &HeaderMap) -> Option<(Visitor, User)> {
-        let Some(users) = &self.users else { return Some((self.visits.anyone(), User::Unknown)) };
-        let (visitor, account) = self.visits.find(headers)?;
-        let current = users.account(visitor.user.as_deref()?).await?;
-        (current == account).then_some((visitor, current.user))
+    async fn visitor(&self, headers: &HeaderMap, address: Option<IpAddr>) -> Option<(Visitor, Caller)> {
+        let Some(users) = &self.users else {
+            return Some((self.visits.anyone(), Caller::new(User::Unknown, NOBODY, address, PROTOCOL)));
+        };
+        let (visitor, proof) = self.visits.find(headers)?;
+        users.holds(&proof).await.ok()?.then(|| (visitor, users.caller(&proof, address)))
     }
 
-    async fn session(&self, visitor: &Visitor, user: User) -> Result<Session, Problem> {
-        Session::open(&self.shared, visitor.user.as_deref().unwrap_or(NOBODY), user).await
+    async fn session(&self, client: Caller) -> Result<Session, Problem> {
+        Session::open(&self.shared, client).await
     }
 
-    async fn ask(&self, visitor: &Visitor, user: User, sql: &str) -> Result<Reply, Problem> {
-        Box::pin(self.session(visitor, user).await?.ask(sql, None)).await
+    async fn ask(&self, client: Caller, sql: &str) -> Result<Reply, Problem> {
+        Box::pin(self.session(client).await?.ask(sql, None)).await
     }
 
     /// A statement that the user may read and end.
@@ -129,13 +124,15 @@ pub(crate) fn router(pages: Pages) -> Router {
         .route(route::QUERY, get(show_query))
         .route(route::CANCEL, post(cancel))
         .route(route::OLDER, get(older::show))
-        .route(route::SIGN_IN, get(show_sign_in).post(sign_in))
+        .route(route::SIGN_IN, get(sign_in::show).post(sign_in::take))
         .route(route::SIGN_OUT, post(sign_out));
     for asset in assets() {
         let file = ([(header::CONTENT_TYPE, asset.content_type)], asset.content);
         router = router.route(asset.path, get(move || async move { file }));
     }
-    router.route_layer(from_fn_with_state(pages.clone(), admit)).with_state(pages)
+    let provider = pages.users.as_ref().and_then(Users::provider).cloned();
+    let sign_on = provider.map(|provider| lake_oidc::web::router(provider, pages.clone())).unwrap_or_default();
+    router.route_layer(from_fn_with_state(pages.clone(), admit)).with_state(pages).merge(sign_on)
 }
 
 /// Lets through who may see the pages. Others get the form to sign in, which everybody may see.
@@ -146,50 +143,16 @@ async fn admit(State(pages): State<Arc<Pages>>, mut request: Request, next: Next
     let path = request.uri().path();
     let is_for_anyone = path == route::SIGN_IN || assets().any(|asset| asset.path == path);
     let headers = request.headers().clone();
-    match pages.visitor(&headers).await {
-        Some((visitor, user)) => {
+    let address = request.extensions().get::<Remote>().map(|remote| remote.address);
+    match pages.visitor(&headers, address).await {
+        Some((visitor, client)) => {
             request.extensions_mut().insert(visitor);
-            request.extensions_mut().insert(user);
+            request.extensions_mut().insert(client);
         }
         None if is_for_anyone => {}
-        None => return refuse_sign_in("Sign in as a user of the gateway.", opened_page(&headers, request.uri())),
+        None => return pages.refuse_sign_in(sign_in::INVITATION, opened_page(&headers, request.uri())),
     }
     next.run(request).await
-}
-
-async fn show_sign_in() -> Html<String> {
-    Html(page::sign_in("Sign in as a user of the gateway.", ""))
-}
-
-fn refuse_sign_in(problem: &str, back: &str) -> Response {
-    (StatusCode::UNAUTHORIZED, Html(page::sign_in(problem, back))).into_response()
-}
-
-async fn sign_in(
-    State(pages): State<Arc<Pages>>,
-    Extension(remote): Extension<Remote>,
-    headers: HeaderMap,
-    Form(given): Form<SignIn>,
-) -> Response {
-    // Another site could sign a visitor in as a user of its own.
-    if let Err(fault) = caller(&headers, host(&headers)) {
-        return refuse_sign_in(&fault.message, "");
-    }
-    let Some(users) = &pages.users else { return Redirect::to(route::EDITOR).into_response() };
-    let SignIn { user: name, password, back } = given;
-    // It is read first, so that a password which is replaced meanwhile does not pass for the new one.
-    let account = users.account(&name).await;
-    let logged_in = users.log_in(Credentials { name: name.clone(), password }, Some(remote.address)).await;
-    match logged_in.map(|user| user.and(account)) {
-        Ok(Some(account)) => {
-            let cookie = pages.visits.begin(name, account, &headers);
-            let cookie =
-                if remote.is_encrypted || is_from_tls(&headers) { format!("{cookie}; Secure") } else { cookie };
-            ([(header::SET_COOKIE, cookie)], Redirect::to(after_sign_in(&back))).into_response()
-        }
-        Ok(None) => refuse_sign_in("There is no such user, or the password is another one.", &back),
-        Err(problem) => refuse_sign_in(&problem.message, &back),
-    }
 }
 
 async fn sign_out(
@@ -239,7 +202,7 @@ async fn show_editor(Extension(visitor): Extension<Visitor>, Query(asked): Query
 async fn run(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     headers: HeaderMap,
     Form(asked): Form<Asked>,
 ) -> Response {
@@ -247,14 +210,14 @@ async fn run(
         return refused(&visitor, &fault);
     }
     let (editor, began) = (editor(asked), Instant::now());
-    let reply = Box::pin(pages.ask(&visitor, user, &editor.sql)).await;
+    let reply = Box::pin(pages.ask(client, &editor.sql)).await;
     Box::pin(answered(&visitor, editor, began, reply)).await
 }
 
 async fn download(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     headers: HeaderMap,
     Form(asked): Form<Asked>,
 ) -> Response {
@@ -262,7 +225,7 @@ async fn download(
         return refused(&visitor, &fault);
     }
     let (editor, began) = (editor(asked), Instant::now());
-    match Box::pin(pages.ask(&visitor, user, &editor.sql)).await {
+    match Box::pin(pages.ask(client, &editor.sql)).await {
         Ok(Reply::Rows(reading)) => file(reading),
         other => Box::pin(answered(&visitor, editor, began, other)).await,
     }
@@ -309,20 +272,20 @@ fn file(reading: Reading) -> Response {
 async fn show_queries(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
 ) -> Html<String> {
     let all = pages.shared.warehouse.journal().all();
-    let all: Vec<Statement> = all.into_iter().map(|one| statement(&user, one, String::new())).collect();
+    let all: Vec<Statement> = all.into_iter().map(|one| statement(&client.user, one, String::new())).collect();
     Html(page::queries(&visitor, &all))
 }
 
 async fn show_query(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     Path(id): Path<u64>,
 ) -> Response {
-    match pages.open_to(&user, id) {
+    match pages.open_to(&client.user, id) {
         Some(found) => Html(page::query(&visitor, &found)).into_response(),
         None => missing(&visitor, "There is no such query of yours, or it has ended long ago."),
     }
@@ -331,7 +294,7 @@ async fn show_query(
 async fn cancel(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     Path(id): Path<u64>,
     headers: HeaderMap,
     Form(form): Form<Sealed>,
@@ -339,7 +302,7 @@ async fn cancel(
     if let Err(fault) = check(&visitor, &headers, &form.csrf) {
         return refused(&visitor, &fault);
     }
-    if pages.open_to(&user, id).is_none() {
+    if pages.open_to(&client.user, id).is_none() {
         return missing(&visitor, "There is no such query of yours, or it has ended long ago.");
     }
     pages.shared.warehouse.journal().cancel(id);

@@ -6,7 +6,7 @@ use arrow::datatypes::Schema;
 use axum::Extension;
 use axum::extract::{Path, Query, State};
 use axum::response::{Html, IntoResponse, Response};
-use lake_engine_warehouse::{EntryKind, User};
+use lake_engine_warehouse::{Caller, EntryKind};
 use lake_gateway_base::apart;
 use lake_gateway_base::problem::Problem;
 use lake_web::pages::gateway::{self as page, Failure, Grid, Older, Visitor};
@@ -28,11 +28,11 @@ pub(super) struct Asked {
 pub(super) async fn show(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     Path((schema, name)): Path<(String, String)>,
     Query(asked): Query<Asked>,
 ) -> Response {
-    let found = match Box::pin(pages.session(&visitor, user.clone())).await {
+    let found = match Box::pin(pages.session(client.clone())).await {
         Ok(session) => session.listing().await.map(|listing| (session, listing)),
         Err(problem) => Err(problem),
     };
@@ -45,7 +45,8 @@ pub(super) async fn show(
     let Some(relation) = relation.filter(|relation| relation.entry.kind == EntryKind::Table) else {
         return no_table();
     };
-    let newest = match apart::table(&pages.shared.warehouse, relation.entry.name.clone(), user).await {
+    let newest = match apart::table_definition(&pages.shared.warehouse, relation.entry.name.clone(), client.user).await
+    {
         Ok(Some(table)) => table.version(),
         Ok(None) => return no_table(),
         Err(error) => return troubled(&visitor, &error.into()),

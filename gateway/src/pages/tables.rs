@@ -9,7 +9,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_warehouse::{EntryKind, User};
+use lake_engine_warehouse::{Caller, EntryKind};
 use lake_gateway_base::apart;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::catalog::Relation;
@@ -30,9 +30,9 @@ pub(super) const PROFILE_LIMIT: Duration = Duration::from_secs(10);
 pub(super) async fn list(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
 ) -> Response {
-    let listing = match Box::pin(pages.session(&visitor, user)).await {
+    let listing = match Box::pin(pages.session(client)).await {
         Ok(session) => session.listing().await,
         Err(problem) => Err(problem),
     };
@@ -63,10 +63,10 @@ fn listed(relation: &Relation<'_>) -> Listed {
 pub(super) async fn one(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     Path((schema, name)): Path<(String, String)>,
 ) -> Response {
-    let found = match Box::pin(pages.session(&visitor, user)).await {
+    let found = match Box::pin(pages.session(client)).await {
         Ok(session) => session.listing().await.map(|listing| (session, listing)),
         Err(problem) => Err(problem),
     };

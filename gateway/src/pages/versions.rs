@@ -7,7 +7,7 @@ use axum::http::HeaderMap;
 use axum::response::{Html, IntoResponse, Response};
 use axum::{Extension, Form};
 use lake_engine_tables::maintain::{Commit, PinnedVersion};
-use lake_engine_warehouse::{EntryKind, Upkeep, User, Work};
+use lake_engine_warehouse::{Caller, EntryKind, Upkeep, Work};
 use lake_gateway_base::apart;
 use lake_gateway_base::problem::Problem;
 use lake_job::{AsOf, PinName, TableName};
@@ -76,17 +76,17 @@ impl Asked {
 pub(super) async fn list(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     Path((schema, name)): Path<(String, String)>,
 ) -> Response {
-    let (table, is_own) = match Box::pin(found(&pages, &visitor, &user, &schema, &name)).await {
+    let (table, is_own) = match Box::pin(found(&pages, &visitor, &client, &schema, &name)).await {
         Ok(found) => found,
         Err(answer) => return *answer,
     };
     let warehouse = pages.shared.warehouse.clone();
     let found = apart::apart(move || async move {
-        let pins = warehouse.pins(&table, &user).await;
-        warehouse.history(&table, &user, MOST_VERSIONS).await.map(|history| (history, pins))
+        let pins = warehouse.pins(&table, &client.user).await;
+        warehouse.history(&table, &client.user, MOST_VERSIONS).await.map(|history| (history, pins))
     });
     match found.await {
         Ok((history, pins)) => {
@@ -103,7 +103,7 @@ pub(super) async fn list(
 pub(super) async fn change(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Extension(user): Extension<User>,
+    Extension(client): Extension<Caller>,
     Path((schema, name)): Path<(String, String)>,
     headers: HeaderMap,
     Form(asked): Form<Asked>,
@@ -120,13 +120,13 @@ pub(super) async fn change(
         let message = "the form is not one of this page: load the page of the table again";
         return refused(&visitor, &Fault::new(ErrorClass::InvalidJob, "usage", message));
     };
-    let table = match Box::pin(found(&pages, &visitor, &user, &schema, &name)).await {
+    let table = match Box::pin(found(&pages, &visitor, &client, &schema, &name)).await {
         Ok((table, _)) => table,
         Err(answer) => return *answer,
     };
     let (may_lose, is_dry_run) = (matches!(work, Work::Undo { .. }), asked.sure.is_none() && work.changes());
     let (warehouse, upkeep) = (pages.shared.warehouse.clone(), Upkeep { table, work, is_dry_run });
-    match apart::apart(move || async move { warehouse.keep_in_order(&upkeep, &user).await }).await {
+    match apart::apart(move || async move { warehouse.keep_in_order(&upkeep, &client).await }).await {
         Ok(words) if is_dry_run => {
             let proposal = Proposal { label, words, fields: asked.fields(), may_lose };
             Html(page::proposal(&visitor, &schema, &name, &proposal)).into_response()
@@ -140,12 +140,12 @@ pub(super) async fn change(
 async fn found(
     pages: &Pages,
     visitor: &Visitor,
-    user: &User,
+    client: &Caller,
     schema: &str,
     name: &str,
 ) -> Result<(TableName, bool), Box<Response>> {
     let troubled = |problem: Problem| Box::new(troubled(visitor, &problem));
-    let session = Box::pin(pages.session(visitor, user.clone())).await.map_err(troubled)?;
+    let session = Box::pin(pages.session(client.clone())).await.map_err(troubled)?;
     let listing = session.listing().await.map_err(troubled)?;
     let relation = listing.by_name(Some(schema), name, &[]);
     let table = relation.filter(|relation| relation.entry.kind == EntryKind::Table);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use axum::http::HeaderMap;
-use lake_gateway_base::users::Account;
+use lake_gateway_base::login::Proof;
 use lake_http::{cookie_name, cookie_values};
 use lake_security::session::LENGTH;
 use lake_web::pages::gateway::Visitor;
@@ -26,7 +26,7 @@ pub(super) struct Visits {
 struct Visit {
     began: Instant,
     visitor: Visitor,
-    account: Account,
+    proof: Proof,
 }
 
 impl Default for Visits {
@@ -41,9 +41,9 @@ impl Visits {
         Visitor { user: None, token: self.token.clone() }
     }
 
-    /// Begins a visit of the user with this name; the cookie for it. Other sites cannot have it sent, and scripts cannot read it.
-    pub(super) fn begin(&self, name: String, account: Account, request: &HeaderMap) -> String {
-        let (session, visitor) = (secret(), Visitor { user: Some(name), token: secret() });
+    /// Begins a visit of this user; the cookie for it. Other sites cannot have it sent, and scripts cannot read it.
+    pub(super) fn begin(&self, proof: Proof, request: &HeaderMap) -> String {
+        let (session, visitor) = (secret(), Visitor { user: Some(proof.name.clone()), token: secret() });
         let mut open = self.open.lock();
         open.retain(|_, visit| visit.began.elapsed() < LENGTH);
         if open.len() >= MOST_VISITS {
@@ -52,17 +52,17 @@ impl Visits {
                 open.remove(&oldest);
             }
         }
-        open.insert(session.clone(), Visit { began: Instant::now(), visitor, account });
+        open.insert(session.clone(), Visit { began: Instant::now(), visitor, proof });
         let cookie = cookie_name(request, COOKIE);
         format!("{cookie}={session}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict", LENGTH.as_secs())
     }
 
     /// Who has signed in, and what the file of users said of them then.
-    pub(super) fn find(&self, headers: &HeaderMap) -> Option<(Visitor, Account)> {
+    pub(super) fn find(&self, headers: &HeaderMap) -> Option<(Visitor, Proof)> {
         let open = self.open.lock();
         let mut visits = cookie_values(headers, COOKIE).into_iter().filter_map(|session| open.get(session));
         let visit = visits.find(|visit| visit.began.elapsed() < LENGTH)?;
-        Some((visit.visitor.clone(), visit.account.clone()))
+        Some((visit.visitor.clone(), visit.proof.clone()))
     }
 
     pub(super) fn end(&self, headers: &HeaderMap) {
@@ -80,6 +80,8 @@ fn secret() -> String {
 mod tests {
     use axum::http::header;
     use lake_engine_warehouse::User;
+    use lake_gateway_base::login::Basis;
+    use lake_gateway_base::users::Account;
 
     use super::*;
 
@@ -87,12 +89,13 @@ mod tests {
     fn a_cookie_leads_to_its_user_until_the_visit_ends() {
         let visits = Visits::default();
         let account = Account { user: User::Administrator, salt: vec![1] };
-        let cookie = visits.begin("ann".to_owned(), account.clone(), &HeaderMap::new());
+        let proof = Proof { name: "ann".to_owned(), account, basis: Basis::Password };
+        let cookie = visits.begin(proof.clone(), &HeaderMap::new());
         let cookie = cookie.split(';').next().unwrap();
         let headers = |cookies: &str| HeaderMap::from_iter([(header::COOKIE, cookies.parse().unwrap())]);
         let own = headers(&format!("a=b; lake-gateway-session=of-another; {cookie}"));
         let (visitor, found) = visits.find(&own).unwrap();
-        assert_eq!((visitor.user.as_deref(), found), (Some("ann"), account));
+        assert_eq!((visitor.user.as_deref(), found), (Some("ann"), proof));
         for other in ["a=b", "lake-gateway-session=", "lake-gateway-session=ann"] {
             assert_eq!(visits.find(&headers(other)), None, "{other}");
         }

@@ -176,6 +176,18 @@ pub enum Command {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         right: Option<Right>,
     },
+    /// Let runs obey the grants of a warehouse.
+    JoinGrants {
+        /// URL of its folder; `None` for none.
+        warehouse: Option<String>,
+    },
+    /// Give the name of a job another owner.
+    TransferJob {
+        /// Which.
+        job: String,
+        /// The name of tokens.
+        owner: String,
+    },
     /// Take note of what became of an alert.
     RecordAlert(Alert),
     /// Run a job by itself from now on. The plan takes the place of the one that the job had.

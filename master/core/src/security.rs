@@ -10,6 +10,12 @@ use serde::{Deserialize, Serialize};
 
 /// Tokens that a cluster may have, expired ones included.
 pub const MAX_TOKENS: usize = 1_000;
+/// Those of single sign-ons, which are counted apart.
+pub const MAX_LOGIN_TOKENS: usize = 10_000;
+/// Tokens that single sign-ons leave for one name.
+pub const MAX_LOGINS: usize = 10;
+/// Names of jobs that have an owner.
+pub const MAX_JOB_OWNERS: usize = 100_000;
 /// Grants that a cluster may have.
 pub const MAX_GRANTS: usize = 10_000;
 /// The role whose jobs may use every place.
@@ -30,6 +36,12 @@ pub struct Security {
     /// What jobs may use, by the name of their token and the place. Empty = every job may use every place.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) grants: BTreeMap<String, BTreeMap<String, Right>>,
+    /// URL of the warehouse whose grants runs obey.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) warehouse: Option<String>,
+    /// Names of tokens by the names of jobs, while there is such a warehouse.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) job_owners: BTreeMap<String, String>,
 }
 
 /// What signs the certificates of a cluster.
@@ -74,6 +86,18 @@ pub struct Token {
     /// From when on it does not count; `None` = never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at_ms: Option<u64>,
+    /// Whether a single sign-on has made it. Such tokens are removed without a command.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_login: bool,
+}
+
+/// For whom a run works.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Owner {
+    /// That of its token; empty when there is no token, or that has no name.
+    pub name: String,
+    /// No grants limit it.
+    pub is_administrator: bool,
 }
 
 impl Security {
@@ -115,6 +139,18 @@ impl Security {
         Places::named(granted.cloned().unwrap_or_default())
     }
 
+    /// URL of the warehouse whose grants runs obey, if an administrator has joined one.
+    pub fn warehouse(&self) -> Option<&str> {
+        self.warehouse.as_deref()
+    }
+
+    /// Whose the runs are that came with this token.
+    pub fn owner(&self, submitter: Option<&str>) -> Owner {
+        let owner =
+            |token: &Token| Owner { name: token.name.clone(), is_administrator: self.is_of_administrator(token) };
+        submitter.and_then(|id| self.submitter(id)).map(owner).unwrap_or_default()
+    }
+
     /// Whether two tokens, by their ids, are of one owner: they have the same name, also when one was revoked. Tokens without
     /// a name have nothing in common.
     pub fn have_one_owner(&self, one: &str, other: &str) -> bool {
@@ -135,6 +171,6 @@ impl Security {
 
     /// Nothing is kept: snapshots of such a cluster are as older versions wrote them.
     pub(crate) fn is_empty(&self) -> bool {
-        self.authority.is_none() && self.tokens.is_empty() && self.revoked.is_empty() && self.grants.is_empty()
+        *self == Self::default()
     }
 }

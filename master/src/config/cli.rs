@@ -115,6 +115,9 @@ struct Flags {
     /// File with `[storage]` and `[connection]` as in a job, which jobs use without seeing their secrets [default: none]
     #[arg(long, env = "LAKE_MASTER_PROFILES_FILE", value_name = "FILE")]
     profiles_file: Option<PathBuf>,
+    /// File with the provider of single sign-on (OpenID Connect), for the pages and `lake login` [default: none]
+    #[arg(long, env = "LAKE_MASTER_OIDC_FILE", value_name = "FILE")]
+    oidc_file: Option<PathBuf>,
     /// Shape of the log lines on stderr [default: text]
     #[arg(long, env = "LAKE_MASTER_LOG_FORMAT", value_enum)]
     log_format: Option<LogFormat>,
@@ -254,6 +257,7 @@ fn picked(settings: &mut Settings<Flags>, usual: Protection) -> Result<Config, F
         ),
         alert_url_file: (!alert_url_file.as_os_str().is_empty()).then_some(alert_url_file),
         profiles_file: (!profiles_file.as_os_str().is_empty()).then_some(profiles_file),
+        oidc: lake_oidc::Settings::read(&settings.pick("oidc_file", |keys| &keys.oidc_file, PathBuf::new()))?,
         id: settings.pick("id", |keys| &keys.id, default.id),
         max_queued_applications: settings.pick(
             "max_queued_applications",
@@ -285,6 +289,9 @@ fn check(config: &Config) -> Result<(), Fault> {
     if config.profiles_file.is_some() && config.security != Protection::Required {
         let message = "--profiles-file goes with --security required: its secrets would cross the network in clear";
         return Err(invalid(message.to_owned()));
+    }
+    if config.oidc.is_some() && config.security != Protection::Required {
+        return Err(invalid("--oidc-file goes with --security required: otherwise nobody has to sign in".to_owned()));
     }
     if config.host.is_empty() {
         return Err(invalid("--host is empty: expected a name or an address".to_owned()));

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lake_job::Pipeline;
 use lake_master_core::observed::RECOVERY_MS;
 use lake_master_core::{Application, ApplicationKind, Attempt, Command, Event, State, Step, pools};
 use lake_proto::host::now_ms;
-use lake_proto::places::Places;
 use lake_proto::pools::Pool;
 use lake_proto::v1::drivers_server::Drivers;
 use lake_proto::{AppId, DriverId, ErrorClass, Fault, v1};
@@ -94,19 +94,16 @@ impl Service {
         format!("{scheme}://{address}/applications/{app}")
     }
 
-    /// What an application may use now.
-    fn places(&self, app: &AppId) -> Places {
-        self.master.raft.read(|state| {
-            let submitter = state.application(app).and_then(|application| application.submitter.as_deref());
-            state.security().places_of(submitter)
-        })
+    fn submitter(&self, app: &AppId) -> Option<String> {
+        self.master.raft.read(|state| state.application(app)?.submitter.clone())
     }
 
-    /// The same for the tasks of a query.
-    fn equip(&self, app: &AppId, query: &mut v1::RunQueryRequest) {
-        let places = self.places(app);
+    /// Gives the tasks of a query what their application may use now.
+    async fn equip(&self, app: &AppId, query: &mut v1::RunQueryRequest) -> Result<(), Fault> {
+        let places = Box::pin(self.master.places(self.submitter(app).as_deref())).await?;
         query.cluster_profiles = self.master.profiles.with_secrets(&places).into();
         query.places = places.to_message();
+        Ok(())
     }
 
     /// A step that was on record before is not one more.
@@ -114,6 +111,10 @@ impl Service {
         if events.iter().any(|event| matches!(event, Event::StepRecorded { is_repeat: false, .. })) {
             let job = |state: &State| state.application_of(driver).map(|app| app.options.job_name.clone());
             self.master.tally.step_recorded(&self.master.raft.read(job).unwrap_or_default(), step, now_ms());
+            let run = |app: &Application| (app.submitter.clone(), format!("{} {}", app.options.job_name, app.id));
+            if let Some((submitter, run)) = self.master.raft.read(|state| state.application_of(driver).map(run)) {
+                self.master.record_step(submitter.as_deref(), run, step);
+            }
         }
     }
 
@@ -151,7 +152,14 @@ impl Drivers for Service {
             let is_on_worker = application.running().is_some_and(|attempt| attempt.worker.is_some());
             (application.id.clone(), is_on_worker, application.is_program(), answer(application, total, largest))
         })?;
-        let places = self.places(&app);
+        let submitter = self.submitter(&app);
+        if let Some(Ok(job)) = self.master.has_joined().then(|| Pipeline::from_json(&answer.pipeline)) {
+            // A scheduled run may make a table anew. A refusal reaches the driver with the first file that it opens.
+            let admitted = Box::pin(self.master.admit_job(submitter.as_deref(), &job)).await;
+            Box::pin(self.master.record_run(submitter.as_deref(), app.as_str(), &job, admitted.as_ref().err())).await;
+        }
+        let places = Box::pin(self.master.places(submitter.as_deref())).await?;
+        answer.owner = self.master.raft.read(|state| state.security().owner(submitter.as_deref()).name);
         // A driver in the process of a person gets no secret of the cluster, also when it calls with the certificate that it has
         // for the workers. Nor does that of a PySpark program, which shares its identity with the program.
         let is_certified = request.extensions().get::<Admitted>().is_some_and(Admitted::is_driver);
@@ -175,7 +183,15 @@ impl Drivers for Service {
         &self,
         request: Request<v1::DriverProgressRequest>,
     ) -> Result<Response<v1::DriverProgressResponse>, Status> {
-        let (_, extensions, request) = request.into_parts();
+        let (_, extensions, mut request) = request.into_parts();
+        // Pages of runs are for every token, whatever its grants.
+        if self.master.has_joined() {
+            request
+                .steps
+                .iter_mut()
+                .filter_map(|step| step.details.as_mut())
+                .for_each(|details| details.violating.clear());
+        }
         let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
         self.master.confirm().await?;
         let total = self.pool_cores(&driver);
@@ -240,6 +256,7 @@ impl Drivers for Service {
         // A driver that is to end may still record what it has committed, so only the state machine's fence counts.
         let command = Command::RecordStep { driver: driver.clone(), epoch, step: Step::from(step.clone()) };
         let events = self.master.raft.propose(command).await?;
+        self.master.open_audit().await;
         self.count_step(&driver, &step, &events);
         Ok(Response::new(v1::Ack {}))
     }
@@ -255,7 +272,7 @@ impl Drivers for Service {
     async fn run_query(&self, request: Request<v1::RunQueryRequest>) -> Result<Response<Self::RunQueryStream>, Status> {
         let (_, extensions, mut request) = request.into_parts();
         let caller = self.runner(&extensions, Some(&request))?;
-        self.equip(&caller.app, &mut request);
+        self.equip(&caller.app, &mut request).await?;
         let leadership = self.master.leadership();
         self.master.tally.query_accepted();
         leadership.query_streams.cancel(caller.subscription.epoch, &request.replaces);
@@ -286,7 +303,7 @@ impl Drivers for Service {
         let mut caller = self.runner(&extensions, request.query.as_ref())?;
         caller.subscription.attachment = request.attachment;
         if let Some(query) = &mut request.query {
-            self.equip(&caller.app, query);
+            self.equip(&caller.app, query).await?;
         }
         let leadership = self.master.leadership();
         if let Some(events) = leadership.query_streams.resume(&caller.subscription) {
@@ -363,6 +380,7 @@ fn answer(application: &Application, total_cores: u32, worker_cores: u32) -> v1:
         ui_url: String::new(),
         lease_ms: 0,
         places: None,
+        owner: String::new(),
         cluster_profiles: Vec::new().into(),
         is_paused: application.is_paused,
     }

@@ -33,7 +33,7 @@ use crate::security::Recorded;
 const FORWARDED_HEADER: &str = "lake-forwarded";
 const CREATE_TOKEN: &str = "/lake.v1.Security/CreateToken";
 /// How the paths of clients' calls begin. Workers and masters reach every master.
-const CLIENT_CALLS: [&str; 8] = [
+const CLIENT_CALLS: [&str; 11] = [
     "/lake.v1.Submissions/",
     "/lake.v1.Drivers/",
     "/lake.v1.Members/",
@@ -42,6 +42,9 @@ const CLIENT_CALLS: [&str; 8] = [
     "/lake.v1.Security/RevokeToken",
     "/lake.v1.Security/RotateAuthority",
     "/lake.v1.Security/Grant",
+    "/lake.v1.Security/JoinGrants",
+    "/lake.v1.Security/TransferJob",
+    "/lake.v1.Security/Identify",
 ];
 
 /// Answers with the leader's response, or leaves the call to this master's own services.

@@ -38,7 +38,9 @@ impl Service {
 
     /// A program opens files itself, with the keys of its worker, so grants could not hold it.
     fn check_unrestricted(&self, submitter: Option<&str>) -> Result<(), Fault> {
-        if self.master.raft.read(|state| state.security().places_of(submitter)).are_all() {
+        let (places, owner) =
+            self.master.raft.read(|state| (state.security().places_of(submitter), state.security().owner(submitter)));
+        if places.are_all() && (owner.is_administrator || !self.master.has_joined()) {
             return Ok(());
         }
         let message = "grants limit this token, and a program in cluster mode would have all rights of its worker: use \

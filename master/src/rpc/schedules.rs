@@ -32,7 +32,7 @@ impl Service {
         };
         let next_ms = plan.next_tick(now_ms())?;
         self.master.raft.check_leader()?;
-        self.check_places(&plan.job)?;
+        self.check_places(&plan.job).await?;
         self.master.raft.read(|state| pools::check(state, &self.master.pools, &plan.job))?;
         self.master.raft.propose(Command::PutSchedule { plan, next_ms }).await?;
         self.master.raft.read(|state| state.schedule(&name).map(shown)).ok_or_else(|| unknown(&name))

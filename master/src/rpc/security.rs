@@ -6,12 +6,14 @@ use lake_proto::host::is_same_host;
 use lake_proto::places::{Right, normal};
 use lake_proto::v1::security_server::Security;
 use lake_proto::{ErrorClass, Fault, v1};
+use lake_security::access::Caller;
 use lake_security::listener::{Link, Peer};
+use lake_security::token::Role;
 use tonic::{Extensions, Request, Response, Status};
 
 use super::Service;
 use crate::rotation;
-use crate::security::Admitted;
+use crate::security::{Admitted, Shown};
 
 /// Names are in every list.
 const MAX_NAME_BYTES: usize = 200;
@@ -56,7 +58,10 @@ impl Security for Service {
             return Err(Fault::new(ErrorClass::InvalidJob, "request", message).into());
         }
         let lifetime = (request.lifetime_ms > 0).then(|| Duration::from_millis(request.lifetime_ms));
-        let token = self.master.security.create_token(&request.role, request.name, lifetime).await?;
+        let token = match request.is_login {
+            true => self.master.security.create_login(request.role.parse()?, request.name).await?,
+            false => self.master.security.create_token(&request.role, request.name, lifetime).await?,
+        };
         Admitted::is_about(&extensions, &format!("token {}", token.id()));
         Ok(Response::new(v1::CreateTokenResponse { token: token.reveal() }))
     }
@@ -85,7 +90,8 @@ impl Security for Service {
             state.security().grants().map(message).collect()
         });
         let (is_rotating, outdated) = (rotation::is_rotating(&self.master), rotation::outdated(&self.master).await);
-        Ok(Response::new(v1::TokenList { tokens, is_rotating, outdated, grants }))
+        let warehouse = self.master.raft.read(|state| state.security().warehouse().unwrap_or_default().to_owned());
+        Ok(Response::new(v1::TokenList { tokens, is_rotating, outdated, grants, warehouse }))
     }
 
     async fn revoke_token(&self, request: Request<v1::RevokeTokenRequest>) -> Result<Response<v1::Ack>, Status> {
@@ -108,6 +114,69 @@ impl Security for Service {
         Admitted::is_about(&extensions, &format!("{shown} on {place} for {name}"));
         self.master.raft.propose(lake_master_core::Command::Grant { name, place, right }).await?;
         Ok(Response::new(v1::Ack {}))
+    }
+
+    async fn join_grants(
+        &self,
+        request: Request<v1::JoinGrantsRequest>,
+    ) -> Result<Response<v1::JoinGrantsResponse>, Status> {
+        self.master.raft.check_leader()?;
+        let (_, extensions, v1::JoinGrantsRequest { warehouse, apply }) = request.into_parts();
+        let warehouse = (!warehouse.is_empty()).then(|| normal(&warehouse)).transpose()?;
+        let verb = if apply { "grants" } else { "preview" };
+        Admitted::is_about(&extensions, &format!("{verb} of {}", warehouse.as_deref().unwrap_or("no warehouse")));
+        let mut changes = Vec::new();
+        if let Some(root) = &warehouse {
+            if !self.master.security.is_required {
+                let message =
+                    "runs have no owners while calls need no token: start the masters with --security required";
+                return Err(Fault::new(ErrorClass::InvalidJob, "request", message).into());
+            }
+            changes = Box::pin(self.master.preview_join(root)).await?;
+        }
+        let former = self.master.raft.read(|state| state.security().warehouse().map(str::to_owned));
+        let former = former.filter(|former| Some(former) != warehouse.as_ref());
+        changes.extend(former.iter().map(|former| format!("runs no longer obey the grants of {former}")));
+        if apply {
+            if let Some(root) = &warehouse {
+                Box::pin(self.master.bind_jobs(root, true)).await?;
+            }
+            self.master.raft.propose(lake_master_core::Command::JoinGrants { warehouse }).await?;
+            // A warehouse that is gone must not keep a cluster from leaving it.
+            if let Some(former) = former
+                && let Err(fault) = Box::pin(self.master.bind_jobs(&former, false)).await
+            {
+                changes.push(format!("GRANT in {former} will not warn that jobs ignore it: {fault}"));
+            }
+        }
+        Ok(Response::new(v1::JoinGrantsResponse { changes }))
+    }
+
+    async fn transfer_job(&self, request: Request<v1::TransferJobRequest>) -> Result<Response<v1::Ack>, Status> {
+        let (_, extensions, v1::TransferJobRequest { job, owner }) = request.into_parts();
+        if owner.is_empty() || owner.len() > MAX_NAME_BYTES {
+            let message = format!("expected the name of tokens, of 1 to {MAX_NAME_BYTES} bytes");
+            return Err(Fault::new(ErrorClass::InvalidJob, "request", message).into());
+        }
+        Admitted::is_about(&extensions, &format!("job {job} to {owner}"));
+        self.master.raft.propose(lake_master_core::Command::TransferJob { job, owner }).await?;
+        Ok(Response::new(v1::Ack {}))
+    }
+
+    async fn identify(&self, request: Request<v1::IdentifyRequest>) -> Result<Response<v1::IdentifyResponse>, Status> {
+        self.master.confirm().await?;
+        let refused =
+            |why: &str| Fault::new(ErrorClass::Denied, "login", format!("this token is no login at a gateway: {why}"));
+        if !self.master.has_joined() {
+            return Err(refused("the cluster has joined no warehouse").into());
+        }
+        let caller = self.master.security.visitor(&Shown::Token(request.get_ref().token.parse()?))?;
+        let Caller::Token { id, role } = caller else { return Err(refused("it does not count").into()) };
+        let name = self.master.raft.read(|state| state.security().owner(Some(&id)).name);
+        if name.is_empty() || !role.includes(Role::View) {
+            return Err(refused("expected one with a name, and the role view, submit or admin").into());
+        }
+        Ok(Response::new(v1::IdentifyResponse { name, is_administrator: role == Role::Admin }))
     }
 
     async fn generation(&self, _: Request<v1::GenerationRequest>) -> Result<Response<v1::GenerationResponse>, Status> {

@@ -65,15 +65,21 @@ impl Service {
 
     /// Refuses a job that names a place which its token may not use, before it waits for a worker. What it opens is checked
     /// there once more.
-    pub(super) fn check_places(&self, submission: &Submission) -> Result<(), Fault> {
-        let places = self.master.raft.read(|state| state.security().places_of(submission.submitter.as_deref()));
-        if places.are_all() || submission.options.kind != ApplicationKind::Job {
+    pub(super) async fn check_places(&self, submission: &Submission) -> Result<(), Fault> {
+        let submitter = submission.submitter.as_deref();
+        let places = self.master.raft.read(|state| state.security().places_of(submitter));
+        if (places.are_all() && !self.master.has_joined()) || submission.options.kind != ApplicationKind::Job {
             return Ok(());
         }
         let pipeline = Pipeline::from_json(submission.pipeline.as_bytes()).map_err(|error| {
             invalid(format!("the pipeline of submission {} does not decode: {error}", submission.id))
         })?;
-        pipeline.places().into_iter().try_for_each(|(url, right)| places.check(&url, right))
+        pipeline.places().into_iter().try_for_each(|(url, right)| places.check(&url, right))?;
+        let admitted = Box::pin(self.master.admit_job(submitter, &pipeline)).await;
+        if let Err(fault) = &admitted {
+            Box::pin(self.master.record_run(submitter, "", &pipeline, Some(fault))).await;
+        }
+        admitted
     }
 
     fn find(&self, id: &str) -> Result<ApplicationView, Fault> {
@@ -163,7 +169,7 @@ impl Submissions for Service {
             DeployMode::Client => Some(self.master.starting.lock().await),
         };
         self.check_room(&submission).await?;
-        self.check_places(&submission)?;
+        self.check_places(&submission).await?;
         self.accept_program(&submission, program)?;
         point::reached("submit-before-propose");
         let events = self.master.raft.propose(Command::Submit(submission)).await?;

@@ -16,8 +16,8 @@ use crate::gate::cookie;
 use crate::master::Master;
 
 /// The form.
-pub(super) async fn form() -> Html<String> {
-    Html(sign_in("Show a token of the cluster.", ""))
+pub(super) async fn form(State(master): State<Arc<Master>>) -> Html<String> {
+    Html(sign_in("Show a token of the cluster.", "", sign_on_path(&master)))
 }
 
 /// Answers a token, or the secret of a link, with a session.
@@ -36,7 +36,9 @@ pub(super) async fn take(
             }
             response
         }
-        Err(fault) => (StatusCode::UNAUTHORIZED, Html(sign_in(&fault.message, &back))).into_response(),
+        Err(fault) => {
+            (StatusCode::UNAUTHORIZED, Html(sign_in(&fault.message, &back, sign_on_path(&master)))).into_response()
+        }
     }
 }
 
@@ -51,11 +53,21 @@ fn session(master: &Master, remote: Remote, headers: &HeaderMap, body: &[u8]) ->
     master.security.begin_session(&token.parse()?)
 }
 
+fn sign_on_path(master: &Master) -> Option<&'static str> {
+    master.provider.as_ref().map(|_| lake_oidc::web::BEGIN)
+}
+
 /// As the pages refuse. A browser that has shown nothing gets the form in the place of the page.
-pub(super) fn refusal(headers: &HeaderMap, uri: &Uri, status: StatusCode, fault: &Fault) -> Response {
+pub(super) fn refusal(
+    headers: &HeaderMap,
+    uri: &Uri,
+    status: StatusCode,
+    fault: &Fault,
+    sign_on: Option<&str>,
+) -> Response {
     let accepted = headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok()).unwrap_or_default();
     if status == StatusCode::UNAUTHORIZED && accepted.contains("text/html") {
-        return (status, Html(sign_in(&fault.message, opened_page(headers, uri)))).into_response();
+        return (status, Html(sign_in(&fault.message, opened_page(headers, uri), sign_on))).into_response();
     }
     super::refusal(uri, status, fault)
 }

@@ -38,14 +38,14 @@ pub fn given(file: Option<&Path>) -> Result<Option<Token>, Fault> {
 }
 
 /// The way to these masters for a person's program: with the token that it was given, with that which a master on this host
-/// has left for its user, with that in the user's configuration, or in clear.
+/// has left for its user, with that in the user's configuration, with that of `lake login`, or in clear.
 ///
 /// # Errors
 /// As [`given`].
 pub fn way(file: Option<&Path>, master_url: &str) -> Result<Way, Fault> {
     let mut token = given(file)?;
     let local = port_on_this_host(master_url).and_then(left_by_master);
-    for file in [local, configured("token")].into_iter().flatten() {
+    for file in [local, configured("token"), left_by_login()].into_iter().flatten() {
         // Nobody has named these places. Programs in containers and under `sudo` may have a home that they cannot enter.
         if token.is_none() && file.is_file() {
             token = in_file(&file)?;
@@ -59,7 +59,12 @@ pub fn left_by_master(port: u16) -> Option<PathBuf> {
     configured(&format!("local/{port}.token"))
 }
 
-/// Where it leaves a token for the workers of its user.
+/// Where `lake login` leaves its token; `None` without a home.
+pub fn left_by_login() -> Option<PathBuf> {
+    configured("login.token")
+}
+
+/// Where a master leaves a token for the workers of its user.
 pub fn left_for_workers(port: u16) -> Option<PathBuf> {
     configured(&format!("local/{port}.worker.token"))
 }

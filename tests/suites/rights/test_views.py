@@ -1,4 +1,4 @@
-"""A restricted user cannot tell two warehouses apart that differ only in rows which views hide."""
+"""A restricted user cannot tell two warehouses apart that differ only in what views, policies and masks hide."""
 import contextlib
 import os
 import random
@@ -33,6 +33,15 @@ VIEWS = {
     "united": "SELECT id, name, salary FROM hr.people WHERE dept = 0 UNION ALL SELECT id, name, salary FROM hr.people WHERE dept = 1",
     "ranked": "SELECT id, name, salary FROM (SELECT *, rank() OVER (ORDER BY country DESC) AS place FROM hr.people) r WHERE place = 1",
 }
+# Copies of hr.people, each with its rules. Hidden values of `masked` are those of hidden rows elsewhere.
+RULES = {
+    "by_policy": ["CREATE POLICY own ON {} USING (country = 'de')", "ALTER TABLE {} ENABLE ROW LEVEL SECURITY"],
+    "by_lookup": ["CREATE POLICY own ON {} USING (dept IN (SELECT dept FROM hr.allowed) AND current_user = 'ann')",
+                  "ALTER TABLE {} ENABLE ROW LEVEL SECURITY"],
+    "masked": ["ALTER TABLE {} ALTER COLUMN name SET MASK (CASE WHEN country = 'de' THEN name ELSE '1' END)",
+               "ALTER TABLE {} ALTER COLUMN salary SET MASK (CASE WHEN country = 'de' THEN salary ELSE 1 END)",
+               "CREATE POLICY own ON {} USING (id < 99)", "ALTER TABLE {} ENABLE ROW LEVEL SECURITY"],
+}
 FALLIBLE = ["CAST(v.name AS int)", "100 % v.salary", "v.salary * 2", "CAST(v.salary AS smallint)",
             "CAST(CASE WHEN v.id = 3 THEN v.name ELSE '0' END AS int)"]
 SHAPES = [
@@ -55,7 +64,7 @@ COMPARISONS = ["v.id = 3", "v.id < 7", "v.salary > 1000", "v.salary = 14", "v.sa
 
 def query(seed):
     chance = random.Random(seed)
-    return chance.choice(SHAPES).format(view=f"hr.{chance.choice(list(VIEWS))}", value=chance.choice(FALLIBLE),
+    return chance.choice(SHAPES).format(view=f"hr.{chance.choice([*VIEWS, *RULES])}", value=chance.choice(FALLIBLE),
                                         comparison=chance.choice(COMPARISONS))
 
 
@@ -73,6 +82,10 @@ def fill(gateway, hidden):
     for number, (name, text) in enumerate(VIEWS.items()):
         (root.execute, spark.sql)[number % 2](f"CREATE VIEW hr.{name} AS {text}")
     root.execute(f"GRANT SELECT ON {', '.join(f'hr.{name}' for name in VIEWS)} TO ann; GRANT ALL ON SCHEMA own TO ann")
+    for number, (name, statements) in enumerate(RULES.items()):
+        root.execute(f"CREATE TABLE hr.{name} AS TABLE hr.people; GRANT SELECT ON hr.{name} TO ann")
+        for statement in statements:
+            (root.execute, spark.sql)[number % 2](statement.format(f"hr.{name}"))
     root.close()
 
 
@@ -115,7 +128,7 @@ def test_random_queries_give_the_same_rows_and_the_same_error(gateways, protocol
 @pytest.mark.parametrize("protocol", ["postgres", "spark"])
 def test_each_view_gives_its_rows_under_a_cast_that_fails_on_hidden_ones(gateways, protocol):
     ask = client(gateways[1], protocol)
-    for view in VIEWS:
+    for view in [*VIEWS, *RULES]:
         assert ask(f"SELECT id FROM hr.{view} WHERE CAST(name AS int) > 8 AND salary > 0") == [(10,), (12,)], view
 
 
@@ -134,7 +147,7 @@ def test_a_function_in_python_gets_only_visible_rows(tmp_path):
     with doors.start(tmp_path, "--python", sys.executable) as gateway:
         fill(gateway, HOSTILE)
         spark, number = doors.spark(gateway, "ann"), udf(lambda name: int(name), IntegerType(), useArrow=False)
-        for view in ("plain", "by_function", "by_join"):
+        for view in ("plain", "by_function", "by_join", *RULES):
             assert [row.id for row in spark.table(f"hr.{view}").where(number("name") == 4).collect()] == [4], view
         passed = spark.table("hr.by_function").where("CAST(name AS int) = 4").select("id").mapInArrow(lambda rows: rows, StructType().add("id", IntegerType()))
         assert [row.id for row in passed.collect()] == [4]

@@ -27,6 +27,7 @@ fn commit_info(operation: &str, parameters: &[(&str, String)], metrics: &BTreeMa
         operation_parameters: Some(parameters.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect()),
         is_blind_append: Some(false),
         engine_info: Some(ENGINE.to_owned()),
+        user_name: lake_engine_base::author::current(),
         info: [("operationMetrics".to_owned(), json!(metrics))].into(),
         ..CommitInfo::default()
     }

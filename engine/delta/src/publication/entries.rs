@@ -48,6 +48,7 @@ pub(super) fn reserved(table_id: &str, now_ms: i64) -> Draft {
         operation_parameters: Some(Default::default()),
         is_blind_append: Some(true),
         engine_info: Some(ENGINE.to_owned()),
+        user_name: lake_engine_base::author::current(),
         info: [(TABLE_ID.to_owned(), json!(table_id))].into(),
         ..CommitInfo::default()
     };

@@ -12,6 +12,7 @@ use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::utils::conjunction_opt;
 use datafusion::physical_plan::ExecutionPlan;
+use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::redaction::Redaction;
 use lake_engine_base::worklist;
 use lake_engine_stores::Stores;
@@ -264,6 +265,13 @@ impl TableProvider for DeltaTableProvider {
     ) -> Result<Arc<dyn ExecutionPlan>> {
         if !self.sensitive_columns.is_empty() {
             Redaction::current().enable();
+        }
+        if let (Some(reads), Some(table)) = (ReadSet::current(), self.table()) {
+            let schema = self.schema();
+            let fields = schema.fields().iter().enumerate();
+            let projected = fields.filter(|(at, _)| projection.is_none_or(|projection| projection.contains(at)));
+            let filtered = conditions.iter().flat_map(Expr::column_refs).map(|column| &column.name);
+            reads.add_columns(table.location().as_str(), projected.map(|(_, field)| field.name()).chain(filtered));
         }
         let columns = &self.columns;
         let schema = DFSchema::try_from(columns.scan.as_ref().clone())?;

@@ -9,6 +9,7 @@ use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
 
 use super::grants::{Grants, Right, Scope, User};
+use super::rules::TableRules;
 
 /// A function, with the settings that give its text a meaning.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +51,14 @@ impl FunctionEdit {
             let message = format!("only its owner and administrators may replace or drop the function {name}");
             return Err(EngineError::new(ErrorClass::Denied, "no-right", message));
         }
+        // Anybody who may make functions could put another one in its place.
+        if let Some((table, _)) =
+            grants.rules.iter().find(|(_, rules)| function.is_none() && may_call(rules, &name, functions))
+        {
+            return Err(super::rules::invalid(format!(
+                "table {table} has a policy or mask that calls the function {name}: drop that first"
+            )));
+        }
         match function {
             Some(function) => {
                 grants.check(&user, Right::Create, &Scope::Schema(name.schema.clone()))?;
@@ -59,6 +68,25 @@ impl FunctionEdit {
         };
         Ok(())
     }
+}
+
+/// By the words of the rules, and of the functions that these name. That finds too much, and never too little.
+fn may_call(rules: &TableRules, wanted: &TableName, functions: &BTreeMap<TableName, SqlFunction>) -> bool {
+    let is_in_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let (mut texts, mut left): (Vec<&str>, Vec<_>) = (rules.spark_texts().collect(), functions.iter().collect());
+    while let Some(text) = texts.pop().map(str::to_lowercase) {
+        let is_named = |name: &str| {
+            text.match_indices(name)
+                .any(|(at, _)| !text[..at].ends_with(is_in_word) && !text[at + name.len()..].starts_with(is_in_word))
+        };
+        if is_named(&wanted.table) {
+            return true;
+        }
+        texts.extend(
+            left.extract_if(.., |(name, _)| is_named(&name.table)).map(|(_, function)| function.definition.as_str()),
+        );
+    }
+    false
 }
 
 /// The error of a name that a function has.

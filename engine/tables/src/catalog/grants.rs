@@ -1,6 +1,9 @@
 //! Who may do what in a warehouse. Until something is granted, everybody may do everything. Pure.
 //!
 //! A right to a schema is one to all that is inside, now and later, and a right to the warehouse is one to all schemas.
+//! `restrictions` has what policies, masks and rights to columns make of that.
+
+mod restrictions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -9,6 +12,9 @@ use lake_engine_base::{EngineError, Result};
 use lake_job::TableName;
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
+
+pub use self::restrictions::quarantine_name;
+use super::rules::TableRules;
 
 /// For whom statements run.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -114,6 +120,8 @@ pub type Grantee = Option<String>;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grant {
     pub rights: BTreeSet<Right>,
+    /// Those after `SELECT`, in lower case.
+    pub columns: BTreeSet<String>,
     pub scopes: Vec<Scope>,
     pub grantees: Vec<Grantee>,
     pub is_revoked: bool,
@@ -121,27 +129,74 @@ pub struct Grant {
 
 /// All rights.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Grants(pub(super) BTreeMap<(Scope, Grantee), BTreeSet<Right>>);
+pub struct Grants {
+    pub(super) rights: BTreeMap<(Scope, Grantee), BTreeSet<Right>>,
+    pub(super) rules: BTreeMap<TableName, TableRules>,
+    /// By user.
+    pub(super) groups: BTreeMap<String, Groups>,
+    /// Whether the masters of a cluster hold their runs to these rights.
+    pub(super) binds_jobs: bool,
+}
 
+/// The roles that the provider of single sign-on has named for a user.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Groups {
+    pub roles: BTreeSet<String>,
+    /// When it did so, in seconds since 1970. An older token brings no role back.
+    pub issued_at_s: u64,
+}
+
+/// Its members read the audit.
+const AUDITOR_ROLE: &str = "lake_auditor";
 /// What everybody may do everywhere. It is there from the first grant on, so that nothing opens again when others are revoked.
 const EVERYBODY: (Scope, Grantee) = (Scope::Warehouse, None);
 
 impl Grants {
     /// Whether everybody may do everything.
     pub fn is_open(&self) -> bool {
-        self.0.get(&EVERYBODY).is_none_or(|rights| Right::ALL.iter().all(|right| rights.contains(right)))
+        self.rights.get(&EVERYBODY).is_none_or(|rights| Right::ALL.iter().all(|right| rights.contains(right)))
     }
 
-    /// Whether a user may do this.
+    /// Whether runs on a cluster have only the rights of their owners.
+    pub const fn binds_jobs(&self) -> bool {
+        self.binds_jobs
+    }
+
+    /// Whether a user may do this with all rows and values. [`Self::restriction`] says what is left otherwise.
     pub fn allows(&self, user: &User, right: Right, scope: &Scope) -> bool {
-        if *user == User::Administrator || self.is_open() {
+        self.holds(user, right, scope) && self.obstacle(user, right, scope).is_none()
+    }
+
+    /// Whether a user has this right, whatever policies and masks leave of it.
+    pub fn holds(&self, user: &User, right: Right, scope: &Scope) -> bool {
+        if matches!(scope, Scope::Table(name) if is_audit_table(name)) {
+            return *user == User::Administrator || (right == Right::Select && self.roles(user).contains(AUDITOR_ROLE));
+        }
+        self.is_open() || self.was_granted(user, right, scope)
+    }
+
+    /// The user's own name, and all roles that they have.
+    pub fn roles(&self, user: &User) -> BTreeSet<String> {
+        self.grantees(user).into_iter().flatten().collect()
+    }
+
+    /// Whether these roles are news: other ones than are known, and not older.
+    pub fn is_outdated_by(&self, user: &str, groups: &Groups) -> bool {
+        match self.groups.get(user) {
+            Some(known) => known.roles != groups.roles && known.issued_at_s <= groups.issued_at_s,
+            None => !groups.roles.is_empty(),
+        }
+    }
+
+    fn was_granted(&self, user: &User, right: Right, scope: &Scope) -> bool {
+        if *user == User::Administrator {
             return true;
         }
         let (grantees, mut around) = (self.grantees(user), Some(scope.clone()));
         while let Some(scope) = around {
             around = scope.around();
             for grantee in &grantees {
-                let held = self.0.get(&(scope.clone(), grantee.clone()));
+                let held = self.rights.get(&(scope.clone(), grantee.clone()));
                 if held.is_some_and(|rights| rights.contains(&right) || rights.contains(&Right::Own)) {
                     return true;
                 }
@@ -155,7 +210,10 @@ impl Grants {
     /// # Errors
     /// `denied` (code `no-right`).
     pub fn check(&self, user: &User, right: Right, scope: &Scope) -> Result<()> {
-        if self.allows(user, right, scope) { Ok(()) } else { Err(denied(right, scope)) }
+        if !self.holds(user, right, scope) {
+            return Err(denied(right, scope));
+        }
+        self.obstacle(user, right, scope).map_or(Ok(()), Err)
     }
 
     /// Who has which rights to this, by what is around it as well.
@@ -177,7 +235,7 @@ impl Grants {
         let is_owner = |((scope, _), rights): &(&(Scope, Grantee), &BTreeSet<Right>)| {
             matches!(scope, Scope::Table(name) if name == view) && rights.contains(&Right::Own)
         };
-        match self.0.iter().find(is_owner) {
+        match self.rights.iter().find(is_owner) {
             Some(((_, Some(name)), _)) => User::Named(name.clone()),
             Some(((_, None), _)) => User::Unknown,
             None => User::Administrator,
@@ -187,11 +245,11 @@ impl Grants {
     /// Gives a table or view another owner. What belongs to no user belongs to the administrators.
     pub(super) fn own(&mut self, table: &TableName, owner: &User) {
         let scope = Scope::Table(table.clone());
-        for (_, rights) in self.0.iter_mut().filter(|((of, _), _)| *of == scope) {
+        for (_, rights) in self.rights.iter_mut().filter(|((of, _), _)| *of == scope) {
             rights.remove(&Right::Own);
         }
         if *owner != User::Administrator {
-            self.0.entry((scope, owner.grantee())).or_default().insert(Right::Own);
+            self.rights.entry((scope, owner.grantee())).or_default().insert(Right::Own);
         }
         self.tidy();
     }
@@ -209,12 +267,13 @@ impl Grants {
                                        REVOKE ALL ON DATABASE lake FROM PUBLIC";
                         return Err(EngineError::invalid("grant", message));
                     }
-                    self.0.insert(EVERYBODY, Right::ALL.into());
+                    self.rights.insert(EVERYBODY, Right::ALL.into());
                 }
                 if !is_role {
-                    self.0.entry(EVERYBODY).or_default();
+                    self.rights.entry(EVERYBODY).or_default();
                 }
-                let rights = self.0.entry(key).or_default();
+                self.change_columns(grant, &key)?;
+                let rights = self.rights.entry(key).or_default();
                 if grant.is_revoked {
                     rights.retain(|right| !grant.rights.contains(right));
                 } else {
@@ -223,32 +282,38 @@ impl Grants {
             }
         }
         self.tidy();
-        Ok(())
+        self.check_closed()
     }
 
     /// Forgets all rights to what is gone.
     pub(super) fn forget(&mut self, gone: &Scope) {
-        self.0.retain(|(scope, _), _| scope != gone);
+        self.rights.retain(|(scope, _), _| scope != gone);
+        if let Scope::Table(name) = gone {
+            self.rules.remove(name);
+        }
     }
 
     /// A table or view has another name now.
     pub(super) fn rename(&mut self, from: &TableName, to: &TableName) {
+        self.forget(&Scope::Table(to.clone()));
+        let rules = self.rules.remove(from);
+        self.rules.extend(rules.map(|rules| (to.clone(), rules)));
         let (from, to) = (Scope::Table(from.clone()), Scope::Table(to.clone()));
-        self.forget(&to);
-        for ((scope, grantee), rights) in std::mem::take(&mut self.0) {
+        for ((scope, grantee), rights) in std::mem::take(&mut self.rights) {
             let scope = if scope == from { to.clone() } else { scope };
-            self.0.insert((scope, grantee), rights);
+            self.rights.insert((scope, grantee), rights);
         }
     }
 
     fn tidy(&mut self) {
-        self.0.retain(|key, rights| *key == EVERYBODY || !rights.is_empty());
+        self.rights.retain(|key, rights| *key == EVERYBODY || !rights.is_empty());
+        self.rules.retain(|_, rules| *rules != TableRules::default());
     }
 
     /// The rights to this and to what comes after it, in the order of [`Scope`]: catalogues ask for each of thousands of tables.
     fn beginning_at(&self, scope: Scope) -> impl Iterator<Item = (&(Scope, Grantee), &BTreeSet<Right>)> {
         let first: (Scope, Grantee) = (scope, None);
-        self.0.range(first..)
+        self.rights.range(first..)
     }
 
     /// Everybody, the user, and the roles that these have.
@@ -256,6 +321,7 @@ impl Grants {
         let mut all = vec![None];
         if let User::Named(name) = user {
             all.push(Some(name.clone()));
+            all.extend(self.groups.get(name).iter().flat_map(|groups| &groups.roles).cloned().map(Some));
         }
         let mut at = 0;
         while let Some(member) = all.get(at).cloned() {
@@ -273,9 +339,15 @@ impl Grants {
     }
 }
 
+/// Whether the name means the audit of the warehouse. It has the statements of all users, so no right to a table opens it.
+pub fn is_audit_table(name: &TableName) -> bool {
+    name.schema == "lake_system" && name.table == "audit"
+}
+
 /// The error of what a client may not do.
 pub fn denied(right: Right, scope: &Scope) -> EngineError {
     let remedy = match right {
+        _ if matches!(scope, Scope::Table(name) if is_audit_table(name)) => format!("the role {AUDITOR_ROLE}"),
         Right::Own | Right::Member => "its owner or an administrator".to_owned(),
         right => format!("the right {}, which its owner or an administrator can grant", right.name()),
     };
@@ -283,78 +355,4 @@ pub fn denied(right: Right, scope: &Scope) -> EngineError {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::catalog::named;
-
-    fn table(name: &str) -> Scope {
-        Scope::Table(named(name))
-    }
-
-    fn ann() -> User {
-        User::Named("ann".to_owned())
-    }
-
-    fn grant(right: Right, scope: Scope, grantee: Option<&str>) -> Grant {
-        let grantees = vec![grantee.map(str::to_owned)];
-        Grant { rights: [right].into(), scopes: vec![scope], grantees, is_revoked: false }
-    }
-
-    #[test]
-    fn the_first_grant_closes_the_rest_and_no_revoke_opens_it_again() {
-        let mut grants = Grants::default();
-        let may = |grants: &Grants, user: &User, name: &str| grants.allows(user, Right::Select, &table(name));
-        assert!(may(&grants, &User::Unknown, "gold.a"));
-        let first = grant(Right::Select, table("gold.a"), Some("ann"));
-        grants.change(&first).unwrap();
-        assert!(may(&grants, &ann(), "gold.a") && !may(&grants, &ann(), "gold.b"));
-        assert!(!may(&grants, &User::Unknown, "gold.a") && may(&grants, &User::Administrator, "gold.b"));
-        assert!(!grants.allows(&ann(), Right::Insert, &table("gold.a")));
-        grants.change(&Grant { is_revoked: true, ..first }).unwrap();
-        assert!(!may(&grants, &ann(), "gold.a"));
-        let all = Grant { rights: Right::ALL.into(), ..grant(Right::Select, Scope::Warehouse, None) };
-        grants.change(&all).unwrap();
-        assert!(may(&grants, &User::Unknown, "gold.b") && grants.allows(&ann(), Right::Own, &table("gold.b")));
-    }
-
-    #[test]
-    fn while_all_is_open_only_everybody_can_lose_a_right() {
-        let mut grants = Grants::default();
-        let revoke = |scope, grantee| Grant { is_revoked: true, ..grant(Right::Insert, scope, grantee) };
-        assert_eq!(grants.change(&revoke(table("a"), Some("ann"))).unwrap_err().code(), "grant");
-        grants.change(&revoke(Scope::Warehouse, None)).unwrap();
-        assert!(
-            grants.allows(&ann(), Right::Select, &table("a")) && !grants.allows(&ann(), Right::Insert, &table("a"))
-        );
-    }
-
-    #[test]
-    fn rights_come_through_schemas_and_roles() {
-        let mut grants = Grants::default();
-        grants.change(&grant(Right::Member, Scope::Role("staff".to_owned()), Some("ann"))).unwrap();
-        grants.change(&grant(Right::Member, Scope::Role("people".to_owned()), Some("staff"))).unwrap();
-        assert!(grants.is_open());
-        grants.change(&grant(Right::Select, Scope::Schema("gold".to_owned()), Some("people"))).unwrap();
-        let may = |name| grants.allows(&ann(), Right::Select, &table(name));
-        assert!(may("gold.later") && !may("silver.a") && !may("a"));
-        assert!(!grants.allows(&User::Named("bob".to_owned()), Right::Select, &table("gold.a")));
-        let expected = BTreeMap::from([(Some("people"), BTreeSet::from([Right::Select]))]);
-        assert_eq!(grants.of(&table("gold.a")), expected);
-    }
-
-    #[test]
-    fn owners_stay_with_their_tables() {
-        let mut grants = Grants::default();
-        grants.change(&grant(Right::Select, Scope::Warehouse, Some("bob"))).unwrap();
-        grants.own(&named("gold.a"), &ann());
-        grants.rename(&named("gold.a"), &named("gold.b"));
-        assert!(
-            grants.allows(&ann(), Right::Own, &table("gold.b")) && !grants.allows(&ann(), Right::Own, &table("gold.a"))
-        );
-        assert_eq!((grants.owner(&named("gold.b")), grants.owner(&named("gold.a"))), (ann(), User::Administrator));
-        grants.own(&named("gold.b"), &User::Unknown);
-        assert_eq!(grants.owner(&named("gold.b")), User::Unknown);
-        grants.forget(&table("gold.b"));
-        assert_eq!(grants.owner(&named("gold.b")), User::Administrator);
-    }
-}
+mod tests;

@@ -1,18 +1,22 @@
 //! Where tables are, by their names: [`resolved`] and [`placed`] put that into a job. `tables` has those of a warehouse by its
 //! folders, which are the truth; `objects` what folders cannot say, such as views, and `stored` its way into a small table of
-//! the warehouse and back, as `rows`. `overrides` are the changes of a branch to these. `grants` says who may do what. `dropped` removes what tables leave behind.
+//! the warehouse and back, as `rows`. `overrides` are the changes of a branch to these. `grants` says who may do what, `rules` with which rows and columns, and `folder_rights` and `run_rights` what follows for runs.
+//! `dropped` removes what tables leave behind.
 //! `outside` names tables by their paths, and `claims` keeps new tables out of folders with other files.
 //!
 //! Never here: SQL, and what a statement does.
 
 mod claims;
 mod dropped;
+mod folder_rights;
 mod functions;
 mod grants;
 mod objects;
 mod outside;
 mod overrides;
 mod rows;
+mod rules;
+mod run_rights;
 mod stored;
 mod tables;
 #[cfg(test)]
@@ -29,11 +33,12 @@ use lake_proto::ErrorClass;
 
 pub use self::dropped::{remove_files, remove_table};
 pub use self::functions::{FunctionEdit, SqlFunction, function_exists, no_function};
-pub use self::grants::{Grant, Grantee, Grants, Right, Scope, User, denied};
+pub use self::grants::{Grant, Grantee, Grants, Groups, Right, Scope, User, denied, is_audit_table, quarantine_name};
 pub use self::objects::{Edit, Objects, Otherwise, Place, SchemaOptions, View, folder_path, name_taken, schema_exists};
 pub use self::outside::{Outside, table_url};
 pub(crate) use self::overrides::NameChanges;
 use self::overrides::Overrides;
+pub use self::rules::{Expression, Policy, Restriction, RuleEdit, TableRules};
 pub use self::stored::Stored;
 pub use self::tables::{Found, Tables, named};
 
@@ -77,13 +82,16 @@ pub async fn placed(pipeline: Pipeline, stores: &Arc<Stores>) -> Result<Pipeline
 }
 
 /// The job with its tables where they are, and what makes the places of new ones known.
-async fn moved(mut pipeline: Pipeline, stores: &Arc<Stores>) -> Result<(Pipeline, Vec<Edit>)> {
-    let mut new = Vec::new();
+async fn moved(pipeline: Pipeline, stores: &Arc<Stores>) -> Result<(Pipeline, Vec<Edit>)> {
     if !reads_names(&pipeline) {
-        return Ok((pipeline, new));
+        return Ok((pipeline, Vec::new()));
     }
-    let root = pipeline.warehouse_root.clone();
     let objects = Box::pin(objects(&pipeline, stores)).await?;
+    Ok(relocated(pipeline, &objects))
+}
+
+fn relocated(mut pipeline: Pipeline, objects: &Objects) -> (Pipeline, Vec<Edit>) {
+    let (root, mut new) = (pipeline.warehouse_root.clone(), Vec::new());
     for (name, place) in &objects.places {
         let is_elsewhere = pipeline.external_locations.contains_key(&name.to_string());
         let written = written(&mut pipeline.tables, name);
@@ -107,7 +115,7 @@ async fn moved(mut pipeline: Pipeline, stores: &Arc<Stores>) -> Result<(Pipeline
         }
         pipeline.external_locations.insert(name.to_string(), location);
     }
-    Ok((pipeline, new))
+    (pipeline, new)
 }
 
 /// What the folders of the warehouse cannot say, as far as the job may read it: most have nothing, which one request shows.

@@ -11,8 +11,9 @@ use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
 
 use super::functions::{FunctionEdit, SqlFunction};
-use super::grants::{Grant, Grants, Right, Scope, User};
+use super::grants::{Grant, Grants, Groups, Right, Scope, User};
 use super::outside::is_within;
+use super::rules::RuleEdit;
 
 /// All of it.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -172,6 +173,17 @@ pub enum Edit {
     },
     Function(FunctionEdit),
     Grant(Grant),
+    Rule {
+        table: TableName,
+        edit: RuleEdit,
+    },
+    /// What a single sign-on has said.
+    SetGroups {
+        user: String,
+        groups: Groups,
+    },
+    /// As [`Grants::binds_jobs`].
+    BindJobs(bool),
     /// Of a table or view.
     Own {
         name: TableName,
@@ -313,6 +325,13 @@ impl Objects {
             }
             Edit::Function(edit) => edit.apply(&mut next.functions, &next.grants)?,
             Edit::Grant(grant) => Arc::make_mut(&mut next.grants).change(&grant)?,
+            Edit::Rule { table, edit } => Arc::make_mut(&mut next.grants).change_rules(&table, edit)?,
+            Edit::SetGroups { user, groups } => {
+                if next.grants.is_outdated_by(&user, &groups) {
+                    Arc::make_mut(&mut next.grants).groups.insert(user, groups);
+                }
+            }
+            Edit::BindJobs(binds) => Arc::make_mut(&mut next.grants).binds_jobs = binds,
             Edit::Own { name, owner } => Arc::make_mut(&mut next.grants).own(&name, &owner),
         }
         Ok(next)

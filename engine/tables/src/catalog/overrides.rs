@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::grants::Scope;
 use super::objects::{Objects, Place};
-use super::rows::{Key, Row, add, grant, key, keys_of_name, label, to_batch, to_rows};
+use super::rows::{Key, Row, add, grant, is_of_access, key, keys_of_name, label, rules_key, to_batch, to_rows};
 
 const FOLDER: &str = "catalog";
 
@@ -112,7 +112,7 @@ impl Overrides {
         if self.rows.is_empty() {
             return Ok(production.clone());
         }
-        self.over(production, |key| grant(key).is_some()).map(Arc::new)
+        self.over(production, is_of_access).map(Arc::new)
     }
 
     /// The catalogue after the branch is published.
@@ -133,7 +133,7 @@ impl Overrides {
         let before = to_objects(changed().filter_map(|(_, row)| row.before.clone()))?;
         let after = to_objects(changed().filter_map(|(_, row)| row.after.clone()))?;
         // Rights and the folders of dropped tables only follow the names.
-        let named = changed().map(|(key, _)| key).filter(|key| is_named(key) && grant(key).is_none());
+        let named = changed().map(|(key, _)| key).filter(|key| is_named(key) && !is_of_access(key));
         let mut labels: Vec<String> = named.map(label).collect();
         labels.dedup();
         let is_kept = |place: &Place| after.places.values().any(|other| other == place);
@@ -162,6 +162,12 @@ impl Overrides {
                 conflicts.push(label(key));
             }
             rows.extend(change.after.clone().map(|row| (key.clone(), row)));
+        }
+        // Rules that production has got since the branch renamed their table would not follow it.
+        for name in production.grants.rules.keys().filter(|name| !self.rows.contains_key(&rules_key(name))) {
+            if keys_of_name(name).iter().any(|key| self.rows.get(key).is_some_and(Override::is_change)) {
+                conflicts.push(label(&rules_key(name)));
+            }
         }
         if !conflicts.is_empty() {
             let message = format!(

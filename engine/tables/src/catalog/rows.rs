@@ -33,6 +33,11 @@ const DROPPED: &str = "dropped";
 const GRANTS: (&str, &str) = (".lake", "grants");
 /// Functions are stored in the same way, so that older versions still open the warehouse.
 const FUNCTIONS: (&str, &str) = (".lake", "functions");
+/// So are the roles of users who have signed on, and the flag that the masters set.
+const GROUPS: (&str, &str) = (".lake", "groups");
+const BINDS_JOBS: (&str, &str) = (".lake", "binds jobs");
+/// Policies, masks and rights to columns. A version that does not know them must refuse the catalogue, or it would show all rows.
+const RULES: &str = "table rules";
 
 pub(super) fn columns() -> Schema {
     Schema::new(COLUMNS.map(|name| Field::new(name, DataType::Utf8, true)).to_vec())
@@ -60,6 +65,16 @@ pub(super) fn grant([kind, schema, name, whose]: &Key) -> Option<(Scope, Grantee
     serde_json::from_str(whose.as_deref().filter(|_| is_grant)?).ok()
 }
 
+/// That of the row with the rules of a table.
+pub(super) fn rules_key(name: &TableName) -> Key {
+    [Some(RULES.to_owned()), Some(name.schema.clone()), Some(name.table.clone()), None]
+}
+
+/// Whether the row has rights or rules.
+pub(super) fn is_of_access(key: &Key) -> bool {
+    key[0].as_deref() == Some(RULES) || grant(key).is_some()
+}
+
 /// The keys of the rows that say what a name means.
 pub(super) fn keys_of_name(name: &TableName) -> [Key; 2] {
     [PLACE, VIEW].map(|kind| [Some(kind.to_owned()), Some(name.schema.clone()), Some(name.table.clone()), None])
@@ -81,6 +96,7 @@ pub(super) fn label(key: &Key) -> String {
         SCHEMA | SCHEMA_OPTIONS => format!("schema {}", name.schema),
         DROPPED => format!("the folder {detail}"),
         VIEW => format!("view {name}"),
+        RULES => format!("the policies and masks of {name}"),
         _ => format!("the name {name}"),
     }
 }
@@ -108,9 +124,18 @@ pub(super) fn to_rows(objects: &Objects) -> Result<Vec<Row>> {
             rows.push([text(COLUMN), text(&name.schema), text(&name.table), text(column), None, None, text(comment)]);
         }
     }
-    for (whose, rights) in &objects.grants.0 {
+    for (whose, rights) in &objects.grants.rights {
         let (whose, rights) = (json(whose)?, json(rights)?);
         rows.push([text(COLUMN), text(GRANTS.0), text(GRANTS.1), Some(whose), None, None, Some(rights)]);
+    }
+    for (name, rules) in &objects.grants.rules {
+        rows.push([text(RULES), text(&name.schema), text(&name.table), Some(json(rules)?), None, None, None]);
+    }
+    for (user, groups) in &objects.grants.groups {
+        rows.push([text(COLUMN), text(GROUPS.0), text(GROUPS.1), text(user), None, None, Some(json(groups)?)]);
+    }
+    if objects.grants.binds_jobs {
+        rows.push([text(COLUMN), text(BINDS_JOBS.0), text(BINDS_JOBS.1), text(""), None, None, text("")]);
     }
     for (name, function) in &objects.functions {
         let (name, function) = (json(name)?, json(function)?);
@@ -183,7 +208,17 @@ pub(super) fn add(objects: &mut Objects, batch: &RecordBatch) -> Result<()> {
             }
             COLUMN if (name.schema.as_str(), name.table.as_str()) == GRANTS => {
                 let (whose, rights) = (from_json(definition, "a right")?, from_json(comment, "a right")?);
-                Arc::make_mut(&mut objects.grants).0.insert(whose, rights);
+                Arc::make_mut(&mut objects.grants).rights.insert(whose, rights);
+            }
+            COLUMN if (name.schema.as_str(), name.table.as_str()) == GROUPS => {
+                let groups = from_json(comment, "the roles of a user")?;
+                Arc::make_mut(&mut objects.grants).groups.insert(definition.unwrap_or_default(), groups);
+            }
+            COLUMN if (name.schema.as_str(), name.table.as_str()) == BINDS_JOBS => {
+                Arc::make_mut(&mut objects.grants).binds_jobs = true;
+            }
+            RULES => {
+                Arc::make_mut(&mut objects.grants).rules.insert(name, from_json(definition, "the rules of a table")?);
             }
             COLUMN if (name.schema.as_str(), name.table.as_str()) == FUNCTIONS => {
                 objects.functions.insert(from_json(definition, "a function")?, from_json(comment, "a function")?);

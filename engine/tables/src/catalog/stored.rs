@@ -48,6 +48,11 @@ impl Stored {
         Self { runtime, tables, read: Mutex::default() }
     }
 
+    /// What its rows are read and written with.
+    pub fn runtime(&self) -> Arc<RuntimeEnv> {
+        self.runtime.clone()
+    }
+
     /// Whether there is such a table, as far as this process may know.
     ///
     /// # Errors
@@ -112,6 +117,9 @@ impl Stored {
         };
         if edits.iter().any(|edit| matches!(edit, Edit::Grant(_))) {
             self.tables.stores.refuse_on_branch("GRANT or REVOKE")?;
+        }
+        if edits.iter().any(|edit| matches!(edit, Edit::Rule { .. })) {
+            self.tables.stores.refuse_on_branch("a change of policies or masks")?;
         }
         let overrides = Box::pin(Overrides::read(branch)).await?;
         let before = overrides.apply(&self.in_table().await?)?;
@@ -252,7 +260,13 @@ mod tests {
         let drop = Edit::DropTable { name: name("u"), path: "gold/t".to_owned(), at_ms: 1_700_000_000_000 };
         let (scopes, grantees) =
             (vec![Scope::Schema("gold".to_owned()), Scope::Warehouse], vec![None, Some("bo".to_owned())]);
-        let grant = Grant { rights: [Right::Select, Right::Create].into(), scopes, grantees, is_revoked: false };
+        let grant = Grant {
+            rights: [Right::Select, Right::Create].into(),
+            columns: [].into(),
+            scopes,
+            grantees,
+            is_revoked: false,
+        };
         for edit in [Edit::Grant(grant), view("a"), schema, comment, rename, drop] {
             one.change(&edit).await.unwrap();
             expected = expected.after(edit).unwrap();

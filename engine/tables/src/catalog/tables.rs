@@ -24,7 +24,7 @@ use super::outside::Outside;
 /// Tables that are looked at together.
 const AT_ONCE: usize = 32;
 /// Where tables are whose name means another folder, or did so: below the schema, in folders that no name means.
-const UNNAMED: &str = ".tables";
+pub(super) const UNNAMED: &str = ".tables";
 /// Snapshots that are kept. Those that were read know their live files, which take most of the memory.
 const KEPT: usize = 4_096;
 

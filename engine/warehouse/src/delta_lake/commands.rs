@@ -92,7 +92,7 @@ impl Session {
     /// The version that is cloned, with the properties of the clone.
     async fn clone_source(&self, sight: &Sight, spec: &CloneSpec) -> Result<Snapshot> {
         self.check_not_own(&spec.source)?;
-        self.warehouse.check_reader(&spec.source, &self.user).await?;
+        self.warehouse.check_reader(&spec.source, &self.caller.user).await?;
         let mut source = writes::open(&self.warehouse, sight, &spec.source).await?;
         if let Some(as_of) = spec.as_of {
             let zone = self.context.copied_config().options().execution.time_zone.clone();

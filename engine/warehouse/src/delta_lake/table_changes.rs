@@ -31,7 +31,7 @@ const USAGE: &str = "table_changes takes the name of a table, a first version or
 ///
 /// # Errors
 /// `invalid-job` for other arguments; `denied` for a table that may not be read; as [`Feed::between`].
-pub(crate) async fn with_feeds(names: &Names, options: &ConfigOptions, query: &Query) -> Result<Query> {
+pub(crate) async fn with_feeds(names: &Arc<Names>, options: &ConfigOptions, query: &Query) -> Result<Query> {
     let (mut query, mut calls) = (query.clone(), Calls(Vec::new()));
     match &mut query {
         Query::Version1(query) => {
@@ -50,7 +50,7 @@ pub(crate) fn feed_key(id: &str) -> TableName {
     TableName { schema: "table changes".to_owned(), table: id.to_owned() }
 }
 
-async fn open(names: &Names, options: &ConfigOptions, arguments: &[Argument]) -> Result<Arc<dyn TableProvider>> {
+async fn open(names: &Arc<Names>, options: &ConfigOptions, arguments: &[Argument]) -> Result<Arc<dyn TableProvider>> {
     let wanted = |argument: &Argument| Wanted::of(bound(argument)?, options.execution.time_zone.as_deref());
     let (table, start, end) = match arguments {
         [table, start] => (table, wanted(start)?, None),
@@ -65,7 +65,7 @@ async fn open(names: &Names, options: &ConfigOptions, arguments: &[Argument]) ->
         )));
     }
     let newest = writes::open(&names.warehouse, &names.sight, &name).await?;
-    names.check(&name)?;
+    names.admit(&name)?;
     let starts_late = Box::pin(is_after_last_commit(&newest, Some(start))).await?;
     if !names.clamps_changes() && (starts_late || Box::pin(is_after_last_commit(&newest, end)).await?) {
         let message = format!(
@@ -76,7 +76,9 @@ async fn open(names: &Names, options: &ConfigOptions, arguments: &[Argument]) ->
         return Err(EngineError::invalid("change-feed", message));
     }
     if starts_late {
-        return Ok(Arc::new(ChangesProvider::with_commit_columns(&newest, Feed::default())?));
+        return names
+            .for_reader(&name, Arc::new(ChangesProvider::with_commit_columns(&newest, Feed::default())?))
+            .await;
     }
     let (table, feed) = Box::pin(Feed::between(&newest, start, end)).await?;
     // Others write the logs outside the warehouse, which could name the files of any table.
@@ -89,7 +91,7 @@ async fn open(names: &Names, options: &ConfigOptions, arguments: &[Argument]) ->
             }
         }
     }
-    Ok(Arc::new(ChangesProvider::with_commit_columns(&table, feed)?))
+    names.for_reader(&name, Arc::new(ChangesProvider::with_commit_columns(&table, feed)?)).await
 }
 
 async fn is_after_last_commit(table: &Snapshot, bound: Option<Wanted>) -> Result<bool> {

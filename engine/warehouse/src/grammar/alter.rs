@@ -111,6 +111,9 @@ impl Cursor<'_> {
             let edit = Edit::Own { name, owner: User::Named(only(&self.object_name()?)?) };
             return Ok(Asked::Change { edit, command: "ALTER TABLE" });
         }
+        if let Some(edit) = self.table_rule()? {
+            return Ok(Asked::Change { edit: Edit::Rule { table: name, edit }, command: "ALTER TABLE" });
+        }
         let alteration = self.alteration()?;
         if let Alteration::CommentOnColumn { column, comment } = &alteration
             && column.len() == 1

@@ -110,7 +110,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// The next token as it is written.
-    fn peek(&mut self) -> String {
+    pub(super) fn peek(&mut self) -> String {
         match &mut self.tokens {
             Tokens::Version1(parser) => parser.peek_token_ref().token.to_string(),
             Tokens::Tree(parser) if parser.is_at_end() => Token::EOF.to_string(),

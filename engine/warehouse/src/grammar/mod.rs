@@ -18,6 +18,7 @@ mod cursor;
 mod dml;
 mod explain;
 mod relations;
+mod rules;
 mod views;
 
 use std::collections::BTreeMap;
@@ -80,6 +81,9 @@ impl Reading<'_> {
             return Ok(None);
         }
         let mut cursor = Cursor::new(self, text)?;
+        if let Some(asked) = cursor.policy_statement()? {
+            return Ok(Some(asked));
+        }
         let is_postgres = self.language == Language::Postgres;
         if is_postgres && let Some(command) = cursor.relation_command()? {
             return Ok(Some(command));

@@ -132,7 +132,7 @@ impl Session {
     async fn drop_all(&self, sight: &Sight, dropped: &Dropped) -> Result<()> {
         let (mut edits, mut folders, objects) = (Vec::new(), Vec::new(), &sight.objects);
         for ((name, _), kind) in dropped.iter().filter(|((_, is_temporary), _)| !is_temporary) {
-            objects.grants.check(&self.user, Right::Own, &Scope::Table(name.clone()))?;
+            objects.grants.check(&self.caller.user, Right::Own, &Scope::Table(name.clone()))?;
             let (edit, folder) = if *kind == RelationKind::View || FileStorage::find(objects, name).is_some() {
                 (Edit::DropView { name: name.clone(), otherwise: Otherwise::Leave }, self.folder_of_files(sight, name)?)
             } else {

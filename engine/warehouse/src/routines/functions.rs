@@ -65,7 +65,13 @@ impl Session {
     }
 
     pub(crate) fn drop_function(&self, name: TableName, is_optional: bool) -> Edit {
-        Edit::Function(FunctionEdit { name, function: None, replaces: false, is_optional, user: self.user.clone() })
+        Edit::Function(FunctionEdit {
+            name,
+            function: None,
+            replaces: false,
+            is_optional,
+            user: self.caller.user.clone(),
+        })
     }
 
     /// Refuses the query of a stored view that needs a variable or a temporary function.
@@ -74,7 +80,7 @@ impl Session {
             return Ok(());
         }
         let own = Own { routines: Arc::default(), locals: LocalVariables::default(), ..self.own() };
-        let names = Names::new(self.warehouse.clone(), self.sight().await?, self.user.clone(), own, Utc::now());
+        let names = Names::new(self.warehouse.clone(), self.sight().await?, self.caller.clone(), own, Utc::now());
         let planned = Box::pin(view::plan(self.query_context(), &names, query)).await;
         planned.map(drop).map_err(|error| match error.code() {
             "sql-plan" => {
@@ -111,7 +117,7 @@ impl Session {
             function: Some(function),
             replaces,
             is_optional,
-            user: self.user.clone(),
+            user: self.caller.user.clone(),
         });
         sight.objects = Arc::new(sight.objects.after(edit.clone())?);
         let context = self.warehouse.context(Language::Spark, None, EvalMode::from_ansi(is_ansi))?;
@@ -155,7 +161,7 @@ impl Session {
             FunctionBody::Table { .. } => format!("SELECT * FROM {name}({})", vec!["NULL"; required].join(", ")),
         };
         let query = Query::from(parse_query(&query).map_err(syntax)?);
-        let names = Names::new(self.warehouse.clone(), sight, self.user.clone(), own, Utc::now());
+        let names = Names::new(self.warehouse.clone(), sight, self.caller.clone(), own, Utc::now());
         Box::pin(view::plan(context, &names, &query))
             .await
             .map(drop)

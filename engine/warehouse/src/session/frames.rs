@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::logical_expr::ExplainFormat;
+use lake_engine_activity::audit::{Event, Kind};
 use lake_engine_base::Result;
+use lake_engine_base::read_set::ReadSet;
 use lake_engine_tables::catalog::Otherwise;
 use lake_syntax as ast;
 
@@ -77,6 +79,9 @@ impl Session {
     /// # Errors
     /// What is wrong with the query.
     pub async fn relation(&self, query: ast::Query) -> Result<Arc<dyn TableProvider>> {
-        view::unnamed(self.language, Box::pin(self.planned(&query.into())).await?)
+        let (query, reads) = (query.into(), ReadSet::default());
+        let planned = reads.clone().scope(Box::pin(self.planned(&query))).await;
+        let record = |error: &_| self.record_refusal(Event::by(Kind::Statement, self.caller.clone()), &reads, error);
+        view::unnamed(self.language, planned.inspect_err(record)?)
     }
 }

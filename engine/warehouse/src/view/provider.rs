@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{Field, Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Column;
@@ -16,13 +16,16 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::SessionContext;
-use lake_engine_base::Result;
 use lake_engine_base::redaction::Redaction;
+use lake_engine_base::{EngineError, Result};
 use lake_engine_session::partition_order::{is_serial, serial};
 use lake_engine_session::session::{for_workers, is_for_cluster};
 use lake_engine_session::{leakproof, planning, security_barrier, shared_rows};
 use lake_engine_sql::limits::PlanSize;
 use lake_job::{Language, TableName};
+use lake_proto::ErrorClass;
+
+use super::Planned;
 
 /// What a scan of a view reads.
 #[derive(Clone)]
@@ -44,9 +47,51 @@ pub(crate) struct Behind {
     pub(crate) inputs: BTreeSet<TableName>,
     /// Set when it is a security barrier: the columns whose comparisons may be pushed into its plan.
     pub(super) comparable: Option<Vec<String>>,
+    /// The positions of the columns that were not granted to its reader. Its plan has NULL in their place.
+    pub(super) denied_columns: Vec<usize>,
 }
 
 impl Behind {
+    pub(super) fn new(name: &TableName, language: Language, planned: Planned) -> Result<Self> {
+        let Planned { context, plan, has_time } = planned;
+        let (schema, size) = (planning::columns(&context, &plan)?, PlanSize::measure(&plan, view_size)?);
+        let (declared, in_postgres, inputs, comparable, denied_columns) = Default::default();
+        let name = name.clone();
+        Ok(Self {
+            name,
+            language,
+            context,
+            plan,
+            size,
+            has_time,
+            schema,
+            declared,
+            in_postgres,
+            inputs,
+            comparable,
+            denied_columns,
+        })
+    }
+
+    /// What a plan gives may be NULL in fewer places than it says.
+    pub(super) fn nullable(self) -> Self {
+        let fields: Vec<Field> =
+            self.schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
+        Self { schema: Arc::new(Schema::new_with_metadata(fields, self.schema.metadata().clone())), ..self }
+    }
+
+    fn check_columns(&self, projection: Option<&Vec<usize>>) -> Result<()> {
+        let is_read = |at: &&usize| projection.is_none_or(|projection| projection.contains(at));
+        let Some(column) = self.denied_columns.iter().find(is_read).and_then(|at| self.schema.fields().get(*at)) else {
+            return Ok(());
+        };
+        let (table, column) = (&self.name, column.name());
+        let message = format!(
+            "permission denied for column {column} of table {table}: select only the columns that were granted"
+        );
+        Err(EngineError::new(ErrorClass::Denied, "no-right", message))
+    }
+
     /// The same view for a reader from whom it may hide rows.
     pub(crate) fn with_barrier(&self) -> Self {
         Self {
@@ -115,6 +160,8 @@ impl TableProvider for Behind {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
+        // No filter is exact, so the columns of all are in the projection.
+        self.check_columns(projection)?;
         let mut plan = LogicalPlanBuilder::from(self.plan.clone());
         if let Some(filter) = filters.iter().cloned().reduce(Expr::and) {
             plan = plan.filter(filter)?;

@@ -194,7 +194,7 @@ impl Writing<'_> {
         if Outside::location(self.name).is_some() {
             return Ok(());
         }
-        self.sight.objects.grants.check(&self.session.user, right, scope)
+        self.sight.objects.grants.check(&self.session.caller.user, right, scope)
     }
 
     fn transaction_of(&self, write: &TableWrite) -> Result<Option<(String, i64)>> {

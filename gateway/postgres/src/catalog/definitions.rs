@@ -17,7 +17,7 @@ const SYSTEM_TABLES: &str = "pg_aggregate:2600 pg_am:2601 pg_amop:2602 pg_amproc
     pg_ts_parser:3601 pg_ts_template:3764 pg_type:1247 pg_user_mapping:1418";
 
 /// There are no indexes, keys, locks, sequences, statistics of columns, extensions or replicas.
-pub(super) const EMPTY: [(&str, &str); 19] = [
+pub(super) const EMPTY: [(&str, &str); 18] = [
     (
         "pg_available_extension_versions",
         "name:name version:text installed:bool superuser:bool trusted:bool relocatable:bool schema:name requires:_name \
@@ -45,10 +45,6 @@ pub(super) const EMPTY: [(&str, &str); 19] = [
         "locktype:text database:oid relation:oid page:int4 tuple:int2 virtualxid:text transactionid:xid classid:oid \
          objid:oid objsubid:int2 virtualtransaction:text pid:int4 mode:text granted:bool fastpath:bool \
          waitstart:timestamptz",
-    ),
-    (
-        "pg_policies",
-        "schemaname:name tablename:name policyname:name permissive:text roles:_name cmd:text qual:text with_check:text",
     ),
     ("pg_prepared_xacts", "transaction:xid gid:text prepared:timestamptz owner:name database:name"),
     ("pg_publication_tables", "pubname:name schemaname:name tablename:name attnames:_name rowfilter:text"),

@@ -9,6 +9,7 @@ use lake_gateway_base::apart;
 use lake_gateway_base::held::{Held, Weakly};
 use lake_gateway_base::problem::Problem;
 use lake_gateway_base::schemas::PUBLIC;
+use lake_job::TableName;
 use parking_lot::Mutex;
 
 use super::backends::{Backend, Backends, Identity};
@@ -98,11 +99,20 @@ impl Facts {
 
     /// Whether the client may do this, or the user of another name.
     pub fn allows(&self, name: Option<&str>, right: Right, scope: &Scope) -> bool {
-        let user = match name {
+        self.grants().holds(&self.user(name), right, scope)
+    }
+
+    /// Whether the client, or the user of another name, may read this column by a right of its own; without one, any column.
+    pub(super) fn allows_column(&self, name: Option<&str>, table: &TableName, column: Option<&str>) -> bool {
+        let granted = self.grants().restriction(&self.user(name), table).ok().flatten().and_then(|left| left.columns);
+        granted.is_some_and(|granted| column.is_none_or(|column| granted.contains(&column.to_lowercase())))
+    }
+
+    fn user(&self, name: Option<&str>) -> User {
+        match name {
             Some(name) if name != self.identity.user => User::Named(name.to_owned()),
             _ => self.backend.user.clone(),
-        };
-        self.grants().allows(&user, right, scope)
+        }
     }
 
     pub fn variables(&self) -> Variables {

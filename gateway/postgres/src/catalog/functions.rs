@@ -17,7 +17,7 @@ use super::udf::{argument, constant, failure, function, text};
 use crate::variables::{VERSION, is_custom};
 
 /// Everything is visible, whatever its schema: the search path is for names in statements.
-const TRUE: [&str; 19] = [
+const TRUE: [&str; 18] = [
     "has_function_privilege",
     "has_language_privilege",
     "has_sequence_privilege",
@@ -26,7 +26,6 @@ const TRUE: [&str; 19] = [
     "pg_collation_is_visible",
     "pg_conversion_is_visible",
     "pg_function_is_visible",
-    "pg_has_role",
     "pg_opclass_is_visible",
     "pg_operator_is_visible",
     "pg_opfamily_is_visible",

@@ -16,6 +16,7 @@ mod information_schema;
 mod listing;
 mod lookups;
 mod pg_catalog;
+mod policies;
 mod privileges;
 mod relations;
 mod roles;

@@ -22,7 +22,8 @@ use super::relations;
 use super::roles::{SYSTEM_ROLE, default_owner, pg_authid, pg_roles, pg_user, role_id};
 
 /// Relations with rows that `datafusion-pg-catalog` has no name for.
-const FURTHER: [&str; 4] = ["pg_stat_activity", "pg_statio_user_tables", "pg_timezone_names", "pg_user"];
+const FURTHER: [&str; 6] =
+    ["pg_column_masks", "pg_policies", "pg_stat_activity", "pg_statio_user_tables", "pg_timezone_names", "pg_user"];
 
 // In these definitions 10 is the system's role, 6 the encoding UTF8, 11 the schema pg_catalog and 1663 the tablespace pg_default.
 const PG_NAMESPACE: &str = "oid:oid nspname:name nspowner:oid nspacl:_aclitem";

@@ -8,6 +8,7 @@ use arrow::datatypes::DataType;
 use datafusion::logical_expr::ScalarUDF;
 use lake_engine_pg_functions::{arrow_type, build_array};
 use lake_engine_warehouse::{Grants, Right, Scope};
+use lake_job::TableName;
 use lake_pg_values::{Type, Value};
 
 use super::facts::Facts;
@@ -134,7 +135,8 @@ fn privilege(name: &'static str, last: usize, facts: Arc<Facts>) -> ScalarUDF {
         let rights = text(arguments, first + last - 1, rows)?;
         let (listing, path) = (facts.last_listing(), facts.path());
         let roles = if first > 0 { role_names(&facts) } else { BTreeMap::new() };
-        let is_allowed = |((user, object), rights): ((Option<&str>, Option<&str>), Option<&str>)| {
+        let columns = text(arguments, first + 1, rows)?;
+        let is_allowed = |(row, ((user, object), rights)): (usize, ((Option<&str>, Option<&str>), Option<&str>))| {
             let (object, rights) = (object?, rights?);
             let scope = match name {
                 "has_database_privilege" => Scope::Warehouse,
@@ -147,11 +149,30 @@ fn privilege(name: &'static str, last: usize, facts: Arc<Facts>) -> ScalarUDF {
             };
             let by_id = |user: &str| roles.get(&user.parse().ok()?).map(String::as_str);
             let user = user.filter(|_| first > 0).map(|user| by_id(user).unwrap_or(user));
-            Some(rights.split(',').any(|right| wanted(right).is_none_or(|right| facts.allows(user, right, &scope))))
+            let by_column = |right: Right| match (&scope, name, right) {
+                (Scope::Table(table), "has_any_column_privilege", Right::Select) => {
+                    facts.allows_column(user, table, None)
+                }
+                (Scope::Table(table), "has_column_privilege", Right::Select) => {
+                    facts.allows_column(user, table, Some(&column_name(&listing, table, columns.value(row))))
+                }
+                _ => false,
+            };
+            let is_held = |right: Right| facts.allows(user, right, &scope) || by_column(right);
+            Some(rights.split(',').any(|right| wanted(right).is_none_or(is_held)))
         };
-        let allowed = users.iter().zip(&objects).zip(&rights).map(is_allowed);
+        let allowed = users.iter().zip(&objects).zip(&rights).enumerate().map(is_allowed);
         Ok(Arc::new(allowed.collect::<BooleanArray>()))
     })
+}
+
+/// A column is given by its name, or by its number.
+fn column_name(listing: &Listing, table: &TableName, column: &str) -> String {
+    let by_number = column.parse::<usize>().ok().and_then(|number| {
+        let relation = listing.relations().find(|relation| relation.entry.name == *table)?;
+        Some(relation.entry.columns.fields().get(number.checked_sub(1)?)?.name().clone())
+    });
+    by_number.unwrap_or_else(|| column.to_owned())
 }
 
 /// The right that a word stands for; `None` for those that all have.

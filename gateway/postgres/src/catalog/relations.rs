@@ -51,6 +51,8 @@ pub(super) fn rows(name: &str, listing: &Listing, facts: &Facts) -> Option<Resul
     Some(match name {
         "pg_class" => pg_class(listing, facts),
         "pg_attribute" => pg_attribute(listing),
+        "pg_policies" => super::policies::pg_policies(listing, facts),
+        "pg_column_masks" => super::policies::masks(listing, facts),
         "pg_description" => pg_description(listing),
         "pg_tables" => named(PG_TABLES, ["tablename", "tableowner"], &those(|relation| relation.kind() == "r"), facts),
         "pg_views" => named(PG_VIEWS, ["viewname", "viewowner"], &of_kind(EntryKind::View), facts),
@@ -74,6 +76,9 @@ fn pg_class(listing: &Listing, facts: &Facts) -> Result<RecordBatch> {
     let each = |of: fn(&Relation<'_>) -> i32| numbers(relations.iter().map(of));
     let is_view = || relations.iter().map(|relation| relation.entry.kind == EntryKind::View);
     let scopes = relations.iter().map(|relation| Scope::Table(relation.entry.name.clone()));
+    let grants = facts.grants();
+    let has_row_security =
+        |relation: &Relation<'_>| grants.rules(&relation.entry.name).is_some_and(|rules| rules.hides_rows());
     let given = [
         ("oid", each(|relation| relation.id)),
         ("relname", texts(relations.iter().map(|relation| &relation.entry.name.table))),
@@ -85,7 +90,8 @@ fn pg_class(listing: &Listing, facts: &Facts) -> Result<RecordBatch> {
         ("relispopulated", flags(relations.iter().map(|relation| relation.entry.is_populated()))),
         ("relnatts", each(|relation| i16::try_from(relation.entry.columns.fields().len()).unwrap_or(i16::MAX).into())),
         ("relreplident", texts(is_view().map(|is_view| if is_view { "n" } else { "d" }))),
-        ("relacl", acl(&facts.grants(), scopes)),
+        ("relrowsecurity", flags(relations.iter().map(has_row_security))),
+        ("relacl", acl(&grants, scopes)),
     ];
     table(PG_CLASS, &given)
 }

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use datafusion::common::ScalarValue;
-use lake_engine_warehouse::{self as warehouse, Session, User, Warehouse};
+use lake_engine_warehouse::{self as warehouse, Caller, Session, Warehouse};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::interrupts::Interrupts;
 use lake_gateway_base::problem::Problem;
@@ -59,14 +59,15 @@ impl Connection {
     /// `internal` when the session cannot be made; as [`branch::open`].
     pub async fn open(
         warehouse: &Held<Arc<Warehouse>>,
-        user: User,
+        caller: Caller,
         fixed: &catalog::Fixed,
         identity: Identity,
         variables: Variables,
         interrupts: Arc<Interrupts>,
     ) -> Result<Self, Problem> {
-        let warehouse = branch::open(warehouse, variables.branch().map(branch::parse).transpose()?, &user).await?;
-        let session = Held::new(warehouse.session_of(user, Language::Postgres)?);
+        let warehouse =
+            branch::open(warehouse, variables.branch().map(branch::parse).transpose()?, &caller.user).await?;
+        let session = Held::new(warehouse.session_of(caller, Language::Postgres)?);
         session.share_place();
         let backend = Backend::new(identity, session.user().clone(), interrupts.clone());
         let facts = Arc::new(Facts::new(backend, fixed.backends.clone(), warehouse, variables));

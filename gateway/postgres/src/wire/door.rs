@@ -3,15 +3,18 @@
 use std::any::Any;
 use std::collections::HashMap;
 use std::fmt::Debug;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::{Sink, SinkExt as _};
-use lake_engine_warehouse::{User, Warehouse};
+use lake_engine_warehouse::{Caller, User, Warehouse};
+use lake_gateway_base::credentials::Credentials;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::interrupts::Interrupts;
-use lake_gateway_base::login::{Proof, Users};
+use lake_gateway_base::login::{Basis, Proof, Users};
 use lake_gateway_base::problem::Problem;
 use parking_lot::Mutex;
 use pgwire::api::auth::mechanism::AuthMechanismFactory;
@@ -20,8 +23,11 @@ use pgwire::api::auth::{
     AuthDriver, AuthOutcome, ServerParameterProvider, StartupHandler, finish_authentication, protocol_negotiation,
     save_startup_parameters_to_metadata,
 };
-use pgwire::api::{ClientInfo, METADATA_USER, PidSecretKeyGenerator, RandomPidSecretKeyGenerator};
+use pgwire::api::{
+    ClientInfo, METADATA_USER, PgWireConnectionState, PidSecretKeyGenerator, RandomPidSecretKeyGenerator,
+};
 use pgwire::error::{PgWireError, PgWireResult, SEVERITY_FATAL};
+use pgwire::messages::startup::{Authentication, PasswordMessageFamily};
 use pgwire::messages::{PgWireBackendMessage, PgWireFrontendMessage};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
@@ -30,6 +36,9 @@ use super::cancels::Cancels;
 use super::greeting;
 use crate::catalog::{Fixed, Identity};
 use crate::connection::Connection;
+
+/// As the audit names it.
+pub const PROTOCOL: &str = "postgres";
 
 /// What all sockets share.
 pub struct Shared {
@@ -52,17 +61,16 @@ pub struct Shared {
 
 impl Shared {
     /// A connection without a socket, for a user who is known by other means than this protocol, with its place among the clients.
-    /// Its statements have the rights of `user`; `name` is what they know of it.
     ///
     /// # Errors
     /// When too many are connected, and `internal` when the session cannot be made.
-    pub async fn connect(&self, name: &str, user: User) -> Result<(Connection, OwnedSemaphorePermit), Problem> {
+    pub async fn connect(&self, caller: Caller) -> Result<(Connection, OwnedSemaphorePermit), Problem> {
         let place = self.place()?;
-        let parameters = HashMap::from([("user".to_owned(), name.to_owned())]);
+        let parameters = HashMap::from([("user".to_owned(), caller.name.clone())]);
         let (identity, variables) = greeting::read(&parameters, &self.variables, 0)?;
         let variables = variables.with_max_timeout(self.max_statement_timeout);
         let interrupts = Arc::new(Interrupts::new(&self.stopping));
-        let connection = Connection::open(&self.warehouse, user, &self.fixed, identity, variables, interrupts);
+        let connection = Connection::open(&self.warehouse, caller, &self.fixed, identity, variables, interrupts);
         Ok((Box::pin(connection).await?, place))
     }
 
@@ -88,6 +96,8 @@ pub struct Door {
     pub interrupts: Arc<Interrupts>,
     pub(super) client: Client,
     logins: AuthDriver<Client>,
+    /// Whether the client was asked for its password itself, which is then a token.
+    awaits_token: AtomicBool,
     on_login: Box<dyn Fn() + Send + Sync>,
     /// What ends with the socket: its place among the clients, and in the list for those who cancel.
     held: Mutex<Vec<Box<dyn Any + Send>>>,
@@ -120,6 +130,7 @@ impl Door {
             shared,
             interrupts,
             logins: AuthDriver::new(client.clone()),
+            awaits_token: AtomicBool::new(false),
             client,
             on_login: Box::new(on_login),
             held: Mutex::default(),
@@ -147,9 +158,20 @@ impl Door {
                 // It is read first, so that a password which is replaced meanwhile does not pass for the new one.
                 let name = client.metadata().get(METADATA_USER).cloned().unwrap_or_default();
                 if let Some(account) = users.account(&name).await {
-                    self.client.proof.get_or_init(|| (users.clone(), Proof { name, account }));
+                    self.client.proof.get_or_init(|| (users.clone(), Proof { name, account, basis: Basis::Password }));
+                } else if users.takes_tokens().await {
+                    let address = Some(client.socket_addr().ip());
+                    let asked =
+                        self.ask_for_token(client).await.inspect_err(|_| users.record_plain_token(&name, address));
+                    return asked.map(|()| AuthOutcome::InProgress);
                 }
                 self.logins.begin_authentication(client, scram.create()).await
+            }
+            PgWireFrontendMessage::PasswordMessageFamily(answer)
+                if self.awaits_token.swap(false, Ordering::Relaxed) =>
+            {
+                let name = client.metadata().get(METADATA_USER).cloned().unwrap_or_default();
+                return self.take_token(name, answer, client.socket_addr().ip()).await;
             }
             PgWireFrontendMessage::PasswordMessageFamily(answer) => {
                 self.logins.advance_authentication(client, answer).await
@@ -163,13 +185,39 @@ impl Door {
             Ok(AuthOutcome::Authenticated { .. }) => users.record_success(&name, address).await,
             Err(PgWireError::InvalidPassword(_)) => {
                 users.record_failure(&name, address).await;
-                return Err(
-                    Problem::fatal("28P01", format!("password authentication failed for user \"{name}\"")).into()
-                );
+                return Err(wrong_password(&name));
             }
             _ => {}
         }
         outcome
+    }
+
+    /// SCRAM cannot prove what the gateway has no verifier of.
+    async fn ask_for_token<C>(&self, client: &mut C) -> PgWireResult<()>
+    where
+        C: ClientInfo + Sink<PgWireBackendMessage> + Unpin + Send + Sync,
+        PgWireError: From<<C as Sink<PgWireBackendMessage>>::Error>,
+    {
+        if !client.is_secure() && !client.socket_addr().ip().to_canonical().is_loopback() {
+            let problem = Problem::fatal("28000", "the token of this user would cross the network in clear");
+            return Err(problem.with_hint("start the gateway with --tls-cert and --tls-key").into());
+        }
+        self.awaits_token.store(true, Ordering::Relaxed);
+        client.set_state(PgWireConnectionState::AuthenticationInProgress);
+        Ok(client.send(PgWireBackendMessage::Authentication(Authentication::CleartextPassword)).await?)
+    }
+
+    async fn take_token(
+        &self,
+        name: String,
+        answer: PasswordMessageFamily,
+        address: IpAddr,
+    ) -> PgWireResult<AuthOutcome> {
+        let Some((_, users)) = &self.shared.users else { return Err(wrong_password(&name)) };
+        let credentials = Credentials { name: name.clone(), password: answer.into_password()?.password };
+        let proof = users.prove(credentials, Some(address)).await?.ok_or_else(|| wrong_password(&name))?;
+        self.client.proof.get_or_init(|| (users.clone(), proof.for_connection()));
+        Ok(AuthOutcome::Authenticated { identity: None, final_message: None })
     }
 
     /// Opens the connection of a client that has logged in.
@@ -188,17 +236,20 @@ impl Door {
         let (identity, variables) = greeting::read(client.metadata(), &self.shared.variables, process)?;
         let variables = variables.with_max_timeout(self.shared.max_statement_timeout);
         let Shared { warehouse, fixed, cancels, users, .. } = &*self.shared;
-        let user = match self.client.proof.get() {
+        let address = Some(client.socket_addr().ip());
+        let caller = match self.client.proof.get() {
             Some((users, proof)) if proof.name == identity.user => {
                 users.confirm(proof).await?;
-                proof.account.user.clone()
+                let caller = users.caller(proof, address);
+                users.record_login(&caller);
+                caller
             }
-            _ if users.is_none() => User::Unknown,
+            _ if users.is_none() => Caller::new(User::Unknown, &identity.user, address, PROTOCOL),
             _ => return Err(Problem::fatal("28000", "the user was added during the login: connect again").into()),
         };
         let (identity, interrupts) =
             (Identity { address: Some(client.socket_addr()), ..identity }, self.interrupts.clone());
-        let connection = Box::pin(Connection::open(warehouse, user, fixed, identity, variables, interrupts)).await?;
+        let connection = Box::pin(Connection::open(warehouse, caller, fixed, identity, variables, interrupts)).await?;
         self.hold(fixed.backends.add(&connection.facts.backend));
         if self.client.connection.set(connection).is_err() {
             return Err(Problem::fatal("08P01", "a second login on one connection").into());
@@ -215,6 +266,10 @@ impl Door {
     fn hold(&self, held: impl Any + Send) {
         self.held.lock().push(Box::new(held));
     }
+}
+
+fn wrong_password(name: &str) -> PgWireError {
+    Problem::fatal("28P01", format!("password authentication failed for user \"{name}\"")).into()
 }
 
 #[async_trait]

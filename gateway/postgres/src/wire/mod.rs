@@ -16,5 +16,5 @@ mod simple;
 mod socket;
 
 pub use self::cancels::Cancels;
-pub use self::door::{Door, Shared};
+pub use self::door::{Door, PROTOCOL, Shared};
 pub use self::socket::serve_socket;

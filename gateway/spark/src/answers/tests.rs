@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray as _, Int64Array};
 use arrow::datatypes::Int64Type;
-use lake_engine_warehouse::{User, Warehouse, WarehouseOptions};
+use lake_engine_warehouse::{Caller, Warehouse, WarehouseOptions};
 use lake_gateway_base::held::Held;
 use lake_spark_proto::ExecutePlanResponse;
 use lake_spark_proto::catalog::CatType;
@@ -40,7 +40,7 @@ pub(crate) async fn client() -> (TempDir, Client) {
     };
     let warehouse = Held::new(Warehouse::open(options).await.unwrap());
     let (files, stopping) = (Arc::default(), CancellationToken::new());
-    (directory, Client::new(&warehouse, &files, User::Administrator, &stopping).unwrap())
+    (directory, Client::new(&warehouse, &files, Caller::local("test"), &stopping).unwrap())
 }
 
 /// What a client has sent a command for.

@@ -7,7 +7,7 @@ use arrow::array::{AsArray as _, RecordBatch};
 use arrow::datatypes::Int64Type;
 use futures::{StreamExt as _, TryStreamExt as _};
 use lake_engine_driver::Resources;
-use lake_engine_warehouse::{Answer, User, Warehouse, WarehouseOptions};
+use lake_engine_warehouse::{Answer, Caller, User, Warehouse, WarehouseOptions};
 use lake_gateway_base::held::Held;
 use lake_job::TableName;
 use lake_spark_proto::command::CommandType as StreamCommand;
@@ -54,14 +54,16 @@ impl Program {
         let mut files = Files::within(&landing.display().to_string(), "", &[]).unwrap();
         files.jobs = Some(Place::here(Resources { cores, memory_bytes, spill_directory }));
         let stopping = CancellationToken::new();
-        let client = Client::new(&warehouse, &Arc::new(files), User::Administrator, &stopping).unwrap();
+        let client = Client::new(&warehouse, &Arc::new(files), Caller::local("test"), &stopping).unwrap();
         Self { client, graph: String::new(), directory }.with_pipeline().await
     }
 
     /// One of this user, over the same warehouse.
     async fn of(self, user: &str) -> Self {
         let (user, stopping) = (User::Named(user.to_owned()), CancellationToken::new());
-        let client = Client::new(&self.client.warehouse, &self.client.files, user, &stopping).unwrap();
+        let client =
+            Client::new(&self.client.warehouse, &self.client.files, Caller::new(user, "test", None, "test"), &stopping)
+                .unwrap();
         Self { client, ..self }.with_pipeline().await
     }
 

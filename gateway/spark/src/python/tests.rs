@@ -10,7 +10,7 @@ use arrow::array::{Array as _, ArrayRef, AsArray as _};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use bytes::Bytes;
-use lake_engine_warehouse::{TreeStatement, User, Warehouse, WarehouseOptions};
+use lake_engine_warehouse::{Caller, TreeStatement, Warehouse, WarehouseOptions};
 use lake_gateway_base::held::Held;
 use lake_proto::Fault;
 use lake_spark_proto::common_inline_user_defined_function::Function as Sent;
@@ -54,7 +54,7 @@ async fn client(longest_call: Option<Duration>) -> (TempDir, Client) {
     let mut files = Files::default();
     files.python =
         longest_call.map(|limit| Pool::of_gateway(python(), MEMORY, limit, directory.path().join("work"), 2));
-    let client = Client::new(&warehouse, &Arc::new(files), User::Administrator, &CancellationToken::new());
+    let client = Client::new(&warehouse, &Arc::new(files), Caller::local("test"), &CancellationToken::new());
     (directory, client.unwrap())
 }
 

@@ -28,7 +28,7 @@ async fn gateway(directory: &TempDir) -> Sessions {
 }
 
 async fn session(sessions: &Sessions, user: &str, id: &str, observed: Option<&str>) -> Result<Arc<Client>, Status> {
-    Box::pin(sessions.client((user.to_owned(), User::Unknown), id.to_owned(), observed, None)).await
+    Box::pin(sessions.client(Caller::new(User::Unknown, user, None, PROTOCOL), id.to_owned(), observed, None)).await
 }
 
 /// Runs a command as the operation `o`.
@@ -225,7 +225,7 @@ async fn the_next_call_follows_the_file_of_users() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("users");
     let mut sessions = gateway(&directory).await;
-    sessions.users = Some(Users::of(file.clone()));
+    sessions.users = Some(Users::new(Some(file.clone()), None, sessions.warehouse.clone()));
     let mut metadata = MetadataMap::new();
     metadata.insert("authorization", "Bearer ann:old".parse().unwrap());
     let line = lake_gateway_base::users::line("ann", "old").unwrap();

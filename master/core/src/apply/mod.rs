@@ -4,6 +4,7 @@
 
 mod alert;
 mod driver;
+mod job_owners;
 mod schedule;
 mod security;
 mod step;
@@ -59,9 +60,11 @@ pub fn apply(state: &mut State, stamped: Stamped) -> Vec<Event> {
             security::replace(state, stamp, authority, bridge, &replaces)
         }
         Command::DropAuthority { generation } => security::drop_former(state, stamp, generation),
-        Command::CreateToken(token) => security::create_token(state, token),
+        Command::CreateToken(token) => security::create_token(state, stamp, token),
         Command::RevokeToken { id } => security::revoke_token(state, &id),
         Command::Grant { name, place, right } => security::grant(state, name, place, right),
+        Command::JoinGrants { warehouse } => Ok(job_owners::join(state, warehouse)),
+        Command::TransferJob { job, owner } => job_owners::transfer(state, job, owner),
         Command::RecordAlert(alert) => alert::record(state, alert),
         Command::PutSchedule { plan, next_ms } => schedule::put(state, stamp, plan, next_ms),
         Command::RemoveSchedule { job } => schedule::remove(state, &job),

@@ -13,6 +13,7 @@ use crate::state::State;
 /// What another plan of the same job has is kept: that it is paused, its last run, and, where it runs at the same time as
 /// before, a tick that has come and has no run yet.
 pub(super) fn put(state: &mut State, stamp: Stamp, plan: Plan, next_ms: Option<u64>) -> Followed {
+    super::job_owners::check(state, &plan.job)?;
     check(state, &plan)?;
     let job = plan.job_name().to_owned();
     let turn = stamp.index;

@@ -7,7 +7,7 @@ use lake_proto::places::Right;
 
 use super::{Followed, Stamp, rejected};
 use crate::event::Event;
-use crate::security::{Authority, Former, MAX_GRANTS, MAX_TOKENS, Token};
+use crate::security::{Authority, Former, MAX_GRANTS, MAX_LOGIN_TOKENS, MAX_LOGINS, MAX_TOKENS, Token};
 use crate::state::State;
 
 /// The first authority stays: certificates and tokens stand on it.
@@ -53,12 +53,18 @@ pub(super) fn drop_former(state: &mut State, stamp: Stamp, generation: u64) -> F
     Ok(vec![Event::AuthorityDropped { cluster }])
 }
 
-pub(super) fn create_token(state: &mut State, token: Token) -> Followed {
+pub(super) fn create_token(state: &mut State, stamp: Stamp, token: Token) -> Followed {
     if state.security.tokens.contains_key(&token.id) {
         return Err(Event::Ignored { reason: format!("token {} is there already", token.id) });
     }
-    if state.security.tokens.len() >= MAX_TOKENS {
-        let message = format!("the cluster has {MAX_TOKENS} tokens, which is the most; revoke those that are not used");
+    if token.is_login {
+        for id in stale_logins(state, &token.name, stamp.at_ms) {
+            revoke_token(state, &id)?;
+        }
+    }
+    let most = if token.is_login { MAX_LOGIN_TOKENS } else { MAX_TOKENS };
+    if state.security.tokens.values().filter(|other| other.is_login == token.is_login).count() >= most {
+        let message = format!("the cluster has {most} tokens, which is the most; revoke those that are not used");
         return Err(rejected(ErrorClass::Resource, "too-many-tokens", message));
     }
     let id = token.id.clone();
@@ -66,17 +72,34 @@ pub(super) fn create_token(state: &mut State, token: Token) -> Followed {
     Ok(vec![Event::TokenCreated { id }])
 }
 
+/// Tokens of single sign-ons that are over, and the oldest ones of a name that gets one too many. The schedule of an
+/// administrator has those rights only while its token is there.
+fn stale_logins(state: &State, name: &str, now_ms: u64) -> Vec<String> {
+    let in_use = submitters(state);
+    let logins = state.security.tokens.values().filter(|token| token.is_login && !in_use.contains(&token.id));
+    let (over, mut valid): (Vec<&Token>, Vec<&Token>) =
+        logins.partition(|token| token.expires_at_ms.is_some_and(|end_ms| end_ms <= now_ms));
+    valid.retain(|token| token.name == name);
+    valid.sort_by_key(|token| std::cmp::Reverse(token.created_at_ms));
+    over.into_iter().chain(valid.into_iter().skip(MAX_LOGINS - 1)).map(|token| token.id.clone()).collect()
+}
+
 pub(super) fn revoke_token(state: &mut State, id: &str) -> Followed {
     let Some(token) = state.security.tokens.remove(id) else {
         let message = format!("the cluster has no token '{id}'; lake-submit token list shows them");
         return Err(rejected(ErrorClass::NotFound, "no-such-token", message));
     };
-    let scheduled = state.schedules().map(|schedule| &schedule.plan.job.submitter);
-    let open = state.waiting().chain(state.running()).map(|run| &run.submitter);
-    let left: BTreeSet<String> = scheduled.chain(open).flatten().cloned().collect();
+    let left = submitters(state);
     state.security.revoked.insert(id.to_owned(), token);
     state.security.revoked.retain(|id, _| left.contains(id));
     Ok(vec![Event::TokenRevoked { id: id.to_owned() }])
+}
+
+/// The ids of the tokens of all schedules and open runs.
+fn submitters(state: &State) -> BTreeSet<String> {
+    let scheduled = state.schedules().map(|schedule| &schedule.plan.job.submitter);
+    let open = state.waiting().chain(state.running()).map(|run| &run.submitter);
+    scheduled.chain(open).flatten().cloned().collect()
 }
 
 pub(super) fn grant(state: &mut State, name: String, place: String, right: Option<Right>) -> Followed {
@@ -128,7 +151,25 @@ mod tests {
             name: "n".to_owned(),
             created_at_ms: 5,
             expires_at_ms: None,
+            is_login: false,
         }
+    }
+
+    #[test]
+    fn a_sign_on_removes_those_that_are_over_and_the_oldest_of_its_name() {
+        let mut state = State::default();
+        let login = |number: usize, name: &str, end_ms| {
+            let (name, created_at_ms, expires_at_ms) = (name.to_owned(), u64::try_from(number).unwrap(), Some(end_ms));
+            Command::CreateToken(Token { name, created_at_ms, expires_at_ms, is_login: true, ..token(number) })
+        };
+        apply(&mut state, Command::CreateToken(Token { expires_at_ms: Some(1), ..token(0) }));
+        apply(&mut state, login(1, "over", 5));
+        apply(&mut state, login(2, "other", 6));
+        for number in 10..22 {
+            apply(&mut state, login(number, "n", 6));
+        }
+        let ids: Vec<&str> = state.security().tokens().map(|token| token.id.as_str()).collect();
+        assert_eq!(ids.join(" "), "t0 t12 t13 t14 t15 t16 t17 t18 t19 t2 t20 t21");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use lake_proto::ids::InvalidId;
 use lake_proto::{AppId, DriverId, ErrorClass};
 
-use super::{Followed, Stamp, rejected};
+use super::{Followed, Stamp, job_owners, rejected};
 use crate::admission;
 use crate::application::{Application, ApplicationKind, Attempt, DeployMode, Phase};
 use crate::command::Submission;
@@ -30,11 +30,13 @@ pub(super) fn submit(state: &mut State, stamp: Stamp, submission: Submission) ->
         );
         return Err(rejected(ErrorClass::Conflict, "job-under-way", message));
     }
+    job_owners::check(state, &submission)?;
     admission::check(state, &submission).map_err(Event::Rejected)?;
     let number = state.accepted.saturating_add(1);
     let (app, driver) =
         ids(stamp.at_ms, number).map_err(|error| rejected(ErrorClass::Internal, "internal", error.to_string()))?;
     state.accepted = number;
+    job_owners::claim(state, &submission);
     if submission.options.kind == ApplicationKind::Job {
         state.alerts.set(&submission.options.job_name, submission.alert);
     }

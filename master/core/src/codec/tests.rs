@@ -161,6 +161,7 @@ fn commands() -> [Command; 35] {
             name: "n".to_owned(),
             created_at_ms: 5,
             expires_at_ms: Some(9),
+            is_login: false,
         }),
         Command::RevokeToken { id: "t2".to_owned() },
         Command::Submit(Submission {

@@ -359,7 +359,7 @@ fn a_schedule_belongs_to_the_name_of_its_token_and_goes_on_when_that_is_replaced
     let mut cluster = Cluster::default();
     let token = |id: &str, name: &str, role: &str| {
         let (id, name, role, digest) = (id.to_owned(), name.to_owned(), role.to_owned(), "d".to_owned());
-        Command::CreateToken(Token { id, role, digest, name, created_at_ms: 0, expires_at_ms: None })
+        Command::CreateToken(Token { id, role, digest, name, created_at_ms: 0, expires_at_ms: None, is_login: false })
     };
     let by = |job: &str, submitter: &str| {
         let mut plan = plan(job, cron("@daily"), "UTC");

@@ -51,7 +51,13 @@ fn each_kind_of_caller_may_make_its_calls_and_no_others() {
             || name.starts_with("/lake.v1.Submissions/")
             || name.starts_with("/lake.v1.Members/")
             || (name.starts_with("/lake.v1.Security/") && name.contains("Token"))
-            || ["/lake.v1.Security/Grant", "/lake.v1.Security/RotateAuthority"].contains(name)
+            || [
+                "/lake.v1.Security/Grant",
+                "/lake.v1.Security/JoinGrants",
+                "/lake.v1.Security/TransferJob",
+                "/lake.v1.Security/RotateAuthority",
+            ]
+            .contains(name)
     };
     let master = |name: &&str| {
         let others = ["/lake.v1.Drivers/", "/lake.v1.Workers/", "/arrow.flight."];

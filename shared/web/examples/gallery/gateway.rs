@@ -95,6 +95,6 @@ pub(crate) fn documents() -> Vec<(&'static str, String)> {
         ("gateway-proposal.html", proposal(&visitor, "gold", "sales", &asked)),
         ("gateway-queries.html", queries(&visitor, &all)),
         ("gateway-query.html", query(&visitor, &running)),
-        ("gateway-sign-in.html", sign_in("Sign in as a user of the gateway.", "/tables")),
+        ("gateway-sign-in.html", sign_in("Sign in as a user of the gateway.", "/tables", Some("/sign-in/oidc"))),
     ]
 }

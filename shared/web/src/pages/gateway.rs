@@ -21,7 +21,7 @@ use crate::pages::draw::cut;
 use crate::pages::frame::{document, navigation};
 use crate::pages::html::{Html, element, scroll, span, text, void};
 use crate::pages::link::{asked, segment};
-use crate::pages::sign_in::way_back;
+use crate::pages::sign_in::{sign_on_link, way_back};
 
 /// Where these pages are, in the words of the router.
 pub mod route {
@@ -128,7 +128,7 @@ impl Visitor {
 
 /// The form in which a browser shows who uses it, in the fields `user` and `password`. `problem` says why the visitor sees it,
 /// and `back` is the page that they have asked for, or empty.
-pub fn sign_in(problem: &str, back: &str) -> String {
+pub fn sign_in(problem: &str, back: &str, sign_on: Option<&str>) -> String {
     let field = |label: &'static str, name: &str, kind: &str, filled: &str| {
         let attributes = [("type", kind), ("id", name), ("name", name), ("autocomplete", filled), ("required", "")];
         let label = element("label", &[("for", name)], &[text(label)]);
@@ -143,6 +143,7 @@ pub fn sign_in(problem: &str, back: &str) -> String {
     let body = [
         element("h1", &[], &[text("Sign in")]),
         element("p", &[("class", "notice")], &[text(problem)]),
+        sign_on_link(sign_on, back),
         element("section", &[], &[element("form", &[("method", "post"), ("action", route::SIGN_IN)], &parts)]),
     ];
     document("Sign in", &Html::default(), &[], "off", &body)

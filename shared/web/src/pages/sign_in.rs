@@ -5,7 +5,7 @@
 use lake_assets::{HEAD, MARK};
 
 use crate::pages::html::{Html, element, link, text, void};
-use crate::pages::link::route;
+use crate::pages::link::{route, segment};
 
 /// The field of the form that has the token.
 pub const SIGN_IN_FIELD: &str = "token";
@@ -16,7 +16,8 @@ pub const BACK_FIELD: &str = "back";
 const SCRIPT: &str = "<script src=\"/sign-in.js\" defer></script>";
 
 /// The whole document. `problem` says why the visitor sees it, and `back` is the page that they have asked for, or empty.
-pub fn sign_in(problem: &str, back: &str) -> String {
+/// `sign_on` is the path where a single sign-on begins.
+pub fn sign_in(problem: &str, back: &str, sign_on: Option<&str>) -> String {
     let token = [
         ("type", "password"),
         ("id", SIGN_IN_FIELD),
@@ -36,6 +37,7 @@ pub fn sign_in(problem: &str, back: &str) -> String {
     let body = [
         element("h1", &[], &[text("Sign in")]),
         element("p", &[("class", "notice")], &[text(problem)]),
+        sign_on_link(sign_on, back),
         element("section", &[], &[form, element("p", &[], &[text(hint)])]),
     ];
     let mut markup = Html::raw(HEAD);
@@ -55,6 +57,13 @@ pub fn after_sign_in(back: &str) -> &str {
     if is_plain && back.starts_with('/') && !back.starts_with("//") { back } else { route::CLUSTER }
 }
 
+/// A link, because a form may not lead to another site.
+pub(crate) fn sign_on_link(path: Option<&str>, back: &str) -> Html {
+    let Some(path) = path else { return Html::default() };
+    let target = format!("{path}?{BACK_FIELD}={}", segment(after_sign_in(back)));
+    element("section", &[], &[element("p", &[], &[link(&target, "Sign in with single sign-on")])])
+}
+
 /// The part of a form that leads to the page which was asked for. A browser that comes from another site, such as a chat, keeps
 /// its cookie to itself. It sends it for a link of our own.
 pub(crate) fn way_back(back: &str) -> Html {
@@ -71,7 +80,7 @@ mod tests {
 
     #[test]
     fn the_form_sends_the_token_in_its_field_and_the_reason_is_escaped() {
-        let page = sign_in("<b>why</b>", "");
+        let page = sign_in("<b>why</b>", "", None);
         assert!(page.contains("<form method=\"post\" action=\"/sign-in\">"), "{page}");
         assert!(page.contains("name=\"token\"") && page.contains("type=\"password\""), "{page}");
         assert!(page.contains("&lt;b&gt;why") && !page.contains("<b>why"), "{page}");
@@ -79,13 +88,13 @@ mod tests {
 
     #[test]
     fn the_form_leads_back_to_a_page_of_this_site_and_to_no_other() {
-        let page = sign_in("why", "/history?text=a");
+        let page = sign_in("why", "/history?text=a", None);
         assert!(page.contains("name=\"back\" value=\"/history?text=a\""), "{page}");
         assert!(page.contains("href=\"/history?text=a\""), "{page}");
         assert_eq!(after_sign_in("/history?text=a"), "/history?text=a");
         for other in ["", "//other", "/\\other", "/\t/other", "http://other", "/a\nb"] {
             assert_eq!(after_sign_in(other), "/", "{other}");
-            assert!(!sign_in("why", other).contains("name=\"back\""), "{other}");
+            assert!(!sign_in("why", other, None).contains("name=\"back\""), "{other}");
         }
     }
 

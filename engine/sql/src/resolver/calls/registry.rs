@@ -13,7 +13,8 @@ use super::random::has_seed;
 use crate::resolver::state::Resolver;
 
 /// Functions that may be called without brackets. All of them read the clock.
-pub(super) const NILADIC: [&str; 4] = ["current_date", "current_time", "current_timestamp", "localtimestamp"];
+pub(super) const NILADIC: [&str; 6] =
+    ["current_date", "current_time", "current_timestamp", "current_user", "localtimestamp", "session_user"];
 
 /// Functions that only the resolver knows, because it replaces their calls.
 const REPLACED: &str = "assert_true bigint binary boolean collate collation curdate current_catalog current_database current_schema \

@@ -22,6 +22,7 @@ fn leader(pools: Vec<Pool>, owners: &str, driver_bytes: u64) -> Leader {
             name: name.to_string(),
             created_at_ms: 0,
             expires_at_ms: None,
+            is_login: false,
         }));
         let submission = Submission { submitter: Some(id), ..leader.submission(DeployMode::Cluster, driver_bytes) };
         leader.apply(Command::Submit(submission));

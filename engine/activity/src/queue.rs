@@ -25,7 +25,7 @@ const MOST_WAITING: u64 = 200;
 const CATALOGUES: [&str; 2] = ["pg_catalog", "information_schema"];
 
 /// Whether a query needs a place: it reads rows, of which there may be many.
-pub(super) fn needs_place(plan: &LogicalPlan) -> Result<bool> {
+pub fn needs_place(plan: &LogicalPlan) -> Result<bool> {
     let mut reads = false;
     plan.apply_with_subqueries(|node| {
         if let LogicalPlan::TableScan(scan) = node {
@@ -38,13 +38,13 @@ pub(super) fn needs_place(plan: &LogicalPlan) -> Result<bool> {
 
 /// What a query is expected to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Size {
+pub enum Size {
     Small,
     Large,
 }
 
 /// The queries of a process.
-pub(super) struct Queue {
+pub struct Queue {
     places: usize,
     pools: Pools,
     /// The longest that a query waits; zero is no limit.
@@ -69,21 +69,21 @@ struct Entry {
 }
 
 /// The place of a query that runs or waits. It is free once this is dropped.
-pub(super) struct Place {
+pub struct Place {
     queue: Arc<Queue>,
     id: u64,
 }
 
 impl Queue {
-    pub(super) fn new(places: usize, longest_wait: Duration, pools: Pools) -> Self {
+    pub fn new(places: usize, longest_wait: Duration, pools: Pools) -> Self {
         Self { places: places.max(1), pools, longest_wait, line: Mutex::default() }
     }
 
-    pub(super) fn pools(&self) -> &Pools {
+    pub fn pools(&self) -> &Pools {
         &self.pools
     }
 
-    pub(super) fn pool(&self, user: &User) -> &Arc<Pool> {
+    pub fn pool(&self, user: &User) -> &Arc<Pool> {
         self.pools.for_member(match user {
             User::Named(name) => name.as_str(),
             User::Administrator | User::Unknown => "",
@@ -95,7 +95,7 @@ impl Queue {
     ///
     /// # Errors
     /// `resource` (code `query-queue`) when that takes too long, or too many wait already.
-    pub(super) async fn enter(self: &Arc<Self>, user: &User, size: Size, report: impl Fn(usize)) -> Result<Place> {
+    pub async fn enter(self: &Arc<Self>, user: &User, size: Size, report: impl Fn(usize)) -> Result<Place> {
         let (place, mut number) = self.join(user, size);
         let pool = self.pool(user);
         let (must_wait, max_queued) = (*number.borrow() > 0, self.pools.max_queued(pool, MOST_WAITING));
@@ -124,14 +124,14 @@ impl Queue {
     }
 
     /// How many queries run, and how many wait.
-    pub(super) fn counts(&self) -> (usize, usize) {
+    pub fn counts(&self) -> (usize, usize) {
         let line = self.line.lock();
         let running = line.queries.iter().filter(|query| query.is_running()).count();
         (running, line.queries.len() - running)
     }
 
     /// The same for one pool, without its memory.
-    pub(super) fn usage(&self, pool: &Pool) -> Usage {
+    pub fn usage(&self, pool: &Pool) -> Usage {
         let mut usage = Usage::default();
         for query in self.line.lock().queries.iter().filter(|query| query.pool.name == pool.name) {
             usage.running += u64::from(query.is_running());

@@ -1,28 +1,29 @@
 //! Which statements run in a process that answers people, and which have run, for those who watch it. Edge: a clock.
 //!
-//! Each session enters its statements here, with its user. The last ones are kept, in memory alone.
+//! Each session enters its statements here, with its user. The last ones are kept in memory, and each goes to the audit when it ends.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use arrow::array::RecordBatch;
-use chrono::Utc;
 use datafusion::error::DataFusionError;
 use datafusion::physical_plan::display::DisplayableExecutionPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use futures::{StreamExt as _, stream};
 use lake_engine_base::commit_gate::{COMMIT_GRACE, CommitGate, IN_DOUBT};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::read_set::ReadSet;
+use lake_engine_base::{EngineError, Result, author};
 use lake_engine_session::security_barrier::has_barrier;
 use lake_engine_tables::catalog::User;
 use lake_proto::{ErrorClass, Fault, QueryState};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use super::Answer;
-use super::queue::Place;
+use crate::Answer;
+use crate::audit::{Audit, Event};
+use crate::queue::Place;
 
 /// Statements that are kept, those included that run.
 const MOST_KEPT: usize = 200;
@@ -32,7 +33,10 @@ const ON_PAGE: &str = "the statement was cancelled on a page of the gateway";
 
 /// The statements of a process.
 #[derive(Default)]
-pub struct Journal(Mutex<Kept>);
+pub struct Journal {
+    kept: Mutex<Kept>,
+    audit: OnceLock<Arc<Audit>>,
+}
 
 #[derive(Default)]
 struct Kept {
@@ -43,9 +47,10 @@ struct Kept {
 
 struct Entry {
     id: u64,
-    user: User,
-    text: String,
-    began_ms: u64,
+    /// As it was at the beginning.
+    event: Event,
+    audit: Option<Arc<Audit>>,
+    reads: ReadSet,
     began: Instant,
     cancelled: CancellationToken,
     progress: Mutex<Progress>,
@@ -98,7 +103,7 @@ pub struct Recorded {
 impl Journal {
     /// All that are kept, the newest first.
     pub fn all(&self) -> Vec<Recorded> {
-        let entries = self.0.lock().entries.clone();
+        let entries = self.kept.lock().entries.clone();
         entries.iter().rev().map(|entry| entry.recorded()).collect()
     }
 
@@ -116,14 +121,32 @@ impl Journal {
         }
     }
 
-    pub(super) fn begin(&self, user: &User, text: &str) -> Running {
-        let mut kept = self.0.lock();
+    /// Has statements recorded there from now on. Only the first call counts.
+    pub fn set_audit(&self, audit: Arc<Audit>) {
+        self.audit.get_or_init(|| audit);
+    }
+
+    /// Where statements are recorded, if they are.
+    pub fn audit(&self) -> Option<&Arc<Audit>> {
+        self.audit.get()
+    }
+
+    /// Records what is no statement that runs, such as a login, or a statement that was refused while it was planned.
+    pub fn record(&self, event: Event) {
+        if let Some(audit) = self.audit() {
+            audit.record(shortened(event));
+        }
+    }
+
+    /// A statement begins. `event` has its caller and its text.
+    pub fn begin(&self, event: Event) -> Running {
+        let mut kept = self.kept.lock();
         kept.last_id += 1;
         let entry = Arc::new(Entry {
             id: kept.last_id,
-            user: user.clone(),
-            text: text.chars().take(MOST_TEXT).collect(),
-            began_ms: Utc::now().timestamp_millis().try_into().unwrap_or_default(),
+            event: shortened(event),
+            audit: self.audit().cloned(),
+            reads: ReadSet::default(),
             began: Instant::now(),
             cancelled: CancellationToken::new(),
             progress: Mutex::default(),
@@ -138,7 +161,7 @@ impl Journal {
     }
 
     fn entry(&self, id: u64) -> Option<Arc<Entry>> {
-        self.0.lock().entries.iter().find(|entry| entry.id == id).cloned()
+        self.kept.lock().entries.iter().find(|entry| entry.id == id).cloned()
     }
 }
 
@@ -151,9 +174,9 @@ impl Entry {
         let progress = self.progress.lock();
         Recorded {
             id: self.id,
-            user: self.user.clone(),
-            text: self.text.clone(),
-            began_ms: self.began_ms,
+            user: self.event.caller.as_ref().map_or(User::Unknown, |caller| caller.user.clone()),
+            text: self.event.statement.clone().unwrap_or_default(),
+            began_ms: self.event.time.timestamp_millis().try_into().unwrap_or_default(),
             duration_ms: progress.duration_ms.unwrap_or_else(|| self.elapsed_ms()),
             number: progress.number,
             waited_ms: progress.waited.as_millis().try_into().unwrap_or(u64::MAX),
@@ -175,30 +198,30 @@ impl Entry {
 }
 
 /// Looks at the plan of a statement.
-pub(super) struct Watch(Arc<Entry>);
+pub struct Watch(Arc<Entry>);
 
 impl Watch {
     /// Shows this plan from now on, unless it would say something about rows that a view hides.
-    pub(super) fn follow(&self, plan: &Arc<dyn ExecutionPlan>) {
+    pub fn follow(&self, plan: &Arc<dyn ExecutionPlan>) {
         self.0.progress.lock().plan = Some(plan.clone()).filter(|plan| !has_barrier(plan));
     }
 
     /// Shows that it gets a remembered answer.
-    pub(super) fn remember(&self) {
+    pub fn remember(&self) {
         self.0.progress.lock().is_remembered = true;
     }
 
     /// Shows its number in the queue.
-    pub(super) fn wait(&self, number: usize) {
+    pub fn wait(&self, number: usize) {
         self.0.progress.lock().number = number;
     }
 
-    pub(super) fn has_place(&self) -> bool {
+    pub fn has_place(&self) -> bool {
         self.0.progress.lock().place.is_some()
     }
 
     /// Holds a place that it has waited for until the statement ends.
-    pub(super) fn hold(&self, place: Arc<Place>, waited: Duration) {
+    pub fn hold(&self, place: Arc<Place>, waited: Duration) {
         let mut progress = self.0.progress.lock();
         progress.place = Some(place);
         progress.waited = waited;
@@ -206,10 +229,10 @@ impl Watch {
 }
 
 /// A statement that runs, until this is dropped.
-pub(super) struct Running(Arc<Entry>);
+pub struct Running(Arc<Entry>);
 
 impl Running {
-    pub(super) fn watch(&self) -> Watch {
+    pub fn watch(&self) -> Watch {
         Watch(self.0.clone())
     }
 
@@ -217,8 +240,10 @@ impl Running {
     ///
     /// # Errors
     /// Those of `start`; `cancelled` (code `query-cancelled`).
-    pub(super) async fn answer(self, start: impl Future<Output = Result<Answer>>) -> Result<Answer> {
+    pub async fn answer(self, start: impl Future<Output = Result<Answer>>) -> Result<Answer> {
         let gate = CommitGate::current();
+        let user = self.0.event.caller.as_ref().and_then(|caller| caller.author());
+        let start = author::scope(user, self.0.reads.clone().scope(Box::pin(start)));
         let mut start = Box::pin(gate.clone().scope(start));
         let ended = tokio::select! {
             biased;
@@ -291,6 +316,14 @@ impl Running {
             progress.plan_text = progress.plan.take().as_ref().map(written).unwrap_or_default();
             progress.number = 0;
             progress.place = None;
+            if let Some(audit) = &self.0.audit {
+                let (tables, columns) = (self.0.reads.names(), self.0.reads.columns());
+                let (rows, duration_ms) = (Some(progress.rows), progress.duration_ms);
+                audit.record(
+                    Event { tables, columns, rows, duration_ms, ..self.0.event.clone() }
+                        .with_fault(progress.fault.as_ref()),
+                );
+            }
         }
     }
 }
@@ -299,6 +332,13 @@ impl Drop for Running {
     fn drop(&mut self) {
         self.fail(&cancelled("its client has cancelled it, or did not read to the end"));
     }
+}
+
+fn shortened(mut event: Event) -> Event {
+    if let Some(text) = event.statement.as_mut().filter(|text| text.len() > MOST_TEXT) {
+        *text = text.chars().take(MOST_TEXT).collect();
+    }
+    event
 }
 
 fn written(plan: &Arc<dyn ExecutionPlan>) -> String {
@@ -315,12 +355,19 @@ mod tests {
     use std::future::pending;
 
     use super::*;
+    use crate::Caller;
+    use crate::audit::Kind;
+
+    fn statement(user: &User, text: &str) -> Event {
+        let caller = Arc::new(Caller::new(user.clone(), "ann", None, "test"));
+        Event { statement: Some(text.to_owned()), ..Event::by(Kind::Statement, caller) }
+    }
 
     #[tokio::test]
     async fn a_statement_that_is_cancelled_ends_and_says_so() {
         let journal = Journal::default();
         let ann = User::Named("ann".to_owned());
-        let running = journal.begin(&ann, "select 1");
+        let running = journal.begin(statement(&ann, "select 1"));
         let answer = running.answer(pending());
         journal.cancel(1);
         journal.cancel(7);
@@ -333,10 +380,10 @@ mod tests {
     #[tokio::test]
     async fn the_last_statements_are_kept_and_all_that_run() {
         let journal = Journal::default();
-        let first = journal.begin(&User::Unknown, "the first one");
+        let first = journal.begin(statement(&User::Unknown, "the first one"));
         for _ in 0..MOST_KEPT {
             let done = Answer::Done { command: "INSERT 0".to_owned(), rows: Some(3), changes: None };
-            journal.begin(&User::Administrator, "insert").answer(async { Ok(done) }).await.unwrap();
+            journal.begin(statement(&User::Administrator, "insert")).answer(async { Ok(done) }).await.unwrap();
         }
         let all = journal.all();
         assert_eq!((all.len(), all.last().map(|recorded| recorded.id)), (MOST_KEPT, Some(1)));

@@ -1,0 +1,50 @@
+//! The statements of a session as the audit has them. Edge.
+
+use std::sync::Arc;
+
+use lake_engine_activity::Caller;
+use lake_engine_activity::audit::{Event, Kind};
+use lake_engine_base::read_set::ReadSet;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_tables::catalog::Edit;
+use lake_proto::{ErrorClass, Fault};
+
+use super::Session;
+use crate::Prepared;
+use crate::statement::Asked;
+
+impl Session {
+    /// Its client.
+    pub fn caller(&self) -> &Arc<Caller> {
+        &self.caller
+    }
+
+    /// Plans a statement. One that is refused now never runs, so it is recorded here.
+    pub(crate) async fn prepare_asked(&self, asked: Asked, text: &str) -> Result<Prepared> {
+        let (asked, reads) = (Arc::new(asked), ReadSet::default());
+        let prepared = reads.clone().scope(Box::pin(self.plan_asked(asked.clone(), text))).await;
+        prepared.inspect_err(|error| self.record_refusal(self.event(&asked, text), &reads, error))
+    }
+
+    /// Records a statement that has failed with `error`, if that is a refusal.
+    pub(super) fn record_refusal(&self, event: Event, reads: &ReadSet, error: &EngineError) {
+        if error.class() == ErrorClass::Denied {
+            let event = Event { tables: reads.names(), ..event };
+            self.warehouse.journal.record(event.with_fault(Some(&Fault::from(error.clone()))));
+        }
+    }
+
+    /// For a statement that begins now.
+    pub(super) fn event(&self, asked: &Asked, text: &str) -> Event {
+        let kind = match asked {
+            Asked::Grant { .. } | Asked::Change { edit: Edit::Own { .. } | Edit::Rule { .. }, .. } => Kind::Grant,
+            _ => Kind::Statement,
+        };
+        Event {
+            statement: Some(text.to_owned()),
+            branch: self.warehouse.branch().map(ToString::to_string),
+            target: asked.written_table().map(ToString::to_string),
+            ..Event::by(kind, self.caller.clone())
+        }
+    }
+}

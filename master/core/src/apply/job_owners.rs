@@ -1,0 +1,59 @@
+//! Whose the names of jobs are, once runs obey the grants of a warehouse. Pure.
+
+use lake_proto::ErrorClass;
+
+use super::{Followed, rejected};
+use crate::application::ApplicationKind;
+use crate::command::Submission;
+use crate::event::Event;
+use crate::security::{MAX_JOB_OWNERS, Owner};
+use crate::state::State;
+
+/// Jobs that have a schedule go to the names that have registered it.
+pub(super) fn join(state: &mut State, warehouse: Option<String>) -> Vec<Event> {
+    let name = warehouse.clone().unwrap_or_default();
+    state.security.warehouse = warehouse;
+    if state.security.warehouse.is_none() {
+        state.security.job_owners.clear();
+    }
+    let scheduled: Vec<Submission> = state.schedules().map(|schedule| schedule.plan.job.clone()).collect();
+    for job in &scheduled {
+        claim(state, job);
+    }
+    vec![Event::GrantChanged { name }]
+}
+
+pub(super) fn transfer(state: &mut State, job: String, owner: String) -> Followed {
+    let Some(known) = state.security.job_owners.get_mut(&job) else {
+        let message = format!("job '{job}' has no owner: it gets one with its first run after 'token join-grants'");
+        return Err(rejected(ErrorClass::NotFound, "no-job-owner", message));
+    };
+    known.clone_from(&owner);
+    Ok(vec![Event::GrantChanged { name: owner }])
+}
+
+/// Refuses a run under the name of another owner's job: it would join that job's queue and history.
+pub(super) fn check(state: &State, submission: &Submission) -> Result<(), Event> {
+    let job = &submission.options.job_name;
+    let known = state.security.job_owners.get(job).filter(|_| submission.options.kind == ApplicationKind::Job);
+    let Owner { name, is_administrator } = state.security.owner(submission.submitter.as_deref());
+    match known {
+        Some(owner) if *owner != name && !is_administrator => {
+            let message = format!(
+                "job '{job}' belongs to {owner}: give yours another name, or ask an administrator for 'token transfer-job'"
+            );
+            Err(rejected(ErrorClass::Denied, "not-owner", message))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The first token with a name that submits a job makes it its own.
+pub(super) fn claim(state: &mut State, submission: &Submission) {
+    let security = &mut state.security;
+    let name = security.owner(submission.submitter.as_deref()).name;
+    let has_room = security.job_owners.len() < MAX_JOB_OWNERS;
+    if security.warehouse.is_some() && submission.options.kind == ApplicationKind::Job && !name.is_empty() && has_room {
+        security.job_owners.entry(submission.options.job_name.clone()).or_insert(name);
+    }
+}

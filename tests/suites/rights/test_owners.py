@@ -1,0 +1,116 @@
+"""Runs with the rights of their owners, once an administrator has joined the grants of the warehouse."""
+import types
+
+import doors
+import protected
+import psycopg
+import pytest
+from deltalake import DeltaTable
+from project import PROGRAMS
+
+import processes
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    """A cluster that has joined the warehouse of a gateway. `before` is what was seen until then."""
+    folder = tmp_path_factory.mktemp("owners")
+    (folder / "warehouse").mkdir()
+    with protected.start(folder) as cluster:
+        tokens = {name: cluster.tokens("create", "--role", "submit", "--name", name) for name in ("ann", "eve", "gateway")}
+        site = types.SimpleNamespace(cluster=cluster, folder=folder, tokens=tokens)
+        with processes.Gateway(folder / "gateway", folder / "warehouse", "--users", doors.write_users(folder), "--master", cluster.url,
+                               "--cluster-above=0", programs=PROGRAMS, prefix=["env", f"LAKE_TOKEN={tokens['gateway']}"]) as site.gateway:
+            site.root = doors.postgres(site.gateway, "root")
+            site.root.execute("CREATE SCHEMA hr; CREATE SCHEMA gold")
+            for table in ("open", "closed", "policy", "mask", "dropped"):
+                site.root.execute(f"CREATE TABLE hr.{table} AS SELECT * FROM (VALUES (1, 'a'), (2, 'HIDDEN')) t (id, word)")
+            site.root.execute("GRANT SELECT ON hr.open, hr.policy, hr.mask TO staff; GRANT CREATE ON SCHEMA gold TO staff")
+            site.root.execute("GRANT staff TO ann, eve; GRANT lake_gateway TO gateway; DROP TABLE hr.dropped")
+            site.root.execute("CREATE POLICY first ON hr.policy USING (id = 1); ALTER TABLE hr.policy ENABLE ROW LEVEL SECURITY")
+            site.root.execute("ALTER TABLE hr.mask ALTER COLUMN word SET MASK (NULL)")
+            preview = cluster.tokens("join-grants", f"file://{folder}/warehouse")
+            site.before = types.SimpleNamespace(preview=preview, copy=submit(site, "ann", "early", copy("hr.closed", "gold.early")))
+            with pytest.raises(psycopg.OperationalError):
+                doors.postgres(site.gateway, "eve", tokens["eve"])
+            cluster.tokens("join-grants", f"file://{folder}/warehouse", "--apply")
+            yield site
+
+
+def copy(source, target):
+    return f'[[table]]\nname = "{target}"\nsql = "SELECT * FROM {source}"\nmode = "overwrite"\n'
+
+
+def submit(site, user, job, steps, *options):
+    (site.folder / "job.toml").write_text(f'[job]\nname = "{job}"\nversion = 2\n[warehouse]\nroot = "warehouse"\n{steps}')
+    return site.cluster.lake(site.tokens.get(user, site.cluster.admin), "submit", *options, "job.toml")
+
+
+def test_tokens_keep_their_rights_until_the_change_that_was_printed_is_applied(site):
+    assert "ann: cannot read hr.closed, hr.mask, hr.policy; cannot write hr.open" in site.before.preview
+    assert "gateway: loses no table" in site.before.preview and "nothing was changed" in site.before.preview
+    assert site.before.copy.returncode == 0, site.before.copy.stderr
+
+
+def test_a_run_makes_tables_of_its_owner_and_names_her_in_commits_and_the_audit(site):
+    checked = 'expect = [{ name = "first", check = "id = 1", action = "quarantine" }]\n'
+    for _ in range(2):
+        done = submit(site, "ann", "mine", copy("hr.open", "gold.mine") + checked)
+        assert done.returncode == 0, done.stderr
+    assert {commit.get("userName") for commit in DeltaTable(site.folder / "warehouse/gold/mine").history()} == {"ann"}
+    assert doors.postgres(site.gateway, "ann").execute("SELECT id FROM gold.mine UNION ALL SELECT max(id) FROM gold.mine_quarantine ORDER BY 1").fetchall() == [(1,), (2,)]
+    assert "denied/no-right" in submit(site, "eve", "takes", copy("hr.open", "gold.mine")).stderr
+    text = "SELECT DISTINCT event, outcome, user_name, read_tables, written_table, row_count FROM lake_system.audit " \
+           "WHERE protocol = 'job' AND (statement LIKE 'mine %' OR statement = 'takes') ORDER BY 1, 2"
+    processes.wait_for("the events of the master", lambda: len(site.root.execute(text).fetchall()) == 3)
+    assert site.root.execute(text).fetchall() == [("run", "refused", "eve", ["hr.open"], None, None), ("run", "succeeded", "ann", ["hr.open"], None, None),
+                                                  ("step", "succeeded", "ann", [], "gold.mine", 1)]
+
+
+def test_no_run_gets_what_a_query_of_its_owner_would_not(site):
+    def files(path):
+        return f'[[source]]\nname = "s"\nformat = "parquet"\npath = "{path}"\n[[table]]\nname = "gold.stolen"\nfrom = "s"\nmode = "overwrite"\n'
+
+    (site.folder / "link").symlink_to(site.folder / "warehouse/hr/closed")
+    attempts = [copy(f"hr.{table}", "gold.stolen") for table in ("closed", "policy", "mask")]
+    attempts += [files(path) for path in ("warehouse/hr/closed/*.parquet", "warehouse/hr/open/../mask", "warehouse/hr/dropped", "warehouse/.lake/audit",
+                                          "w*/hr/closed/*.parquet", "link/*.parquet")]
+    attempts += [copy("hr.open", "hr.new"), copy("gold.mine", "hr.open"),
+                 '[[export]]\nname = "e"\nsql = "SELECT 1 AS n"\nformat = "json"\npath = "warehouse/.lake/catalog/9.json"\n',
+                 '[[export]]\nname = "e"\nsql = "SELECT 1 AS n"\nformat = "json"\npath = "warehouse/gold/mine/_delta_log/9.json"\n']
+    for steps in attempts:
+        done = submit(site, "ann", "steals", steps)
+        assert "denied/no-right" in done.stderr and "HIDDEN" not in done.stdout + done.stderr, f"{steps}\n{done.stderr}"
+    assert not list((site.folder / "warehouse/gold").glob("stolen/*.parquet"))
+    # The runs that began have made this name ann's.
+    assert submit(site, "root", "copies", copy("hr.policy", "gold.stolen")).returncode == 0
+    with pytest.raises(psycopg.errors.InsufficientPrivilege):
+        doors.postgres(site.gateway, "ann").execute("TABLE gold.stolen")
+
+
+def test_the_name_of_a_job_has_an_owner(site):
+    assert submit(site, "ann", "named", copy("hr.open", "gold.of_ann")).returncode == 0
+    assert "job 'named' belongs to ann" in submit(site, "eve", "named", copy("hr.open", "gold.of_eve")).stderr
+    site.cluster.tokens("transfer-job", "named", "--to", "eve")
+    assert submit(site, "eve", "named", copy("hr.open", "gold.of_eve")).returncode == 0
+
+
+def test_the_gateway_sends_queries_with_their_rules_to_the_cluster(site):
+    assert doors.postgres(site.gateway, "ann").execute("SELECT p.word, m.word FROM hr.policy p JOIN hr.mask m USING (id)").fetchall() == [("a", None)]
+
+
+def test_a_token_proves_its_name_at_the_gateway_until_it_is_revoked(site):
+    token = site.cluster.tokens("create", "--role", "view", "--name", "eve")
+    eve = doors.postgres(site.gateway, "eve", token)
+    assert eve.execute("SELECT current_user, count(*) FROM hr.policy").fetchall() == [("eve", 1)]
+    assert doors.flight(site.gateway, "", token)("SELECT id FROM hr.policy") == [(1,)]
+    with pytest.raises(psycopg.OperationalError, match="that of eve"):
+        doors.postgres(site.gateway, "gateway", token)
+    site.cluster.tokens("revoke", token)
+
+    def has_ended():
+        try:
+            eve.execute("SELECT 1")
+        except psycopg.Error as error:
+            return "counts no more" in str(error)
+    processes.wait_for("the end of the login", has_ended)

@@ -1,0 +1,221 @@
+"""Row policies, masks and rights to columns. What PostgreSQL has of them is compared with PostgreSQL."""
+import itertools
+
+import doors
+import psycopg
+import pytest
+from pyspark.errors import PySparkException
+
+import processes
+
+DENIED = psycopg.errors.InsufficientPrivilege
+NUMBERS = itertools.count()
+ROWS = "(1, 'ann', 'de', 'S1'), (2, 'bob', 'de', 'S2'), (3, 'ann', 'at', 'S3'), (4, NULL, NULL, 'S4')"
+
+
+@pytest.fixture(scope="module")
+def gateway(tmp_path_factory):
+    with doors.start(tmp_path_factory.mktemp("policies")) as started, doors.postgres(started, "root") as root:
+        root.execute("CREATE SCHEMA hr; CREATE SCHEMA own; GRANT ALL ON SCHEMA own TO ann; GRANT staff TO ann; GRANT payroll TO bob")
+        yield started
+
+
+@pytest.fixture
+def root(gateway):
+    with doors.postgres(gateway, "root") as connection:
+        yield connection
+
+
+@pytest.fixture
+def ann(gateway):
+    with doors.postgres(gateway, "ann") as connection:
+        yield connection
+
+
+@pytest.fixture
+def table(root):
+    name = f"hr.t{next(NUMBERS)}"
+    root.execute(f"CREATE TABLE {name} (id int, owner text, country text, ssn text); INSERT INTO {name} VALUES {ROWS}")
+    root.execute(f"GRANT ALL ON {name} TO ann, bob")
+    return name
+
+
+def restrict(root, table):
+    root.execute(f"CREATE POLICY mine ON {table} USING (owner = current_user); ALTER TABLE {table} ENABLE ROW LEVEL SECURITY")
+    root.execute(f"ALTER TABLE {table} ALTER COLUMN ssn SET MASK (CASE WHEN is_member('payroll') THEN ssn ELSE '*' END)")
+
+
+def rows(connection, text):
+    return sorted(connection.execute(text).fetchall(), key=repr)
+
+
+# After each step, each user runs each query in Lake and in PostgreSQL.
+STEPS = [
+    "GRANT SELECT ON t TO ann; GRANT SELECT (id, country) ON t TO bob; GRANT SELECT ON v, w, acl TO ann, bob",
+    "CREATE POLICY mine ON t USING (owner = current_user)",
+    "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
+    "CREATE POLICY listed ON t FOR SELECT TO staff USING (t.country IN (SELECT country FROM public.acl WHERE pg_has_role(team, 'MEMBER')))",
+    "CREATE POLICY small ON t AS RESTRICTIVE TO ann, bob USING (id < 3 OR country IS NULL)",
+    "DROP POLICY mine ON t",
+    "REVOKE staff FROM ann; REVOKE SELECT (country) ON t FROM bob",
+    "ALTER TABLE t DISABLE ROW LEVEL SECURITY",
+    "ALTER TABLE t ENABLE ROW LEVEL SECURITY; ALTER TABLE t OWNER TO ann",
+    "REVOKE SELECT ON t FROM bob",
+]
+QUERIES = [
+    "SELECT * FROM t", "SELECT id FROM t WHERE country = 'de'", "SELECT count(*) FROM t", "SELECT id FROM t WHERE ssn = 'S2'",
+    "SELECT id FROM t ORDER BY owner", "SELECT a.id, b.id FROM t a JOIN t b USING (country)", "TABLE v", "TABLE w",
+    "SELECT has_table_privilege('t', 'SELECT'), has_any_column_privilege('t', 'SELECT'), has_column_privilege('t', 'country', 'SELECT')",
+    "SELECT policyname::text, permissive, roles::text[] FROM pg_policies WHERE tablename = 't'",
+    "SELECT relrowsecurity FROM pg_class WHERE relname = 't'",
+]
+
+
+def test_policies_and_rights_to_columns_mean_what_they_do_in_postgresql(tmp_path):
+    def answer(connection, text):
+        try:
+            return rows(connection, text)
+        except DENIED:
+            return "denied"
+
+    with doors.start(tmp_path) as lake, processes.Postgres(tmp_path / "postgres") as postgres:
+        postgres.sql("CREATE USER root SUPERUSER; CREATE USER ann; CREATE USER bob; CREATE ROLE staff; CREATE ROLE others")
+        ours = {user: doors.postgres(lake, user) for user in ("root", "ann", "bob")}
+        theirs = {user: psycopg.connect(host="127.0.0.1", port=postgres.port, dbname="postgres", user=user, autocommit=True) for user in ours}
+        for root in (ours["root"], theirs["root"]):
+            root.execute(f"CREATE TABLE t (id int, owner text, country text, ssn text); INSERT INTO t VALUES {ROWS}")
+            root.execute("CREATE TABLE acl (team text, country text); INSERT INTO acl VALUES ('staff', 'de'), ('others', 'at')")
+            root.execute("CREATE VIEW v AS SELECT id, current_user::text AS reader FROM t; CREATE VIEW w AS SELECT id FROM t")
+            root.execute("GRANT staff TO ann; ALTER VIEW w OWNER TO ann")
+        for step in STEPS:
+            for root in (ours["root"], theirs["root"]):
+                root.execute(step)
+            for user, text in itertools.product(("ann", "bob"), QUERIES):
+                assert answer(ours[user], text) == answer(theirs[user], text), f"after {step}: {user}: {text}"
+
+
+def test_functions_are_row_filters_and_masks_as_in_unity_catalog(gateway, root, ann, table):
+    spark = doors.spark(gateway, "root")
+    spark.sql("CREATE FUNCTION hr.near(country STRING) RETURN is_account_group_member('payroll') OR country = 'de'")
+    spark.sql("CREATE FUNCTION hr.hide(ssn STRING, owner STRING) RETURN if(owner = current_user(), ssn, NULL)")
+    spark.sql(f"ALTER TABLE {table} SET ROW FILTER hr.near ON (country)")
+    root.execute(f"ALTER TABLE {table} ALTER COLUMN ssn SET MASK hr.hide USING COLUMNS (owner)")
+    assert rows(ann, f"SELECT id, ssn FROM {table}") == [(1, "S1"), (2, None)]
+    assert sorted(map(tuple, doors.spark(gateway, "bob").table(table).select("id", "ssn").collect())) == [(1, None), (2, "S2"), (3, None), (4, None)]
+    assert rows(root, f"SELECT columnname::text FROM pg_column_masks WHERE tablename = '{table[3:]}'") == [("ssn",)]
+    with pytest.raises(PySparkException, match="drop that first"):
+        spark.sql("DROP FUNCTION hr.near")
+    spark.sql(f"ALTER TABLE {table} DROP ROW FILTER")
+    spark.sql(f"ALTER TABLE {table} ALTER COLUMN ssn DROP MASK")
+    assert rows(ann, f"TABLE {table}") == rows(root, f"TABLE {table}")
+
+
+def test_rules_hold_for_older_versions_change_feeds_branches_and_another_name(gateway, root, ann, table):
+    root.execute(f"ALTER TABLE {table} SET TBLPROPERTIES ('delta.enableChangeDataFeed' = 'true')")
+    root.execute(f"UPDATE {table} SET country = 'fr' WHERE id < 3")
+    with doors.postgres(gateway, "root", options="-c lake.branch=before") as branch:
+        branch.execute(f"DELETE FROM {table} WHERE id = 3")
+    restrict(root, table)
+    spark = doors.spark(gateway, "ann")
+    assert sorted(map(tuple, spark.sql(f"SELECT id, ssn FROM {table} VERSION AS OF 1").collect())) == [(1, "*"), (3, "*")]
+    changes = spark.read.option("readChangeFeed", "true").option("startingVersion", 2).table(table).select("id", "ssn", "_change_type")
+    assert sorted(map(tuple, changes.collect())) == [(1, "*", "update_postimage"), (1, "*", "update_preimage")]
+    with doors.postgres(gateway, "ann", options="-c lake.branch=before") as branch:
+        assert rows(branch, f"SELECT id, ssn FROM {table}") == [(1, "*")]
+    root.execute(f"ALTER TABLE {table} RENAME TO renamed")
+    assert rows(ann, "SELECT id, ssn FROM hr.renamed") == [(1, "*"), (3, "*")]
+
+
+def test_what_would_pass_by_the_rules_is_refused(gateway, root, ann, table):
+    root.execute(f"CREATE TABLE {table}_quarantine AS TABLE {table}; GRANT SELECT ON {table}_quarantine TO ann")
+    root.execute(f"GRANT SELECT (id) ON {table}_quarantine TO bob")
+    restrict(root, table)
+    for text in (f"UPDATE {table} SET id = 9", f"DELETE FROM {table}", f"TRUNCATE {table}", f"INSERT INTO {table} VALUES (9)",
+                 f"TABLE {table}_quarantine", f"EXPLAIN ANALYZE TABLE {table}", f"DROP POLICY mine ON {table}",
+                 f"ALTER TABLE {table} DISABLE ROW LEVEL SECURITY", f"ALTER TABLE {table} ALTER COLUMN ssn DROP MASK"):
+        with pytest.raises(DENIED):
+            ann.execute(text)
+    spark = doors.spark(gateway, "ann")
+    for text in (f"CREATE TABLE own.clone SHALLOW CLONE {table}", f"DESCRIBE HISTORY {table}", f"DESCRIBE DETAIL {table}",
+                 f"MERGE INTO {table} t USING (SELECT 2 AS id) s ON t.id = s.id WHEN MATCHED THEN DELETE"):
+        with pytest.raises(PySparkException, match="permission denied"):
+            spark.sql(text).collect()
+    with pytest.raises(PySparkException, match="no-right"):
+        spark.readStream.table(table).writeStream.trigger(availableNow=True).toTable("own.streamed").awaitTermination()
+    with pytest.raises(PySparkException, match="behind a view"):
+        spark.table(table).inputFiles()
+    assert rows(root, f"SELECT count(*) FROM {table}") == [(4,)]
+    described = str(spark.sql(f"DESCRIBE EXTENDED {table}").collect())
+    assert "ssn" in described and "warehouse" not in described
+    root.execute(f"DROP TABLE {table}")
+    assert rows(ann, f"TABLE {table}_quarantine") == []
+
+
+def test_no_setting_function_or_view_of_a_reader_changes_a_rule(gateway, root, ann, table):
+    root.execute("CREATE TABLE hr.acl AS SELECT 'at' AS country")
+    root.execute(f"CREATE POLICY listed ON {table} USING (country IN (SELECT country FROM hr.acl) AND CAST(CAST('2026-01-01' AS timestamptz) AS text) LIKE '%+00')")
+    root.execute(f"ALTER TABLE {table} ENABLE ROW LEVEL SECURITY")
+    ann.execute("SET TIME ZONE 'Asia/Tokyo'; CREATE TEMP TABLE acl AS SELECT 'de' AS country")
+    assert rows(ann, f"SELECT id FROM {table}") == [(3,)]
+    root.execute(f"ALTER TABLE {table} ALTER COLUMN ssn SET MASK (CASE WHEN is_member('payroll') THEN ssn END)")
+    ann.execute(f"CREATE MATERIALIZED VIEW own.copy AS SELECT ssn FROM {table}")
+    root.execute("GRANT payroll TO root; REFRESH MATERIALIZED VIEW own.copy; REVOKE payroll FROM root")
+    assert rows(ann, "TABLE own.copy") == [(None,)]
+
+
+def test_a_remembered_answer_ends_with_the_role_that_it_was_given_for(root, ann, table):
+    restrict(root, table)
+    text = f"SELECT max(ssn) FROM {table}"
+    root.execute("GRANT payroll TO ann")
+    assert rows(ann, text) == rows(ann, text) == [("S3",)]
+    root.execute("REVOKE payroll FROM ann")
+    assert rows(ann, text) == [("*",)]
+
+
+@pytest.mark.parametrize("author", ["postgres", "spark"])
+def test_rules_change_no_type_and_no_value(gateway, root, ann, author):
+    spark = doors.spark(gateway, "root")
+    spark.sql(f"""CREATE TABLE hr.of_spark_{author} AS SELECT 1 AS Id, 1Y AS tiny, 1.50 AS d, CAST(1.5 AS FLOAT) AS f, X'00ff' AS b,
+        DATE'2026-01-31' AS day, TIMESTAMP'2026-01-31 01:02:03.456' AS at, TIMESTAMP_NTZ'2026-01-31 01:02:03' AS ntz, array(1, NULL) AS list,
+        map('a', 1) AS m, named_struct('x', 1, 'y', array('z')) AS s""")
+    root.execute(f"CREATE TABLE hr.of_postgres_{author} (id int, u uuid, j jsonb, c char(3), n numeric(5, 2))")
+    root.execute(f"INSERT INTO hr.of_postgres_{author} VALUES (1, gen_random_uuid(), '{{\"a\": 1}}', 'a', 1.5)")
+    readers = [doors.spark(gateway, "ann"), spark]
+    for table in (f"hr.of_spark_{author}", f"hr.of_postgres_{author}"):
+        root.execute(f"GRANT SELECT ON {table} TO ann; ALTER TABLE {table} ENABLE ROW LEVEL SECURITY")
+        column = '"Id"' if author == "postgres" and "of_spark" in table else "id"
+        for text in (f"CREATE POLICY p ON {table} USING ({column} = 1)", f"ALTER TABLE {table} ALTER COLUMN id SET MASK ({column} + 0.0)"):
+            (root.execute if author == "postgres" else spark.sql)(text)
+        restricted, whole = ((reader.table(table).dtypes, repr(reader.table(table).collect())) for reader in readers)
+        assert restricted == whole
+        restricted, whole = (reader.execute(f"TABLE {table}") for reader in (ann, root))
+        assert [column.type_code for column in restricted.description] == [column.type_code for column in whole.description]
+        assert restricted.fetchall() == whole.fetchall()
+    text = f"SELECT u, count(*) FROM {table} WHERE c = 'a' AND j ->> 'a' = '1' GROUP BY u"
+    assert ann.execute(text).fetchall() == root.execute(text).fetchall() != []
+    assert readers[0].table(table).where("c = 'a'").count() == 1
+    if author == "postgres":
+        root.execute(f"CREATE POLICY typed ON {table} AS RESTRICTIVE USING (c <> 'a' OR j ->> 'a' <> '1')")
+        assert rows(ann, f"TABLE {table}") == []
+
+
+def test_a_rule_that_cannot_hold_is_refused_when_it_is_made(tmp_path, root, table):
+    root.execute(f"ALTER TABLE {table} ALTER COLUMN ssn SET MASK (NULL); CREATE VIEW {table}_view AS TABLE {table}")
+    for text, words in [
+        (f"CREATE POLICY p ON {table} USING (nothing = 1)", "nothing"),
+        (f"CREATE POLICY p ON {table} USING (id)", "boolean"),
+        (f"CREATE POLICY p ON {table} USING (id IN (SELECT id FROM acl))", "no table 'acl'"),
+        (f"CREATE POLICY p ON {table} FOR UPDATE USING (true)", "FOR SELECT"),
+        (f"CREATE POLICY p ON {table} USING (true) WITH CHECK (true)", "FOR SELECT"),
+        (f"CREATE POLICY p ON {table}_view USING (true)", "no Delta table"),
+        (f"ALTER TABLE {table} FORCE ROW LEVEL SECURITY", "OWNER TO"),
+        (f"ALTER TABLE {table} ALTER COLUMN nothing SET MASK (NULL)", "nothing"),
+        (f"ALTER TABLE {table} ALTER COLUMN id SET MASK (max(id))", "GROUP BY"),
+        (f"ALTER TABLE {table} ALTER COLUMN id SET MASK hr.missing", "missing"),
+        (f"ALTER TABLE {table} RENAME COLUMN ssn TO plain", "DROP MASK"),
+        (f"GRANT SELECT (nothing) ON {table} TO ann", "nothing"),
+        (f"REVOKE SELECT (ssn) ON {table} FROM ann", "revoke that"),
+        ("GRANT ALL ON DATABASE lake TO PUBLIC", "everybody may do everything"),
+    ]:
+        with pytest.raises(psycopg.Error, match=words):
+            root.execute(text)
