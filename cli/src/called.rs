@@ -21,8 +21,9 @@ pub(crate) enum Program {
     Table,
     /// What looks after branches.
     Branch,
-    /// What runs the jobs that are objects of Kubernetes.
+    /// What signs on.
     Login,
+    /// What runs the jobs that are objects of Kubernetes.
     Controller,
     /// What prints completions for a shell.
     Completions,

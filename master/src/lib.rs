@@ -16,7 +16,6 @@ mod effects;
 mod fresh;
 mod gate;
 mod history;
-mod joined;
 mod keeper;
 mod leader;
 mod leadership;

@@ -1,5 +1,7 @@
 //! What the services, the pages and the leader loop share. Edge.
 
+mod joined;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
@@ -18,11 +20,11 @@ use tokio::sync::{Mutex, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use self::joined::JoinedWarehouse;
 use crate::config::Config;
 use crate::confirmation::Confirmation;
 use crate::fresh::Fresh;
 use crate::history::History;
-use crate::joined::JoinedWarehouse;
 use crate::leadership::Leadership;
 use crate::samples::Samples;
 use crate::security::Security;
@@ -70,7 +72,7 @@ pub(crate) struct Master {
     pub(crate) samples: Samples,
     /// Of stores and databases, for all jobs.
     pub(crate) profiles: ClusterProfiles,
-    pub(crate) joined: JoinedWarehouse,
+    joined: JoinedWarehouse,
     pub(crate) provider: Option<Arc<Provider>>,
     /// What it runs with.
     pub(crate) settings: Vec<EffectiveSetting>,

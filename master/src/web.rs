@@ -53,7 +53,9 @@ pub(crate) fn router(master: Arc<Master>, hosts: Hosts) -> Router {
         None => |headers, uri, status, fault| sign_in::refusal(headers, uri, status, fault, None),
     };
     let gate = Gate { security: Arc::clone(&master.security), refusal: refusal_with_form };
-    let pages = pages.layer(from_fn_with_state(master, relay::relay)).merge(sign_on.unwrap_or_default());
+    let pages = pages
+        .layer(from_fn_with_state(master, relay::relay))
+        .merge(sign_on.unwrap_or_else(lake_oidc::web::router_without_provider));
     let router = pages.layer(from_fn_with_state(gate, admit));
     harden(router, Guard { hosts, any_host: &PROBES, limits: Limits::default(), refusal }).layer(from_fn(in_span))
 }

@@ -160,15 +160,7 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
         Verb::JoinGrants { warehouse, apply, .. } => {
             join_grants(&masters, warehouse.clone().unwrap_or_default(), *apply).await
         }
-        Verb::TransferJob { job, to } => {
-            let request = &TransferJobRequest { job: job.clone(), owner: to.clone() };
-            masters
-                .call(
-                    |channel: Channel| async move { SecurityClient::new(channel).transfer_job(request.clone()).await },
-                )
-                .await?;
-            print(&format!("job {} belongs to {}", one_line(job), one_line(to)))
-        }
+        Verb::TransferJob { job, to } => transfer_job(&masters, job, to).await,
         Verb::Grant { right, place, to } => {
             change(&masters, GrantRequest { name: to.clone(), place: place.clone(), right: right.clone() }).await?;
             print(&format!("jobs of {} may {right} {}", one_line(to), one_line(place)))
@@ -205,6 +197,14 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
             }
         }
     }
+}
+
+async fn transfer_job(masters: &Masters, job: &str, owner: &str) -> Result<(), Fault> {
+    let request = &TransferJobRequest { job: job.to_owned(), owner: owner.to_owned() };
+    masters
+        .call(|channel: Channel| async move { SecurityClient::new(channel).transfer_job(request.clone()).await })
+        .await?;
+    print(&format!("job {} belongs to {}", one_line(job), one_line(owner)))
 }
 
 async fn join_grants(masters: &Masters, warehouse: String, apply: bool) -> Result<(), Fault> {

@@ -1,7 +1,7 @@
 //! `current_user`, `is_member` and `pg_has_role`. Pure.
 //!
 //! Each call is replaced while its query is planned. So workers need not know the user, a policy by equality is a plain comparison,
-//! and remembered answers are told apart by their plans.
+//! and remembered answers differ by their plans.
 
 use std::sync::Arc;
 

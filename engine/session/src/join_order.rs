@@ -77,8 +77,12 @@ struct JoinOrder {
 impl JoinOrder {
     fn applies(&self, plan: &Plan, config: &ConfigOptions) -> Result<bool> {
         let is_on = Switches::of(config).ordered_joins && config.optimizer.join_reordering;
-        let is_large = |node: &Plan| is_scan(node) && rows_of_scan(node).is_some_and(|rows| rows >= self.least_rows);
-        Ok(is_on && plan.exists(|node| Ok(node.is::<HashJoinExec>()))? && plan.exists(|node| Ok(is_large(node)))?)
+        Ok(is_on && plan.exists(|node| Ok(node.is::<HashJoinExec>()))? && self.has_large_scan(plan))
+    }
+
+    fn has_large_scan(&self, node: &Plan) -> bool {
+        (is_scan(node) && rows_of_scan(node).is_some_and(|rows| rows >= self.least_rows))
+            || crate::security_barrier::inputs(node).into_iter().any(|input| self.has_large_scan(input))
     }
 }
 

@@ -1,17 +1,23 @@
-//! The operator above a view that hides rows from its reader. No expression of the reader gets below it. Pure.
+//! The operator above a view that hides rows from its reader. No expression of the reader that can fail gets below it. Pure.
 //!
 //! While the plan around it is optimized it is a leaf, so that no rule can move anything through it, whatever rules there are
-//! (docs/adr/0104-security-barriers-and-redacted-errors.md).
+//! (docs/adr/0104-security-barriers-and-redacted-errors.md). `join_filters` has the one thing that it takes in by itself.
+
+mod join_filters;
 
 use std::fmt;
 use std::sync::Arc;
 
 use datafusion::common::Statistics;
+use datafusion::common::config::ConfigOptions;
 use datafusion::common::stats::Precision;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_plan::filter_pushdown::{
+    ChildPushdownResult, FilterPushdownPhase, FilterPushdownPropagation, PushedDown,
+};
 use datafusion::physical_plan::statistics::StatisticsContext;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs};
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input};
@@ -34,6 +40,11 @@ pub fn has_barrier(plan: &Plan) -> bool {
         || plan.children().into_iter().any(has_barrier)
 }
 
+/// The children of a node, also that of a closed barrier, for rules that only look at the sizes of scans.
+pub(crate) fn inputs(node: &Plan) -> Vec<&Plan> {
+    node.downcast_ref::<SecurityBarrierExec>().map_or_else(|| node.children(), |barrier| vec![&barrier.input])
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct SecurityBarrierExec {
     input: Plan,
@@ -44,6 +55,10 @@ pub(crate) struct SecurityBarrierExec {
 impl SecurityBarrierExec {
     pub(crate) fn opened(&self) -> Plan {
         Arc::new(Self { is_open: true, ..self.clone() })
+    }
+
+    pub(crate) const fn input(&self) -> &Plan {
+        &self.input
     }
 
     pub(crate) fn closed(&self) -> Plan {
@@ -87,6 +102,24 @@ impl ExecutionPlan for SecurityBarrierExec {
             column.sum_value = Precision::Absent;
         }
         Ok(Arc::new(statistics))
+    }
+
+    fn handle_child_pushdown_result(
+        &self,
+        _: FilterPushdownPhase,
+        child: ChildPushdownResult,
+        config: &ConfigOptions,
+    ) -> Result<FilterPushdownPropagation<Plan>> {
+        let mut input = self.input.clone();
+        for parent in &child.parent_filters {
+            input = join_filters::with_filter(&input, &parent.filter, config)?.unwrap_or(input);
+        }
+        let result =
+            FilterPushdownPropagation::with_parent_pushdown_result(vec![PushedDown::No; child.parent_filters.len()]);
+        if Arc::ptr_eq(&input, &self.input) {
+            return Ok(result);
+        }
+        Ok(result.with_updated_node(Arc::new(Self { input, is_open: self.is_open })))
     }
 
     fn apply_expressions(

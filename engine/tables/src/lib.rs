@@ -6,12 +6,14 @@
 //! ```
 //!
 //! `properties` checks the table properties that statements set, `schema_merge` adds the columns of new rows, `nested_casts`
-//! fits their structs, `unique_keys` finds duplicates, and `commit_times` orders the commits of two tables.
+//! fits their structs, `unique_keys` finds duplicates, and `commit_times` orders the commits of two tables. `isolation` says
+//! which versions a transaction sees.
 //!
 //! Never here: the Delta protocol, the order of steps, statements.
 
 pub mod catalog;
 pub mod commit_times;
+pub mod isolation;
 pub mod log_audit;
 pub mod maintain;
 pub mod nested_casts;

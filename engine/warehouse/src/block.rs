@@ -7,10 +7,10 @@ use datafusion::catalog::TableProvider as _;
 use lake_engine_base::{Result, cancellation};
 use lake_engine_delta::Snapshot;
 use lake_engine_tables::catalog::{Edit, Otherwise};
+use lake_engine_tables::isolation::{Isolation, IsolationLevel};
 use parking_lot::MutexGuard;
 
 use super::column_types::with_types_and_modifiers;
-use super::isolation::{Isolation, IsolationLevel};
 use super::session::Session;
 use super::statement::Asked;
 use super::transaction::{Sight, Transaction};

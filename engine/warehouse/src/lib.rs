@@ -21,7 +21,7 @@
 //! `routines` has variables, scripts and functions written in SQL.
 //! `postgres` has the search path and the parameters of PostgreSQL's language, `assignment` gives its values the types of their
 //! columns, and `column_types` reads the types that Delta tables lack.
-//! `isolation` says which versions a transaction sees, and `copying` takes rows that a client streams.
+//! `copying` takes rows that a client streams.
 //! `temporary` has the tables of one session, and `materialized` the tables that keep their query.
 //! Never here: protocols of clients, how an answer is printed.
 
@@ -49,7 +49,6 @@ mod grammar;
 mod grants;
 mod input_files;
 mod inserts;
-mod isolation;
 mod locations;
 mod materialized;
 mod mistakes;
@@ -96,6 +95,7 @@ pub use lake_engine_sql::conditions;
 pub use lake_engine_sql::overflow::ADDEND;
 use lake_engine_tables::catalog::View;
 pub use lake_engine_tables::catalog::{Grants, Groups, Outside, Right, Scope, User, table_url};
+pub use lake_engine_tables::isolation::IsolationLevel;
 use lake_job::{Language, StorageProfile, TableName};
 
 pub use self::cache::ORDER_SENSITIVE;
@@ -103,7 +103,6 @@ pub use self::changes::{ChangeClause, ChangeStatement, Predicate, RowAction, Whe
 pub use self::char_types::string_type;
 pub use self::copying::CopyTarget;
 pub use self::file_tables::{FileStorage, ResolveOptions};
-pub use self::isolation::IsolationLevel;
 pub use self::mistakes::place;
 pub use self::parts::Part;
 pub use self::postgres::ParsedStatement;

@@ -270,7 +270,17 @@ impl Names {
             },
         };
         self.hold(name, rows.clone());
-        Box::pin(self.for_reader(name, rows)).await.map(Some)
+        // To plan the rules again for each mention of the table would take longer than many queries.
+        let key = TableName { schema: format!("for {:?}", self.user), table: name.to_string() };
+        if let Some(known) = self.held(&key) {
+            self.admit(name)?;
+            return Ok(Some(self.with_barrier(known)));
+        }
+        let restricted = Box::pin(self.restricted(name, rows.clone())).await?;
+        if !Arc::ptr_eq(&restricted, &rows) {
+            self.hold(&key, restricted.clone());
+        }
+        Ok(Some(self.with_barrier(restricted)))
     }
 
     /// Whether it is a temporary table or view.

@@ -29,6 +29,11 @@ use tokio::sync::watch;
 
 use super::*;
 
+fn caller(user: User) -> Caller {
+    let name = if let User::Named(name) = &user { name.clone() } else { String::new() };
+    Caller::new(user, &name, None, "test")
+}
+
 const BOTH: [Language; 2] = [Language::DataFusion, Language::Spark];
 
 async fn open(directory: &Path) -> Result<Arc<Warehouse>> {
@@ -801,7 +806,7 @@ async fn a_query_that_is_small_or_needs_this_process_asks_no_master_and_has_the_
 async fn with_the_first_grant_all_else_is_closed() {
     for language in BOTH {
         let client = client(language).await.with_sales().await;
-        let session = |name: &str| client.warehouse.session_of(User::Named(name.to_owned()), language).unwrap();
+        let session = |name: &str| client.warehouse.session_of(caller(User::Named(name.to_owned())), language).unwrap();
         let (ann, bob, read) = (session("ann"), session("bob"), "SELECT count(*) FROM gold.sales");
         assert_eq!(run(&bob, read).await.unwrap(), ["2"]);
         assert_eq!(run(&ann, "GRANT SELECT ON gold.sales TO ann").await.unwrap_err().code(), "no-right");
@@ -857,7 +862,7 @@ async fn only_owners_keep_a_table_in_order_and_lose_no_rows_that_they_have_not_s
     let keep = |user: &User, work: &Work, is_dry_run| {
         let upkeep = Upkeep { table: table.clone(), work: work.clone(), is_dry_run };
         let (warehouse, user) = (client.warehouse.clone(), user.clone());
-        async move { warehouse.keep_in_order(&upkeep, &user).await }
+        async move { warehouse.keep_in_order(&upkeep, &caller(user)).await }
     };
     let back = Work::Restore { then: AsOf::Version(seen - 1), seen: Some(seen) };
     let merging = Work::Optimize { condition: None, cluster_by: Vec::new() };
@@ -941,7 +946,7 @@ async fn an_answer_is_remembered_until_its_tables_change_and_only_where_it_would
         }
         // None of them takes memory either.
         assert_eq!(counts(), before, "{language:?}");
-        let other = client.warehouse.session_of(User::Unknown, language).unwrap();
+        let other = client.warehouse.session_of(caller(User::Unknown), language).unwrap();
         assert_eq!(run(&other, of_table).await.unwrap(), ["2"]);
         assert_eq!(counts().found, before.found, "{language:?}");
         assert!(counts().bytes > 0);

@@ -13,12 +13,12 @@ use lake_engine_base::{EngineError, Result, cancellation};
 use lake_engine_delta::publication::SnapshotSet;
 use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot};
 use lake_engine_tables::catalog::{Edit, Objects, Tables};
+use lake_engine_tables::isolation::Isolation;
 use lake_engine_tables::write::{PendingChanges, Uncommitted};
 use lake_job::TableName;
 use tokio::sync::OwnedRwLockReadGuard;
 
 use super::file_tables::FileStorage;
-use super::isolation::Isolation;
 use super::temporary::{Temporaries, WritableTable};
 
 /// The warehouse as one client sees it.

@@ -27,6 +27,7 @@ use lake_engine_session::session::{builder, local_config, runtime, session_in, s
 use lake_engine_sql::overflow;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
 use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Stored, Tables, User};
+use lake_engine_tables::isolation::Commits;
 use lake_engine_tables::log_audit::LogAudit;
 use lake_job::{Language, Pipeline, SENSITIVE, TableName};
 use lake_proto::pools::{Pools, Usage};
@@ -38,7 +39,6 @@ use super::branches::OpenBranches;
 use super::column_types::with_types_and_modifiers;
 use super::delta_lake::scan_with_file;
 use super::file_tables::FileStorage;
-use super::isolation::Commits;
 use super::program::ProgramState;
 use super::remembered::Answers;
 use super::session::Session;

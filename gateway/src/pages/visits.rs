@@ -57,7 +57,7 @@ impl Visits {
         format!("{cookie}={session}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict", LENGTH.as_secs())
     }
 
-    /// Who has signed in, and what the file of users said of them then.
+    /// Who has signed in, and by what.
     pub(super) fn find(&self, headers: &HeaderMap) -> Option<(Visitor, Proof)> {
         let open = self.open.lock();
         let mut visits = cookie_values(headers, COOKIE).into_iter().filter_map(|session| open.get(session));

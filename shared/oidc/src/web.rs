@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use axum::extract::{Query, State};
-use axum::http::{HeaderMap, HeaderName, header};
+use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
@@ -91,6 +91,13 @@ struct Flow {
 pub fn router(provider: Arc<Provider>, daemon: Arc<dyn Daemon>) -> Router {
     let routes = Router::new().route(BEGIN, get(begin)).route(CALLBACK, get(callback)).route(TOKEN, post(token));
     routes.with_state(Arc::new(Flow { provider, daemon }))
+}
+
+/// The same routes of a daemon without a provider.
+pub fn router_without_provider() -> Router {
+    let absent =
+        || async { (StatusCode::NOT_FOUND, "there is no single sign-on here: start the daemon with --oidc-file\n") };
+    Router::new().route(BEGIN, get(absent)).route(CALLBACK, get(absent)).route(TOKEN, post(absent))
 }
 
 async fn begin(

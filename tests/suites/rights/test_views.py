@@ -162,7 +162,7 @@ def test_no_plan_shows_figures_of_hidden_rows(gateways):
         plan = str(ann.execute(f"EXPLAIN VERBOSE {text}").fetchall())
         assert "Exec" not in plan
         # The comparison still reaches the scan.
-        assert re.search(r"partial_filters=\[[^]]*salary[^]]* > ", plan), plan
+        assert re.search(r"full_filters=\[[^]]*salary[^]]* > ", plan), plan
         ann.execute(text)
     get = doors.browser(gateways[1], "ann")
     newest = re.search(r"/queries/\d+", get("/queries")).group()

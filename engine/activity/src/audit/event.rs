@@ -24,7 +24,7 @@ pub enum Kind {
     Grant,
     /// A client was given the files of a table.
     Files,
-    /// An application was submitted, or has begun.
+    /// A job has begun, or was refused.
     Run,
     /// A step of a run has ended.
     Step,

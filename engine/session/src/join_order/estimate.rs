@@ -29,6 +29,7 @@ use super::Plan;
 use super::conditions::{UNKNOWN_SHARE, Values, position, share};
 use super::graph::Graph;
 use super::region::Region;
+use crate::security_barrier::SecurityBarrierExec;
 
 /// Estimates end here, so that their products stay finite.
 pub(super) const MOST_ROWS: f64 = 1e30;
@@ -65,6 +66,12 @@ impl Estimates {
     fn made(&mut self, node: &Plan) -> Option<Estimate> {
         if is_scan(node) {
             return scanned(node);
+        }
+        if let Some(barrier) = node.downcast_ref::<SecurityBarrierExec>() {
+            // The bounds may be values of hidden rows.
+            let hidden = self.of(barrier.input())?;
+            let columns = hidden.columns.iter().map(|values| Values { range: None, ..*values }).collect();
+            return Some(Estimate { columns, ..*hidden });
         }
         if let Some(region) = Region::of(node) {
             return Some(region.graph(self)?.estimate().with_columns(&region.output));

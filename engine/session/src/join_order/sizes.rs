@@ -15,6 +15,7 @@ use lake_engine_base::origins::is_scan;
 use super::Plan;
 use super::conditions::position;
 use super::estimate::{Estimate, Estimates, rows_of_scan};
+use crate::security_barrier::inputs;
 
 /// Bytes of a value whose type has no fixed width.
 const TEXT_BYTES: usize = 32;
@@ -114,7 +115,7 @@ fn calls_costly_function(node: &Plan) -> bool {
 
 fn gives_scanned_rows(node: &Plan) -> bool {
     let reduces = node.fetch().is_some() || node.is::<AggregateExec>();
-    !reduces && (is_scan(node) || node.children().into_iter().any(gives_scanned_rows))
+    !reduces && (is_scan(node) || inputs(node).into_iter().any(gives_scanned_rows))
 }
 
 /// The product of the rows of all scans.
@@ -122,7 +123,7 @@ fn max_rows(node: &Plan) -> f64 {
     if is_scan(node) {
         return rows_of_scan(node).unwrap_or(1.0).max(1.0);
     }
-    node.children().into_iter().map(max_rows).product()
+    inputs(node).into_iter().map(max_rows).product()
 }
 
 fn stated_bytes(node: &Plan) -> Option<u64> {

@@ -88,3 +88,53 @@ pub(super) fn folder(url: &Url) -> String {
         .trim_end_matches('/')
         .to_owned()
 }
+
+#[cfg(test)]
+mod tests {
+    use lake_proto::places::Places;
+
+    use super::*;
+    use crate::catalog::{Edit, Grant, Otherwise, RuleEdit, named};
+
+    fn grant(rights: &[Right], scope: Scope) -> Edit {
+        let (rights, grantees) = (rights.iter().copied().collect(), vec![Some("ann".to_owned())]);
+        Edit::Grant(Grant { rights, columns: BTreeSet::new(), scopes: vec![scope], grantees, is_revoked: false })
+    }
+
+    #[test]
+    fn a_folder_is_open_only_where_all_of_its_table_is() {
+        let closed = |table: &str| Edit::Rule { table: named(table), edit: RuleEdit::RowSecurity(true) };
+        let edits = [
+            grant(&[Right::Select], Scope::Warehouse),
+            grant(&Right::ALL, Scope::Schema("gold".to_owned())),
+            closed("gold.pay"),
+            closed("gold.old"),
+            Edit::RenameTable { from: named("gold.old"), to: named("gold.new"), path: "gold/old".to_owned() },
+            Edit::DropTable { name: named("gold.gone"), path: "gold/gone".to_owned(), at_ms: 1 },
+            closed("top"),
+            Edit::CreateSchema { name: "top".to_owned(), otherwise: Otherwise::Fail },
+            closed("hr.mine"),
+            Edit::Own { name: named("hr.mine"), owner: User::Named("ann".to_owned()) },
+        ];
+        let (objects, root) =
+            (Objects::default().after_all(&edits).unwrap(), Url::parse("file://host/a%20b/").unwrap());
+        let rights = objects.folder_rights(&root, &User::Named("ann".to_owned()));
+        let places = Places::default().with_warehouse("ann".to_owned(), rights);
+        for (path, expected) in [
+            ("silver/t", [true, false]),
+            ("gold/t", [true, true]),
+            ("hr/mine", [true, true]),
+            (".lake/catalog", [true, false]),
+            ("gold/pay", [false, false]),
+            ("gold/pay_quarantine", [false, false]),
+            ("gold/old", [false, false]),
+            ("gold/gone", [false, false]),
+            ("top", [false, false]),
+            (".lake/audit", [false, false]),
+        ] {
+            let may = |right| places.check(&format!("file:///a b/{path}/file"), right).is_ok();
+            assert_eq!([places::Right::Read, places::Right::Write].map(may), expected, "{path}");
+        }
+        assert!(objects.folder_rights(&root, &User::Administrator).is_empty());
+    }
+}

@@ -481,7 +481,7 @@ mod tests {
     #[test]
     fn a_view_that_another_user_has_made_meanwhile_is_not_replaced() {
         let (scopes, grantees) = (vec![Scope::Warehouse], vec![None]);
-        let grant = Grant { rights: [Right::Create].into(), scopes, grantees, is_revoked: false };
+        let grant = Grant { rights: [Right::Create].into(), columns: [].into(), scopes, grantees, is_revoked: false };
         let create = |owner: &str, definition: &str| {
             let owner = User::Named(owner.to_owned());
             Edit::CreateView { name: name("v"), view: view(definition), otherwise: Otherwise::Replace, owner }

@@ -11,28 +11,36 @@ use lake_engine_delta::DeltaTableProvider;
 use lake_engine_tables::catalog::{Outside, Restriction, Right, User};
 use lake_job::TableName;
 
+use super::view::{self, Behind};
 use super::{Names, Own, Rows};
-use crate::view::{self, Behind};
 
 impl Names {
     /// What the policies, masks and rights to columns of `name` leave of `rows`, which may be an older version or a change feed.
-    /// A view is a security barrier for the author of a query who may not read all that the view reads.
     ///
     /// # Errors
     /// As [`Self::admit`] and [`view::restricted`].
-    pub(crate) async fn for_reader(self: &Arc<Self>, name: &TableName, mut rows: Rows) -> Result<Rows> {
-        if let Some(restriction) = self.admit(name)? {
-            rows = Box::pin(view::restricted(self, name, rows, &restriction)).await?;
+    pub(crate) async fn for_reader(self: &Arc<Self>, name: &TableName, rows: Rows) -> Result<Rows> {
+        Ok(self.with_barrier(Box::pin(self.restricted(name, rows)).await?))
+    }
+
+    pub(super) async fn restricted(self: &Arc<Self>, name: &TableName, rows: Rows) -> Result<Rows> {
+        match self.admit(name)? {
+            Some(restriction) => Box::pin(view::restricted(self, name, rows, &restriction)).await,
+            None => Ok(rows),
         }
-        let Some(view) = rows.downcast_ref::<Behind>() else { return Ok(rows) };
+    }
+
+    /// A view is a security barrier for the author of a query who may not read all that the view reads.
+    pub(super) fn with_barrier(&self, rows: Rows) -> Rows {
+        let Some(view) = rows.downcast_ref::<Behind>() else { return rows };
         self.inputs.lock().extend(view.inputs.iter().cloned());
         if view.inputs.iter().all(|input| self.may_read(input).is_ok()) {
-            return Ok(rows);
+            return rows;
         }
         let barrier = view.with_barrier();
         // Its scan does so too, but recursive queries and caches plan that later, or not at all.
         barrier.redact_errors();
-        Ok(Arc::new(barrier))
+        Arc::new(barrier)
     }
 
     /// Refuses a table or view of which nothing may be read, and says what stands between the reader and the others.

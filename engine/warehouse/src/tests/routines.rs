@@ -5,7 +5,7 @@ use super::*;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_function_reads_only_what_its_caller_and_its_owner_may() {
     let client = client(Language::Spark).await.with_sales().await;
-    let bob = client.warehouse.session_of(User::Named("bob".to_owned()), Language::Spark).unwrap();
+    let bob = client.warehouse.session_of(caller(User::Named("bob".to_owned())), Language::Spark).unwrap();
     for text in [
         "GRANT CREATE ON SCHEMA gold TO bob",
         "GRANT SELECT ON gold.sales TO bob",

@@ -36,7 +36,7 @@ async fn a_schema_goes_at_the_end_of_its_transaction() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_schema_stays_whole_while_it_has_a_table_of_another_user() {
     let client = client(Language::DataFusion).await.with_sales().await;
-    let ann = client.warehouse.session_of(User::Named("ann".to_owned()), Language::DataFusion).unwrap();
+    let ann = client.warehouse.session_of(caller(User::Named("ann".to_owned())), Language::DataFusion).unwrap();
     client.run("GRANT CREATE ON DATABASE lake TO ann").await;
     run(&ann, "CREATE TABLE gold.mine AS SELECT 1 AS n").await.unwrap();
     assert_eq!(run(&ann, "DROP SCHEMA gold CASCADE").await.unwrap_err().code(), "no-right");

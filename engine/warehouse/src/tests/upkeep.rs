@@ -61,7 +61,8 @@ async fn what_cannot_be_kept_in_order_is_refused_with_what_was_meant() {
 async fn only_owners_run_statements_that_keep_a_table_in_order_and_readers_see_its_history() {
     let client = client(Language::DataFusion).await.with_sales().await;
     client.run("GRANT SELECT ON gold.sales TO ann").await;
-    let session = |name: &str| client.warehouse.session_of(User::Named(name.to_owned()), Language::DataFusion).unwrap();
+    let session =
+        |name: &str| client.warehouse.session_of(caller(User::Named(name.to_owned())), Language::DataFusion).unwrap();
     let (ann, bob) = (session("ann"), session("bob"));
     for text in [
         "OPTIMIZE gold.sales",
@@ -179,7 +180,7 @@ fn a_condition_means_in_spark_what_it_means_in_the_language_of_its_statement() {
 async fn clones_and_feeds_take_the_right_to_read_and_other_commands_that_of_the_owner() {
     let client = client(Language::Spark).await.with_sales().await;
     client.run("GRANT CREATE ON SCHEMA gold TO ann").await;
-    let ann = client.warehouse.session_of(User::Named("ann".to_owned()), Language::Spark).unwrap();
+    let ann = client.warehouse.session_of(caller(User::Named("ann".to_owned())), Language::Spark).unwrap();
     ann.answer_as_delta();
     let clone = "CREATE TABLE gold.mine SHALLOW CLONE gold.sales";
     for text in [clone, "SELECT * FROM table_changes('gold.sales', 0)"] {

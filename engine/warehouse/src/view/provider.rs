@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use arrow::datatypes::{Field, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Column;
@@ -80,8 +80,20 @@ impl Behind {
         Self { schema: Arc::new(Schema::new_with_metadata(fields, self.schema.metadata().clone())), ..self }
     }
 
-    fn check_columns(&self, projection: Option<&Vec<usize>>) -> Result<()> {
-        let is_read = |at: &&usize| projection.is_none_or(|projection| projection.contains(at));
+    /// Whether all languages compare the values of a column in the same way. They differ about NaN and -0.0.
+    fn compares_alike(&self, column: &Column) -> bool {
+        let kind = self.schema.field_with_name(&column.name).map(Field::data_type);
+        kind.is_ok_and(|kind| kind.is_integer() || kind.is_decimal() || kind.is_string() || *kind == DataType::Date32)
+    }
+
+    fn check_columns(&self, projection: Option<&Vec<usize>>, filters: &[Expr]) -> Result<()> {
+        let compared: Vec<usize> = filters
+            .iter()
+            .flat_map(Expr::column_refs)
+            .filter_map(|column| self.schema.index_of(&column.name).ok())
+            .collect();
+        let is_read =
+            |at: &&usize| compared.contains(at) || projection.is_none_or(|projection| projection.contains(at));
         let Some(column) = self.denied_columns.iter().find(is_read).and_then(|at| self.schema.fields().get(*at)) else {
             return Ok(());
         };
@@ -144,10 +156,13 @@ impl TableProvider for Behind {
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DataFusionResult<Vec<TableProviderFilterPushDown>> {
         let support = |filter: &&Expr| {
             let may_leak = self.comparable.as_ref().is_some_and(|columns| !leakproof::is_leakproof(filter, columns));
-            if is_plain(filter) && !may_leak {
-                TableProviderFilterPushDown::Inexact
-            } else {
+            if !is_plain(filter) || may_leak {
                 TableProviderFilterPushDown::Unsupported
+            } else if self.is_barrier() && filter.column_refs().iter().all(|column| self.compares_alike(column)) {
+                // Above a barrier it would be evaluated, and its rows estimated, a second time.
+                TableProviderFilterPushDown::Exact
+            } else {
+                TableProviderFilterPushDown::Inexact
             }
         };
         Ok(filters.iter().map(support).collect())
@@ -160,8 +175,7 @@ impl TableProvider for Behind {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
-        // No filter is exact, so the columns of all are in the projection.
-        self.check_columns(projection)?;
+        self.check_columns(projection, filters)?;
         let mut plan = LogicalPlanBuilder::from(self.plan.clone());
         if let Some(filter) = filters.iter().cloned().reduce(Expr::and) {
             plan = plan.filter(filter)?;

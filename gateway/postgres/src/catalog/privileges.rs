@@ -136,7 +136,7 @@ fn privilege(name: &'static str, last: usize, facts: Arc<Facts>) -> ScalarUDF {
         let (listing, path) = (facts.last_listing(), facts.path());
         let roles = if first > 0 { role_names(&facts) } else { BTreeMap::new() };
         let columns = text(arguments, first + 1, rows)?;
-        let is_allowed = |(row, ((user, object), rights)): (usize, ((Option<&str>, Option<&str>), Option<&str>))| {
+        let is_allowed = |row: usize, ((user, object), rights): ((Option<&str>, Option<&str>), Option<&str>)| {
             let (object, rights) = (object?, rights?);
             let scope = match name {
                 "has_database_privilege" => Scope::Warehouse,
@@ -161,7 +161,7 @@ fn privilege(name: &'static str, last: usize, facts: Arc<Facts>) -> ScalarUDF {
             let is_held = |right: Right| facts.allows(user, right, &scope) || by_column(right);
             Some(rights.split(',').any(|right| wanted(right).is_none_or(is_held)))
         };
-        let allowed = users.iter().zip(&objects).zip(&rights).enumerate().map(is_allowed);
+        let allowed = users.iter().zip(&objects).zip(&rights).enumerate().map(|(row, given)| is_allowed(row, given));
         Ok(Arc::new(allowed.collect::<BooleanArray>()))
     })
 }

@@ -76,9 +76,6 @@ fn pg_class(listing: &Listing, facts: &Facts) -> Result<RecordBatch> {
     let each = |of: fn(&Relation<'_>) -> i32| numbers(relations.iter().map(of));
     let is_view = || relations.iter().map(|relation| relation.entry.kind == EntryKind::View);
     let scopes = relations.iter().map(|relation| Scope::Table(relation.entry.name.clone()));
-    let grants = facts.grants();
-    let has_row_security =
-        |relation: &Relation<'_>| grants.rules(&relation.entry.name).is_some_and(|rules| rules.hides_rows());
     let given = [
         ("oid", each(|relation| relation.id)),
         ("relname", texts(relations.iter().map(|relation| &relation.entry.name.table))),
@@ -90,8 +87,8 @@ fn pg_class(listing: &Listing, facts: &Facts) -> Result<RecordBatch> {
         ("relispopulated", flags(relations.iter().map(|relation| relation.entry.is_populated()))),
         ("relnatts", each(|relation| i16::try_from(relation.entry.columns.fields().len()).unwrap_or(i16::MAX).into())),
         ("relreplident", texts(is_view().map(|is_view| if is_view { "n" } else { "d" }))),
-        ("relrowsecurity", flags(relations.iter().map(has_row_security))),
-        ("relacl", acl(&grants, scopes)),
+        ("relrowsecurity", flags(relations.iter().map(|relation| has_row_security(facts, relation)))),
+        ("relacl", acl(&facts.grants(), scopes)),
     ];
     table(PG_CLASS, &given)
 }
@@ -127,10 +124,15 @@ fn named(definition: &str, columns: [&str; 2], found: &[Relation<'_>], facts: &F
         ("schemaname", texts(found.iter().map(|relation| relation.schema))),
         (name, texts(found.iter().map(|relation| &relation.entry.name.table))),
         (owner_name, texts(found.iter().map(|relation| owner(facts, relation)))),
+        ("rowsecurity", flags(found.iter().map(|relation| has_row_security(facts, relation)))),
         ("ispopulated", flags(found.iter().map(|relation| relation.entry.is_populated()))),
         ("definition", maybe_texts(found.iter().map(|relation| relation.entry.query()))),
     ];
     table(definition, &given)
+}
+
+fn has_row_security(facts: &Facts, relation: &Relation<'_>) -> bool {
+    facts.grants().rules(&relation.entry.name).is_some_and(|rules| rules.hides_rows())
 }
 
 /// A row for each table, whose counters are null.

@@ -15,7 +15,7 @@ use crate::step::{Expectation, Step};
 use crate::worker::WorkerState;
 
 /// Bytes that version 1 wrote. They are never edited; a new variant or field adds a line.
-const GOLDEN: [&str; 35] = [
+const GOLDEN: [&str; 37] = [
     r#"{"format":1,"at_ms":5,"command":{"submit":{"id":"s-1","pipeline":"{\"a\":\"é\"}","options":{"name":"n","job_name":"j","total_executor_cores":4,"driver_memory_bytes":512,"supervise":true,"max_attempts":3,"deploy_mode":"cluster"}}}}"#,
     r#"{"format":1,"at_ms":5,"command":{"assign_driver":{"driver":"driver-1","worker":"worker-1"}}}"#,
     r#"{"format":1,"at_ms":5,"command":{"driver_started":{"driver":"driver-1","epoch":9}}}"#,
@@ -49,6 +49,8 @@ const GOLDEN: [&str; 35] = [
     r#"{"format":1,"at_ms":5,"command":{"drop_authority":{"generation":30}}}"#,
     r#"{"format":1,"at_ms":5,"command":{"grant":{"name":"n","place":"s3://lake","right":"write"}}}"#,
     r#"{"format":1,"at_ms":5,"command":{"grant":{"name":"n","place":"s3://lake"}}}"#,
+    r#"{"format":1,"at_ms":5,"command":{"join_grants":{"warehouse":"s3://lake"}}}"#,
+    r#"{"format":1,"at_ms":5,"command":{"transfer_job":{"job":"j","owner":"n"}}}"#,
     r#"{"format":1,"at_ms":5,"command":{"pause":{"app":"app-1"}}}"#,
     r#"{"format":1,"at_ms":5,"command":{"resume":{"app":"app-1"}}}"#,
 ];
@@ -57,7 +59,7 @@ const GOLDEN: [&str; 35] = [
 const GOLDEN_WORKERS: [&str; 3] =
     [r#""alive""#, r#"{"lost":{"at_ms":7,"reason":"r"}}"#, r#"{"decommissioned":{"at_ms":7}}"#];
 
-fn commands() -> [Command; 35] {
+fn commands() -> [Command; 37] {
     let driver = || "driver-1".parse().unwrap();
     let worker = || "worker-1".parse().unwrap();
     let options = Options {
@@ -238,6 +240,8 @@ fn commands() -> [Command; 35] {
         Command::DropAuthority { generation: 30 },
         Command::Grant { name: "n".to_owned(), place: "s3://lake".to_owned(), right: Some(Right::Write) },
         Command::Grant { name: "n".to_owned(), place: "s3://lake".to_owned(), right: None },
+        Command::JoinGrants { warehouse: Some("s3://lake".to_owned()) },
+        Command::TransferJob { job: "j".to_owned(), owner: "n".to_owned() },
         Command::Pause { app: "app-1".parse().unwrap() },
         Command::Resume { app: "app-1".parse().unwrap() },
     ]

@@ -30,6 +30,7 @@ fn each_kind_of_caller_may_make_its_calls_and_no_others() {
     let open = |name: &&str| {
         name.ends_with('z')
             || name.ends_with("/sign-in")
+            || name.contains(" /sign-in/oidc")
             || [".css", ".js", ".svg", ".ico"].iter().any(|extension| name.ends_with(extension))
     };
     let view = |name: &&str| {
@@ -40,6 +41,7 @@ fn each_kind_of_caller_may_make_its_calls_and_no_others() {
         let others = [
             SUBMIT,
             "/lake.v1.Submissions/PutSchedule",
+            "/lake.v1.Security/Identify",
             "POST /v1/submissions/create",
             "POST /applications/{id}/again",
         ];

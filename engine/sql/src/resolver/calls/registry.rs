@@ -12,7 +12,7 @@ use lake_syntax::{self as ast, NodeId, Tree};
 use super::random::has_seed;
 use crate::resolver::state::Resolver;
 
-/// Functions that may be called without brackets. All of them read the clock.
+/// Functions that may be called without brackets. None of them gives the same each time.
 pub(super) const NILADIC: [&str; 6] =
     ["current_date", "current_time", "current_timestamp", "current_user", "localtimestamp", "session_user"];
 

@@ -12,12 +12,13 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::newest::written_at;
 use lake_engine_delta::publication::SnapshotSet;
 use lake_engine_delta::{CONFLICT, Snapshot, has_changed_since};
-use lake_engine_tables::catalog::{Objects, Place, Tables};
-use lake_engine_tables::commit_times::{RecentCommits, Window};
 use lake_job::TableName;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
+
+use crate::catalog::{Objects, Place, Tables};
+use crate::commit_times::{RecentCommits, Window};
 
 /// The times of files lag by up to one tick of the kernel. After this pause, each new file is later than the snapshot.
 const FILE_CLOCK_TICK: Duration = Duration::from_millis(11);
@@ -36,7 +37,7 @@ pub enum IsolationLevel {
 
 /// What the transactions of one process share.
 #[derive(Default)]
-pub(super) struct Commits {
+pub struct Commits {
     recent: Mutex<RecentCommits>,
     /// Held from the check of what a transaction has read to the end of its commit.
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -44,13 +45,13 @@ pub(super) struct Commits {
 
 impl Commits {
     /// Notes a commit that has just ended.
-    pub(super) fn record(&self, table: &Snapshot, version: i64, began: DateTime<Utc>) {
+    pub fn record(&self, table: &Snapshot, version: i64, began: DateTime<Utc>) {
         self.recent.lock().add(table.id(), version, Window { since: began, until: Utc::now() });
     }
 }
 
 /// That of one transaction. A rollback to a savepoint leaves it as it is, because the client has seen the rows.
-pub(super) struct Isolation {
+pub struct Isolation {
     tables: Arc<Tables>,
     commits: Arc<Commits>,
     state: Mutex<State>,
@@ -98,12 +99,12 @@ impl Binding {
 }
 
 impl Isolation {
-    pub(super) fn new(tables: Arc<Tables>, commits: Arc<Commits>) -> Self {
+    pub fn new(tables: Arc<Tables>, commits: Arc<Commits>) -> Self {
         Self { tables, commits, state: Mutex::default(), snapshots: SnapshotSet::default() }
     }
 
     /// `false` when a statement has begun at another level.
-    pub(super) fn set_level(&self, level: IsolationLevel) -> bool {
+    pub fn set_level(&self, level: IsolationLevel) -> bool {
         let mut state = self.state.lock();
         if !state.has_started {
             state.level = level;
@@ -112,7 +113,7 @@ impl Isolation {
     }
 
     /// A statement looks at the warehouse, whose committed catalogue this is. The first one takes the snapshot.
-    pub(super) async fn start(&self, catalog: &Arc<Objects>) {
+    pub async fn start(&self, catalog: &Arc<Objects>) {
         {
             let mut state = self.state.lock();
             if std::mem::replace(&mut state.has_started, true) || state.level == IsolationLevel::ReadCommitted {
@@ -126,13 +127,13 @@ impl Isolation {
     }
 
     /// A statement has run.
-    pub(super) fn fix_snapshot(&self) {
+    pub fn fix_snapshot(&self) {
         if let Some(pins) = &mut self.state.lock().snapshot {
             pins.is_fixed = true;
         }
     }
 
-    pub(super) fn add_own(&self, table: &Snapshot) {
+    pub fn add_own(&self, table: &Snapshot) {
         self.state.lock().own.insert(key(table));
     }
 
@@ -140,7 +141,7 @@ impl Isolation {
     ///
     /// # Errors
     /// `conflict` (code `serialization`) when that version is not known; those of the store.
-    pub(super) async fn version(
+    pub async fn version(
         &self,
         catalog: &Objects,
         name: &TableName,
@@ -210,24 +211,24 @@ impl Isolation {
         Ok(newest)
     }
 
-    pub(super) fn is_serializable(&self) -> bool {
+    pub fn is_serializable(&self) -> bool {
         self.state.lock().level == IsolationLevel::Serializable
     }
 
     /// Has the commit fail if others change the table after this version.
-    pub(super) fn add_read(&self, table: &Snapshot) {
+    pub fn add_read(&self, table: &Snapshot) {
         let mut state = self.state.lock();
         if let Some(binding) = state.names.get(table.location().as_str()).cloned() {
             state.reads.entry(key(table)).or_insert_with(|| (binding, table.clone()));
         }
     }
 
-    pub(super) fn has_read(&self, table: &Snapshot) -> bool {
+    pub fn has_read(&self, table: &Snapshot) -> bool {
         self.state.lock().reads.contains_key(table.location().as_str())
     }
 
     /// Waits until no other transaction of this process is between its check and its commit. `None` when nothing is checked.
-    pub(super) async fn take_turn(&self) -> Option<OwnedMutexGuard<()>> {
+    pub async fn take_turn(&self) -> Option<OwnedMutexGuard<()>> {
         let is_checked = self.is_serializable() || !self.state.lock().reads.is_empty();
         if is_checked { Some(self.commits.turn.clone().lock_owned().await) } else { None }
     }
@@ -236,7 +237,7 @@ impl Isolation {
     ///
     /// # Errors
     /// `conflict` (code `serialization`); those of the store.
-    pub(super) async fn check_reads(&self, catalog: &Objects) -> Result<()> {
+    pub async fn check_reads(&self, catalog: &Objects) -> Result<()> {
         let reads = self.state.lock().reads.clone();
         for (binding, table) in reads.values() {
             binding.check(catalog)?;
@@ -248,12 +249,12 @@ impl Isolation {
     }
 
     /// Refuses the commit when others have dropped, replaced or renamed a table that it writes.
-    pub(super) fn check_name(&self, catalog: &Objects, table: &Snapshot) -> Result<()> {
+    pub fn check_name(&self, catalog: &Objects, table: &Snapshot) -> Result<()> {
         self.state.lock().names.get(table.location().as_str()).map_or(Ok(()), |binding| binding.check(catalog))
     }
 
     /// A conflict in the log of a table, in the words of a transaction.
-    pub(super) fn explain(&self, mut error: EngineError) -> EngineError {
+    pub fn explain(&self, mut error: EngineError) -> EngineError {
         let state = self.state.lock();
         let named = state.names.iter().find(|(location, _)| error.0.message.contains(&format!("'{location}'")));
         if let Some((_, binding)) = named.filter(|_| error.code() == CONFLICT) {

@@ -22,7 +22,7 @@ use crate::master::Master;
 
 /// It is opened at its first use.
 #[derive(Default)]
-pub(crate) struct JoinedWarehouse(Mutex<Option<Arc<Catalog>>>);
+pub(super) struct JoinedWarehouse(Mutex<Option<Arc<Catalog>>>);
 
 impl Master {
     /// What the runs of a token may use now.
