@@ -1,5 +1,6 @@
 """Row policies, masks and rights to columns. What PostgreSQL has of them is compared with PostgreSQL."""
 import itertools
+import subprocess
 
 import doors
 import psycopg
@@ -161,6 +162,15 @@ def test_no_setting_function_or_view_of_a_reader_changes_a_rule(gateway, root, a
     ann.execute(f"CREATE MATERIALIZED VIEW own.copy AS SELECT ssn FROM {table}")
     root.execute("GRANT payroll TO root; REFRESH MATERIALIZED VIEW own.copy; REVOKE payroll FROM root")
     assert rows(ann, "TABLE own.copy") == [(None,)]
+
+
+def test_psql_describes_the_policies_of_a_table(gateway, root, table):
+    restrict(root, table)
+    root.execute(f"CREATE POLICY few ON {table} AS RESTRICTIVE TO staff USING (id < 3)")
+    address = f"postgresql://ann:{doors.PASSWORD}@{gateway.ports['postgres']}/lake"
+    shown = subprocess.run(["psql", address, "-c", f"\\d {table}", "-c", f"\\dp {table}"], capture_output=True, text=True, check=True).stdout
+    assert 'POLICY "few" AS RESTRICTIVE FOR SELECT TO staff USING (id < 3)' in " ".join(shown.split()), shown
+    assert "(u): owner = current_user" in shown, shown
 
 
 def test_a_remembered_answer_ends_with_the_role_that_it_was_given_for(root, ann, table):

@@ -39,11 +39,10 @@ const TRUE: [&str; 18] = [
 ];
 const FALSE: [&str; 3] = ["pg_is_in_recovery", "pg_is_other_temp_schema", "pg_relation_is_publishable"];
 /// There are no defaults, rules, indexes, constraints, triggers, sequences and functions that were defined here.
-const NO_TEXT: [&str; 18] = [
+const NO_TEXT: [&str; 17] = [
     "inet_server_addr",
     "pg_advisory_unlock_all",
     "pg_get_constraintdef",
-    "pg_get_expr",
     "pg_get_function_arguments",
     "pg_get_function_identity_arguments",
     "pg_get_function_result",
@@ -81,6 +80,8 @@ pub(super) fn all(facts: &Arc<Facts>, started: i64, port: u16) -> Vec<ScalarUDF>
         constant("getdatabaseencoding", "UTF8"),
         constant("pg_char_to_encoding", 6),
     ];
+    functions
+        .push(function("pg_get_expr", DataType::Utf8, |arguments, rows| argument(arguments, 0, rows, &DataType::Utf8)));
     functions.extend(TRUE.map(|name| constant(name, true)));
     functions.extend(FALSE.map(|name| constant(name, false)));
     functions.extend(NO_TEXT.map(|name| constant(name, ScalarValue::Utf8(None))));

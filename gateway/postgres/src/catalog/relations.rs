@@ -53,6 +53,7 @@ pub(super) fn rows(name: &str, listing: &Listing, facts: &Facts) -> Option<Resul
         "pg_attribute" => pg_attribute(listing),
         "pg_policies" => super::policies::pg_policies(listing, facts),
         "pg_column_masks" => super::policies::masks(listing, facts),
+        "pg_policy" => super::policies::pg_policy(listing, facts),
         "pg_description" => pg_description(listing),
         "pg_tables" => named(PG_TABLES, ["tablename", "tableowner"], &those(|relation| relation.kind() == "r"), facts),
         "pg_views" => named(PG_VIEWS, ["viewname", "viewowner"], &of_kind(EntryKind::View), facts),

@@ -43,6 +43,10 @@ pub(super) fn roles(facts: &Facts) -> BTreeMap<String, Role> {
             roles.entry(name.to_owned()).or_default().can_log_in |= rights.contains(&Right::Own);
         }
     }
+    let rules = listing.relations().filter_map(|relation| grants.rules(&relation.entry.name));
+    for name in rules.flat_map(|rules| rules.policies.values()).flat_map(|policy| policy.grantees.iter().flatten()) {
+        roles.entry(name.clone()).or_default();
+    }
     for backend in facts.backends.all().iter().chain([&facts.backend]) {
         let is_administrator = backend.user == User::Administrator && facts.backend.controls(backend);
         roles.insert(backend.identity.user.clone(), Role { can_log_in: true, is_administrator });
