@@ -106,7 +106,7 @@ pub struct Options {
         long = "param",
         value_name = "NAME=VALUE",
         value_parser = parse_pair,
-        value_delimiter = '\n',
+        value_delimiter = param_delimiter(),
         env = "LAKE_PARAM"
     )]
     pub params: Vec<(String, String)>,
@@ -415,6 +415,13 @@ pub(crate) fn parse_pair(text: &str) -> Result<(String, String), String> {
         Some((name, value)) if !name.trim().is_empty() => Ok((name.trim().to_owned(), value.to_owned())),
         _ => Err("expected NAME=VALUE".to_owned()),
     }
+}
+
+/// Only the variable is split into lines: a value with a line break must not set another parameter. Clap has one delimiter for both.
+fn param_delimiter() -> Option<char> {
+    let is_given =
+        std::env::args_os().any(|word| word == "--param" || word.as_encoded_bytes().starts_with(b"--param="));
+    (std::env::var_os("LAKE_PARAM").is_some() && !is_given).then_some('\n')
 }
 
 pub(crate) fn parse_memory(text: &str) -> Result<u64, String> {

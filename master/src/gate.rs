@@ -16,6 +16,7 @@ use lake_security::session::LENGTH;
 use lake_security::token::Token;
 use lake_web::pages::route;
 
+use crate::master::Master;
 use crate::security::{Admitted, Recorded, Security, Shown};
 
 const COOKIE: &str = "lake-session";
@@ -24,36 +25,37 @@ const CHALLENGE: HeaderValue = HeaderValue::from_static("Bearer realm=\"lake\"")
 /// What stands before a router.
 #[derive(Clone)]
 pub(crate) struct Gate {
-    pub(crate) security: Arc<Security>,
+    pub(crate) master: Arc<Master>,
     /// The answer to a request that is refused.
     pub(crate) refusal: fn(&HeaderMap, &Uri, StatusCode, &Fault) -> Response,
 }
 
 /// Lets a request through to its handler when its sender may make it.
 pub(crate) async fn admit(State(gate): State<Gate>, request: Request, next: Next) -> Response {
-    if !gate.security.is_required {
+    let security = &gate.master.security;
+    if !security.is_required {
         return next.run(request).await;
     }
     let (mut parts, body) = request.into_parts();
-    match decide(&gate.security, &mut parts).await {
+    match decide(&gate.master, &mut parts).await {
         Ok(admitted) => {
-            let recorded = admitted.filter(|admitted| gate.security.is_recorded(admitted.name()));
+            let recorded = admitted.filter(|admitted| security.is_recorded(admitted.name()));
             let origin = origin(&parts);
             let response = next.run(Request::from_parts(parts, body)).await;
             if let Some(admitted) = recorded {
                 let status = response.status();
                 let has_failed = status.is_client_error() || status.is_server_error();
                 let outcome = if has_failed { status.as_str().to_owned() } else { "ok".to_owned() };
-                gate.security.record(&admitted, origin, &outcome).await;
+                security.record(&admitted, origin, &outcome).await;
             }
             response
         }
         Err((status, fault)) => {
             let name = name_of(&parts);
-            if gate.security.is_recorded(&name) {
+            if security.is_recorded(&name) {
                 let (actor, origin) = (claimed(&parts.headers), origin(&parts));
                 let caller = Recorded { actor, origin, object: String::new(), is_stranger: true };
-                gate.security.record_as(&name, caller, &fault.code).await;
+                security.record_as(&name, caller, &fault.code).await;
             }
             tracing::debug!(path = parts.uri.path(), error.code = fault.code, "a request was refused: {fault}");
             let mut response = (gate.refusal)(&parts.headers, &parts.uri, status, &fault);
@@ -66,7 +68,8 @@ pub(crate) async fn admit(State(gate): State<Gate>, request: Request, next: Next
 }
 
 /// `None` for what is for everybody.
-async fn decide(security: &Security, parts: &mut Parts) -> Result<Option<Admitted>, (StatusCode, Fault)> {
+async fn decide(master: &Master, parts: &mut Parts) -> Result<Option<Admitted>, (StatusCode, Fault)> {
+    let security = &master.security;
     // Only the leader may know a token that was made a moment ago.
     let unknown = |fault: Fault| match fault.class {
         ErrorClass::Unavailable => (status_of(fault.class), fault),
@@ -80,6 +83,7 @@ async fn decide(security: &Security, parts: &mut Parts) -> Result<Option<Admitte
     if is_for_anyone {
         return Ok(None);
     }
+    Box::pin(exchange_token(master, parts)).await.map_err(unknown)?;
     let caller = visitor(security, &parts.headers).map_err(unknown)?;
     let status = if matches!(caller, Caller::Unknown) { StatusCode::UNAUTHORIZED } else { StatusCode::FORBIDDEN };
     let subject = match RawPathParams::from_request_parts(parts, &()).await {
@@ -92,6 +96,20 @@ async fn decide(security: &Security, parts: &mut Parts) -> Result<Option<Admitte
     }
     parts.extensions.insert(admitted.clone());
     Ok(Some(admitted))
+}
+
+/// Puts a token of the cluster in the place of the provider's. Beside a session, that may be the login of a proxy.
+async fn exchange_token(master: &Master, parts: &mut Parts) -> Result<(), Fault> {
+    let authorization = parts.headers.get(header::AUTHORIZATION).and_then(|found| found.to_str().ok()?.split_once(' '));
+    let bearer = authorization.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
+    if let (Some((_, bearer)), Some(remote)) = (bearer, parts.extensions.get::<Remote>())
+        && cookie_values(&parts.headers, COOKIE).is_empty()
+        && let Some(token) = master.exchange_token(bearer.trim(), *remote).await?
+        && let Ok(value) = HeaderValue::from_str(&format!("Bearer {}", token.reveal()))
+    {
+        parts.headers.insert(header::AUTHORIZATION, value);
+    }
+    Ok(())
 }
 
 /// Who sends the request. A browser also shows the sessions that it has with other clusters on this host.

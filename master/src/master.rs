@@ -28,6 +28,7 @@ use crate::history::History;
 use crate::leadership::Leadership;
 use crate::samples::Samples;
 use crate::security::Security;
+use crate::web::sign_on::BearerLogins;
 
 /// Pages that get events; others ask every few seconds.
 pub(crate) const MOST_LISTENERS: usize = 256;
@@ -74,6 +75,7 @@ pub(crate) struct Master {
     pub(crate) profiles: ClusterProfiles,
     joined: JoinedWarehouse,
     pub(crate) provider: Option<Arc<Provider>>,
+    pub(crate) bearer_logins: BearerLogins,
     /// What it runs with.
     pub(crate) settings: Vec<EffectiveSetting>,
     /// Permits for pages that listen for changes.
@@ -129,6 +131,7 @@ impl Master {
             profiles,
             joined: JoinedWarehouse::default(),
             provider: config.oidc.clone().map(|settings| Arc::new(Provider::new(settings))),
+            bearer_logins: BearerLogins::default(),
             listeners: Arc::new(Semaphore::new(MOST_LISTENERS)),
             tally,
             started: Instant::now(),

@@ -28,7 +28,7 @@ const PROBES: [&str; 1] = ["/v1/submissions/readyz"];
 
 /// Everything on --rest-port.
 pub(crate) fn router(master: Arc<Master>, hosts: Hosts) -> Router {
-    let gate = Gate { security: Arc::clone(&master.security), refusal: not_admitted };
+    let gate = Gate { master: Arc::clone(&master), refusal: not_admitted };
     let router = Router::new()
         .route("/v1/submissions/create", post(create))
         .route("/v1/submissions/status/{id}", get(status))

@@ -15,7 +15,7 @@ mod pause;
 mod relay;
 mod schedules;
 mod sign_in;
-mod sign_on;
+pub(crate) mod sign_on;
 mod tables;
 
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub(crate) fn router(master: Arc<Master>, hosts: Hosts) -> Router {
         }
         None => |headers, uri, status, fault| sign_in::refusal(headers, uri, status, fault, None),
     };
-    let gate = Gate { security: Arc::clone(&master.security), refusal: refusal_with_form };
+    let gate = Gate { master: Arc::clone(&master), refusal: refusal_with_form };
     let pages = pages
         .layer(from_fn_with_state(master, relay::relay))
         .merge(sign_on.unwrap_or_else(lake_oidc::web::router_without_provider));

@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 PASSWORD = "bench"
-LOOKUPS = 500
+LOOKUPS = 1_000
 # The tables with a policy, and their keys. One row in a thousand is another tenant's, in each file.
 KEYS = {"customer": "c_custkey", "orders": "o_orderkey", "lineitem": "l_orderkey"}
 OTHERS = ["nation", "region", "part", "partsupp", "supplier"]
@@ -56,14 +56,18 @@ def measure(audited: str, plain: str, folder: str, runs: str) -> dict[str, objec
 
     fill(connect("root", audited))
     sides, tpch = [connect("ann", plain), connect("ann", audited)], {}
+    # Before TPC-H, which only one of the gateways runs. The second of a pair is quicker, so the sides take turns.
+    lookups: list[list[float]] = [[], []]
+    for key in range(LOOKUPS):
+        for side in (key % 2, 1 - key % 2):
+            lookups[side].append(timed(sides[side], f"SELECT c_name FROM own.customer WHERE c_custkey = {key}")[0])
     for file in sorted(pathlib.Path(folder).glob("q*.sql")):
         texts = [file.read_text().replace("tpch.", f"{schema}.") for schema in ("own", "shared")]
         # The first runs fill caches.
         first, *later = [[timed(sides[1], text) for text in texts] for _ in range(int(runs) + 1)]
         check(file.stem, first[0][1], first[1][1])
         tpch[file.stem] = [[both[side][0] for both in later] for side in (0, 1)]
-    lookups = [[timed(side, f"SELECT c_name FROM own.customer WHERE c_custkey = {key}")[0] for side in sides] for key in range(LOOKUPS)]
-    return {"tpch": tpch, "lookups": list(zip(*lookups))}
+    return {"tpch": tpch, "lookups": lookups}
 
 
 def fill(root: Any) -> None:

@@ -17,7 +17,7 @@ pub struct ReadSet(Arc<Mutex<Reads>>);
 struct Reads {
     /// Of tables and views, with the URLs of the tables.
     names: BTreeMap<String, Option<String>>,
-    /// By URL: a scan does not know the name of its table.
+    /// By URL, since a scan does not know the name of its table. Those of a stream are by name.
     columns: BTreeMap<String, BTreeSet<String>>,
 }
 
@@ -56,7 +56,8 @@ impl ReadSet {
     /// Each as `schema.table.column`.
     pub fn columns(&self) -> Vec<String> {
         let reads = self.0.lock();
-        let tables = reads.names.iter().filter_map(|(name, url)| Some((name, reads.columns.get(url.as_ref()?)?)));
+        let columns = |name: &String, url: Option<&String>| reads.columns.get(name).or_else(|| reads.columns.get(url?));
+        let tables = reads.names.iter().filter_map(|(name, url)| Some((name, columns(name, url.as_ref())?)));
         tables.flat_map(|(name, columns)| columns.iter().map(move |column| format!("{name}.{column}"))).collect()
     }
 }

@@ -362,8 +362,7 @@ impl Snapshot {
 
     /// The columns that are marked as sensitive, in lower case.
     pub fn sensitive_columns(&self) -> impl Iterator<Item = String> {
-        let names = self.properties().get(lake_job::SENSITIVE).map_or("", String::as_str);
-        names.split(',').filter(|name| !name.is_empty()).map(str::to_lowercase)
+        lake_job::sensitive_columns(self.properties())
     }
 
     /// Keeps values out of the errors of the current step or statement, if the table has sensitive columns.

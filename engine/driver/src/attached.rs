@@ -1,5 +1,6 @@
 //! A driver under a master: takes its pipeline from there, reports there, runs its queries on the workers. Edge.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -7,6 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
+use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::{EngineError, Result, author};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_session::runner::cluster::ClusterRunner;
@@ -23,6 +25,7 @@ use lake_proto::v1::{self, DriverIdentity, StepProgress, StepRecord};
 use lake_proto::{DEFAULT_WORKER_TIMEOUT, DriverId, ErrorClass, Fault, MIN_DRIVER_LEASE};
 use lake_telemetry::lineage::Catalogue;
 use lake_telemetry::trace::traced;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
@@ -162,6 +165,7 @@ async fn run(
         run_number: start.run_number,
         lease: lease.clone(),
         unsettled: start.unsettled,
+        reads: Mutex::default(),
     });
     let (progress, watched) = watch::channel(Vec::new());
     let stop = &args.stop;
@@ -195,6 +199,7 @@ async fn run(
     let mut run =
         Run::new(pipeline, identity, stores.clone(), runtime, runner.clone(), commits, progress).reported_to(catalogue);
     run.python = args.python.clone();
+    run.redacts_errors = start.redacts_errors;
 
     let recorded = start.steps;
     let steps = Box::pin(async move {
@@ -308,6 +313,8 @@ struct AtMaster {
     lease: Arc<Lease>,
     /// Tables of the steps that earlier drivers of the run may still commit.
     unsettled: Vec<String>,
+    /// By the table of each step.
+    reads: Mutex<BTreeMap<String, ReadSet>>,
 }
 
 #[async_trait]
@@ -331,12 +338,18 @@ impl Commits for AtMaster {
     }
 
     async fn record(&self, step: StepRecord) -> Result<()> {
-        let request = v1::RecordStepRequest { driver: Some(self.driver.clone()), step: Some(step) };
+        let reads = self.read_set(&step.table);
+        let (driver, read_tables, read_columns) = (Some(self.driver.clone()), reads.names(), reads.columns());
+        let request = v1::RecordStepRequest { driver, step: Some(step), read_tables, read_columns };
         let recorded = self.masters.call(|channel| {
             let request = request.clone();
             async move { client(channel).record_step(traced(request)).await }
         });
         recorded.await.map(|_| ()).map_err(EngineError::from)
+    }
+
+    fn read_set(&self, table: &str) -> ReadSet {
+        self.reads.lock().entry(table.to_owned()).or_default().clone()
     }
 
     fn keeps_records(&self) -> bool {

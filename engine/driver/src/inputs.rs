@@ -27,6 +27,7 @@ use datafusion::logical_expr::ScalarUDF;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::StreamExt as _;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::redaction::Redaction;
 use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, Result, new_rows, older_versions};
@@ -204,6 +205,15 @@ impl Pinned {
         older.into_iter().filter(is_only).filter_map(version).collect()
     }
 
+    /// Records what is read in the current [`ReadSet`]: tables by their names, and sources by their locations.
+    fn note_reads(&self) {
+        let Some(reads) = ReadSet::current() else { return };
+        for Shown { read, table, .. } in &self.shown {
+            let name = if read.is_table { &read.name } else { &read.location };
+            reads.add_name(name.clone(), table.as_ref().map(|table| table.location().as_str()));
+        }
+    }
+
     /// The Delta tables among what is read.
     pub(super) fn tables(&self) -> impl Iterator<Item = &Snapshot> {
         self.shown.iter().filter_map(|shown| shown.table.as_ref())
@@ -310,6 +320,7 @@ pub(super) async fn register_for(
         pinned.add(session, reference, opened)?;
     }
     Box::pin(older::register(pipeline, table, stores, session, &mut pinned)).await?;
+    pinned.note_reads();
     Ok(pinned)
 }
 

@@ -30,7 +30,7 @@ use lake_engine_tables::unique_keys;
 use lake_engine_tables::write::quarantine::{self, Quarantine};
 use lake_engine_tables::write::target::{self, Destination, Target};
 use lake_engine_tables::write::{self, Rows, Uncommitted, Writer, expectations};
-use lake_job::{AUDIT, Read, SENSITIVE, Table, TableInput};
+use lake_job::{AUDIT, Read, Table, TableInput, sensitive_columns};
 use lake_proto::v1::{StageProgress, ViolatingRows};
 
 use super::inputs::{self, Needed, Pinned, Planned, Planning, register};
@@ -224,8 +224,7 @@ fn violating(
     };
     let of_job = step.run.pipeline.tables.iter().chain([table]).map(|table| &table.properties);
     let properties = of_job.chain(inputs.tables().chain(target).map(Snapshot::properties));
-    let sensitive = properties.filter_map(|properties| properties.get(SENSITIVE));
-    expectations::violating(step.table, written, sensitive.map(String::as_str))
+    expectations::violating(step.table, written, properties.flat_map(sensitive_columns).collect())
 }
 
 /// A step as it is planned without running it.

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::ScalarUDF;
+use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::{EngineError, Result, author, cancellation};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_postgres::wal;
@@ -64,6 +65,8 @@ pub(super) struct Run {
     pub(super) tracking: Option<Arc<Tracking>>,
     /// What runs the scripts of its steps.
     pub(super) python: Python,
+    /// Its errors have no values of rows, whatever it reads.
+    pub(super) redacts_errors: bool,
     /// What its queries may call besides the functions of their language.
     pub(super) functions: Vec<ScalarUDF>,
     /// A further round of a job that keeps running: an earlier one has checked its stores and plans, and has shown in the log
@@ -106,6 +109,11 @@ pub(super) trait Commits: Send + Sync {
     /// # Errors
     /// As [`Self::permit`].
     async fn record(&self, step: StepRecord) -> Result<()>;
+
+    /// Where a step notes what it reads, for its record.
+    fn read_set(&self, _table: &str) -> ReadSet {
+        ReadSet::default()
+    }
 
     /// Whether a record of the run is kept, for which more is found out than its steps need.
     fn keeps_records(&self) -> bool;
@@ -154,6 +162,7 @@ impl Run {
             lineage,
             tracking: None,
             python: Python::Own,
+            redacts_errors: false,
             functions: Vec::new(),
             is_further: false,
             beside: None,
@@ -185,6 +194,7 @@ impl Run {
             lineage: Arc::new(self.lineage.of_run(identity.run_number)),
             tracking: self.tracking.clone(),
             python: self.python.clone(),
+            redacts_errors: self.redacts_errors,
             functions: self.functions.clone(),
             identity,
             is_further,
@@ -446,7 +456,7 @@ impl Run {
             let session = planning.session(local_config(1))?;
             let plan =
                 Box::pin(query::plan(planning, table, &session).instrument(spans::plan(&table.name.to_string())));
-            match sensitive::redaction(&self.pipeline).scope(plan).await {
+            match sensitive::redaction(self).scope(plan).await {
                 Ok(step) => {
                     planned.insert(table.name.clone(), step.columns);
                 }

@@ -8,15 +8,18 @@ use lake_engine_base::redaction::Redaction;
 use lake_engine_delta::Snapshot;
 use lake_engine_session::column_lineage::origins_by_column;
 use lake_engine_session::sensitive::{derived_columns, mark};
-use lake_job::{Pipeline, SENSITIVE, Table};
+use lake_job::{SENSITIVE, Table, sensitive_columns};
 use lake_telemetry::lineage::Transformation;
 
 use super::inputs::Pinned;
+use super::run::Run;
 
 /// For a step that begins. When any table of the job names sensitive columns, each step may have their values in a raw record.
-pub(super) fn redaction(pipeline: &Pipeline) -> Redaction {
+pub(super) fn redaction(run: &Run) -> Redaction {
     let redaction = Redaction::default();
-    if pipeline.tables.iter().any(|table| table.properties.get(SENSITIVE).is_some_and(|names| !names.is_empty())) {
+    if run.redacts_errors
+        || run.pipeline.tables.iter().any(|table| sensitive_columns(&table.properties).next().is_some())
+    {
         redaction.enable();
     }
     redaction
@@ -30,19 +33,29 @@ pub(super) fn with_derived<'a>(
     target: Option<&Snapshot>,
 ) -> Cow<'a, Table> {
     let declared = table.properties.get(SENSITIVE);
-    let own = declared.into_iter().flat_map(|names| names.split(',')).map(str::to_lowercase).collect::<BTreeSet<_>>();
+    let own: BTreeSet<String> = sensitive_columns(&table.properties).collect();
     let mut sensitive: BTreeSet<String> = inputs.tables().flat_map(Snapshot::sensitive_columns).collect();
     sensitive.extend(copied_inputs(query, &own));
-    let derived = derived_columns(query, &sensitive);
+    let mut derived = derived_columns(query, &sensitive);
+    if table.script.is_some() && !derived.is_empty() {
+        derived = script_columns(table, query, &derived);
+    }
     if derived.is_subset(&own) || declared.is_some_and(String::is_empty) {
         return Cow::Borrowed(table);
     }
     let mut table = table.clone();
-    if let (None, Some(stored)) = (declared, target.and_then(|target| target.properties().get(SENSITIVE))) {
-        table.properties.insert(SENSITIVE.to_owned(), stored.clone());
+    if declared.is_none() {
+        derived.extend(target.into_iter().flat_map(Snapshot::sensitive_columns));
     }
     mark(&mut table.properties, derived);
     Cow::Owned(table)
+}
+
+/// What a script may compute from the `sensitive` columns of its query: all but those that have the name of another one.
+fn script_columns(table: &Table, query: &LogicalPlan, sensitive: &BTreeSet<String>) -> BTreeSet<String> {
+    let given: BTreeSet<String> = query.schema().fields().iter().map(|field| field.name().to_lowercase()).collect();
+    let made = table.contract.iter().map(|column| column.name.to_lowercase());
+    made.filter(|name| sensitive.contains(name) || !given.contains(name)).collect()
 }
 
 /// The input columns whose values the query passes on unchanged as one of `columns`. All names are in lower case.

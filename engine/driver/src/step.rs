@@ -32,7 +32,8 @@ const ATTEMPTS: usize = 10;
 
 /// Runs the step at `index` of the run's pipeline to its commit, or to the end of its export.
 pub(super) async fn execute(run: &Run, index: usize) -> Result<StepRecord> {
-    sensitive::redaction(&run.pipeline).scope(Box::pin(execute_with_retries(run, index))).await
+    let reads = run.pipeline.step(index).map(|step| run.commits.read_set(&step.name.to_string())).unwrap_or_default();
+    sensitive::redaction(run).scope(Box::pin(reads.scope(execute_with_retries(run, index)))).await
 }
 
 async fn execute_with_retries(run: &Run, index: usize) -> Result<StepRecord> {

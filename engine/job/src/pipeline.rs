@@ -42,7 +42,7 @@ pub use source::*;
 pub use stream::{OnChange, Start, Stream, Streams, change};
 pub use table::{
     AUDIT, Evolution, Expectation, ExpectationAction, Freshness, MaxViolations, Quarantine, Read, SENSITIVE, Script,
-    Table, TableInput, Watermark,
+    Table, TableInput, Watermark, sensitive_columns,
 };
 pub use test::{InlineRows, Test, TestRows};
 pub use trigger::Trigger;

@@ -11,11 +11,11 @@ mod tests;
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, AsArray, BooleanBufferBuilder, PrimitiveArray, StringViewArray, UInt8Array, UInt16Array,
-    UInt32Array,
+    Array, ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder, PrimitiveArray, StringViewArray, UInt8Array,
+    UInt16Array, UInt32Array,
 };
 use arrow::buffer::NullBuffer;
-use arrow::compute::{concat, take};
+use arrow::compute::{concat, filter, take};
 use arrow::datatypes::{
     ArrowPrimitiveType, DataType, Date32Type, Decimal128Type, Int8Type, Int16Type, Int32Type, Int64Type, TimeUnit,
     TimestampMicrosecondType,
@@ -158,6 +158,15 @@ impl Block {
             (Form::Plain(array), Rows::These(places)) => {
                 take(array.as_ref(), &UInt32Array::new(places.clone(), None), None)
             }
+            (Form::Plain(array), Rows::Runs(runs)) => {
+                let mut wanted = BooleanBufferBuilder::new(self.rows);
+                for run in runs {
+                    wanted.append_n(run.start - wanted.len(), false);
+                    wanted.append_n(run.len(), true);
+                }
+                wanted.append_n(self.rows - wanted.len(), false);
+                filter(array.as_ref(), &BooleanArray::new(wanted.finish(), None))
+            }
         }
     }
 }
@@ -175,7 +184,9 @@ pub fn gather(parts: &[(&Block, &Rows)]) -> Result<ArrayRef, ArrowError> {
     {
         return Ok(array);
     }
-    if let [(block, rows @ Rows::All(_))] = parts {
+    if let [(block, rows)] = parts
+        && rows.count() * 2 > block.rows
+    {
         return block.take(rows);
     }
     let arrays = parts.iter().map(|(block, rows)| block.take(rows)).collect::<Result<Vec<ArrayRef>, _>>()?;
@@ -252,6 +263,9 @@ fn nulls(parts: &[(&Numbers, &Rows)]) -> Option<NullBuffer> {
             (Some(nulls), Rows::All(_)) => valid.append_buffer(nulls.inner()),
             (Some(nulls), Rows::These(places)) => {
                 places.iter().for_each(|place| valid.append(nulls.is_valid(*place as usize)));
+            }
+            (Some(nulls), Rows::Runs(runs)) => {
+                runs.iter().for_each(|run| valid.append_buffer(&nulls.inner().slice(run.start, run.len())));
             }
         }
     }

@@ -47,14 +47,26 @@ impl Access {
                 Err(EngineError::not_found("secret", message))
             }
             Setting::File(path) => {
-                self.check(Purpose::Secret, Path::new(path)).map_err(|error| error.within(what))?;
-                std::fs::read_to_string(path).map(|text| text.trim().to_owned()).map_err(|error| {
-                    let process = this_process();
-                    let message = format!("{what}: secret file {path} cannot be read by {process}: {error}");
-                    EngineError::not_found("secret", message)
-                })
+                let text = self.read_secret_file(path, what)?;
+                // Such a value is sent to a server that the job names.
+                if !self.is_free() && folders::has_private_key(&text) {
+                    let message = format!(
+                        "{what}: '{path}' has a private key, which a job may use only as the sslkey of a database"
+                    );
+                    return Err(Purpose::Secret.denied(message));
+                }
+                Ok(text)
             }
         }
+    }
+
+    /// As [`Self::resolve`], for a file whose content stays in this process, and so may have a private key.
+    pub(crate) fn read_secret_file(&self, path: &str, what: &str) -> Result<String> {
+        self.check(Purpose::Secret, Path::new(path)).map_err(|error| error.within(what))?;
+        std::fs::read_to_string(path).map(|text| text.trim().to_owned()).map_err(|error| {
+            let process = this_process();
+            EngineError::not_found("secret", format!("{what}: secret file {path} cannot be read by {process}: {error}"))
+        })
     }
 
     /// Whether jobs may use what is at a path, be it there or not. Blocks on the file system.
@@ -176,7 +188,7 @@ fn is_of_daemon(folder: &Path) -> bool {
 }
 
 /// Whether a file has a token of the cluster, the users of a gateway or a private key: those lie where operators have put them.
-/// A key may be a secret of the job, for a database or a broker.
+/// A key may be a secret of the job, for TLS to a database.
 fn has_credentials(file: &Path, purpose: Purpose) -> bool {
     let Some(size) = file.metadata().ok().filter(std::fs::Metadata::is_file).map(|found| found.len()) else {
         return false;

@@ -54,7 +54,7 @@ impl Stores {
         };
         let trusted = match ca {
             Some(Authorities::Public) => Some(Trusted::Public),
-            Some(Authorities::File(path)) => Some(Trusted::These(resolved(&Setting::File(path.clone()))?)),
+            Some(Authorities::File(path)) => Some(Trusted::These(self.access.read_secret_file(path, &what)?)),
             None => None,
         };
         Ok(Brokers { servers, login, trusted })

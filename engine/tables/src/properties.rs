@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{MAPPING_MODE, is_protocol_property};
-use lake_job::{check_property, property_spelling};
+use lake_job::{SENSITIVE, check_property, property_spelling};
 
 use crate::maintain::AUTO_COMPACT;
 
@@ -58,7 +58,8 @@ pub fn is_structural(key: &str) -> bool {
 
 fn normal_value(key: &str, value: &str) -> Result<String, String> {
     let lower = key.to_ascii_lowercase();
-    if lower.starts_with("lake.") {
+    // The empty list keeps statements from marking columns.
+    if lower.starts_with("lake.") && (key, value) != (SENSITIVE, "") {
         return Err(format!("'{key}' is kept by Lake itself: leave it out"));
     }
     if !lower.starts_with("delta.") || is_protocol_property(key) {

@@ -293,7 +293,8 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
         Alteration::SetProperties(properties) => set_properties(definition, properties)?,
         Alteration::UnsetProperties(keys) => {
             for key in keys.iter().map(|key| property_spelling(key)) {
-                if definition.properties.remove(key).is_some() && properties::is_structural(key) {
+                let was_set = definition.properties.remove(key).is_some_and(|value| !value.is_empty());
+                if was_set && properties::is_structural(key) {
                     return invalid(format!(
                         "the table depends on '{key}': write its rows into a new table to be rid of it"
                     ));

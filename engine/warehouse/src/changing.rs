@@ -18,7 +18,7 @@ use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{Change, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written, stats};
 use lake_engine_keyed::decision::{OUTCOME, ROWS};
-use lake_engine_session::planning;
+use lake_engine_session::{planning, sensitive};
 use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
 use lake_engine_sql::version1::byte_texts::stored;
@@ -38,7 +38,7 @@ use super::mistakes;
 use super::names::Names;
 use super::session::Session;
 use super::statement::refused;
-use super::view::{Planned, as_stored, plan};
+use super::view::{Planned, as_stored, plan, view_plan};
 use super::writes;
 
 /// Counts the partners of a row of the table.
@@ -66,6 +66,7 @@ impl Found {
         let files = names.sight.files(&table).await?;
         // Where the statement reads its own table, it reads the same version.
         if !names.is_own(&change.table) {
+            names.note_input(&change.table);
             names.hold(&change.table, Arc::new(names.sight.rows(&table)));
         }
         let (mut change, before) = (change.clone(), table.schema().clone());
@@ -126,7 +127,7 @@ impl Found {
         change: &RowChange,
         parameters: &[ScalarValue],
     ) -> Result<RowChanges> {
-        let Self { planned: Planned { context, plan: query, .. }, table, files, names, is_evolved } = self;
+        let Self { planned: Planned { context, plan: query, .. }, mut table, files, names, is_evolved } = self;
         let writing = session.writing(&change.table, &context, &names.sight);
         let transaction = session.write_transaction()?;
         if writes::is_applied(&table, transaction.as_ref()).await? {
@@ -170,15 +171,17 @@ impl Found {
                 Some(query) => Some(bound(Box::pin(plan(context.clone(), &names, &query)).await?.plan)?),
                 None => None,
             };
+            table = sensitive::with_marks(table, &decisions, view_plan)?;
             Box::pin(writing.change(&table, &files, &decisions, source_rows, change.command())).await?
         };
         let changes = rows.changes.unwrap_or_default();
+        let is_reshaped = table.is_reshaped();
         if changes.inserted + changes.updated + changes.deleted > 0 || is_evolved || transaction.is_some() {
             rows.change.parameters = change.operation_parameters();
             rows.states.extend(transaction);
             Box::pin(writing.finish(table, &rows)).await?;
         }
-        if is_evolved {
+        if is_reshaped {
             session.warehouse.forget_names().await;
         }
         Ok(changes)

@@ -79,9 +79,12 @@ impl Older {
                 false => Ok(None),
             };
         };
-        names.admit(&name)?;
+        let is_restricted = names.admit(&name)?.is_some();
         newest.redact_errors();
         let table = Box::pin(as_it_was(&newest, wanted)).await?;
+        if is_restricted {
+            objects.check_older_columns(&name, &table, &newest)?;
+        }
         Box::pin(names.warehouse.tables.check_files(&name, &table)).await?;
         let rows: Arc<dyn TableProvider> = Arc::new(DeltaTableProvider::new(table));
         names.hold(&key, rows.clone());

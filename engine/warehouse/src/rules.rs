@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::Schema;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_tables::catalog::{Edit, Objects, Outside, Restriction, RuleEdit, TableRules, quarantine_name};
+use lake_engine_tables::catalog::{Edit, Objects, Outside, Restriction, RuleEdit};
 use lake_job::TableName;
 
 use super::grammar::Alteration;
@@ -42,25 +42,11 @@ impl Session {
         Box::pin(view::restricted(&names, name, Arc::new(names.sight.rows(&table)), &restriction)).await.map(drop)
     }
 
-    /// The edits, and those that keep a quarantine closed when its table loses the name by which the rules reach it.
+    /// The edits, and those that keep quarantines as closed as their tables. Refuses to take away what a rule reads.
     pub(super) async fn with_closed_quarantines(&self, mut edits: Vec<Edit>) -> Result<Vec<Edit>> {
-        let leaving = edits.iter().filter_map(|edit| match edit {
-            Edit::DropTable { name, .. }
-            | Edit::UnregisterTable { name, .. }
-            | Edit::RenameTable { from: name, .. } => Some(name.clone()),
-            _ => None,
-        });
-        let leaving: Vec<TableName> = leaving.collect();
-        if leaving.is_empty() {
-            return Ok(edits);
-        }
-        let sight = self.sight().await?;
-        let grants = &sight.objects.grants;
-        for table in leaving.iter().filter(|name| grants.rules(name).is_some()).map(quarantine_name) {
-            let is_open = !leaving.contains(&table) && !grants.rules(&table).is_some_and(TableRules::hides_anything);
-            if is_open && sight.open(&self.warehouse.tables, &table).await?.is_some() {
-                edits.push(Edit::Rule { table, edit: RuleEdit::RowSecurity(true) });
-            }
+        if edits.iter().any(Edit::concerns_rules) {
+            let objects = self.sight().await?.objects;
+            edits.extend(self.warehouse.tables.edits_for_rules(&objects, &edits).await?);
         }
         Ok(edits)
     }
@@ -86,19 +72,18 @@ impl Session {
     }
 }
 
-/// Masks and rights are tied to the names of columns, also in older versions.
+/// Rules and rights are tied to the names of columns, also in older versions.
 pub(super) fn check_alteration(objects: &Objects, name: &TableName, alteration: &Alteration) -> Result<()> {
-    let Some(rules) = objects.grants.rules(name) else { return Ok(()) };
     for part in alteration.parts() {
         let paths = match part {
             Alteration::RenameColumn { column, .. } => std::slice::from_ref(column),
             Alteration::DropColumns { columns, .. } => columns,
             _ => continue,
         };
-        if let Some(column) = paths.iter().filter_map(|path| path.first()).find(|column| rules.names_column(column)) {
-            let message = format!("column '{column}' of {name} has a mask or was granted: DROP MASK or REVOKE first");
-            return Err(EngineError::invalid("policy", message));
-        }
+        paths
+            .iter()
+            .filter_map(|path| path.first())
+            .try_for_each(|column| objects.check_column_dependencies(name, column))?;
     }
     Ok(())
 }

@@ -419,9 +419,9 @@ impl Warehouse {
         let location = self.tables.location_by(objects, &name).map(String::from).unwrap_or_default();
         let (columns, comment) = match table {
             Ok(table) => {
-                let sensitive = table.properties().get(SENSITIVE).map_or("", String::as_str);
+                let sensitive: Vec<String> = table.sensitive_columns().collect();
                 let columns = Arc::new(with_types_and_modifiers(&table.commented_schema(), &table.columns().logical));
-                let columns = marked(materialized::described(objects, &name, &columns), sensitive);
+                let columns = marked(materialized::described(objects, &name, &columns), &sensitive);
                 (columns, objects.comments.get(&name).cloned().or_else(|| table.description().map(str::to_owned)))
             }
             Err(error) => (Arc::new(Schema::empty()), Some(format!("cannot be read: {error}"))),
@@ -442,14 +442,14 @@ fn view_entry(objects: &Objects, name: &TableName) -> Option<Entry> {
     })
 }
 
-/// Columns of a table, of which those that its jobs call sensitive say so in their metadata. `names` has commas.
-fn marked(columns: SchemaRef, names: &str) -> SchemaRef {
+/// Columns of a table, of which those that its jobs call sensitive say so in their metadata. `names` are in lower case.
+fn marked(columns: SchemaRef, names: &[String]) -> SchemaRef {
     if names.is_empty() {
         return columns;
     }
     let mut fields: Vec<FieldRef> = Vec::with_capacity(columns.fields().len());
     for field in columns.fields() {
-        if names.split(',').all(|name| !name.eq_ignore_ascii_case(field.name())) {
+        if !names.contains(&field.name().to_lowercase()) {
             fields.push(field.clone());
             continue;
         }
@@ -498,10 +498,10 @@ mod tests {
     fn sensitive_columns_are_marked_in_any_spelling() {
         let field = |name| Field::new(name, DataType::Utf8, true);
         let columns = Arc::new(Schema::new(vec![field("id"), field("Email")]));
-        let marks = |names| -> Vec<bool> {
+        let marks = |names: &[String]| -> Vec<bool> {
             let marked = marked(columns.clone(), names);
             marked.fields().iter().map(|field| field.metadata().contains_key(SENSITIVE)).collect()
         };
-        assert_eq!((marks("email,gone"), marks("")), (vec![false, true], vec![false, false]));
+        assert_eq!((marks(&["email", "gone"].map(String::from)), marks(&[])), (vec![false, true], vec![false, false]));
     }
 }

@@ -35,13 +35,15 @@ const KNOWN_FOR: Duration = Duration::from_secs(60);
 /// After a longer silence the client may have been at another gateway.
 const TRUSTED_FOR: Duration = Duration::from_secs(5);
 
+/// The digest of a header that was right, and where it came from: a quick answer would confirm a guess from elsewhere.
+type LoginKey = (Vec<u8>, Option<IpAddr>);
+
 pub(super) struct Sessions {
     warehouse: Held<Arc<Warehouse>>,
     files: Arc<Files>,
     /// Without them every client is who it says.
     users: Option<Users>,
-    /// By digests of headers that were right.
-    known: Mutex<BTreeMap<Vec<u8>, (Instant, Proof)>>,
+    known: Mutex<BTreeMap<LoginKey, (Instant, Proof)>>,
     /// By user and by the id that the client has chosen.
     clients: Mutex<BTreeMap<(String, String), Arc<Client>>>,
     /// A private gateway has none: its sessions end with it, and their settings have secrets.
@@ -88,7 +90,7 @@ impl Sessions {
             return Err(denied("this gateway has users: connect with ;token=NAME:PASSWORD at the end of the address"));
         };
         let name = credentials.name.clone();
-        let key = digest(&SHA256, header.as_bytes()).as_ref().to_vec();
+        let key = (digest(&SHA256, header.as_bytes()).as_ref().to_vec(), address);
         let known = self.known.lock().get(&key).cloned();
         if let Some((_, proof)) = known.filter(|(since, _)| since.elapsed() < KNOWN_FOR)
             && users.holds(&proof).await.map_err(|problem| denied(&problem.message))?

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use lake_engine_base::EngineError;
+use lake_engine_base::read_set::ReadSet;
 use lake_engine_files::spark::Format;
 use lake_engine_streaming::Options;
 use lake_engine_streaming::source::{DeltaSource, FileSource, KafkaSource, RateSource, Source};
@@ -109,10 +110,15 @@ impl StreamRead {
             Kind::Table(name) => {
                 let reader = (table(&client.table_name(name).await?, &client.schema()), client.user());
                 let (warehouse, zone) = (client.warehouse.clone(), client.time_zone());
-                apart(move || async move {
+                // The batches are scanned later, so the audit gets all columns, with the name in the place of a URL.
+                let (reads, name) = (ReadSet::current().unwrap_or_default(), reader.0.to_string());
+                reads.add_name(name.clone(), None);
+                let source = apart(move || async move {
                     DeltaSource::open(Arc::clone(&warehouse), reader, &options, &zone).await.map(boxed)
                 })
-                .await?
+                .await?;
+                reads.add_columns(&name, source.empty().schema().fields().iter().map(|field| field.name()));
+                source
             }
             Kind::Files(reading) => {
                 let request = reading.request(client).await?;

@@ -11,6 +11,7 @@ use lake_engine_base::EngineError;
 use lake_engine_tables::maintain::branches::{self, BranchDiffOptions, NamedDiff};
 use lake_engine_tables::maintain::{Cell, ChangedRow, TableDiff};
 use lake_engine_warehouse::Caller;
+use lake_engine_warehouse::audit::{Event, Kind};
 use lake_gateway_base::{apart, branch};
 use lake_proto::{ErrorClass, Fault};
 use lake_web::pages::gateway::{self as page, BranchTable, Column, Grid, ListedBranch, Visitor};
@@ -40,7 +41,9 @@ pub(super) async fn one(
     Path(name): Path<String>,
 ) -> Response {
     let Ok(name) = branch::parse(&name) else { return missing(&visitor, "There is no such branch.") };
-    let warehouse = pages.shared.warehouse.clone();
+    let (warehouse, statement) = (pages.shared.warehouse.clone(), Some(format!("differences of branch {name}")));
+    let event =
+        Event { statement, branch: Some(name.to_string()), ..Event::by(Kind::Statement, Arc::new(client.clone())) };
     let comparing = apart::apart(move || async move {
         let (tables, limits) = warehouse.maintenance();
         let wanted = BranchDiffOptions {
@@ -65,6 +68,8 @@ pub(super) async fn one(
     };
     match tokio::time::timeout(TIME_LIMIT, comparing).await.unwrap_or_else(|_| slow()) {
         Ok((found, hidden)) => {
+            let tables = found.tables.iter().map(|table| table.table.clone()).collect();
+            pages.shared.warehouse.journal().record(Event { tables, ..event });
             let tables = Vec::from_iter(found.tables.into_iter().map(|table| shown(table, &hidden)));
             Html(page::branch(&visitor, found.branch.as_str(), &tables, &found.objects)).into_response()
         }

@@ -1,20 +1,19 @@
 //! The warehouse whose grants the runs of the cluster obey, once an administrator has joined it. Edge: its catalogue and its audit.
 //!
 //! The masters make rights to folders of the grants, which drivers and workers check for each file. `catalog` reads them, and `preview` says what joining
-//! would change.
+//! would change. `audit` records runs.
 
+mod audit;
 mod catalog;
 mod preview;
 
 use std::sync::Arc;
 
-use lake_engine_activity::Caller;
-use lake_engine_activity::audit::{Event, Kind};
 use lake_engine_tables::catalog::{Edit, Groups, User};
-use lake_job::{Pipeline, Read};
+use lake_job::Pipeline;
 use lake_master_core::security::Owner;
+use lake_proto::Fault;
 use lake_proto::places::Places;
-use lake_proto::{Fault, v1};
 use parking_lot::Mutex;
 
 use self::catalog::Catalog;
@@ -77,49 +76,6 @@ impl Master {
         self.raft.read(|state| state.security().warehouse().is_some())
     }
 
-    /// Has a run in the audit that begins, or is refused. `application` is empty then.
-    pub(crate) async fn record_run(
-        &self,
-        submitter: Option<&str>,
-        application: &str,
-        job: &Pipeline,
-        fault: Option<&Fault>,
-    ) {
-        self.open_audit().await;
-        let mut tables: Vec<String> = job.steps().flat_map(|step| &step.reads).filter_map(read_table).collect();
-        tables.sort_unstable();
-        tables.dedup();
-        let statement = Some(format!("{} {application}", job.name).trim_end().to_owned());
-        let event =
-            Event { statement, tables, branch: job.branch.as_ref().map(ToString::to_string), ..Event::new(Kind::Run) };
-        self.add_to_audit(submitter, event.with_fault(fault));
-    }
-
-    /// The same for a step that has ended.
-    pub(crate) fn record_step(&self, submitter: Option<&str>, run: String, step: &v1::StepRecord) {
-        let (target, rows, duration_ms) = (Some(step.table.clone()), Some(step.rows_out), Some(step.elapsed_ms));
-        self.add_to_audit(
-            submitter,
-            Event { statement: Some(run), target, rows, duration_ms, ..Event::new(Kind::Step) },
-        );
-    }
-
-    /// Events are recorded from now on, if the warehouse has an audit.
-    pub(crate) async fn open_audit(&self) {
-        if let Ok(Some(catalog)) = self.catalog() {
-            catalog.open_audit(self).await;
-        }
-    }
-
-    fn add_to_audit(&self, submitter: Option<&str>, event: Event) {
-        let catalog = self.catalog().ok().flatten();
-        if let Some(audit) = catalog.as_ref().and_then(|catalog| catalog.audit()) {
-            let owner = self.raft.read(|state| state.security().owner(submitter));
-            audit
-                .record(Event { caller: Some(Arc::new(Caller::new(user(&owner), &owner.name, None, "job"))), ..event });
-        }
-    }
-
     fn catalog(&self) -> Result<Option<Arc<Catalog>>, Fault> {
         let root = self.raft.read(|state| state.security().warehouse().map(str::to_owned));
         let mut open = self.joined.0.lock();
@@ -136,8 +92,4 @@ fn user(owner: &Owner) -> User {
         Owner { name, .. } if name.is_empty() => User::Unknown,
         Owner { name, .. } => User::Named(name.clone()),
     }
-}
-
-fn read_table(read: &Read) -> Option<String> {
-    if let Read::External(name) = read { Some(name.to_string()) } else { None }
 }

@@ -106,18 +106,6 @@ impl Service {
         Ok(())
     }
 
-    /// A step that was on record before is not one more.
-    fn count_step(&self, driver: &DriverId, step: &v1::StepRecord, events: &[Event]) {
-        if events.iter().any(|event| matches!(event, Event::StepRecorded { is_repeat: false, .. })) {
-            let job = |state: &State| state.application_of(driver).map(|app| app.options.job_name.clone());
-            self.master.tally.step_recorded(&self.master.raft.read(job).unwrap_or_default(), step, now_ms());
-            let run = |app: &Application| (app.submitter.clone(), format!("{} {}", app.options.job_name, app.id));
-            if let Some((submitter, run)) = self.master.raft.read(|state| state.application_of(driver).map(run)) {
-                self.master.record_step(submitter.as_deref(), run, step);
-            }
-        }
-    }
-
     /// Waits until every worker has reported what it holds, or was given up, but not longer than [`REPORTS_WITHIN`].
     /// What a later worker holds is made again, and what it runs is cancelled when it reports.
     async fn wait_for_reports(&self, leadership: &Leadership) -> Result<(), Fault> {
@@ -168,6 +156,7 @@ impl Drivers for Service {
         }
         answer.lease_ms = self.master.timeouts.lease_ms;
         answer.places = places.to_message();
+        answer.redacts_errors = self.master.has_joined();
         answer.workers_have_python = self.master.leadership().fleet.has_python();
         answer.credentials = if is_program && is_certified {
             self.master.security.certify_driver(&driver, epoch)?.into()
@@ -256,8 +245,11 @@ impl Drivers for Service {
         // A driver that is to end may still record what it has committed, so only the state machine's fence counts.
         let command = Command::RecordStep { driver: driver.clone(), epoch, step: Step::from(step.clone()) };
         let events = self.master.raft.propose(command).await?;
-        self.master.open_audit().await;
-        self.count_step(&driver, &step, &events);
+        if events.iter().any(|event| matches!(event, Event::StepRecorded { is_repeat: false, .. })) {
+            let job = |state: &State| state.application_of(&driver).map(|app| app.options.job_name.clone());
+            self.master.tally.step_recorded(&self.master.raft.read(job).unwrap_or_default(), &step, now_ms());
+            Box::pin(self.master.record_step(&driver, &step, request.read_tables, request.read_columns)).await;
+        }
         Ok(Response::new(v1::Ack {}))
     }
 
@@ -265,7 +257,11 @@ impl Drivers for Service {
         let (_, extensions, request) = request.into_parts();
         let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
         let failure = request.failure.map(Fault::from);
-        self.master.raft.propose(Command::DriverFinished { driver, epoch, failure }).await?;
+        self.master
+            .raft
+            .propose(Command::DriverFinished { driver: driver.clone(), epoch, failure: failure.clone() })
+            .await?;
+        Box::pin(self.master.record_end(&driver, failure.as_ref())).await;
         Ok(Response::new(v1::Ack {}))
     }
 
@@ -381,6 +377,7 @@ fn answer(application: &Application, total_cores: u32, worker_cores: u32) -> v1:
         lease_ms: 0,
         places: None,
         owner: String::new(),
+        redacts_errors: false,
         cluster_profiles: Vec::new().into(),
         is_paused: application.is_paused,
     }

@@ -136,7 +136,7 @@ impl Security for Service {
         }
         let former = self.master.raft.read(|state| state.security().warehouse().map(str::to_owned));
         let former = former.filter(|former| Some(former) != warehouse.as_ref());
-        changes.extend(former.iter().map(|former| format!("runs no longer obey the grants of {former}")));
+        changes.extend(former.iter().map(|former| format!("{former}: its grants stop counting for runs")));
         if apply {
             if let Some(root) = &warehouse {
                 Box::pin(self.master.bind_jobs(root, true)).await?;

@@ -13,6 +13,7 @@ use lake_proto::host::now_ms;
 use lake_proto::v1::submissions_server::Submissions;
 use lake_proto::{AlertSettings, AppId, ErrorClass, Fault, SubmissionId, WorkerId, app_name, point, v1};
 use lake_record::Pipeline;
+use lake_security::listener::Peer;
 use lake_telemetry::trace;
 use serde::Deserialize;
 use tokio::sync::mpsc;
@@ -75,11 +76,7 @@ impl Service {
             invalid(format!("the pipeline of submission {} does not decode: {error}", submission.id))
         })?;
         pipeline.places().into_iter().try_for_each(|(url, right)| places.check(&url, right))?;
-        let admitted = Box::pin(self.master.admit_job(submitter, &pipeline)).await;
-        if let Err(fault) = &admitted {
-            Box::pin(self.master.record_run(submitter, "", &pipeline, Some(fault))).await;
-        }
-        admitted
+        Box::pin(self.master.admit_job(submitter, &pipeline)).await
     }
 
     fn find(&self, id: &str) -> Result<ApplicationView, Fault> {
@@ -168,11 +165,25 @@ impl Submissions for Service {
             DeployMode::Cluster => Some(self.master.queueing.lock().await),
             DeployMode::Client => Some(self.master.starting.lock().await),
         };
-        self.check_room(&submission).await?;
-        self.check_places(&submission).await?;
+        let address = extensions.get::<Peer>().and_then(|peer| peer.remote).map(|remote| remote.ip());
+        let checks = async {
+            self.check_room(&submission).await?;
+            self.check_places(&submission).await
+        };
+        if let Err(fault) = checks.await {
+            if fault.class == ErrorClass::Denied {
+                Box::pin(self.master.record_submission(&submission, address, Err(&fault))).await;
+            }
+            return Err(fault.into());
+        }
         self.accept_program(&submission, program)?;
         point::reached("submit-before-propose");
-        let events = self.master.raft.propose(Command::Submit(submission)).await?;
+        let audited = self.master.has_joined().then(|| submission.clone());
+        let proposed = self.master.raft.propose(Command::Submit(submission)).await;
+        if let (Some(submission), Err(fault @ Fault { class: ErrorClass::Denied, .. })) = (&audited, &proposed) {
+            Box::pin(self.master.record_submission(submission, address, Err(fault))).await;
+        }
+        let events = proposed?;
         point::reached("submit-after-propose");
         match events.first() {
             Some(Event::Submitted { app, driver, epoch, .. }) => {
@@ -181,6 +192,9 @@ impl Submissions for Service {
                 }
                 let (driver_id, app_id) = (driver.to_string(), app.to_string());
                 Admitted::is_about(&extensions, &app_id);
+                if let Some(submission) = &audited {
+                    Box::pin(self.master.record_submission(submission, address, Ok(&app_id))).await;
+                }
                 Ok(Response::new(v1::SubmitResponse { driver_id, app_id, epoch: *epoch }))
             }
             other => Err(Fault::internal(format!("submission led to {other:?}")).into()),

@@ -48,7 +48,7 @@ async fn a_job_goes_from_submission_to_its_end() {
     assert_eq!(seen.steps, [progress]);
 
     let step = v1::StepRecord { table: "a.b".to_owned(), outcome: "COMMITTED".to_owned(), ..Default::default() };
-    let record = v1::RecordStepRequest { driver: identity.clone(), step: Some(step.clone()) };
+    let record = v1::RecordStepRequest { driver: identity.clone(), step: Some(step.clone()), ..Default::default() };
     drivers.record_step(record.clone()).await.unwrap();
     drivers.record_step(record).await.unwrap();
     let finish = v1::DriverFinishRequest { driver: identity, failure: None };
@@ -425,7 +425,8 @@ async fn a_killed_driver_that_may_have_committed_is_followed_by_one_that_settles
         assert_eq!(answer.unsettled, ["a.b"]);
         let refused = Fault::from(drivers.permit_commit(permit(&second)).await.unwrap_err());
         assert_eq!((refused.class, refused.code.as_str()), (ErrorClass::Cancelled, "killed"));
-        let record = v1::RecordStepRequest { driver: identity(&second), step: Some(fenced.clone()) };
+        let record =
+            v1::RecordStepRequest { driver: identity(&second), step: Some(fenced.clone()), ..Default::default() };
         drivers.record_step(record).await.unwrap();
         drivers.finish(v1::DriverFinishRequest { driver: identity(&second), failure: None }).await.unwrap();
     });

@@ -1,5 +1,7 @@
 //! What a single sign-on gives at the masters: a token with the user's name, and the role that their groups have. Edge.
 
+mod bearer;
+
 use async_trait::async_trait;
 use axum::http::HeaderMap;
 use lake_engine_tables::catalog::Groups;
@@ -10,6 +12,7 @@ use lake_proto::{ErrorClass, Fault};
 use lake_security::token::{Role, Token};
 use lake_web::pages::{after_sign_in, sign_in};
 
+pub(crate) use self::bearer::BearerLogins;
 use crate::gate::cookie;
 use crate::master::Master;
 use crate::security::Recorded;

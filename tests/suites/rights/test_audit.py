@@ -42,6 +42,24 @@ def test_a_query_has_its_user_address_tables_columns_and_rows_in_each_protocol(g
     assert found == [(protocol, *read) for protocol in ("postgres", "postgres", "flight-sql", "spark-connect")]
 
 
+def test_feeds_changes_streams_and_the_page_of_a_branch_name_what_they_read(gateway, folder):
+    spark = doors.spark(gateway, "root")
+    spark.sql("CREATE TABLE hr.fed TBLPROPERTIES (delta.enableChangeDataFeed = true) AS SELECT 1 AS id, 'a' AS word").collect()
+    spark.sql("SELECT word FROM table_changes('hr.fed', 0)").collect()
+    with doors.postgres(gateway, "root") as root, doors.postgres(gateway, "root", options="-c lake.branch=trial") as branch:
+        root.execute("DELETE FROM hr.fed WHERE word LIKE 'x%'")
+        branch.execute("INSERT INTO hr.fed VALUES (2, 'b')")
+    spark.readStream.table("hr.fed").writeStream.trigger(availableNow=True).toTable("hr.streamed").awaitTermination()
+    with pytest.raises(PySparkException):
+        doors.spark(gateway, "ann").readStream.table("hr.fed").writeStream.format("noop").trigger(availableNow=True).start()
+    doors.browser(gateway, "root")("/branches/trial")
+    found = events(gateway, "event, protocol, outcome, 'hr.fed.word' = ANY (read_columns), written_table", "'hr.fed' = ANY (read_tables)")
+    assert found == [("statement", "spark-connect", "succeeded", True, None), ("statement", "postgres", "succeeded", True, "hr.fed"),
+                     ("run", "spark-connect", "succeeded", True, "hr.streamed"), ("run", "spark-connect", "refused", False, None),
+                     ("statement", "page", "succeeded", False, None)]
+    assert {commit["userName"] for commit in DeltaTable(folder / "warehouse/hr/streamed").history()} == {"root"}
+
+
 def test_logins_refusals_and_grants_are_there(gateway):
     with pytest.raises(psycopg.OperationalError):
         doors.postgres(gateway, "bob", "wrong")

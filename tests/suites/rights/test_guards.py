@@ -27,6 +27,25 @@ def test_no_job_reads_or_replaces_a_file_of_users_or_a_key(project, cluster):
         assert file.read_text() == content and not project.path("a.b").exists()
 
 
+def test_no_job_sends_a_key_as_a_password(project, cluster):
+    project.job(f"""
+        [connection.crm]
+        kind = "postgres"
+        url = "postgres://reader@127.0.0.1:{processes.free_port()}/crm"
+        password = {{ file = "{project.write("server.key", KEY)}" }}
+        [[source]]
+        name = "s"
+        connection = "crm"
+        table = "public.customers"
+        [[table]]
+        name = "a.b"
+        from = "s"
+        mode = "overwrite"
+        """)
+    done = project.lake("submit", "--master", cluster.url, "job.toml")
+    assert "denied/secret-denied" in done.stderr and "has a private key" in done.stderr, done.stderr
+
+
 def test_wrong_passwords_of_all_protocols_add_up_and_lock_nobody_out(tmp_path):
     with doors.start(tmp_path) as gateway:
         with pytest.raises(psycopg.OperationalError):
@@ -55,7 +74,7 @@ rate = { type = "float", default = -0.5 }
 day = { type = "date", default = "2026-01-31" }
 flag = { type = "bool", default = true }
 """
-TEXTS = ["O'Brien", "x' || (SELECT 1) || '", "a\\' OR true --", "''", "${n} :n \\n\t\"ü\"", ""]
+TEXTS = ["O'Brien", "x' || (SELECT 1) || '", "a\\' OR true --", "''", "${n} :n \\n\t\"ü\"", "x\nn=7", ""]
 
 
 @pytest.mark.parametrize("ansi", ["true", "false"])

@@ -1,4 +1,6 @@
 """Runs with the rights of their owners, once an administrator has joined the grants of the warehouse."""
+import json
+import re
 import types
 
 import doors
@@ -60,11 +62,22 @@ def test_a_run_makes_tables_of_its_owner_and_names_her_in_commits_and_the_audit(
     assert {commit.get("userName") for commit in DeltaTable(site.folder / "warehouse/gold/mine").history()} == {"ann"}
     assert doors.postgres(site.gateway, "ann").execute("SELECT id FROM gold.mine UNION ALL SELECT max(id) FROM gold.mine_quarantine ORDER BY 1").fetchall() == [(1,), (2,)]
     assert "denied/no-right" in submit(site, "eve", "takes", copy("hr.open", "gold.mine")).stderr
-    text = "SELECT DISTINCT event, outcome, user_name, read_tables, written_table, row_count FROM lake_system.audit " \
-           "WHERE protocol = 'job' AND (statement LIKE 'mine %' OR statement = 'takes') ORDER BY 1, 2"
-    processes.wait_for("the events of the master", lambda: len(site.root.execute(text).fetchall()) == 3)
-    assert site.root.execute(text).fetchall() == [("run", "refused", "eve", ["hr.open"], None, None), ("run", "succeeded", "ann", ["hr.open"], None, None),
-                                                  ("step", "succeeded", "ann", [], "gold.mine", 1)]
+    assert "denied/not-owner" in submit(site, "eve", "mine", copy("hr.open", "gold.of_eve")).stderr
+    by_path = '[[source]]\nname = "s"\nformat = "delta"\npath = "warehouse/hr/open"\n' + copy("s", "gold.ids").replace("*", "id")
+    assert submit(site, "ann", "mine", copy("hr.open", "gold.mine") + checked, "--conf", "job.publish=together").returncode == 0
+    assert submit(site, "ann", "mine", by_path + copy("gold.ids", "gold.never").replace("*", "CAST(raise_error(id) AS int) AS n")).returncode != 0
+    text = "SELECT DISTINCT event, outcome, error_code, user_name, address, read_tables, read_columns, written_table, row_count " \
+           "FROM lake_system.audit WHERE protocol = 'job' AND (statement LIKE 'mine%' OR statement = 'takes')"
+    read, here = ["hr.open"], "127.0.0.1"
+    expected = [("submit", "refused", "no-right", "eve", here, read, [], "gold.mine", None),
+                ("submit", "refused", "not-owner", "eve", here, read, [], "gold.of_eve", None),
+                ("step", "succeeded", None, "ann", None, read, ["hr.open.id", "hr.open.word"], "gold.mine", 1),
+                ("step", "succeeded", None, "ann", None, read, ["hr.open.id"], "gold.ids", 2),
+                ("end", "succeeded", None, "ann", None, [], [], None, None), ("end", "failed", "sql-runtime", "ann", None, [], [], None, None)]
+    for written in ("gold.mine", "gold.ids, gold.never"):
+        expected += [("submit", "succeeded", None, "ann", here, read, [], written, None), ("run", "succeeded", None, "ann", None, read, [], written, None)]
+    processes.wait_for("the events of the master", lambda: any(event[1] == "failed" for event in site.root.execute(text)))
+    assert sorted(site.root.execute(text).fetchall(), key=str) == sorted(expected, key=str)
 
 
 def test_no_run_gets_what_a_query_of_its_owner_would_not(site):
@@ -88,11 +101,38 @@ def test_no_run_gets_what_a_query_of_its_owner_would_not(site):
         doors.postgres(site.gateway, "ann").execute("TABLE gold.stolen")
 
 
+def test_no_route_of_the_masters_shows_a_hidden_value_to_any_token(site):
+    runs = []
+    for table in ("closed", "policy", "mask"):
+        checked = copy(f"hr.{table}", f"hr.{table}_copy") + 'expect = [{ name = "first", check = "id = 1", action = "drop" }]\n'
+        failing = copy(f"hr.{table} WHERE id NOT IN (SELECT id FROM hr.{table}_copy)", "hr.never").replace("*", "CAST(word AS int) AS n")
+        done = submit(site, "root", "shown", checked + failing)
+        assert "cannot cast string" in done.stderr, done.stderr
+        runs.append(re.search(r"app-[\w-]+", done.stdout + done.stderr).group())
+    root = f"http://{site.cluster.masters[0].ports['http']}"
+    tokens = {"stranger": "none", "view": site.cluster.tokens("create", "--role", "view"), "ann": site.tokens["ann"]}
+
+    def get(caller, path):
+        return doors.request(root + path, {"Authorization": f"Bearer {tokens[caller]}"})
+
+    pages = re.findall(r'pub const \w+: &str = "(/[^"]*)"', (processes.ROOT / "shared/web/src/pages/link.rs").read_text())
+    routes = {*pages, "/metrics", *(f"/api/v1{path}" for path in json.loads(get("view", "/api/v1/openapi.json")[1])["paths"])} - {"/events"}
+    # A route with another kind of part fails here.
+    parts = {"query": 0, "job_id": 0, "stage_id": 0, "attempt": 0, "verb": "pause", "job_name": "shown"}
+    paths = {route.format(id=run, app_id=run, name=name, **parts) for route in routes for run in runs for name in ("shown", "hr.mask_copy")}
+    answers = {(caller, path): get(caller, path) for caller in tokens for path in paths}
+    assert "cannot cast string" in answers["view", f"/applications/{runs[0]}"][1]
+    assert [asked for asked, (_, answer) in answers.items() if "HIDDEN" in answer] == []
+    assert [path for (caller, path), (status, _) in answers.items() if caller == "stranger" and status == 200] == ["/sign-in"]
+
+
 def test_the_name_of_a_job_has_an_owner(site):
     assert submit(site, "ann", "named", copy("hr.open", "gold.of_ann")).returncode == 0
     assert "job 'named' belongs to ann" in submit(site, "eve", "named", copy("hr.open", "gold.of_eve")).stderr
     site.cluster.tokens("transfer-job", "named", "--to", "eve")
     assert submit(site, "eve", "named", copy("hr.open", "gold.of_eve")).returncode == 0
+    site.cluster.tokens("transfer-job", "reserved", "--to", "eve")
+    assert "belongs to eve" in submit(site, "ann", "reserved", copy("hr.open", "gold.of_ann")).stderr
 
 
 def test_the_gateway_sends_queries_with_their_rules_to_the_cluster(site):

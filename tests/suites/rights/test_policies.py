@@ -152,6 +152,63 @@ def test_what_would_pass_by_the_rules_is_refused(gateway, root, ann, table):
     assert rows(ann, f"TABLE {table}_quarantine") == []
 
 
+def test_what_a_rule_names_keeps_its_name(root, table):
+    root.execute("CREATE SCHEMA lookup; CREATE TABLE lookup.heads AS SELECT 'de' AS land, 1 AS unused")
+    root.execute("CREATE TABLE lookup.below (id int); CREATE VIEW lookup.ids AS TABLE lookup.below; CREATE TABLE own.unread (id int)")
+    root.execute(f"CREATE POLICY p ON {table} USING (country IN (SELECT land FROM lookup.heads) AND id IN (TABLE lookup.ids))")
+    for text in (f"ALTER TABLE {table} RENAME COLUMN country TO other", f"ALTER TABLE {table} DROP COLUMN id",
+                 "ALTER TABLE lookup.heads RENAME TO other", "ALTER TABLE lookup.heads RENAME COLUMN land TO other",
+                 "DROP TABLE lookup.heads", "DROP TABLE lookup.below", "DROP VIEW lookup.ids", "ALTER VIEW lookup.ids RENAME TO other", "DROP SCHEMA lookup CASCADE"):
+        with pytest.raises(psycopg.Error, match=f"table {table}"):
+            root.execute(text)
+    root.execute(f"ALTER TABLE {table} RENAME COLUMN ssn TO other; ALTER TABLE lookup.heads DROP COLUMN unused; DROP TABLE own.unread")
+    root.execute(f"DROP TABLE {table}; DROP SCHEMA lookup CASCADE")
+
+
+@pytest.mark.parametrize("mapping", ["none", "name"])
+def test_a_masked_value_is_not_in_the_rescued_record_the_quarantine_or_under_a_former_name(gateway, root, ann, table, mapping):
+    doors.spark(gateway, "root").sql(f"ALTER TABLE {table} SET TBLPROPERTIES ('delta.columnMapping.mode' = '{mapping}')").collect()
+    root.execute(f"ALTER TABLE {table} DROP COLUMN country; ALTER TABLE {table} RENAME COLUMN ssn TO country")
+    root.execute(f"ALTER TABLE {table} ADD COLUMN _rescued text; UPDATE {table} SET _rescued = country")
+    root.execute(f"CREATE TABLE {table}_quarantine AS TABLE {table}; GRANT SELECT ON {table}_quarantine TO ann")
+    root.execute(f"CREATE POLICY every ON {table}_quarantine USING (true); ALTER TABLE {table}_quarantine ENABLE ROW LEVEL SECURITY")
+    root.execute(f"ALTER TABLE {table} ALTER COLUMN country SET MASK ('***')")
+    assert rows(ann, f"SELECT DISTINCT country, _rescued FROM {table}") == [("***", None)]
+    with pytest.raises(PySparkException, match="renamed .*after version 1"):
+        doors.spark(gateway, "ann").sql(f"SELECT * FROM {table} VERSION AS OF 1").collect()
+    with pytest.raises(DENIED, match="quarantine"):
+        ann.execute(f"TABLE {table}_quarantine")
+    root.execute(f"ALTER TABLE {table}_quarantine ALTER COLUMN country SET MASK ('***')")
+    assert rows(ann, f"SELECT DISTINCT country, _rescued FROM {table}_quarantine") == [("***", None)]
+
+
+@pytest.mark.parametrize("first", ["job", "policy"])
+def test_a_quarantine_with_a_name_of_its_own_is_closed_with_its_table(project, first):
+    project.job("""
+        [[table]]
+        name = "hr.pay"
+        sql = "SELECT id FROM range(3)"
+        mode = "overwrite"
+        quarantine = "open.rejected"
+        expect = [{ name = "small", check = "id < 2", action = "quarantine" }]
+        """)
+    with doors.start(project.folder) as gateway, doors.postgres(gateway, "root") as root, doors.postgres(gateway, "ann") as ann:
+        root.execute("CREATE SCHEMA hr; CREATE SCHEMA open; GRANT SELECT ON SCHEMA open TO ann; CREATE TABLE hr.pay (id bigint)")
+        root.execute("CREATE TABLE open.other AS SELECT 1 AS id")
+        if first == "job":
+            project.run()
+            assert rows(ann, "SELECT id FROM open.rejected") == [(2,)]
+        root.execute("ALTER TABLE hr.pay ENABLE ROW LEVEL SECURITY")
+        if first == "policy":
+            project.run()
+        assert rows(root, "SELECT id FROM open.rejected") == [(2,)]
+        assert (rows(ann, "SELECT id FROM open.rejected"), rows(ann, "TABLE open.other")) == ([], [(1,)])
+        root.execute("CREATE POLICY every ON open.rejected USING (true)")
+        assert rows(ann, "SELECT id FROM open.rejected") == [(2,)]
+        root.execute("ALTER TABLE hr.pay ALTER COLUMN id SET MASK (0)")
+        assert rows(ann, "SELECT id FROM open.rejected") == []
+
+
 def test_no_setting_function_or_view_of_a_reader_changes_a_rule(gateway, root, ann, table):
     root.execute("CREATE TABLE hr.acl AS SELECT 'at' AS country")
     root.execute(f"CREATE POLICY listed ON {table} USING (country IN (SELECT country FROM hr.acl) AND CAST(CAST('2026-01-01' AS timestamptz) AS text) LIKE '%+00')")

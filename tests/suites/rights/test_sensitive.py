@@ -1,5 +1,8 @@
 """A canary in a sensitive column passes through failing jobs and queries, and is found nowhere but in the tables."""
+import itertools
+import pathlib
 import re
+import sys
 import urllib.error
 import urllib.request
 
@@ -114,6 +117,57 @@ def test_marks_follow_the_columns_that_are_computed_from_them(project):
     project.job(step("SELECT tax AS t, city, 1L AS n FROM hr.derived", 'mode = "overwrite"\nsensitive = []'))
     project.run()
     assert not marks(project, "hr.failing")
+
+
+MERGE = "MERGE INTO {t} t USING hr.people s ON t.id = s.id "
+WRITES = {
+    "INSERT INTO {t} SELECT id, city, ssn FROM hr.people": "b",
+    "INSERT INTO {t} (a, id) SELECT tax, id FROM hr.derived": "a",
+    "INSERT INTO {t} SELECT id, city, city FROM hr.people WHERE ssn IS NOT NULL": None,
+    "UPDATE {t} SET a = (SELECT max(ssn) FROM hr.people)": "a",
+    MERGE + "WHEN MATCHED AND s.ssn <> t.b THEN UPDATE SET a = s.city, b = s.ssn": "b",
+    MERGE + "WHEN MATCHED AND s.ssn <> t.b THEN UPDATE SET a = s.city": None,
+    MERGE + "WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (s.id, lower(s.ssn), s.city)": "a",
+}
+
+
+def test_marks_follow_statements_and_writers_into_other_tables(project):
+    load(project)
+    with doors.start(project.folder) as gateway, doors.postgres(gateway, "root") as root:
+        spark, names = doors.spark(gateway, "root"), (f"hr.t{number}" for number in itertools.count())
+
+        def target():
+            name = next(names)
+            root.execute(f"CREATE TABLE {name} AS SELECT 1::bigint AS id, 'x' AS a, 'y' AS b")
+            return name
+
+        for (text, expected), ask in itertools.product(WRITES.items(), (root.execute, lambda text: spark.sql(text).collect())):
+            ask(text.format(t=(name := target())))
+            assert marks(project, name) == expected, text
+        root.execute(f"BEGIN; INSERT INTO {(name := target())} SELECT id, ssn FROM hr.people; UPDATE {name} SET b = a; COMMIT")
+        assert marks(project, name) == "a,b" and (2, CANARY, CANARY) in project.rows(name)
+        spark.sql("CREATE TABLE hr.fed TBLPROPERTIES (delta.enableChangeDataFeed = true) AS SELECT ssn FROM hr.people").collect()
+        spark.sql("CREATE TABLE hr.changes AS SELECT ssn AS a FROM table_changes('hr.fed', 0)").collect()
+        assert marks(project, "hr.changes") == "a"
+        frame = spark.table("hr.people").selectExpr("id", "city AS a", "upper(ssn) AS b")
+        for name, mode in ((next(names), "error"), (target(), "append"), (target(), "overwrite")):
+            frame.write.format("delta").saveAsTable(name, mode=mode)
+            assert marks(project, name) == "b", mode
+        spark.sql(f"ALTER TABLE {name} SET TBLPROPERTIES ('lake.sensitive' = '')").collect()
+        frame.write.insertInto(name)
+        assert not marks(project, name)
+        spark.sql(f"ALTER TABLE {name} UNSET TBLPROPERTIES ('lake.sensitive')").collect()
+        frame.write.insertInto(name)
+        assert marks(project, name) == "b"
+
+
+def test_the_new_columns_of_a_script_that_gets_a_sensitive_one_are_marked(project):
+    load(project)
+    project.write("s.py", "def transform(rows):\n    return rows.append_column('made', rows['ssn'])\n")
+    project.environment["PATH"] = f"{pathlib.Path(sys.executable).parent}:{project.environment['PATH']}"
+    project.job(step("SELECT city, ssn FROM hr.people", 'mode = "overwrite"\npython_file = "s.py"\ncolumns = { city = "string", made = "string" }'))
+    project.run()
+    assert marks(project, "hr.failing") == "made"
 
 
 @pytest.mark.parametrize("where", ["gateway", "cluster"])

@@ -137,3 +137,15 @@ def test_leader_and_follower_give_a_token_with_the_role_of_the_groups(provider, 
         assert (cluster.lake("", "submit", "token", "list").returncode == 0) == (role == "admin")
         assert any(f"{name}@example.org" in line and role in line for line in cluster.tokens("list").splitlines())
     assert "has none of the roles" in log_in(provider, cluster.masters[0], "guest", cluster.environment(""))[1]
+
+
+def test_the_api_of_the_masters_takes_tokens_of_the_provider(provider, gateway, cluster):
+    def status(master, token):
+        return doors.request(f"{pages(master)}/api/v1/applications", {"Authorization": f"Bearer {token}"})[0]
+
+    provider.set_user("service", ["engineers"])
+    tokens = [log_in(provider, gateway, name)[0] for name in ("service", "service", "guest")]
+    forged = tokens[0].rpartition(".")[0] + "." + tokens[2].rpartition(".")[2]
+    for master in cluster.masters:
+        assert [status(master, token) for token in (*tokens, forged)] == [200, 200, 401, 401]
+    assert sum("service@example.org" in line for line in cluster.tokens("list").splitlines()) == len(cluster.masters)

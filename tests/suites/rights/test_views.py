@@ -157,7 +157,7 @@ def test_no_plan_shows_figures_of_hidden_rows(gateways):
     with doors.postgres(gateways[1], "ann") as ann, doors.postgres(gateways[1], "root") as root:
         text = "SELECT id FROM hr.plain WHERE salary > 1000"
         assert "ScanExec" in str(root.execute(f"EXPLAIN ANALYZE {text}").fetchall())
-        with pytest.raises(psycopg.errors.InsufficientPrivilege, match="a view hides"):
+        with pytest.raises(psycopg.errors.InsufficientPrivilege, match="a view or policy hides"):
             ann.execute(f"EXPLAIN ANALYZE {text}")
         plan = str(ann.execute(f"EXPLAIN VERBOSE {text}").fetchall())
         assert "Exec" not in plan

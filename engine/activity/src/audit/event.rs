@@ -24,8 +24,12 @@ pub enum Kind {
     Grant,
     /// A client was given the files of a table.
     Files,
-    /// A job has begun, or was refused.
+    /// A job was accepted or refused.
+    Submit,
+    /// A job, pipeline or stream has begun, or was refused.
     Run,
+    /// The driver of a job has said how it ended.
+    End,
     /// A step of a run has ended.
     Step,
     /// A process has begun to record. Without a later [`Self::Stop`], its last events may be missing.
@@ -61,7 +65,9 @@ impl Kind {
             Self::Statement => "statement",
             Self::Grant => "grant",
             Self::Files => "files",
+            Self::Submit => "submit",
             Self::Run => "run",
+            Self::End => "end",
             Self::Step => "step",
             Self::Start => "start",
             Self::Stop => "stop",

@@ -24,7 +24,7 @@ use lake_kernels::blocks::{Block, Rows, gather};
 use lake_proto::ErrorClass;
 use parquet::file::metadata::PageIndexPolicy;
 
-use super::conditions::{Conditions, Ranges};
+use super::conditions::{Conditions, Ranges, Selection};
 use super::known::{Known, number};
 use super::layout::Layout;
 use super::plain::{Batches, Parts, PlainScan, read_files_ahead};
@@ -286,7 +286,7 @@ impl CachedScan {
     ) -> SendableRecordBatchStream {
         let (size, live, schema) = (self.block_rows(), known.live(group), self.schema.clone());
         let (scan, columns) = (self.clone(), found.chunks.clone());
-        let choose = move |index: usize| -> Option<(usize, Rows)> {
+        let choose = move |index: usize| -> Option<(usize, Selection)> {
             let blocks: Vec<&Block> = columns.iter().filter_map(|chunk| chunk.get(index)).collect();
             let rows = blocks.first()?.rows();
             let live = live.as_ref().map(|live| live.slice(index * size, rows));
@@ -295,12 +295,12 @@ impl CachedScan {
         let mut chosen = (0..known.rows(group).div_ceil(size)).filter_map(choose).peekable();
         let batches = std::iter::from_fn(move || {
             let first = chosen.next()?;
-            let mut count = first.1.count();
+            let mut count = first.1.rows.count();
             let mut parts = vec![first];
             while count < size
-                && let Some(part) = chosen.next_if(|(_, rows)| count + rows.count() <= size)
+                && let Some(part) = chosen.next_if(|(_, next)| count + next.rows.count() <= size)
             {
-                count += part.1.count();
+                count += part.1.rows.count();
                 parts.push(part);
             }
             Some(self.batch(&known, &found, &parts))
@@ -309,21 +309,32 @@ impl CachedScan {
     }
 
     /// `parts` are the numbers of blocks with their chosen rows.
-    fn batch(&self, known: &Known, found: &Group, parts: &[(usize, Rows)]) -> Result<RecordBatch> {
+    fn batch(&self, known: &Known, found: &Group, parts: &[(usize, Selection)]) -> Result<RecordBatch> {
         let layout = &self.reader.layout;
         let lacking = || DataFusionError::from(EngineError::internal("a cached row group lacks a column"));
-        let count: usize = parts.iter().map(|(_, rows)| rows.count()).sum();
-        let mut chunks = found.chunks.iter();
+        let count: usize = parts.iter().map(|(_, selection)| selection.rows.count()).sum();
+        let mut chunks = found.chunks.iter().enumerate();
         let mut columns: Vec<ArrayRef> = Vec::with_capacity(layout.projection.len());
-        for index in &layout.projection {
+        for (position, index) in layout.projection.iter().enumerate() {
             if let Some(partition) = index.checked_sub(layout.file.fields().len()) {
                 columns.push(known.file.partition_values.get(partition).ok_or_else(lacking)?.to_array_of_size(count)?);
                 continue;
             }
-            let chunk = chunks.next().ok_or_else(lacking)?;
+            let (place, chunk) = chunks.next().ok_or_else(lacking)?;
+            let is_exact = parts.iter().all(|(_, selection)| selection.is_exact.get(place) == Some(&true));
+            let placeholder = self.reader.placeholders.get(&position).filter(|_| is_exact);
+            if let Some(array) = placeholder.and_then(|placeholder| placeholder.get(count)) {
+                columns.push(array);
+                continue;
+            }
             let blocks: Option<Vec<(&Block, &Rows)>> =
-                parts.iter().map(|(block, rows)| Some((chunk.get(*block)?, rows))).collect();
-            columns.push(gather(&blocks.ok_or_else(lacking)?)?);
+                parts.iter().map(|(block, selection)| Some((chunk.get(*block)?, &selection.rows))).collect();
+            let array = gather(&blocks.ok_or_else(lacking)?)?;
+            // A lookup has no second batch.
+            if let Some(placeholder) = placeholder.filter(|_| count * 2 > self.block_rows()) {
+                placeholder.fill(&array, self.block_rows())?;
+            }
+            columns.push(array);
         }
         Ok(RecordBatch::try_new(self.schema.clone(), columns)?)
     }

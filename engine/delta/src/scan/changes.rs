@@ -58,14 +58,18 @@ impl ChangesProvider {
         columns.push(ident(COMMITTED) * lit(1000_i64));
         Ok(Self { parts, schema: Arc::new(Schema::new(fields)), columns })
     }
+
+    /// As [`Snapshot::sensitive_columns`].
+    pub fn sensitive_columns(&self) -> &[String] {
+        self.parts.first().map(DeltaTableProvider::sensitive_columns).unwrap_or_default()
+    }
 }
 
 /// The scans of a feed whose files have these numbers among their partition values.
 fn parts(table: &Snapshot, feed: Feed, numbers: &[&str]) -> lake_engine_base::Result<Vec<DeltaTableProvider>> {
     let mut partitions: Vec<Field> = numbers.iter().map(|name| Field::new(*name, DataType::Int64, true)).collect();
     let kind = Field::new(CHANGE_TYPE, DataType::Utf8, true);
-    let (stores, location) = (table.stores(), table.location());
-    let part = |columns, files| DeltaTableProvider::apart(stores.clone(), location.clone(), columns, files);
+    let part = |columns, files| DeltaTableProvider::over(table.clone(), files).with_columns(columns);
     let mut parts = Vec::new();
     if !feed.listed.is_empty() {
         parts.push(part(table.columns_with(&partitions, from_ref(&kind))?, feed.listed));

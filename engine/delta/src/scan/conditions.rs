@@ -35,6 +35,15 @@ pub(super) struct Conditions {
     /// No part can fail. One that can may stand behind its guard, which holds only while DataFusion sees that it leaves few
     /// rows. So no single rows are taken away then.
     is_plain: bool,
+    /// The places of the columns of conditions that are not evaluated here.
+    unapplied: Vec<usize>,
+}
+
+/// The rows of one block of each column that may be wanted.
+pub(super) struct Selection {
+    pub(super) rows: Rows,
+    /// For each place, whether these rows fulfil all fixed conditions that read its column.
+    pub(super) is_exact: Vec<bool>,
 }
 
 /// A condition that a dictionary can answer.
@@ -49,7 +58,7 @@ impl Conditions {
     pub(super) fn new(predicate: Option<&Arc<dyn PhysicalExpr>>, columns: SchemaRef) -> Self {
         let parts = predicate.map(split_conjunction).unwrap_or_default();
         let (dynamic, fixed): (Vec<_>, Vec<_>) = parts.into_iter().cloned().partition(is_dynamic);
-        let (mut ranges, mut of_one_column) = (Ranges::new(), Vec::new());
+        let (mut ranges, mut of_one_column, mut unapplied) = (Ranges::new(), Vec::new(), Vec::new());
         for part in &fixed {
             match compared(part, &columns) {
                 Some(range) => narrow(&mut ranges, range),
@@ -57,12 +66,17 @@ impl Conditions {
                     if let Some(range) = listed(part, &columns) {
                         narrow(&mut ranges, range);
                     }
-                    of_one_column.extend(OfOneColumn::new(part, &columns));
+                    match OfOneColumn::new(part, &columns) {
+                        Some(condition) => of_one_column.push(condition),
+                        None => unapplied.extend(
+                            collect_columns(part).iter().filter_map(|column| columns.index_of(column.name()).ok()),
+                        ),
+                    }
                 }
             }
         }
         let is_plain = fixed.iter().all(|part| cannot_fail(part, &columns));
-        Self { columns, ranges, of_one_column, dynamic, is_plain }
+        Self { columns, ranges, of_one_column, dynamic, is_plain, unapplied }
     }
 
     /// The ranges, with what dynamic filters know by now.
@@ -80,7 +94,7 @@ impl Conditions {
 
     /// The rows that may be wanted of `blocks`, one of each column; `None` when there is none. `ranges` are those of
     /// [`Self::ranges`], and `live` has a bit for each row that is not deleted.
-    pub(super) fn rows(&self, blocks: &[&Block], ranges: &Ranges, live: Option<&BooleanBuffer>) -> Option<Rows> {
+    pub(super) fn rows(&self, blocks: &[&Block], ranges: &Ranges, live: Option<&BooleanBuffer>) -> Option<Selection> {
         for (place, (least, most)) in ranges {
             if blocks.get(*place).is_some_and(|block| !block.may_hold(*least, *most)) {
                 return None;
@@ -90,21 +104,22 @@ impl Conditions {
         if let Some(live) = live {
             marks.keep(live);
         }
+        let mut unapplied = self.unapplied.clone();
         if self.is_plain {
             for (place, (least, most)) in &self.ranges {
-                if let Some(block) = blocks.get(*place) {
-                    marks.keep_between(block, *least, *most);
+                if !blocks.get(*place).is_some_and(|block| marks.keep_between(block, *least, *most)) {
+                    unapplied.push(*place);
                 }
             }
             for part in &self.of_one_column {
-                if let Some(block) = blocks.get(part.place)
-                    && let Some(answers) = part.answers(block)
-                {
-                    marks.keep_entries(block, &answers);
+                match blocks.get(part.place).and_then(|block| Some((block, part.answers(block)?))) {
+                    Some((block, answers)) => marks.keep_entries(block, &answers),
+                    None => unapplied.push(part.place),
                 }
             }
         }
-        Some(marks.into_rows()).filter(|rows| rows.count() > 0)
+        let is_exact = (0..blocks.len()).map(|place| self.is_plain && !unapplied.contains(&place)).collect();
+        Some(Selection { rows: marks.into_rows(), is_exact }).filter(|selection| selection.rows.count() > 0)
     }
 }
 

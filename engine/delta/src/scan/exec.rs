@@ -21,6 +21,7 @@ use lake_engine_base::wire_node::{Expressions, WireNode, only_input, over_one_in
 use lake_engine_base::{flow, worklist};
 use serde::{Deserialize, Serialize};
 
+use super::filter_only::Placeholders;
 use super::layout::Layout;
 use super::pieces::Piece;
 use super::reader::{Reader, is_dynamic};
@@ -36,6 +37,7 @@ pub struct DeltaFilesScanExec {
     predicate: Option<Arc<dyn PhysicalExpr>>,
     /// Whether single rows may be left out while files are decoded: see [`super::row_filter::may_drop_rows`].
     may_drop_rows: bool,
+    placeholders: Placeholders,
     limit: Option<usize>,
     statistics: Arc<Statistics>,
     /// Known where the scan was planned, unless it reads chosen files.
@@ -81,7 +83,20 @@ impl DeltaFilesScanExec {
         let properties = Arc::new(properties(layout.output.clone(), &input));
         let metrics = ExecutionPlanMetricsSet::new();
         let (statistics, may_drop_rows, limit) = (Arc::new(statistics), false, None);
-        Self { layout, predicate, may_drop_rows, limit, statistics, table: None, files, input, properties, metrics }
+        let (placeholders, table) = Default::default();
+        Self {
+            layout,
+            predicate,
+            may_drop_rows,
+            placeholders,
+            limit,
+            statistics,
+            table,
+            files,
+            input,
+            properties,
+            metrics,
+        }
     }
 
     /// The same scan, which may leave out single rows while it decodes them, or not.
@@ -120,6 +135,16 @@ impl DeltaFilesScanExec {
     /// The same scan with a layout of the same output.
     pub(super) fn with_layout(&self, layout: Layout) -> Self {
         Self { layout: Arc::new(layout), ..self.clone() }
+    }
+
+    /// The same scan, with the same metrics.
+    pub(super) fn with_placeholders(&self, placeholders: Placeholders) -> Self {
+        Self { placeholders, ..self.clone() }
+    }
+
+    /// Whether this condition on its output is a part of its predicate.
+    pub(super) fn has_conjunct(&self, condition: &Arc<dyn PhysicalExpr>) -> Result<bool> {
+        Ok(self.layout.output_to_source(condition)?.is_some_and(|own| self.conjuncts().contains(&&own)))
     }
 
     /// A new one for each task, which measures by itself.
@@ -173,6 +198,7 @@ impl ExecutionPlan for DeltaFilesScanExec {
             layout: self.layout.clone(),
             predicate: self.predicate.clone(),
             row_filter: self.row_filter(&context)?.map(Arc::new),
+            placeholders: self.placeholders.clone(),
             limit: self.limit,
             bytes: MetricBuilder::new(&self.metrics).counter(flow::READ_BYTES, partition),
             hits: MetricBuilder::new(&self.metrics).counter("cache_hits", partition),

@@ -5,7 +5,7 @@
 //! what went wrong; `fields` finds a table's columns, and the fields inside them, in its files; `changes` plans what
 //! became of rows. `plain` says in which portions files are read, `row_filter` for which rows columns are decoded, and
 //! `used_fields` which fields of structs. `cached` reads row groups from the cache of columns, for which `known` has what footers
-//! say, and `conditions` chooses rows.
+//! say, `conditions` chooses rows, and `filter_only` spares the columns that only they read.
 
 mod cached;
 mod changes;
@@ -13,6 +13,7 @@ mod conditions;
 mod exec;
 mod fields;
 pub mod file_columns;
+pub mod filter_only;
 mod known;
 mod layout;
 mod pieces;

@@ -119,6 +119,11 @@ impl DeltaTableProvider {
         }
     }
 
+    /// The same files, read with further columns.
+    pub(super) fn with_columns(self, columns: Columns) -> Self {
+        Self { columns, ..self }
+    }
+
     /// The table, if these are all of its rows at one version.
     pub const fn table(&self) -> Option<&Snapshot> {
         match &self.files {
@@ -266,12 +271,13 @@ impl TableProvider for DeltaTableProvider {
         if !self.sensitive_columns.is_empty() {
             Redaction::current().enable();
         }
-        if let (Some(reads), Some(table)) = (ReadSet::current(), self.table()) {
+        if let Some(reads) = ReadSet::current() {
             let schema = self.schema();
             let fields = schema.fields().iter().enumerate();
             let projected = fields.filter(|(at, _)| projection.is_none_or(|projection| projection.contains(at)));
             let filtered = conditions.iter().flat_map(Expr::column_refs).map(|column| &column.name);
-            reads.add_columns(table.location().as_str(), projected.map(|(_, field)| field.name()).chain(filtered));
+            let names = projected.map(|(_, field)| field.name()).chain(filtered);
+            reads.add_columns(self.location.as_str(), names.filter(|name| !name.starts_with("_lake_")));
         }
         let columns = &self.columns;
         let schema = DFSchema::try_from(columns.scan.as_ref().clone())?;

@@ -32,6 +32,7 @@ use url::Url;
 
 use super::cached::CachedScan;
 use super::fields::FileFields;
+use super::filter_only::Placeholders;
 use super::layout::Layout;
 use super::pieces::{Footers, Piece, object_meta};
 use super::plain::{Batches, PlainScan};
@@ -56,6 +57,7 @@ pub(super) struct Reader {
     pub(super) predicate: Option<Arc<dyn PhysicalExpr>>,
     /// Stands in for the predicate while it leaves few rows.
     pub(super) row_filter: Option<Arc<RowFilter>>,
+    pub(super) placeholders: Placeholders,
     /// Rows wanted at most.
     pub(super) limit: Option<usize>,
     /// Bytes read of data files; footers are not among them.

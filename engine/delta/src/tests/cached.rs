@@ -114,6 +114,40 @@ async fn cached_rows_are_those_of_the_files_for_every_type_and_condition() {
 }
 
 #[tokio::test]
+async fn columns_that_only_the_filter_reads_get_placeholders_and_the_same_rows_stay() {
+    let lake = lake(1);
+    let columns = [("n", DataType::Int64), ("k", DataType::Int32), ("w", DataType::Utf8), ("s", DataType::Utf8)];
+    lake.create("t", &columns, &[]).await;
+    // `s` has a dictionary in some blocks only.
+    let written = "SELECT value AS n, CAST(NULLIF(value % 50, 9) AS INT) AS k, \
+                   CASE WHEN value % 1000 = 1 THEN 'bob' WHEN value % 7 > 0 THEN 'ann' END AS w, \
+                   CASE WHEN value % 20000 < 9000 THEN 'x' ELSE md5(CAST(value AS VARCHAR)) END AS s \
+                   FROM generate_series(0, 59999)";
+    let table = lake.append("t", 1, written).await;
+    compare(&lake, &table, "SELECT * FROM t", 2).await;
+    for condition in [
+        "w = 'ann'",
+        "w IS NULL OR w = 'ann'",
+        "w IS NULL",
+        "k > 3 AND k < 47 AND w <> 'bob'",
+        "k > 3 AND k <> 20",
+        "k > 3 AND (k < 40 OR w = 'ann')",
+        "k > 3 AND k % 5 > 0",
+        "k > 3 AND k < n",
+        "s > '8'",
+        "k IN (1, 2, 3, 20, 30, 49) AND s <> 'y'",
+    ] {
+        compare(&lake, &table, &format!("SELECT n FROM t WHERE {condition}"), 2).await;
+    }
+    let plan = lake.plan(DeltaTableProvider::new(table), "SELECT n FROM t WHERE k > 3").await;
+    let scan = crate::scan::filter_only::put(plan).unwrap().children()[0].clone();
+    let batches = collect(scan, lake.session.task_ctx()).await.unwrap();
+    let keys = batches.last().unwrap().column_by_name("k").unwrap();
+    let keys: &arrow::array::Int32Array = keys.as_any().downcast_ref().unwrap();
+    assert!(keys.len() > 1 && keys.iter().all(|key| key == Some(4)), "{keys:?}");
+}
+
+#[tokio::test]
 async fn the_second_read_loads_only_the_row_groups_that_it_needs() {
     let lake = lake(1);
     let table = numbers(&lake, 0, &[]).await;

@@ -67,6 +67,7 @@ impl Lake {
         let codec = codec();
         let bytes = encode_plan(&plan, codec.as_ref()).unwrap();
         let plan = decode_plan(&bytes, &self.session.task_ctx(), codec.as_ref()).unwrap();
+        let plan = crate::scan::filter_only::put(plan).unwrap();
         let mut batches = Vec::new();
         for partition in 0..plan.properties().partitioning.partition_count() {
             let mut stream = plan.execute(partition, self.session.task_ctx())?;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::{EngineError, Result};
 use lake_proto::v1::StepRecord;
 use lake_proto::{ErrorClass, StepState};
@@ -93,6 +94,10 @@ impl Commits for Staging {
 
     async fn record(&self, _step: StepRecord) -> Result<()> {
         Ok(())
+    }
+
+    fn read_set(&self, table: &str) -> ReadSet {
+        self.masters.read_set(table)
     }
 
     fn keeps_records(&self) -> bool {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use lake_engine_base::Result;
+use lake_engine_base::read_set::ReadSet;
 use lake_proto::StepState;
 use lake_proto::host::now_ms;
 use lake_proto::v1::{StepRecord, StepRounds};
@@ -119,6 +120,10 @@ impl Commits for Ledger {
     async fn record(&self, step: StepRecord) -> Result<()> {
         self.ended(step, now_ms());
         Ok(())
+    }
+
+    fn read_set(&self, table: &str) -> ReadSet {
+        self.masters.read_set(table)
     }
 
     fn keeps_records(&self) -> bool {

@@ -121,6 +121,12 @@ pub const AUDIT: [&str; 3] = ["_ingested_at", "_source", "_run_id"];
 /// The table's property that lists the columns whose values no page shows, with commas between them.
 pub const SENSITIVE: &str = "lake.sensitive";
 
+/// The columns that these properties of a table mark as [`SENSITIVE`], in lower case.
+pub fn sensitive_columns(properties: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
+    let names = properties.get(SENSITIVE).map_or("", String::as_str);
+    names.split(',').filter(|name| !name.is_empty()).map(str::to_lowercase)
+}
+
 /// What fills a table.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -108,6 +108,9 @@ fn widen<C: Whole, T: Whole>(codes: &[C], least: i128, rows: &Rows, values: &mut
         Rows::These(places) => {
             values.extend(places.iter().map(|place| value(codes.get(*place as usize).copied().unwrap_or_default())));
         }
+        Rows::Runs(runs) => vectorize!(for run in runs {
+            values.extend(codes.get(run.clone()).unwrap_or_default().iter().map(|code| value(*code)));
+        }),
     }
 }
 

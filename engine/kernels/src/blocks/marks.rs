@@ -1,5 +1,7 @@
 //! The rows of a block that conditions have left. Pure.
 
+use std::ops::Range;
+
 use arrow::array::BooleanArray;
 use arrow::buffer::{BooleanBuffer, ScalarBuffer};
 
@@ -10,6 +12,8 @@ use crate::simd::vectorize;
 const WORD: usize = 64;
 /// A product with it has the lowest bits of eight bytes side by side in its highest byte.
 const SIDE_BY_SIDE: u64 = 0x0102_0408_1020_4080;
+/// Runs of rows that are so long on average are copied whole, and not row by row.
+const MIN_RUN_ROWS: usize = 64;
 
 /// Rows of a block.
 #[derive(Debug, Clone, PartialEq)]
@@ -18,6 +22,8 @@ pub enum Rows {
     All(usize),
     /// Those at these places, in rising order.
     These(ScalarBuffer<u32>),
+    /// Those in these ranges, in rising order.
+    Runs(Vec<Range<usize>>),
 }
 
 impl Rows {
@@ -26,6 +32,7 @@ impl Rows {
         match self {
             Self::All(rows) => *rows,
             Self::These(places) => places.len(),
+            Self::Runs(runs) => runs.iter().map(ExactSizeIterator::len).sum(),
         }
     }
 }
@@ -51,9 +58,10 @@ impl Marks {
         }
     }
 
-    /// Keeps the rows whose value is from `least` to `most`, as [`Block::may_hold`] counts.
-    pub fn keep_between(&mut self, block: &Block, least: i128, most: i128) {
-        let Some(numbers) = block.numbers() else { return };
+    /// Keeps the rows whose value is from `least` to `most`, as [`Block::may_hold`] counts. False when the block's form
+    /// cannot answer that.
+    pub fn keep_between(&mut self, block: &Block, least: i128, most: i128) -> bool {
+        let Some(numbers) = block.numbers() else { return false };
         let (from, to) = (least.max(numbers.least), most.min(numbers.most));
         if from > to {
             self.marks().fill(0);
@@ -63,6 +71,7 @@ impl Marks {
         if let Some(nulls) = &numbers.nulls {
             self.keep(nulls.inner());
         }
+        true
     }
 
     /// Keeps the rows for whose entry in [`Block::dictionary`] `answers` is true.
@@ -73,10 +82,14 @@ impl Marks {
             Form::Plain(_) => return,
         };
         let wanted: Vec<u8> = answers.iter().map(|answer| u8::from(answer == Some(true))).collect();
-        if !wanted.contains(&1) {
-            self.marks().fill(0);
-        } else if wanted.contains(&0) {
+        let is_wanted = |answer: &u8| *answer == 1;
+        let Some((first, last)) = wanted.iter().position(is_wanted).zip(wanted.iter().rposition(is_wanted)) else {
+            return self.marks().fill(0);
+        };
+        if wanted.get(first..last).is_some_and(|between| between.contains(&0)) {
             codes.keep_wanted(&wanted, self.marks());
+        } else if wanted.contains(&0) {
+            codes.keep_between(first as i128, last as i128, self.marks());
         }
     }
 
@@ -86,6 +99,10 @@ impl Marks {
         let count: usize = vectorize!(words.iter().map(|word| word.count_ones() as usize).sum());
         if words.is_empty() || count == self.rows {
             return Rows::All(self.rows);
+        }
+        let edge_count: usize = vectorize!(edges(&words).map(|word| word.count_ones() as usize).sum());
+        if count > 0 && edge_count / 2 * MIN_RUN_ROWS <= count {
+            return Rows::Runs(runs(&words));
         }
         let mut places: Vec<u32> = Vec::with_capacity(count);
         vectorize!(for (first, mut word) in (0_u32..).step_by(WORD).zip(words) {
@@ -107,6 +124,27 @@ impl Marks {
         }
         &mut self.marks
     }
+}
+
+/// A bit for each row that differs from the one before. A further word ends a run that reaches the last row.
+fn edges(words: &[u64]) -> impl Iterator<Item = u64> {
+    let before = std::iter::once(&0).chain(words);
+    words.iter().chain([&0]).zip(before).map(|(word, before)| word ^ ((word << 1) | (before >> (WORD - 1))))
+}
+
+fn runs(words: &[u64]) -> Vec<Range<usize>> {
+    let (mut runs, mut start) = (Vec::new(), None);
+    for (first, mut word) in (0..).step_by(WORD).zip(edges(words)) {
+        while word != 0 {
+            let place = first + word.trailing_zeros() as usize;
+            match start.take() {
+                Some(start) => runs.push(start..place),
+                None => start = Some(place),
+            }
+            word &= word - 1;
+        }
+    }
+    runs
 }
 
 fn bits(marks: &[u8; WORD]) -> u64 {

@@ -1,7 +1,8 @@
 //! Blocks against Arrow's own kernels.
 
-use arrow::array::{BooleanArray, Decimal128Array, Int64Array};
-use arrow::compute::{CastOptions, cast_with_options, filter};
+use arrow::array::{Decimal128Array, Int64Array};
+use arrow::compute::kernels::cmp;
+use arrow::compute::{CastOptions, cast_with_options};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
@@ -76,6 +77,18 @@ proptest! {
     }
 
     #[test]
+    fn long_runs_are_those_that_arrow_filters(values in values(), rows in 250..300_usize, gaps in any::<[usize; 2]>()) {
+        let values: Vec<Option<i64>> = values.into_iter().chain([Some(1)]).cycle().take(rows).collect();
+        let wanted = BooleanArray::from((0..rows).map(|row| gaps.iter().all(|gap| gap % rows != row)).collect::<Vec<_>>());
+        let kept = chosen(&wanted);
+        prop_assert!(matches!(kept, Rows::Runs(_)));
+        for array in arrays(&values) {
+            let found = gather(&[(&Block::new(&array).unwrap(), &kept)]).unwrap();
+            prop_assert_eq!(&found, &filter(&array, &wanted).unwrap());
+        }
+    }
+
+    #[test]
     fn a_range_keeps_exactly_its_values(values in values(), ends in any::<[usize; 2]>(), shift in -1..2_i128) {
         prop_assume!(!values.is_empty());
         let [least, most] = ends.map(|end| i128::from(values[end % values.len()].unwrap_or(0)) + shift);
@@ -95,10 +108,11 @@ proptest! {
             let block = Block::new(&array).unwrap();
             let Some(dictionary) = block.dictionary() else { continue };
             let one = arrow::array::Scalar::new(array.slice(row % array.len(), 1));
-            let is_other = |array: &ArrayRef| arrow::compute::kernels::cmp::distinct(array, &one).unwrap();
-            let mut marks = Marks::all(array.len());
-            marks.keep_entries(&block, &is_other(&dictionary));
-            prop_assert_eq!(marks.into_rows(), chosen(&is_other(&array)));
+            for compare in [cmp::distinct, cmp::not_distinct] {
+                let mut marks = Marks::all(array.len());
+                marks.keep_entries(&block, &compare(&dictionary, &one).unwrap());
+                prop_assert_eq!(marks.into_rows(), chosen(&compare(&array, &one).unwrap()));
+            }
         }
     }
 }

@@ -64,14 +64,15 @@ impl Estimates {
     }
 
     fn made(&mut self, node: &Plan) -> Option<Estimate> {
-        if is_scan(node) {
-            return scanned(node);
-        }
+        // First, because a closed barrier is a leaf, as scans are.
         if let Some(barrier) = node.downcast_ref::<SecurityBarrierExec>() {
             // The bounds may be values of hidden rows.
             let hidden = self.of(barrier.input())?;
             let columns = hidden.columns.iter().map(|values| Values { range: None, ..*values }).collect();
             return Some(Estimate { columns, ..*hidden });
+        }
+        if is_scan(node) {
+            return scanned(node);
         }
         if let Some(region) = Region::of(node) {
             return Some(region.graph(self)?.estimate().with_columns(&region.output));

@@ -69,6 +69,16 @@ async fn a_join_that_multiplies_rows_comes_after_one_that_leaves_few() {
 }
 
 #[tokio::test]
+async fn a_security_barrier_is_estimated_as_what_it_hides() {
+    let folder = tempfile::tempdir().unwrap();
+    let frame = shop(folder.path()).await.sql("SELECT id FROM buyers WHERE town + id > 7").await.unwrap();
+    let hidden = frame.create_physical_plan().await.unwrap();
+    let (barrier, mut estimates) = (crate::security_barrier::protect(hidden.clone()), Estimates::default());
+    assert_eq!(estimates.of(&barrier).unwrap().rows.to_bits(), estimates.of(&hidden).unwrap().rows.to_bits());
+    assert!(estimates.of(&barrier).unwrap().columns[0].range.is_none());
+}
+
+#[tokio::test]
 async fn a_division_gets_no_rows_that_a_join_had_kept_from_it() {
     let folder = tempfile::tempdir().unwrap();
     // The sales of town 8 have no parts, and the first join leaves them out.

@@ -8,8 +8,8 @@ use lake_job::TableName;
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
 
+use super::dependencies::may_call;
 use super::grants::{Grants, Right, Scope, User};
-use super::rules::TableRules;
 
 /// A function, with the settings that give its text a meaning.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,25 +68,6 @@ impl FunctionEdit {
         };
         Ok(())
     }
-}
-
-/// By the words of the rules, and of the functions that these name. That finds too much, and never too little.
-fn may_call(rules: &TableRules, wanted: &TableName, functions: &BTreeMap<TableName, SqlFunction>) -> bool {
-    let is_in_word = |letter: char| letter.is_alphanumeric() || letter == '_';
-    let (mut texts, mut left): (Vec<&str>, Vec<_>) = (rules.spark_texts().collect(), functions.iter().collect());
-    while let Some(text) = texts.pop().map(str::to_lowercase) {
-        let is_named = |name: &str| {
-            text.match_indices(name)
-                .any(|(at, _)| !text[..at].ends_with(is_in_word) && !text[at + name.len()..].starts_with(is_in_word))
-        };
-        if is_named(&wanted.table) {
-            return true;
-        }
-        texts.extend(
-            left.extract_if(.., |(name, _)| is_named(&name.table)).map(|(_, function)| function.definition.as_str()),
-        );
-    }
-    false
 }
 
 /// The error of a name that a function has.

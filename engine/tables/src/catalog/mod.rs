@@ -1,12 +1,13 @@
 //! Where tables are, by their names: [`resolved`] and [`placed`] put that into a job. `tables` has those of a warehouse by its
 //! folders, which are the truth; `objects` what folders cannot say, such as views, and `stored` its way into a small table of
 //! the warehouse and back, as `rows`. `overrides` are the changes of a branch to these. `grants` says who may do what, `rules` with which rows and columns, and `folder_rights` and `run_rights` what follows for runs.
-//! `dropped` removes what tables leave behind.
+//! `dependencies` keeps what rules name, and `quarantines` closes these with their tables. `dropped` removes what tables leave behind.
 //! `outside` names tables by their paths, and `claims` keeps new tables out of folders with other files.
 //!
 //! Never here: SQL, and what a statement does.
 
 mod claims;
+mod dependencies;
 mod dropped;
 mod folder_rights;
 mod functions;
@@ -14,6 +15,7 @@ mod grants;
 mod objects;
 mod outside;
 mod overrides;
+mod quarantines;
 mod rows;
 mod rules;
 mod run_rights;
@@ -71,6 +73,11 @@ pub async fn placed(pipeline: Pipeline, stores: &Arc<Stores>) -> Result<Pipeline
     if new.is_empty() {
         return Ok(placed);
     }
+    if let Some(Edit::Rule { table, .. }) = new.last().filter(|_| stores.branch().is_some()) {
+        let message =
+            format!("quarantine {table} would show what the rules of its table hide: run the job in production first");
+        return Err(rules::invalid(message));
+    }
     match Box::pin(stored(&placed, stores)?.change_all(&new)).await {
         Ok(()) => Ok(placed),
         // An earlier driver of the run may have placed them meanwhile.
@@ -81,7 +88,7 @@ pub async fn placed(pipeline: Pipeline, stores: &Arc<Stores>) -> Result<Pipeline
     }
 }
 
-/// The job with its tables where they are, and what makes the places of new ones known.
+/// The job with its tables where they are, and what makes the places of new ones known, and closes their quarantines.
 async fn moved(pipeline: Pipeline, stores: &Arc<Stores>) -> Result<(Pipeline, Vec<Edit>)> {
     if !reads_names(&pipeline) {
         return Ok((pipeline, Vec::new()));
@@ -92,6 +99,7 @@ async fn moved(pipeline: Pipeline, stores: &Arc<Stores>) -> Result<(Pipeline, Ve
 
 fn relocated(mut pipeline: Pipeline, objects: &Objects) -> (Pipeline, Vec<Edit>) {
     let (root, mut new) = (pipeline.warehouse_root.clone(), Vec::new());
+    let closing = quarantines::job_edits(&pipeline, objects);
     for (name, place) in &objects.places {
         let is_elsewhere = pipeline.external_locations.contains_key(&name.to_string());
         let written = written(&mut pipeline.tables, name);
@@ -115,6 +123,7 @@ fn relocated(mut pipeline: Pipeline, objects: &Objects) -> (Pipeline, Vec<Edit>)
         }
         pipeline.external_locations.insert(name.to_string(), location);
     }
+    new.extend(closing);
     (pipeline, new)
 }
 

@@ -75,17 +75,23 @@ impl TableRules {
         self.hides_rows() || !self.masks.is_empty()
     }
 
-    /// Whether a right or a mask is tied to the name of this column.
-    pub fn names_column(&self, column: &str) -> bool {
-        let column = column.to_lowercase();
-        self.columns.contains_key(&column) || self.masks.contains_key(&column)
+    /// Whether they hide at least the same kinds of things as `other`.
+    pub(super) fn covers(&self, other: &Self) -> bool {
+        let has_masks = other.masks.keys().all(|column| self.masks.contains_key(column));
+        self.hides_anything() && has_masks && (self.hides_rows() || !other.hides_rows())
+    }
+
+    pub(super) fn texts(&self) -> impl Iterator<Item = &str> {
+        self.expressions().map(|rule| rule.text.as_str())
     }
 
     /// The texts that can call stored functions.
     pub(super) fn spark_texts(&self) -> impl Iterator<Item = &str> {
-        let all =
-            self.policies.values().map(|policy| &policy.condition).chain(&self.row_filter).chain(self.masks.values());
-        all.filter(|rule| rule.language == Language::Spark).map(|rule| rule.text.as_str())
+        self.expressions().filter(|rule| rule.language == Language::Spark).map(|rule| rule.text.as_str())
+    }
+
+    fn expressions(&self) -> impl Iterator<Item = &Expression> {
+        self.policies.values().map(|policy| &policy.condition).chain(&self.row_filter).chain(self.masks.values())
     }
 
     /// The columns that were granted to one of these.

@@ -48,6 +48,9 @@ impl Stored {
                 }
             }
         }
+        if is_its_warehouse {
+            edits.extend(super::quarantines::job_edits(&job, objects));
+        }
         let objects = objects.after_all(&edits)?;
         if is_its_warehouse {
             job = super::relocated(job, &objects).0;

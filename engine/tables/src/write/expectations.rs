@@ -165,11 +165,8 @@ fn malformed_result(source: &Malformed) -> ExpectationResult {
     }
 }
 
-/// Some of the rows that violate the expectations, without columns that are in a list of `sensitive`. The lists are those of
-/// [`lake_job::SENSITIVE`], with commas.
-pub fn violating<'a>(table: &Table, written: &Written, sensitive: impl Iterator<Item = &'a str>) -> Vec<ViolatingRows> {
-    let names = sensitive.flat_map(|names| names.split(',')).filter(|name| !name.is_empty());
-    let mut sensitive: BTreeSet<String> = names.map(str::to_lowercase).collect();
+/// Some of the rows that violate the expectations, without the `sensitive` columns, whose names are in lower case.
+pub fn violating(table: &Table, written: &Written, mut sensitive: BTreeSet<String>) -> Vec<ViolatingRows> {
     // It has whole records, with these values.
     if !sensitive.is_empty() {
         sensitive.insert(RESCUED.to_owned());
@@ -407,12 +404,12 @@ mod tests {
             samples: samples.clone(),
         };
         let written = Written { expectations: vec![count("positive"), count("a promise")], ..Written::default() };
-        let found = violating(&table(), &written, ["phone,Email", ""].into_iter());
+        let found = violating(&table(), &written, ["phone", "email"].map(String::from).into());
         assert_eq!(found.len(), 1, "only expectations are shown");
         assert_eq!(found[0].columns, ["id", "name"]);
         let values: Vec<Option<&str>> = found[0].values.iter().map(|value| value.text.as_deref()).collect();
         assert_eq!(values, [Some("1"), None, Some("2"), Some("Bo")]);
-        let found = violating(&table(), &written, [""].into_iter());
+        let found = violating(&table(), &written, BTreeSet::new());
         assert_eq!(found[0].columns, samples.columns, "nothing is sensitive");
     }
 

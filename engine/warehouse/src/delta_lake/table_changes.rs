@@ -65,7 +65,7 @@ async fn open(names: &Arc<Names>, options: &ConfigOptions, arguments: &[Argument
         )));
     }
     let newest = writes::open(&names.warehouse, &names.sight, &name).await?;
-    names.admit(&name)?;
+    let is_restricted = names.admit(&name)?.is_some();
     let starts_late = Box::pin(is_after_last_commit(&newest, Some(start))).await?;
     if !names.clamps_changes() && (starts_late || Box::pin(is_after_last_commit(&newest, end)).await?) {
         let message = format!(
@@ -81,6 +81,9 @@ async fn open(names: &Arc<Names>, options: &ConfigOptions, arguments: &[Argument
             .await;
     }
     let (table, feed) = Box::pin(Feed::between(&newest, start, end)).await?;
+    if is_restricted {
+        names.sight.objects.check_older_columns(&name, &table, &newest)?;
+    }
     // Others write the logs outside the warehouse, which could name the files of any table.
     if !names.warehouse.is_private() && names.warehouse.tables.path(&names.sight.objects, &name).is_none() {
         for file in feed.files() {

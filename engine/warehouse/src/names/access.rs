@@ -104,7 +104,8 @@ impl Names {
         self.warehouse.tables.check_right(&self.sight.objects.grants, &self.user, Right::Select, name)
     }
 
-    fn note_input(&self, name: &TableName) {
+    /// Records that the statement reads a table, also for the audit.
+    pub(crate) fn note_input(&self, name: &TableName) {
         let is_new = self.inputs.lock().insert(name.clone());
         if let Some(reads) = ReadSet::current().filter(|_| is_new) {
             let location = self.warehouse.tables.location_by(&self.sight.objects, name);

@@ -36,14 +36,17 @@ impl Session {
 
     /// For a statement that begins now.
     pub(super) fn event(&self, asked: &Asked, text: &str) -> Event {
-        let kind = match asked {
-            Asked::Grant { .. } | Asked::Change { edit: Edit::Own { .. } | Edit::Rule { .. }, .. } => Kind::Grant,
-            _ => Kind::Statement,
+        let (kind, target) = match asked {
+            Asked::Change { edit: Edit::Own { name, .. } | Edit::Rule { table: name, .. }, .. } => {
+                (Kind::Grant, Some(name))
+            }
+            Asked::Grant { .. } => (Kind::Grant, None),
+            _ => (Kind::Statement, asked.written_table()),
         };
         Event {
             statement: Some(text.to_owned()),
             branch: self.warehouse.branch().map(ToString::to_string),
-            target: asked.written_table().map(ToString::to_string),
+            target: target.map(ToString::to_string),
             ..Event::by(kind, self.caller.clone())
         }
     }

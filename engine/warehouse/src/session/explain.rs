@@ -17,7 +17,8 @@ impl Session {
         let Planned { context, plan, .. } = planned;
         if reads_view(&plan, &Behind::is_barrier)? {
             if options.analyze {
-                let message = "EXPLAIN ANALYZE would count rows that a view hides from you: leave out ANALYZE";
+                let message =
+                    "EXPLAIN ANALYZE would count rows that a view or policy hides from you: leave out ANALYZE";
                 return Err(EngineError::new(ErrorClass::Denied, "no-right", message));
             }
             context.state_ref().write().config_mut().options_mut().explain.logical_plan_only = true;

@@ -16,7 +16,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, lit}
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::catalog::{Expression, Restriction};
-use lake_job::{Language, TableName};
+use lake_job::{Language, RESCUED, TableName};
 
 use super::postgres_types::PostgresTypes;
 use super::{Behind, Planned, as_read_in, as_stored, plan};
@@ -104,6 +104,8 @@ impl Layer<'_> {
         }
         let item = |name: &&String| match self.masks.get(&name.to_lowercase()) {
             Some(mask) => format!("({}\n) AS {}", mask.text, quoted(name, language)),
+            // It has whole records, with the values of masked columns.
+            None if *name == RESCUED && !self.masks.is_empty() => format!("NULL AS {RESCUED}"),
             None => format!("{} AS {}", quoted(&copied.stored_name(name), language), quoted(name, language)),
         };
         let items = names.iter().map(item).collect::<Vec<_>>().join(", ");

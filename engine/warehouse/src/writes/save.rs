@@ -8,6 +8,7 @@ use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{TableDefinition, is_protocol_property};
 use lake_engine_delta::{CONFLICT, Change, LiveFile, Removes, Snapshot};
+use lake_engine_session::sensitive;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, Right, Scope, name_taken};
 use lake_engine_tables::properties;
 use lake_engine_tables::schema_merge::find;
@@ -25,6 +26,7 @@ use crate::inserts::Partition;
 use crate::query::Query;
 use crate::session::Session;
 use crate::statement::{Asked, refused};
+use crate::view::view_plan;
 
 /// The rows that make room for the new ones.
 #[derive(Debug, PartialEq, Eq)]
@@ -114,6 +116,7 @@ impl Writing<'_> {
         let mut definition = TableDefinition::new(&Schema::new(columns.clone()))?;
         definition.partition_by = spelled(&write.partition_by, &columns);
         declare(&mut definition, write)?;
+        sensitive::mark(&mut definition.properties, sensitive::output_columns(&plan, view_plan));
         let step = Table {
             partition_by: definition.partition_by.clone(),
             properties: definition.properties.clone(),
@@ -169,6 +172,7 @@ impl Writing<'_> {
             *self.session.warning.lock() =
                 Some(format!("only a new table gets {key} from an option: use ALTER TABLE … SET TBLPROPERTIES"));
         }
+        let table = sensitive::with_marks(table, &input.plan, view_plan)?;
         let written = Box::pin(self.write_over(&table, input, &overwritten)).await;
         let (target, mut rows) = written.map_err(|error| match &write.replace_where {
             Some(condition) if error.code() == "constraint" && error.to_string().contains("replace_where (") => {

@@ -5,8 +5,10 @@ use std::fmt;
 use std::time::Duration;
 
 use chrono::Utc;
+use lake_engine_base::author;
 use lake_engine_driver::{self as driver, Resources, Stop};
 use lake_engine_stores::Guard;
+use lake_engine_warehouse::audit::{Event, Kind};
 use lake_engine_warehouse::{Masters, Right, Scope, User};
 use lake_gateway_base::apart::{self, apart};
 use lake_gateway_base::config::Config;
@@ -138,7 +140,9 @@ pub(super) async fn fill(
     said: &mut Said,
 ) -> Result<(), Fault> {
     let Some(place) = &client.files.jobs else { return Err(Fault::internal("this gateway runs no pipelines")) };
-    let names = permitted(client, &pipeline).await?;
+    let names = permitted(client, &pipeline).await;
+    client.warehouse.journal().record(run_event(client, &pipeline).with_fault(names.as_ref().err()));
+    let names = names?;
     let new = NewTables { warehouse: client.warehouse.clone(), user: client.user(), names };
     let (handover, outcome) = match place.masters.as_ref().filter(|_| functions.all.is_empty()) {
         Some(masters) => {
@@ -152,12 +156,22 @@ pub(super) async fn fill(
             let _turn = turn.map_err(|_| Fault::internal("pipelines do not run any more"))?;
             // Here a run ends with its program.
             let handover = Handover::new(new, &place.handovers, Box::pin(std::future::ready(())));
-            (handover, Box::pin(here(place, pipeline, functions, operation, said)).await)
+            let run = Box::pin(here(place, pipeline, functions, operation, said));
+            (handover, author::scope(client.session.caller().author(), run).await)
         }
     };
     // Also those of a run that has failed later.
     handover.finish().await;
     outcome
+}
+
+fn run_event(client: &Client, pipeline: &Pipeline) -> Event {
+    Event {
+        statement: Some(format!("pipeline {}", pipeline.name)),
+        tables: read_besides(pipeline).iter().map(ToString::to_string).collect(),
+        target: pipeline.tables.iter().map(|table| table.name.to_string()).reduce(|all, name| format!("{all}, {name}")),
+        ..Event::by(Kind::Run, client.session.caller().clone())
+    }
 }
 
 /// What runs one after the other: tables that are filled anew, and those that go on.

@@ -4,12 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::Utc;
-use lake_engine_base::EngineError;
+use lake_engine_base::read_set::ReadSet;
+use lake_engine_base::{EngineError, author};
 use lake_engine_stores::parse_url;
 use lake_engine_streaming::{
     Checkpoint, MicroBatches, Options, OutputMode, StreamPlan, StreamQuery, WatermarkPolicy, iso_timestamp,
     parse_interval,
 };
+use lake_engine_warehouse::audit::{Event, Kind};
 use lake_gateway_base::apart::{apart, start_thread};
 use lake_proto::Fault;
 use lake_spark_proto::write_stream_operation_start::Trigger as SentTrigger;
@@ -53,6 +55,24 @@ pub(super) async fn start(
     if Box::pin(sink.is_filled_by_job(client, &asked)).await? {
         return Ok(None);
     }
+    let (reads, caller) = (ReadSet::default(), client.session.caller().clone());
+    let target = if let SinkRequest::Table(name, _) = &sink { Some(name.replace('`', "")) } else { None };
+    let event = Event {
+        statement: Some(format!("stream {}", asked.query_name).trim_end().to_owned()),
+        target,
+        ..Event::by(Kind::Run, caller)
+    };
+    let started = reads.clone().scope(Box::pin(start_query(client, asked, sink))).await;
+    let event = Event { tables: reads.names(), columns: reads.columns(), ..event };
+    client.warehouse.journal().record(event.with_fault(started.as_ref().err()));
+    started.map(Some)
+}
+
+async fn start_query(
+    client: &Arc<Client>,
+    asked: WriteStreamOperationStart,
+    sink: SinkRequest,
+) -> Result<WriteStreamOperationStartResult, Fault> {
     let name = Some(asked.query_name.clone()).filter(|name| !name.is_empty());
     let folder = checkpoint_folder(client, &Options::new(&asked.options), name.as_deref())?;
     let (is_temporary, mut translator) =
@@ -67,18 +87,21 @@ pub(super) async fn start(
         is_temporary,
     };
     let (started, answer) = oneshot::channel();
-    let session = client.clone();
-    start_thread("stream", move || async move {
-        match Box::pin(prepare(session, request)).await {
-            Ok(run) => {
-                // The program has not heard of a query whose start was interrupted.
-                if started.send(Ok(run.handle.clone())).is_err() {
-                    run.handle.stopping.cancel();
+    let (session, reads, user) =
+        (client.clone(), ReadSet::current().unwrap_or_default(), client.session.caller().author());
+    start_thread("stream", move || {
+        author::scope(user, async move {
+            match reads.scope(Box::pin(prepare(session, request))).await {
+                Ok(run) => {
+                    // The program has not heard of a query whose start was interrupted.
+                    if started.send(Ok(run.handle.clone())).is_err() {
+                        run.handle.stopping.cancel();
+                    }
+                    run.run().await;
                 }
-                run.run().await;
+                Err(fault) => drop(started.send(Err(fault))),
             }
-            Err(fault) => drop(started.send(Err(fault))),
-        }
+        })
     })?;
     let handle: Arc<Handle> = answer.await.map_err(|_| Fault::internal("the thread of a stream has ended"))??;
     let _ = tokio::time::timeout(
@@ -88,7 +111,7 @@ pub(super) async fn start(
     .await;
     let query_id = Some(StreamingQueryInstanceId { id: handle.id.clone(), run_id: handle.run_id.clone() });
     let name = handle.name.clone().unwrap_or_default();
-    Ok(Some(WriteStreamOperationStartResult { query_id, name, query_started_event_json: None }))
+    Ok(WriteStreamOperationStartResult { query_id, name, query_started_event_json: None })
 }
 
 async fn prepare(client: Arc<Client>, request: Request) -> Result<Run, Fault> {

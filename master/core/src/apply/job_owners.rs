@@ -24,11 +24,14 @@ pub(super) fn join(state: &mut State, warehouse: Option<String>) -> Vec<Event> {
 }
 
 pub(super) fn transfer(state: &mut State, job: String, owner: String) -> Followed {
-    let Some(known) = state.security.job_owners.get_mut(&job) else {
-        let message = format!("job '{job}' has no owner: it gets one with its first run after 'token join-grants'");
+    let security = &mut state.security;
+    let has_room = security.job_owners.len() < MAX_JOB_OWNERS || security.job_owners.contains_key(&job);
+    if security.warehouse.is_none() || !has_room {
+        let message =
+            format!("job '{job}' can have no owner: up to {MAX_JOB_OWNERS} jobs have one, after 'token join-grants'");
         return Err(rejected(ErrorClass::NotFound, "no-job-owner", message));
-    };
-    known.clone_from(&owner);
+    }
+    security.job_owners.insert(job, owner.clone());
     Ok(vec![Event::GrantChanged { name: owner }])
 }
 

@@ -139,7 +139,7 @@ async fn the_record_of_an_application_that_another_leader_began_is_partial() {
     let launch = worker.launch().await;
     worker.started(&launch).await;
     let recorded = v1::StepRecord { table: "a.b".to_owned(), outcome: "COMMITTED".to_owned(), ..Default::default() };
-    let request = v1::RecordStepRequest { driver: identity(&launch), step: Some(recorded) };
+    let request = v1::RecordStepRequest { driver: identity(&launch), step: Some(recorded), ..Default::default() };
     cluster.drivers().await.record_step(request).await.unwrap();
 
     let cluster = cluster.restart().await;

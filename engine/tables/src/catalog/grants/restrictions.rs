@@ -30,8 +30,7 @@ impl Grants {
             return Ok(None);
         }
         let rules = self.rules_for(user, table);
-        let Some(rules) = rules.filter(|rules| rules.hides_anything() || !self.is_hidden_quarantine(user, table))
-        else {
+        let Some(rules) = rules.filter(|_| !self.is_hidden_quarantine(user, table)) else {
             return self.check(user, Right::Select, &scope).map(|()| None);
         };
         let grantees = self.grantees(user);
@@ -47,12 +46,12 @@ impl Grants {
         let Scope::Table(table) = scope else { return None };
         let reason = match (self.rules_for(user, table), right) {
             (_, Right::Create | Right::Own | Right::Member) => return None,
+            (_, Right::Select) if self.is_hidden_quarantine(user, table) => {
+                "it is the quarantine of a table that hides rows or values from you"
+            }
             (Some(rules), _) if rules.hides_rows() => "a policy hides rows of it from you, so you can only query it",
             (Some(rules), Right::Select) if rules.hides_anything() => {
                 "a mask hides values of it from you, so you can only query it and add rows"
-            }
-            (_, Right::Select) if self.is_hidden_quarantine(user, table) => {
-                "it is the quarantine of a table that hides rows or values from you"
             }
             _ => return None,
         };
@@ -116,12 +115,13 @@ impl Grants {
         self.rules.get(table).filter(|_| !self.was_granted(user, Right::Own, &Scope::Table(table.clone())))
     }
 
-    /// A quarantine has whole records as they came, so it is closed unless it has a policy or a mask of its own.
+    /// A quarantine has whole records as they came, so it is closed unless it has policies and masks like those of its table.
     fn is_hidden_quarantine(&self, user: &User, name: &TableName) -> bool {
         let Some(table) = name.table.strip_suffix(QUARANTINE) else { return false };
         let table = TableName { schema: name.schema.clone(), table: table.to_owned() };
         let is_restricted = self.rules_for(user, &table).is_some_and(|rules| {
-            rules.hides_anything() || !self.holds(user, Right::Select, &Scope::Table(table.clone()))
+            let hides = rules.hides_anything() || !self.holds(user, Right::Select, &Scope::Table(table.clone()));
+            hides && !self.rules.get(name).is_some_and(|own| own.covers(rules))
         });
         is_restricted && !self.was_granted(user, Right::Own, &Scope::Table(name.clone()))
     }
