@@ -5,6 +5,7 @@
 //! again: they go and come back in one commit. Compactions change no row.
 
 mod range;
+mod schemas;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +18,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use serde_json::Value;
 
+pub use self::schemas::schemas_since;
 use super::ancestry::{Ancestry, ancestry};
 use super::changed::changed_at_ms;
 use super::columns::Columns;

@@ -96,7 +96,7 @@ pub use commit::{CONFLICT, CommitOutcome, CommitRequest, commit, commit_while};
 pub use committed::{Committed, committed};
 pub use create::DIFFERENT;
 pub use expire::remove_objects;
-pub use feed::{Feed, Obstacle};
+pub use feed::{Feed, Obstacle, schemas_since};
 pub use fence::{Settled, settle};
 pub use files::LiveFile;
 pub use metadata::Shape;

@@ -58,7 +58,7 @@ pub fn is_structural(key: &str) -> bool {
 
 fn normal_value(key: &str, value: &str) -> Result<String, String> {
     let lower = key.to_ascii_lowercase();
-    // The empty list keeps statements from marking columns.
+    // The empty list takes all marks away, and keeps statements from adding new ones.
     if lower.starts_with("lake.") && (key, value) != (SENSITIVE, "") {
         return Err(format!("'{key}' is kept by Lake itself: leave it out"));
     }

@@ -4,6 +4,7 @@ mod cached_queries;
 #[path = "../../delta/src/tests/fixture.rs"]
 mod fixture;
 
+use lake_engine_delta::scan::filter_only;
 use lake_engine_delta::{
     Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, NewTable, Snapshot, WriteSpec, Written,
     commit, plan_gathered_write,

@@ -10,7 +10,7 @@ use datafusion::catalog::{SchemaProvider, TableProvider};
 use datafusion::config::ConfigOptions;
 use datafusion::error::DataFusionError;
 use lake_engine_base::{Result, older_versions};
-use lake_engine_delta::{DeltaTableProvider, Wanted, as_it_was};
+use lake_engine_delta::{DeltaTableProvider, Wanted, as_it_was, schemas_since};
 use lake_job::{Language, TableName};
 
 use super::delta_lake::feed_key;
@@ -83,7 +83,7 @@ impl Older {
         newest.redact_errors();
         let table = Box::pin(as_it_was(&newest, wanted)).await?;
         if is_restricted {
-            objects.check_older_columns(&name, &table, &newest)?;
+            objects.check_older_columns(&name, &Box::pin(schemas_since(&newest, table.version())).await?)?;
         }
         Box::pin(names.warehouse.tables.check_files(&name, &table)).await?;
         let rows: Arc<dyn TableProvider> = Arc::new(DeltaTableProvider::new(table));

@@ -174,12 +174,30 @@ def test_a_masked_value_is_not_in_the_rescued_record_the_quarantine_or_under_a_f
     root.execute(f"CREATE POLICY every ON {table}_quarantine USING (true); ALTER TABLE {table}_quarantine ENABLE ROW LEVEL SECURITY")
     root.execute(f"ALTER TABLE {table} ALTER COLUMN country SET MASK ('***')")
     assert rows(ann, f"SELECT DISTINCT country, _rescued FROM {table}") == [("***", None)]
-    with pytest.raises(PySparkException, match="renamed .*after version 1"):
-        doors.spark(gateway, "ann").sql(f"SELECT * FROM {table} VERSION AS OF 1").collect()
+    with pytest.raises(PySparkException, match="was renamed, moved or dropped"):
+        doors.spark(gateway, "ann").sql(f"SELECT * FROM {table} VERSION AS OF {2 if mapping == 'name' else 1}").collect()
     with pytest.raises(DENIED, match="quarantine"):
         ann.execute(f"TABLE {table}_quarantine")
     root.execute(f"ALTER TABLE {table}_quarantine ALTER COLUMN country SET MASK ('***')")
     assert rows(ann, f"SELECT DISTINCT country, _rescued FROM {table}_quarantine") == [("***", None)]
+
+
+def test_no_older_version_or_feed_shows_a_column_or_field_under_a_name_that_another_one_has_now(gateway, root):
+    admin, ann = doors.spark(gateway, "root"), doors.spark(gateway, "ann")
+    admin.sql("CREATE TABLE hr.reused TBLPROPERTIES (delta.enableChangeDataFeed = true) AS SELECT 1 AS id, 'HIDDEN' AS note").collect()
+    root.execute("ALTER TABLE hr.reused RENAME COLUMN note TO secret")
+    root.execute("ALTER TABLE hr.reused ADD COLUMN note text")
+    root.execute("GRANT SELECT (id, note) ON hr.reused TO ann")
+    admin.sql("CREATE TABLE hr.swapped TBLPROPERTIES ('delta.columnMapping.mode' = 'name') AS SELECT named_struct('a', 'ann', 'b', 'bob') AS s").collect()
+    for old, new in ("ac", "ba", "cb"):
+        admin.sql(f"ALTER TABLE hr.swapped RENAME COLUMN s.{old} TO {new}").collect()
+    admin.sql("CREATE POLICY mine ON hr.swapped USING (s.a = current_user())").collect()
+    root.execute("ALTER TABLE hr.swapped ENABLE ROW LEVEL SECURITY; GRANT SELECT ON hr.swapped TO ann")
+    for text in ("note FROM hr.reused VERSION AS OF 0", "note FROM table_changes('hr.reused', 0)", "s FROM hr.swapped VERSION AS OF 0"):
+        with pytest.raises(PySparkException, match="was renamed, moved or dropped"):
+            ann.sql(f"SELECT {text}").collect()
+    assert ann.sql("SELECT note FROM hr.reused VERSION AS OF 2").collect() == [(None,)]
+    assert ann.sql("SELECT s FROM hr.swapped VERSION AS OF 3").collect() == []
 
 
 @pytest.mark.parametrize("first", ["job", "policy"])

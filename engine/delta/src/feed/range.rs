@@ -65,6 +65,14 @@ impl Feed {
         Ok((table, feed))
     }
 
+    /// The version at which [`Self::between`] begins.
+    ///
+    /// # Errors
+    /// As [`Self::between`].
+    pub async fn first_version(newest: &Snapshot, start: Wanted) -> Result<i64> {
+        Ok(Box::pin(versions(newest, &log_of(newest).await?, start, None)).await?.0)
+    }
+
     /// The rows of these files as inserts of the snapshot's version, with which a stream of changes begins.
     ///
     /// # Errors
@@ -215,7 +223,7 @@ fn not_recorded(table: &Snapshot, version: i64) -> EngineError {
     EngineError::invalid("change-feed", message)
 }
 
-fn cleaned_up(table: &Snapshot, first: i64) -> EngineError {
+pub(super) fn cleaned_up(table: &Snapshot, first: i64) -> EngineError {
     let message = format!(
         "changes of table '{}' since version {first} were cleaned up, as VACUUM does: start at a later version",
         table.location()

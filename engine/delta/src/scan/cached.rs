@@ -330,7 +330,7 @@ impl CachedScan {
             let blocks: Option<Vec<(&Block, &Rows)>> =
                 parts.iter().map(|(block, selection)| Some((chunk.get(*block)?, &selection.rows))).collect();
             let array = gather(&blocks.ok_or_else(lacking)?)?;
-            // A lookup has no second batch.
+            // Scans that leave few rows, such as lookups, would not gain what it costs to fill one.
             if let Some(placeholder) = placeholder.filter(|_| count * 2 > self.block_rows()) {
                 placeholder.fill(&array, self.block_rows())?;
             }

@@ -1,6 +1,7 @@
 //! What of a scan's predicate is answered on cached columns. Pure.
 //!
 //! The node above the scan still filters. So a row may stay that the predicate is not true for, but never the other way round.
+//! Only where a [`Selection`] is exact does that node rely on it, also for row policies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -82,7 +82,7 @@ impl Placeholder {
         self.0.get().filter(|array| array.len() >= rows).map(|array| array.slice(0, rows))
     }
 
-    /// Repeats the first value of `matching`, whose values all fulfil the conditions. Only the first call counts.
+    /// Repeats the first value of `matching`, which is not empty and fulfils the conditions. Only the first call counts.
     pub(super) fn fill(&self, matching: &ArrayRef, rows: usize) -> Result<()> {
         if self.0.get().is_none() {
             let repeated = take(matching, &UInt32Array::from_value(0, rows), None)?;
@@ -91,6 +91,7 @@ impl Placeholder {
         Ok(())
     }
 
+    /// Whether the array came from [`Self::get`].
     fn is(&self, array: &ArrayRef) -> bool {
         let address = |array: &ArrayRef| array.to_data().buffers().first().map(|values| values.as_ptr());
         self.0.get().and_then(address).is_some_and(|own| Some(own) == address(array))

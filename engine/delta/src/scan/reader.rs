@@ -53,7 +53,7 @@ type Located<T> = (Arc<dyn ObjectStore>, Url, T, Option<Julian>);
 #[derive(Clone)]
 pub(super) struct Reader {
     pub(super) layout: Arc<Layout>,
-    /// Over the layout's source schema; used for pruning, never for correctness.
+    /// Over the layout's source schema. Rows may stay that it is not true for, but not beside a placeholder for their column.
     pub(super) predicate: Option<Arc<dyn PhysicalExpr>>,
     /// Stands in for the predicate while it leaves few rows.
     pub(super) row_filter: Option<Arc<RowFilter>>,

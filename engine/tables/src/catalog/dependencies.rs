@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use arrow::datatypes::{DataType, FieldRef};
 use lake_engine_base::Result;
-use lake_engine_delta::Snapshot;
-use lake_engine_delta::columns::Mapping;
+use lake_engine_delta::columns::{Columns, Mapping};
 use lake_job::TableName;
 
 use super::functions::SqlFunction;
@@ -54,31 +54,26 @@ impl Objects {
         )))
     }
 
-    /// Refuses an `older` version of a table in which a name of its rules meant another column than in the `newest`.
+    /// Refuses an older version of a table in which a name of its rules may have meant another column than now. `schemas` are
+    /// those from that version to the newest.
     ///
     /// # Errors
     /// `invalid-job` (code `policy`).
-    pub fn check_older_columns(&self, name: &TableName, older: &Snapshot, newest: &Snapshot) -> Result<()> {
-        let Some(rules) = self.grants.rules(name) else { return Ok(()) };
-        // Without column mapping a rename rewrites the files, and only the names and their order tell of it.
-        let mut later = newest.columns().list.iter();
-        let mut former = older.columns().list.iter().filter(|_| older.columns().mapping == Mapping::None);
-        if let Some(gone) = former.find(|old| !later.any(|column| column.name.eq_ignore_ascii_case(&old.name))) {
-            let (column, version) = (&gone.name, older.version());
-            return Err(invalid(format!(
-                "{name} has rules, and its column '{column}' was dropped or renamed after version {version}: read a later one"
-            )));
-        }
-        for column in newest.columns().list.iter().filter(|column| names_column(rules, &column.name)) {
-            let mut former = older.columns().list.iter();
-            if former.any(|old| (old.physical == column.physical) != old.name.eq_ignore_ascii_case(&column.name)) {
-                let (column, version) = (&column.name, older.version());
-                return Err(invalid(format!(
-                    "the rules of {name} are about column '{column}', which was renamed or replaced after version {version}: read a later one"
-                )));
+    pub fn check_older_columns(&self, name: &TableName, schemas: &[Columns]) -> Result<()> {
+        let (Some(rules), Some(newest)) = (self.grants.rules(name), schemas.last()) else { return Ok(()) };
+        let mut named = Vec::new();
+        for (field, physical) in newest.table.fields().iter().zip(newest.physical.fields()) {
+            if names_column(rules, field.name()) {
+                add_paths(&FieldPath::default(), field, physical, &mut named);
             }
         }
-        Ok(())
+        let mut changes = schemas.iter().zip(schemas.iter().skip(1));
+        match changes.find_map(|(before, after)| lost_column(before, after).or_else(|| renamed_field(before, &named))) {
+            Some(column) => Err(invalid(format!(
+                "{name} has rules, and its column '{column}' was renamed, moved or dropped after this version: read a later one"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Rules name a table with its schema, and their functions and views need not.
@@ -98,6 +93,47 @@ impl Objects {
 pub(super) fn may_call(rules: &TableRules, wanted: &TableName, functions: &Functions) -> bool {
     let texts = with_definitions(rules.spark_texts().collect(), definitions(functions).collect());
     texts.iter().any(|text| has_word(text, &wanted.table))
+}
+
+/// Without column mapping a rename rewrites the files, and only the names and their order tell of it.
+fn lost_column(before: &Columns, after: &Columns) -> Option<String> {
+    let mut later = after.list.iter();
+    let mut former = before.list.iter().filter(|_| before.mapping == Mapping::None);
+    former.find(|old| !later.any(|column| column.name.eq_ignore_ascii_case(&old.name))).map(|old| old.name.clone())
+}
+
+/// Of a column, or of a field inside it.
+#[derive(Default)]
+struct FieldPath {
+    logical: Vec<String>,
+    physical: Vec<String>,
+}
+
+/// One of `named` that had another name in `older`, or whose name another field had.
+fn renamed_field(older: &Columns, named: &[FieldPath]) -> Option<String> {
+    let mut former = Vec::new();
+    for (field, physical) in older.table.fields().iter().zip(older.physical.fields()) {
+        add_paths(&FieldPath::default(), field, physical, &mut former);
+    }
+    let differs =
+        |now: &&FieldPath| former.iter().any(|old| (old.physical == now.physical) != (old.logical == now.logical));
+    named.iter().find(differs).map(|path| path.logical.join("."))
+}
+
+fn add_paths(parent: &FieldPath, field: &FieldRef, physical: &FieldRef, paths: &mut Vec<FieldPath>) {
+    let children = |field: &FieldRef| match field.data_type() {
+        DataType::Struct(fields) => fields.to_vec(),
+        DataType::List(item) | DataType::LargeList(item) | DataType::Map(item, _) => vec![item.clone()],
+        _ => Vec::new(),
+    };
+    let path = FieldPath {
+        logical: [parent.logical.as_slice(), &[field.name().to_lowercase()]].concat(),
+        physical: [parent.physical.as_slice(), std::slice::from_ref(physical.name())].concat(),
+    };
+    for (field, physical) in children(field).iter().zip(&children(physical)) {
+        add_paths(&path, field, physical, paths);
+    }
+    paths.push(path);
 }
 
 fn names_column(rules: &TableRules, column: &str) -> bool {

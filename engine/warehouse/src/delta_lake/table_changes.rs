@@ -12,7 +12,7 @@ use datafusion::sql::sqlparser::ast::{
 };
 use lake_engine_base::{EngineError, Result, older_versions};
 use lake_engine_delta::ledger::describe;
-use lake_engine_delta::{ChangesProvider, Feed, Snapshot, Wanted, elsewhere};
+use lake_engine_delta::{ChangesProvider, Feed, Snapshot, Wanted, elsewhere, schemas_since};
 use lake_job::walk::walk_mut;
 use lake_job::{AsOf, Language, TableName};
 use lake_syntax::{self as ast, Literal, NodeId, Plan};
@@ -82,7 +82,9 @@ async fn open(names: &Arc<Names>, options: &ConfigOptions, arguments: &[Argument
     }
     let (table, feed) = Box::pin(Feed::between(&newest, start, end)).await?;
     if is_restricted {
-        names.sight.objects.check_older_columns(&name, &table, &newest)?;
+        let first = Box::pin(Feed::first_version(&newest, start)).await?;
+        let schemas = Box::pin(schemas_since(&newest, first)).await?;
+        names.sight.objects.check_older_columns(&name, &schemas)?;
     }
     // Others write the logs outside the warehouse, which could name the files of any table.
     if !names.warehouse.is_private() && names.warehouse.tables.path(&names.sight.objects, &name).is_none() {
