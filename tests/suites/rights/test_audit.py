@@ -51,11 +51,11 @@ def test_feeds_changes_streams_and_the_page_of_a_branch_name_what_they_read(gate
         branch.execute("INSERT INTO hr.fed VALUES (2, 'b')")
     spark.readStream.table("hr.fed").writeStream.trigger(availableNow=True).toTable("hr.streamed").awaitTermination()
     with pytest.raises(PySparkException):
-        doors.spark(gateway, "ann").readStream.table("hr.fed").writeStream.format("noop").trigger(availableNow=True).start()
+        doors.spark(gateway, "ann").readStream.table("hr.fed").writeStream.trigger(availableNow=True).toTable("hr.of_ann").awaitTermination()
     doors.browser(gateway, "root")("/branches/trial")
     found = events(gateway, "event, protocol, outcome, 'hr.fed.word' = ANY (read_columns), written_table", "'hr.fed' = ANY (read_tables)")
     assert found == [("statement", "spark-connect", "succeeded", True, None), ("statement", "postgres", "succeeded", True, "hr.fed"),
-                     ("run", "spark-connect", "succeeded", True, "hr.streamed"), ("run", "spark-connect", "refused", False, None),
+                     ("run", "spark-connect", "succeeded", False, "hr.streamed"), ("statement", "spark-connect", "refused", False, None),
                      ("statement", "page", "succeeded", False, None)]
     assert {commit["userName"] for commit in DeltaTable(folder / "warehouse/hr/streamed").history()} == {"root"}
 
