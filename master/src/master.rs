@@ -27,8 +27,7 @@ use crate::fresh::Fresh;
 use crate::history::History;
 use crate::leadership::Leadership;
 use crate::samples::Samples;
-use crate::security::Security;
-use crate::web::sign_on::BearerLogins;
+use crate::security::{BearerLogins, Security};
 
 /// Pages that get events; others ask every few seconds.
 pub(crate) const MOST_LISTENERS: usize = 256;

@@ -38,6 +38,7 @@ use self::admitted::Access;
 pub(crate) use self::admitted::{Admitted, SUBMITTER_HEADER};
 use self::invitation::Invitation;
 pub(crate) use self::keys::Keys;
+pub(crate) use self::logins::BearerLogins;
 use self::keys::no_certificates;
 use self::open_callers::OpenCallers;
 pub(crate) use self::recording::{Recorded, origin};

@@ -15,7 +15,7 @@ mod pause;
 mod relay;
 mod schedules;
 mod sign_in;
-pub(crate) mod sign_on;
+mod sign_on;
 mod tables;
 
 use std::sync::Arc;

@@ -1,5 +1,6 @@
 //! Tokens for those who have signed on. They count as any other, so a sign-on can be listed and revoked. Edge.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lake_master_core::Command;
@@ -8,6 +9,7 @@ use lake_proto::v1::CreateTokenRequest;
 use lake_proto::v1::security_client::SecurityClient;
 use lake_security::session::LENGTH;
 use lake_security::token::{Role, Token};
+use parking_lot::Mutex;
 use tokio::time::timeout;
 
 use super::keys::no_certificates;
@@ -15,6 +17,17 @@ use super::{KeptToken, Security, kept};
 
 /// How long a follower waits for the token that its leader has made.
 const REPLICATION_LIMIT: Duration = Duration::from_secs(5);
+
+/// By name and roles: when the newest token of the provider was issued, and the token of the cluster.
+type Logins = BTreeMap<(String, BTreeSet<String>), (u64, Token)>;
+
+/// A service gets a new token of the provider every few minutes. Its token of the cluster stays, so it may end its own runs.
+#[derive(Default)]
+pub(crate) struct BearerLogins {
+    pub(crate) known: Mutex<Logins>,
+    /// Requests that come at once must not make a token each: a name keeps only a few.
+    pub(crate) creating: tokio::sync::Mutex<()>,
+}
 
 impl Security {
     /// A token that counts as long as a session. A follower gets it from its leader.

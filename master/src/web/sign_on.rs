@@ -12,7 +12,6 @@ use lake_proto::{ErrorClass, Fault};
 use lake_security::token::{Role, Token};
 use lake_web::pages::{after_sign_in, sign_in};
 
-pub(crate) use self::bearer::BearerLogins;
 use crate::gate::cookie;
 use crate::master::Master;
 use crate::security::Recorded;

@@ -1,26 +1,12 @@
 //! Tokens of the provider as bearer tokens. Each stands for a token of the cluster, so that the rest knows only those. Edge.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use lake_engine_tables::catalog::Groups;
 use lake_http::Remote;
 use lake_proto::Fault;
 use lake_security::token::Token;
-use parking_lot::Mutex;
 
 use crate::master::Master;
 use crate::security::Shown;
-
-/// By name and roles: when the newest token of the provider was issued, and the token of the cluster.
-type Logins = BTreeMap<(String, BTreeSet<String>), (u64, Token)>;
-
-/// A service gets a new token of the provider every few minutes. Its token of the cluster stays, so it may end its own runs.
-#[derive(Default)]
-pub(crate) struct BearerLogins {
-    known: Mutex<Logins>,
-    /// Requests that come at once must not make a token each: a name keeps only a few.
-    creating: tokio::sync::Mutex<()>,
-}
 
 impl Master {
     /// The token of the cluster for one of the provider; `None` when there is no provider, or `bearer` has another form.
