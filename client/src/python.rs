@@ -31,9 +31,12 @@ use crate::options::{DeployMode, Options};
 type Settings = BTreeMap<String, String>;
 
 /// Parts of the names of libraries whose work Lake does itself.
-const BUILT_IN: [&str; 12] = [
+const BUILT_IN: [&str; 15] = [
     "delta-",
     "hadoop-aws",
+    "hadoop-azure",
+    "azure-storage",
+    "gcs-connector",
     "hadoop-common",
     "hadoop-client",
     "aws-java-sdk",

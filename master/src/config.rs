@@ -43,7 +43,7 @@ pub struct Config {
     pub rest_port: Option<u16>,
     /// Where the replicated log is. Default `lake-master-data`.
     pub data_dir: PathBuf,
-    /// Where the records of applications that have ended are: a directory, or a URL with the scheme `file` or `s3`. The
+    /// Where the records of applications that have ended are: a directory, or a URL of a folder or in an object store. The
     /// masters of a group may share it. Default `history` in [`Self::data_dir`].
     pub history_dir: Option<String>,
     /// Records of applications that ended longer ago are deleted; zero = never. Default 30 days.

@@ -27,6 +27,7 @@ pub mod quantity;
 pub mod remedy;
 pub mod schedule;
 pub mod state;
+pub mod store_url;
 pub mod visible;
 pub mod written;
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::store_url::{self, Cloud, Container};
 use crate::v1;
 use crate::{ErrorClass, Fault};
 
@@ -67,7 +68,7 @@ impl Places {
     /// # Errors
     /// `denied` when it may not.
     pub fn check(&self, url: &str, right: Right) -> Result<(), Fault> {
-        let (url, verb) = (url.replacen("s3a://", "s3://", 1), right.name());
+        let (url, verb) = (store_url::canonical(url), right.name());
         if self.named.as_ref().is_some_and(|places| innermost(places, &url).is_none_or(|(_, granted)| *granted < right))
         {
             let message = format!(
@@ -77,6 +78,20 @@ impl Places {
             return Err(Fault::new(ErrorClass::Denied, "grant", message));
         }
         self.check_warehouse(&url, right)
+    }
+
+    /// Refuses another name of a container that has a warehouse. The grants close folders by their URLs, and leave all others open.
+    ///
+    /// # Errors
+    /// `denied` (code `no-right`).
+    pub fn check_alias(&self, url: &str) -> Result<(), Fault> {
+        let Some(container) = Container::from_url(url) else { return Ok(()) };
+        let is_alias = |root: &&str| Container::from_url(root).is_some_and(|other| container.may_be_alias(other));
+        self.warehouse_roots().find(is_alias).map_or(Ok(()), |root| {
+            let (named, root) = (store_url::root(url), store_url::root(root));
+            let message = format!("'{named}' may be the container of a warehouse with grants: write it as '{root}'");
+            Err(Fault::new(ErrorClass::Denied, "no-right", message))
+        })
     }
 
     /// The folders of the warehouse that are inside no other one.
@@ -143,11 +158,12 @@ fn innermost<'a, T>(places: &'a BTreeMap<String, T>, url: &str) -> Option<(&'a S
 /// # Errors
 /// `invalid-job` for a text that is no URL of a folder, or has letters that URLs and stores write in different ways.
 pub fn normal(text: &str) -> Result<String, Fault> {
-    let url = text.replacen("s3a://", "s3://", 1);
+    let url = store_url::canonical(text);
     let url = url.trim_end_matches('/');
     // Of `file:///` the colon and two slashes are left after this, which stand for the whole host.
-    let path = match url.strip_prefix("s3://") {
-        Some(path) => Some(path).filter(|path| !path.starts_with('/')),
+    let path = match Cloud::from_url(url).zip(url.split_once("://")) {
+        Some((Cloud::Azure, _)) if Container::from_url(url).is_none() => None,
+        Some((_, (_, path))) => Some(path).filter(|path| !path.starts_with('/')),
         None if url == "file:" => Some("/"),
         None => match url.strip_prefix("connection://") {
             Some(name) => Some(name).filter(|name| !name.contains('/')),
@@ -230,8 +246,22 @@ mod tests {
     }
 
     #[test]
+    fn a_container_has_its_own_grants_under_each_of_its_names() {
+        let raw = "abfss://raw@acme.dfs.core.windows.net";
+        let named = places(&[(raw, Right::Read)]);
+        assert!(named.check("abfs://raw@acme.blob.core.windows.net/a", Right::Read).is_ok());
+        assert!(named.check("abfss://gold@acme.dfs.core.windows.net/a", Right::Read).is_err());
+        let closed = Places::default().with_warehouse("ann".to_owned(), [(format!("{raw}/w"), None)].into());
+        assert!(closed.check("az://raw@acme.blob.core.windows.net/w/a", Right::Read).is_err());
+        assert_eq!(closed.check_alias("az://raw/w/a").unwrap_err().code, "no-right");
+        assert!(closed.check_alias(raw).is_ok() && closed.check_alias("az://gold/w").is_ok());
+    }
+
+    #[test]
     fn a_place_has_one_form() {
         for (text, expected) in [
+            ("gs://lake/silver/", "gs://lake/silver"),
+            ("abfs://raw@acme.blob.core.windows.net/", "abfss://raw@acme.dfs.core.windows.net"),
             ("s3a://lake/silver/", "s3://lake/silver"),
             ("s3://lake", "s3://lake"),
             ("connection://crm", "connection://crm"),
@@ -249,6 +279,7 @@ mod tests {
             "s3://lake/a%20b",
             "s3://lake/../hr",
             "s3://a//b",
+            "abfss://acme.dfs.core.windows.net",
             "http://h/a",
         ] {
             assert_eq!(normal(text).unwrap_err().code, "place", "{text}");

@@ -123,7 +123,7 @@ impl LiveFile {
     /// `invalid-job` when its path cannot be an object path.
     pub fn url(&self, table: &Url) -> Result<String> {
         let (store, path) = locate(table, &self.path)?;
-        Ok(format!("{}://{}/{path}", store.scheme(), store.host_str().unwrap_or_default()))
+        Ok(format!("{}/{path}", lake_proto::store_url::root(store.as_str())))
     }
 
     /// The value of a partition column, which is named as in files and has this type.

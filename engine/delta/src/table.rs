@@ -185,9 +185,9 @@ impl DeltaTable {
     }
 }
 
-/// Without a trailing slash, and `s3a` spelled `s3`.
+/// Without a trailing slash, and in the one spelling of its store.
 pub(super) fn normal(location: &Url) -> Url {
-    let text = location.as_str().trim_end_matches('/').replacen("s3a://", "s3://", 1);
+    let text = lake_proto::store_url::canonical(location.as_str().trim_end_matches('/'));
     Url::parse(&text).unwrap_or_else(|_| location.clone())
 }
 

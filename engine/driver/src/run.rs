@@ -17,6 +17,7 @@ use lake_engine_session::session::local_config;
 use lake_engine_stores::{Stores, parse_url};
 use lake_engine_tables::catalog;
 use lake_job::{Pipeline, Publish, Read, SourceInput, Start};
+use lake_proto::store_url;
 use lake_proto::v1::{StepProgress, StepRecord};
 use lake_proto::{ErrorClass, StepState, codes};
 use lake_telemetry::lineage::Catalogue;
@@ -421,7 +422,7 @@ impl Run {
         });
         for location in locations {
             let url = parse_url(location)?;
-            let key = format!("{}://{}", url.scheme(), url.host_str().unwrap_or_default());
+            let key = store_url::root(location);
             // Where the credentials must allow writing: the warehouse, or the table's own folder outside of it.
             let in_warehouse = location.starts_with(&self.pipeline.warehouse_root);
             let probed = if in_warehouse { parse_url(&self.pipeline.warehouse_root)? } else { url };

@@ -9,6 +9,7 @@ use datafusion::common::runtime::SpawnedTask;
 use futures::TryStreamExt;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
+use lake_proto::store_url;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use percent_encoding::percent_decode_str;
@@ -95,7 +96,7 @@ impl Listing {
 
 /// A file's URL for messages.
 pub fn display_name(base: &Url, key: &str) -> String {
-    format!("{}://{}/{key}", base.scheme(), base.host_str().unwrap_or_default())
+    format!("{}/{key}", store_url::root(base.as_str()))
 }
 
 /// The files that `path` means: an absolute URL of a file, of a directory (read recursively), or with the wildcards
@@ -209,7 +210,7 @@ fn table_of_log(prefix: &Path, entry: &Path) -> Option<Path> {
 fn base_url(text: &str) -> Result<Url> {
     let url = Url::parse(&text.replace('#', "%23"))
         .map_err(|error| EngineError::invalid("source-path", format!("'{text}' is not a URL: {error}")))?;
-    if !url.username().is_empty() || url.password().is_some() {
+    if store_url::has_login(url.as_str()) {
         // It would travel with every plan, and be shown.
         let message = format!("the path under '{}' holds credentials; put them into [storage]", url.scheme());
         return Err(EngineError::invalid("source-path", message));

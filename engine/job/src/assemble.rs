@@ -8,7 +8,7 @@ use crate::document::{Node, Place};
 use crate::errors::{Code, Error};
 use crate::lower::{
     Lowering, alert, endpoint, exports, has_pattern, histories, models, profiles, properties, schedule, sources,
-    streams, tables, trigger,
+    storage, streams, tables, trigger,
 };
 use crate::pipeline::{Export, Maintain, Pipeline, Publish, Table, TableName, Trigger, language, location_under};
 use crate::{LoadOptions, graph, names, replay, select, spec, sql, units};
@@ -43,7 +43,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
     }
 
     let alert = alert::alert(&file.alert, root.get("alert"), lowering);
-    let storage = profiles::storage(&file.storage, root.get("storage"), lowering);
+    let storage = storage::profiles(&file.storage, root.get("storage"), lowering);
     let connections = profiles::connections(&file.connection, root.get("connection"), lowering);
     let source_nodes = root.get("source").map_or(&[][..], Node::items);
     let sources: Vec<_> = file.source.iter().zip(source_nodes).map(|(s, n)| sources::source(s, n, lowering)).collect();

@@ -251,7 +251,7 @@ pub fn parse_profiles(file: &str, text: &str) -> Result<ClusterFile, Errors> {
         endpoints: Vec::new(),
         report,
     };
-    let storage = lower::profiles::storage(&written.storage, root.get("storage"), &mut lowering);
+    let storage = lower::storage::profiles(&written.storage, root.get("storage"), &mut lowering);
     let connections = lower::profiles::connections(&written.connection, root.get("connection"), &mut lowering);
     lowering.report.finish(Some((storage, connections)))
 }

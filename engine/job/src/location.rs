@@ -1,7 +1,8 @@
-//! Paths of job.toml as absolute URLs: `file://` or `s3://`. Pure: nothing is looked up on disk.
+//! Paths of job.toml as absolute URLs, of local files or in an object store. Pure: nothing is looked up on disk.
 
 use std::path::{Component, Path, PathBuf};
 
+use lake_proto::store_url::{self, Cloud, Container, FORMS};
 use url::Url;
 
 /// What a wildcard begins with, also as it is written in the URL of a local path.
@@ -41,21 +42,25 @@ fn url(scheme: &str, rest: &str, text: &str) -> Result<String, String> {
         return Err(format!("expected a URL without '..', found '{text}'"));
     }
     let rest = rest.replace(' ', "%20").replace('?', "%3F").replace('#', "%23");
-    match scheme {
-        "s3" | "s3a" => {
+    let url = format!("{scheme}://{rest}");
+    match (Cloud::from_scheme(scheme), scheme) {
+        (Some(Cloud::S3 | Cloud::Google), _) => {
             let bucket = rest.split('/').next().unwrap_or_default();
             let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
             if bucket.is_empty() || !bucket.chars().all(allowed) {
-                return Err(format!("expected s3://bucket/path, found '{text}'"));
+                let form = store_url::canonical(&format!("{scheme}://bucket/path"));
+                return Err(format!("expected {form}, found '{text}'"));
             }
             if !is_bucket(bucket) {
                 return Err(format!("'{bucket}' is not a name of a bucket: expected {BUCKET}; found '{text}'"));
             }
-            Ok(format!("s3://{rest}"))
+            Ok(store_url::canonical(&url))
         }
-        "file" if rest.starts_with('/') => Ok(format!("file://{rest}")),
-        "file" => Err(format!("expected file:///absolute/path, found '{text}'")),
-        _ => Err(format!("expected a file:// or s3:// URL or a path, found '{text}'")),
+        (Some(Cloud::Azure), _) if Container::from_url(&url).is_some() => Ok(store_url::canonical(&url)),
+        (Some(Cloud::Azure), _) => Err(Container::refusal(&url)),
+        (None, "file") if rest.starts_with('/') => Ok(url),
+        (None, "file") => Err(format!("expected file:///absolute/path, found '{text}'")),
+        (None, _) => Err(format!("expected a path, a file:// URL, {FORMS}; found '{text}'")),
     }
 }
 
@@ -109,6 +114,9 @@ mod tests {
             ("/", "file:///"),
             ("file:///abs/x", "file:///abs/x"),
             ("s3://lake/orders/ds=2026-01-01/", "s3://lake/orders/ds=2026-01-01/"),
+            ("gs://lake/a b", "gs://lake/a%20b"),
+            ("abfs://raw@acme.dfs.core.windows.net/a/", "abfss://raw@acme.dfs.core.windows.net/a/"),
+            ("abfs://raw/a", "az://raw/a"),
             ("s3a://lake/x?.csv", "s3://lake/x%3F.csv"),
         ] {
             assert_eq!(resolve(text, folder).as_deref(), Ok(expected), "{text}");

@@ -26,6 +26,7 @@ pub(crate) mod profiles;
 pub(crate) mod properties;
 pub(crate) mod schedule;
 pub(crate) mod sources;
+pub(crate) mod storage;
 pub(crate) mod streams;
 pub(crate) mod tables;
 pub(crate) mod test;

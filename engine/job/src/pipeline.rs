@@ -94,7 +94,7 @@ pub struct Pipeline {
     pub alert: Option<AlertSettings>,
     /// Every parameter with its value of this run.
     pub params: BTreeMap<String, String>,
-    /// Root of the warehouse: an absolute `file://` or `s3://` URL without a trailing slash.
+    /// Root of the warehouse: an absolute URL without a trailing slash.
     #[serde(alias = "branched_root")]
     pub warehouse_root: String,
     /// Storage profiles by URL prefix; the longest prefix wins.
@@ -309,8 +309,7 @@ pub enum Setting {
     Cluster(String),
 }
 
-/// How to reach an object store. Keys: `endpoint`, `region`, `access_key_id`, `secret_access_key`, `session_token`,
-/// `allow_http`, `virtual_hosted_style`.
+/// How to reach an object store. Its keys are those of `[storage]`: see [`Self::has_key`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorageProfile {
     /// Options by key.

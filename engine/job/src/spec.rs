@@ -17,6 +17,7 @@ mod engine;
 mod export;
 mod model;
 mod source;
+mod storage;
 mod table;
 mod test;
 
@@ -25,6 +26,7 @@ pub use engine::{Engine, SpillCompression};
 pub use export::{Export, ExportCsv, ExportFormat};
 pub use model::Model;
 pub use source::{Column, Columns, Csv, FileFormat, Paging, PagingKind, Source, SourceKind};
+pub use storage::{Checksum, Encryption, Storage};
 pub use table::{
     Expectation, FreshWithin, FreshnessAction, FreshnessLimit, LateRows, Names, Refresh, Table, Watermark,
 };
@@ -51,7 +53,8 @@ pub struct File {
     /// When the masters run the job by themselves, after `lake-submit --schedule` has registered it.
     #[serde(default)]
     pub schedule: Schedule,
-    /// How to reach object stores, by URL prefix (`s3://bucket` or `s3://bucket/path`); the longest prefix wins.
+    /// How to reach object stores, by URL prefix (such as `s3://bucket`, `gs://bucket/path` or
+    /// `abfss://container@account.dfs.core.windows.net`); the longest prefix wins.
     /// A store without a profile uses the environment of the worker.
     #[serde(default)]
     pub storage: BTreeMap<String, Storage>,
@@ -135,7 +138,7 @@ pub struct Param {
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Warehouse {
-    /// Table `a.b` is at `<root>/a/b`. An `s3://` or `file://` URL, or a path relative to the folder of job.toml.
+    /// Table `a.b` is at `<root>/a/b`. An `s3://`, `abfss://`, `gs://` or `file://` URL, or a path relative to the folder of job.toml.
     pub root: String,
 }
 
@@ -242,26 +245,6 @@ pub struct Profiles {
     /// Databases and brokers by name.
     #[serde(default)]
     pub connection: BTreeMap<String, Connection>,
-}
-
-/// How to reach an object store.
-#[derive(Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct Storage {
-    /// URL of the service, for stores that are not AWS.
-    pub endpoint: Option<Value>,
-    /// Region.
-    pub region: Option<Value>,
-    /// Access key. A secret: a reference.
-    pub access_key_id: Option<Value>,
-    /// Secret key. A secret: a reference.
-    pub secret_access_key: Option<Value>,
-    /// Token of temporary credentials. A secret: a reference.
-    pub session_token: Option<Value>,
-    /// Whether an `http://` endpoint is allowed.
-    pub allow_http: Option<bool>,
-    /// Whether the bucket is part of the host name instead of the path.
-    pub virtual_hosted_style: Option<bool>,
 }
 
 /// How to reach a database, or the brokers of Kafka.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lake_proto::store_url;
 use lake_proto::{StepState, v1};
 
 /// Locations that are recorded of a program's inputs, and of its outputs.
@@ -112,7 +113,7 @@ impl ProgramLineage {
 }
 
 fn normalize(url: &str) -> String {
-    url.trim_end_matches('/').replacen("s3a://", "s3://", 1)
+    store_url::canonical(url.trim_end_matches('/'))
 }
 
 fn is_internal(url: &str) -> bool {

@@ -1,13 +1,20 @@
-//! What the refusals of an S3 store mean, by their codes, and what to change. Pure.
+//! What the refusals of a store mean, by their codes, and what to change. Pure.
 //!
 //! The client knows their status alone. It takes most of them for failures that may pass, and keeps the rest of the answer
 //! to itself: which region a bucket is in, or that a token has expired.
 
+mod azure;
+mod google;
+
 use lake_engine_base::EngineError;
+use lake_proto::store_url::Cloud;
 use lake_proto::{ErrorClass, codes};
+
+pub(super) use self::azure::batch_refusal;
 
 const MOVED: u16 = 301;
 const BAD_REQUEST: u16 = 400;
+const UNAUTHORIZED: u16 = 401;
 const FORBIDDEN: u16 = 403;
 const NOT_FOUND: u16 = 404;
 const CONFLICT: u16 = 409;
@@ -23,9 +30,14 @@ const FINAL: [&str; 5] = [
     "IllegalLocationConstraintException",
 ];
 
+/// Where the hosts of Azure and Google give tokens.
+const HOST_TOKEN_PATHS: [&str; 2] = ["/metadata/identity/oauth2/", "/computeMetadata/"];
+
 /// What was asked.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Request<'a> {
+    pub cloud: Cloud,
+    /// The name of a bucket in S3, else the URL of the store.
     pub bucket: &'a str,
     /// The region that it was signed for.
     pub region: &'a str,
@@ -40,6 +52,12 @@ impl<'a> Request<'a> {
     fn path(&self) -> &'a str {
         self.target.split('?').next().unwrap_or_default()
     }
+
+    /// Whether it goes to a login server or to the host, and not to the store.
+    fn is_for_token(&self) -> bool {
+        (self.method == "POST" && self.path().contains("/oauth2/"))
+            || HOST_TOKEN_PATHS.iter().any(|path| self.path().starts_with(path))
+    }
 }
 
 /// What came back.
@@ -50,6 +68,8 @@ pub(super) struct Answer<'a> {
     pub region: Option<&'a str>,
     /// Where the requests belong, in a header.
     pub location: Option<&'a str>,
+    /// Azure's code, in a header.
+    pub code: Option<&'a str>,
     /// Empty for HEAD.
     pub body: &'a str,
 }
@@ -65,11 +85,19 @@ pub(super) enum Refusal {
 
 /// Whether answers of this status can be refusals of which more is known than their status.
 pub(super) const fn is_telling(status: u16) -> bool {
-    matches!(status, MOVED | BAD_REQUEST | FORBIDDEN | NOT_FOUND | CONFLICT | NOT_IMPLEMENTED)
+    matches!(status, MOVED | BAD_REQUEST | UNAUTHORIZED | FORBIDDEN | NOT_FOUND | CONFLICT | NOT_IMPLEMENTED)
 }
 
 /// The refusal in an answer; `None` for one whose status says enough.
 pub(super) fn refusal(request: &Request<'_>, answer: &Answer<'_>) -> Option<Refusal> {
+    match request.cloud {
+        Cloud::S3 => s3_refusal(request, answer),
+        Cloud::Azure => azure::refusal(request, answer).map(Refusal::Final),
+        Cloud::Google => google::refusal(request, answer).map(Refusal::Final),
+    }
+}
+
+fn s3_refusal(request: &Request<'_>, answer: &Answer<'_>) -> Option<Refusal> {
     let Request { bucket, .. } = request;
     let denied = |why: &str| Some(Refusal::Final(EngineError::new(ErrorClass::Denied, "store-denied", why)));
     let keys = format!("the keys for bucket '{bucket}'");
@@ -127,9 +155,10 @@ pub(super) fn refusal(request: &Request<'_>, answer: &Answer<'_>) -> Option<Refu
 
 /// `not-found`: there is no such bucket.
 pub(super) fn missing(bucket: &str) -> EngineError {
+    let kind = if Cloud::from_url(bucket) == Some(Cloud::Azure) { "container" } else { "bucket" };
     EngineError::not_found(
         "object-not-found",
-        format!("there is no bucket '{bucket}'; create it, or correct the URL or the endpoint of its [storage]"),
+        format!("there is no {kind} '{bucket}'; create it, or correct the URL or the endpoint of its [storage]"),
     )
 }
 
@@ -177,15 +206,22 @@ fn element<'a>(body: &'a str, name: &str) -> Option<&'a str> {
 /// Whether it is asked which objects there are.
 pub(super) fn is_listing(method: &str, target: &str) -> bool {
     let query = target.split_once('?').map(|(_, query)| query);
-    method == "GET" && query.is_some_and(|query| query.split('&').any(|pair| pair == "list-type=2"))
+    method == "GET"
+        && query.is_some_and(|query| query.split('&').any(|pair| matches!(pair, "list-type=2" | "comp=list")))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const ASKED: Request<'_> =
-        Request { bucket: "lakehouse", region: "us-east-1", method: "PUT", target: "/a/b.json", is_create: false };
+    const ASKED: Request<'_> = Request {
+        cloud: Cloud::S3,
+        bucket: "lakehouse",
+        region: "us-east-1",
+        method: "PUT",
+        target: "/a/b.json",
+        is_create: false,
+    };
 
     fn refused(request: Request<'_>, status: u16, body: &str) -> Option<Refusal> {
         refusal(&request, &Answer { status, body, ..Answer::default() })

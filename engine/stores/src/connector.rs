@@ -9,14 +9,16 @@ use async_trait::async_trait;
 use lake_engine_base::EngineError;
 use lake_proto::ErrorClass;
 use lake_proto::host::this_process;
+use lake_proto::store_url::Cloud;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService,
     ReqwestConnector,
 };
+use reqwest::StatusCode;
 use tokio_rustls::rustls::{CertificateError, Error as TlsError};
 
-use super::answers::{Answer, Refusal, Request, is_listing, is_telling, refusal};
+use super::answers::{Answer, Refusal, Request, batch_refusal, is_listing, is_telling, refusal};
 use super::keys;
 
 /// Where a host of Amazon's tells the keys of its role.
@@ -25,13 +27,20 @@ const ROLE_PATHS: [&str; 2] = ["/latest/api/token", "/latest/meta-data/iam/"];
 /// Makes the HTTP clients of one bucket's store: the one for its objects, and one for keys where they are asked for.
 #[derive(Debug, Clone)]
 pub(super) struct Connector {
+    cloud: Cloud,
     bucket: String,
     region: String,
 }
 
 impl Connector {
+    /// For a bucket in S3.
     pub(super) fn new(bucket: &str, region: &str) -> Self {
-        Self { bucket: bucket.to_owned(), region: region.to_owned() }
+        Self { cloud: Cloud::S3, bucket: bucket.to_owned(), region: region.to_owned() }
+    }
+
+    /// For the store with this URL in a cloud whose requests name no region.
+    pub(super) fn for_cloud(cloud: Cloud, root: &str) -> Self {
+        Self { cloud, bucket: root.to_owned(), region: String::new() }
     }
 
     fn watched(&self, inner: HttpClient) -> Watched {
@@ -61,7 +70,7 @@ impl HttpService for Watched {
         if let Some(error) = keys::refusal(request.uri().path()) {
             return Err(HttpError::new(HttpErrorKind::Unknown, error));
         }
-        let response = match self.inner.execute(request).await {
+        let mut response = match self.inner.execute(request).await {
             Ok(response) => response,
             Err(error) => return Err(self.unanswered(&target, error)),
         };
@@ -72,7 +81,11 @@ impl HttpService for Watched {
             return Err(self.no_keys());
         }
         let is_list = response.status().is_success() && is_listing(&method, &target);
-        if !is_list && !is_telling(status) {
+        let is_batch = status == 202 && target.contains("comp=batch");
+        if matches!(method.as_str(), "HEAD" | "GET") && is_directory(&response) {
+            *response.status_mut() = StatusCode::NOT_FOUND;
+        }
+        if !is_list && !is_batch && !is_telling(status) {
             return Ok(response);
         }
         let (head, body) = response.into_parts();
@@ -83,10 +96,13 @@ impl HttpService for Watched {
             return Ok(HttpResponse::from_parts(head, marked.unwrap_or_else(|| body.into())));
         }
         let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
-        let answer = Answer { status, region: header("x-amz-bucket-region"), location: header("location"), body: text };
-        let Connector { bucket, region } = &self.store;
-        let request = Request { bucket, region, method: &method, target: &target, is_create };
-        match refusal(&request, &answer) {
+        let (location, code) = (header("location"), header("x-ms-error-code"));
+        let answer = Answer { status, region: header("x-amz-bucket-region"), location, code, body: text };
+        let Connector { cloud, bucket, region } = &self.store;
+        let request = Request { cloud: *cloud, bucket, region, method: &method, target: &target, is_create };
+        let refused =
+            if is_batch { batch_refusal(&request, text).map(Refusal::Final) } else { refusal(&request, &answer) };
+        match refused {
             // Of these kinds are failures that are not tried again, and those that always are.
             Some(Refusal::Final(error)) => Err(HttpError::new(HttpErrorKind::Unknown, error)),
             Some(Refusal::Passing(error)) => Err(HttpError::new(HttpErrorKind::Request, error)),
@@ -99,7 +115,7 @@ impl Watched {
     /// Without keys the client asks the host for those of its role. Nobody answers that outside of Amazon: no repeat
     /// helps, and what is missing are the keys.
     fn unanswered(&self, target: &str, error: HttpError) -> HttpError {
-        if let Some(refused) = tls_error(&error).and_then(without_tls) {
+        if let Some(refused) = tls_error(&error).and_then(|error| without_tls(error, self.store.cloud)) {
             return HttpError::new(HttpErrorKind::Unknown, refused.within(format!("bucket '{}'", self.store.bucket)));
         }
         if is_for_role(target) && !self.has_answered.load(Ordering::Relaxed) { self.no_keys() } else { error }
@@ -115,6 +131,12 @@ impl Watched {
         );
         HttpError::new(HttpErrorKind::Unknown, EngineError::new(ErrorClass::Denied, "store-denied", why))
     }
+}
+
+/// Azure's accounts with a hierarchical namespace answer for a directory as for an empty file.
+fn is_directory(response: &HttpResponse) -> bool {
+    let has = |name: &str, value: &str| response.headers().get(name).is_some_and(|found| found == value);
+    has("x-ms-meta-hdi_isfolder", "true") || has("x-ms-resource-type", "directory")
 }
 
 fn is_for_role(target: &str) -> bool {
@@ -139,10 +161,11 @@ fn tls_error(error: &HttpError) -> Option<&TlsError> {
 }
 
 /// `invalid-job` where the two sides will not agree, however often it is tried.
-fn without_tls(error: &TlsError) -> Option<EngineError> {
+fn without_tls(error: &TlsError, cloud: Cloud) -> Option<EngineError> {
     let advice = match error {
         TlsError::InvalidCertificate(CertificateError::UnknownIssuer) => {
-            format!("name the file of its authority in AWS_CA_BUNDLE for {}", this_process())
+            let variable = if cloud == Cloud::S3 { "AWS_CA_BUNDLE" } else { "SSL_CERT_FILE" };
+            format!("name the file of its authority in {variable} for {}", this_process())
         }
         TlsError::InvalidCertificate(_) => "endpoint must name a host that the certificate is for".to_owned(),
         TlsError::InvalidMessage(_) => "if it speaks plain HTTP, endpoint must begin with http://".to_owned(),

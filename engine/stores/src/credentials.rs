@@ -1,6 +1,7 @@
 //! Keys of a store that are read where they are kept, again and again: files of secrets are replaced before what is in
 //! them expires. Edge.
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,7 +17,7 @@ use super::Access;
 /// How long keys are used before their files are read again.
 const READ_EVERY: Duration = Duration::from_secs(10);
 
-/// Where keys are kept.
+/// Where the keys for S3 are kept.
 #[derive(Debug)]
 pub(super) struct References {
     /// The store, for messages.
@@ -28,33 +29,37 @@ pub(super) struct References {
 }
 
 /// Keys by reference. The last ones read are kept for a while, and for as long as their files cannot be read.
-#[derive(Debug)]
-pub(super) struct Referenced {
-    references: References,
-    held: Mutex<Held>,
+pub(super) struct Referenced<T> {
+    read: Box<dyn Fn() -> Result<T> + Send + Sync>,
+    held: Mutex<Held<T>>,
 }
 
-#[derive(Debug)]
-struct Held {
-    credential: Arc<AwsCredential>,
+struct Held<T> {
+    credential: Arc<T>,
     read_at: Instant,
 }
 
-impl Referenced {
+impl<T> fmt::Debug for Referenced<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Referenced").finish_non_exhaustive()
+    }
+}
+
+impl<T> Referenced<T> {
     /// Reads them for the first time.
     ///
     /// # Errors
     /// `not-found` when a reference does not resolve, `denied` when jobs may not use it.
-    pub(super) fn new(references: References) -> Result<Self> {
-        let held = Held { credential: Arc::new(references.read()?), read_at: Instant::now() };
-        Ok(Self { references, held: Mutex::new(held) })
+    pub(super) fn new(read: impl Fn() -> Result<T> + Send + Sync + 'static) -> Result<Self> {
+        let held = Held { credential: Arc::new(read()?), read_at: Instant::now() };
+        Ok(Self { read: Box::new(read), held: Mutex::new(held) })
     }
 
-    fn credential(&self, now: Instant) -> Arc<AwsCredential> {
+    fn credential(&self, now: Instant) -> Arc<T> {
         let mut held = self.held.lock();
         if now.duration_since(held.read_at) >= READ_EVERY {
             held.read_at = now;
-            match self.references.read() {
+            match (self.read)() {
                 Ok(credential) => held.credential = Arc::new(credential),
                 // A file that is being replaced; if it stays away, the store refuses the old keys in its own words.
                 Err(error) => tracing::warn!(error.code = error.code(), "keys could not be read again: {error}"),
@@ -65,7 +70,7 @@ impl Referenced {
 }
 
 impl References {
-    fn read(&self) -> Result<AwsCredential> {
+    pub(super) fn read(&self) -> Result<AwsCredential> {
         let resolve = |setting: &Setting| self.access.resolve(setting, &self.what);
         let credential = AwsCredential {
             key_id: resolve(&self.key_id)?,
@@ -89,10 +94,10 @@ pub(super) fn fits_header(text: &str) -> bool {
 }
 
 #[async_trait]
-impl CredentialProvider for Referenced {
-    type Credential = AwsCredential;
+impl<T: Send + Sync> CredentialProvider for Referenced<T> {
+    type Credential = T;
 
-    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
+    async fn get_credential(&self) -> object_store::Result<Arc<T>> {
         Ok(self.credential(Instant::now()))
     }
 }
@@ -110,7 +115,8 @@ mod tests {
         write("secret", "secret-1");
         let of = |id: &str| {
             let (what, access) = ("storage 's3://b'".to_owned(), Access::default());
-            Referenced::new(References { what, access, key_id: file(id), secret_key: file("secret"), token: None })
+            let references = References { what, access, key_id: file(id), secret_key: file("secret"), token: None };
+            Referenced::new(move || references.read())
         };
         let keys = of("id").unwrap();
         let start = Instant::now();

@@ -13,6 +13,7 @@ use futures::stream::BoxStream;
 use lake_engine_base::EngineError;
 use lake_proto::Fault;
 use lake_proto::places::{Places, Right};
+use lake_proto::store_url;
 use object_store::path::Path;
 use object_store::{
     CopyOptions, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta, ObjectStore, PutMultipartOptions,
@@ -43,9 +44,7 @@ struct Rights {
 impl Granted {
     /// The store that holds `url`, rooted at its bucket, or at `/` for files.
     pub(super) fn new(inner: Arc<dyn ObjectStore>, url: &Url, places: Places) -> Self {
-        // The local store ignores a host.
-        let root =
-            format!("{}://{}", url.scheme(), url.host_str().filter(|_| url.scheme() != "file").unwrap_or_default());
+        let root = store_url::root(url.as_str());
         Self { inner, rights: Arc::new(Rights { root, places, real_roots: OnceLock::new() }) }
     }
 }

@@ -11,7 +11,7 @@ const MARK: &str = "\u{2205}";
 /// The mark in the path of a request.
 const ENCODED_MARK: &str = "%E2%88%85";
 /// Elements of a list that hold keys, or what keys begin with.
-const ELEMENTS: [&str; 2] = ["Key", "Prefix"];
+const ELEMENTS: [&str; 3] = ["<Key>", "<Prefix>", "<Name>"];
 
 /// A list of objects in which every key is a path; `None` when it is one already.
 pub(super) fn with_marks(list: &str) -> Option<String> {
@@ -28,6 +28,11 @@ pub(super) fn with_marks(list: &str) -> Option<String> {
 
 /// `invalid-job` for a request whose path has a mark.
 pub(super) fn refusal(path: &str) -> Option<EngineError> {
+    if !path.contains(ENCODED_MARK) {
+        return None;
+    }
+    // Google's client also encodes slashes and dots.
+    let path = path.replace("%2F", "/").replace("%2E", ".");
     let is_marked = |part: &str| part.strip_prefix(ENCODED_MARK).is_some_and(is_no_part);
     if !path.split('/').any(is_marked) {
         return None;
@@ -42,11 +47,10 @@ pub(super) fn refusal(path: &str) -> Option<EngineError> {
 
 /// The text up to the next key, the key, and the rest.
 fn next_key(text: &str) -> Option<(&str, &str, &str)> {
-    let begin = |name: &&str| {
-        let tag = format!("<{name}>");
-        text.find(&tag).map(|at| at + tag.len())
-    };
-    let begin = ELEMENTS.iter().filter_map(begin).min()?;
+    let begin = text.match_indices('<').find_map(|(at, _)| {
+        let rest = text.get(at..)?;
+        ELEMENTS.iter().find(|tag| rest.starts_with(**tag)).map(|tag| at + tag.len())
+    })?;
     let (before, rest) = text.split_at_checked(begin)?;
     let (key, after) = rest.split_at_checked(rest.find("</")?)?;
     Some((before, key, after))

@@ -4,12 +4,14 @@
 mod access;
 mod amazon;
 mod answers;
+mod azure;
 pub mod branch;
 mod brokers;
 mod cluster;
 mod connector;
 mod credentials;
 mod forked_log;
+mod google;
 mod granted;
 mod guard;
 mod holders;
@@ -17,6 +19,7 @@ pub mod http;
 mod keys;
 mod local;
 mod long_logs;
+mod options;
 mod probe;
 mod program;
 pub mod read_ahead;
@@ -37,6 +40,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use lake_engine_base::{EngineError, Result};
 use lake_job::{ConnectionProfile, Setting, StorageProfile};
 use lake_proto::places::Places;
+use lake_proto::store_url::{self, Cloud, Container, FORMS};
 use object_store::ObjectStore;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
@@ -160,11 +164,12 @@ impl Stores {
     /// The store that holds `url`, rooted at the bucket, or at `/` for files: use it with [`Self::path`].
     ///
     /// # Errors
-    /// `invalid-job` for a scheme that is not `file` or `s3`, or a profile key that is not known; `not-found` for a
+    /// `invalid-job` for a scheme or a profile key that is not known; `not-found` for a
     /// secret reference that does not resolve, `denied` for one that jobs may not use.
     pub fn store(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {
         let mut store = self.whole_store(url)?;
         if !self.places.are_all() {
+            self.places.check_alias(url.as_str())?;
             store = Arc::new(granted::Granted::new(store, url, self.places.clone()));
         }
         if let Some(branch) = &self.branch {
@@ -229,8 +234,8 @@ impl Stores {
 
     /// What distinguishes the store that holds `url` from all others: two servers may have buckets of one name. Never shown.
     pub fn origin(&self, url: &Url) -> String {
-        let endpoint = self.profile(url).1.and_then(|profile| profile.options.get("endpoint").cloned());
-        format!("{}://{} {endpoint:?}", url.scheme(), url.host_str().unwrap_or_default())
+        let options = self.profile(url).1.unwrap_or_default().options;
+        format!("{} {:?}", store_url::root(url.as_str()), ["endpoint", "account_name"].map(|key| options.get(key)))
     }
 
     /// The way for scans to the store that holds `url`; `None` for local files, whose reads are not worth a task each.
@@ -242,18 +247,19 @@ impl Stores {
     fn whole_store(&self, url: &Url) -> Result<Arc<dyn ObjectStore>> {
         let mut open = self.open.lock();
         let (prefix, profile) = self.profile(url);
-        let key = format!("{}://{} {prefix}", url.scheme(), url.host_str().unwrap_or_default());
+        let key = format!("{} {prefix}", store_url::root(url.as_str()));
         if let Some(store) = open.get(&key) {
             return Ok(store.clone());
         }
-        let store: Arc<dyn ObjectStore> = match url.scheme() {
-            "file" => Arc::new(local::SyncedFiles::new(self.access.clone())),
-            "s3" | "s3a" => Arc::new(s3::open(url, profile.as_ref(), &self.access, self.retry_limit)?),
-            other => {
-                return Err(EngineError::invalid(
-                    "url-scheme",
-                    format!("'{url}' has scheme '{other}': expected file or s3"),
-                ));
+        let (profile, access, retry_limit) = (profile.as_ref(), &self.access, self.retry_limit);
+        let store: Arc<dyn ObjectStore> = match (Cloud::from_scheme(url.scheme()), url.scheme()) {
+            (Some(Cloud::S3), _) => Arc::new(s3::open(url, profile, access, retry_limit)?),
+            (Some(Cloud::Azure), _) => Arc::new(azure::open(url, profile, access, retry_limit)?),
+            (Some(Cloud::Google), _) => Arc::new(google::open(url, profile, access, retry_limit)?),
+            (None, "file") => Arc::new(local::SyncedFiles::new(access.clone())),
+            (None, other) => {
+                let message = format!("'{url}' has scheme '{other}': expected a file:// URL, {FORMS}");
+                return Err(EngineError::invalid("url-scheme", message));
             }
         };
         open.insert(key, store.clone());
@@ -340,7 +346,7 @@ impl Stores {
             // Creation by hard link is atomic, and refused where the file system has none.
             return Ok(());
         }
-        let origin = self.origin(url).replacen("s3a://", "s3://", 1);
+        let origin = self.origin(url);
         if self.probed.lock().contains(&origin) {
             return Ok(());
         }
@@ -383,19 +389,21 @@ impl Stores {
     }
 
     fn profile(&self, url: &Url) -> (String, Option<StorageProfile>) {
-        let text = url.as_str().replacen("s3a://", "s3://", 1);
+        let text = store_url::canonical(url.as_str());
         let program = self.program.lock();
         let best = [&*program, &self.profiles, &self.cluster].into_iter().find_map(|profiles| longest(profiles, &text));
         best.map_or((String::new(), None), |(prefix, profile)| (prefix.clone(), Some(profile.clone())))
     }
 }
 
-/// The storage profile with the longest prefix of a URL.
+/// The storage profile with the longest prefix of a URL. That of an account of Azure is shorter than those of its containers.
 fn longest<'a>(profiles: &'a Profiles, url: &str) -> Option<(&'a String, &'a StorageProfile)> {
     let covers = |prefix: &str| {
         url.strip_prefix(prefix.trim_end_matches('/')).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
-    profiles.storage.iter().filter(|(prefix, _)| covers(prefix)).max_by_key(|(prefix, _)| prefix.len())
+    let account = Container::from_url(url).and_then(|container| container.account).map(store_url::Account::prefix);
+    let found = profiles.storage.iter().filter(|(prefix, _)| covers(prefix) || account.as_ref() == Some(*prefix));
+    found.max_by_key(|(prefix, _)| prefix.len())
 }
 
 /// A place as a URL.

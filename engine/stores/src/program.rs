@@ -6,10 +6,6 @@ use lake_job::{Setting, StorageProfile};
 
 use super::{Profiles, Stores};
 
-/// Secret keys of a profile, with the variables from which a worker takes its own.
-const KEY_VARIABLES: [(&str, &str); 2] =
-    [("access_key_id", "AWS_ACCESS_KEY_ID"), ("secret_access_key", "AWS_SECRET_ACCESS_KEY")];
-
 impl Stores {
     /// Replaces the profiles of the program, by URL prefix, and says whether they differ. Buckets are then opened anew.
     pub fn set_program_storage(&self, storage: BTreeMap<String, StorageProfile>) -> bool {
@@ -30,14 +26,14 @@ impl Stores {
 }
 
 impl Profiles {
-    /// The same storage profiles, with references to the `AWS_…` variables in the place of their keys.
+    /// The same storage profiles, with references to the usual variables in the place of their keys.
     #[must_use]
     pub fn with_key_references(mut self) -> Self {
         for profile in self.storage.values_mut() {
             // A worker adds the token that belongs to its own key. A reference would fail where it has none.
             profile.options.remove("session_token");
-            for (key, variable) in KEY_VARIABLES {
-                if let Some(setting) = profile.options.get_mut(key) {
+            for (key, setting) in &mut profile.options {
+                if let (Some(variable), Setting::Literal(_)) = (StorageProfile::secret_variable(key), &setting) {
                     *setting = Setting::Env(variable.to_owned());
                 }
             }
@@ -52,7 +48,16 @@ mod tests {
 
     #[test]
     fn references_leave_the_endpoint_and_no_key() {
-        let secrets = ["access_key_id", "secret_access_key", "session_token"].map(|key| (key, "hunter2"));
+        let secrets = [
+            "access_key_id",
+            "secret_access_key",
+            "session_token",
+            "account_key",
+            "sas_token",
+            "client_secret",
+            "service_account_key",
+        ]
+        .map(|key| (key, "hunter2"));
         let options = secrets.into_iter().chain([("endpoint", "http://store.test")]);
         let options = options.map(|(key, value)| (key.to_owned(), Setting::Literal(value.to_owned()))).collect();
         let stores = Stores::default();

@@ -9,18 +9,23 @@ use std::sync::Arc;
 
 use lake_engine_base::{EngineError, Result};
 use lake_job::{Setting, StorageProfile};
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key};
+use lake_proto::store_url::Cloud;
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
 use object_store::{ClientConfigKey, ClientOptions};
 use url::{Host, Url};
 
 use super::connector::Connector;
 use super::credentials::{Referenced, References, fits_header};
+use super::options::{Options, is_true};
 use super::{Access, RetryLimit, amazon};
 
 /// Domains whose hosts begin with the name of a bucket only where that bucket is meant. Elsewhere it may be a server's own name.
 const SERVED_BY_HOST: [&str; 3] = [".amazonaws.com", ".amazonaws.com.cn", ".digitaloceanspaces.com"];
 /// What the client signs requests for when nobody names a region.
 const DEFAULT_REGION: &str = "us-east-1";
+/// Keys that profiles and object_store spell alike.
+const UPLOAD_KEYS: [&str; 4] =
+    ["server_side_encryption", "sse_kms_key_id", "sse_bucket_key_enabled", "checksum_algorithm"];
 
 /// The client of the bucket in `url`.
 ///
@@ -36,8 +41,8 @@ pub(super) fn open(
     let bucket = url.host_str().filter(|host| !host.is_empty());
     let bucket = bucket.ok_or_else(|| EngineError::invalid("url-bucket", format!("'{url}' names no bucket")))?;
     let unusable = |why: String| EngineError::invalid("storage", format!("storage for '{url}' is not usable: {why}"));
-    let declared = profile.map(|profile| Declared::resolved(url, profile, access)).transpose()?.unwrap_or_default();
-    let builder = configured(bucket, declared, amazon::variables().into_iter()).map_err(unusable)?;
+    let declared = Options::from_profile(Cloud::S3, url, profile, access)?;
+    let builder = configured(bucket, Declared::new(&declared), amazon::variables().into_iter()).map_err(unusable)?;
     let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| DEFAULT_REGION.to_owned());
     // These options replace those that variables have set.
     let mut options = http_options();
@@ -47,7 +52,7 @@ pub(super) fn open(
         }
     }
     let mut builder = builder
-        .with_client_options(options)
+        .with_client_options(declared.with_timeouts(options))
         .with_http_connector(Connector::new(bucket, &region))
         .with_retry(retry_limit.retry());
     if let Some(keys) = profile.map(|profile| kept_in_files(url, profile, access)).transpose()?.flatten() {
@@ -64,7 +69,7 @@ fn http_options() -> ClientOptions {
 }
 
 /// Keys that are kept in files are read again while the store is in use.
-fn kept_in_files(url: &Url, profile: &StorageProfile, access: &Access) -> Result<Option<Referenced>> {
+fn kept_in_files(url: &Url, profile: &StorageProfile, access: &Access) -> Result<Option<Referenced<AwsCredential>>> {
     let of = |key: &str| profile.options.get(key).cloned();
     let (Some(key_id), Some(secret_key)) = (of("access_key_id"), of("secret_access_key")) else { return Ok(None) };
     let token = of("session_token");
@@ -73,7 +78,8 @@ fn kept_in_files(url: &Url, profile: &StorageProfile, access: &Access) -> Result
         return Ok(None);
     }
     let (what, access) = (format!("storage '{url}'"), access.clone());
-    Referenced::new(References { what, access, key_id, secret_key, token }).map(Some)
+    let references = References { what, access, key_id, secret_key, token };
+    Referenced::new(move || references.read()).map(Some)
 }
 
 /// What a storage profile says, with its references resolved in this process.
@@ -86,46 +92,23 @@ struct Declared {
     session_token: Option<String>,
     has_bucket_in_host: Option<bool>,
     is_anonymous: bool,
+    /// Those of [`UPLOAD_KEYS`] that it has.
+    uploads: Vec<(Key, String)>,
 }
 
 impl Declared {
-    fn resolved(url: &Url, profile: &StorageProfile, access: &Access) -> Result<Self> {
-        let mut declared = Self::default();
-        for (key, setting) in &profile.options {
-            let what = format!("storage '{url}' key '{key}'");
-            let value = access.resolve(setting, &what)?;
-            // A variable that is there and empty: keys without a token are passed on so.
-            if value.is_empty() && key == "session_token" {
-                continue;
-            }
-            if value.is_empty() {
-                return Err(EngineError::invalid(
-                    "storage",
-                    format!("{what} is empty; give it a value or leave it out"),
-                ));
-            }
-            match key.as_str() {
-                "endpoint" => declared.endpoint = Some(value),
-                "region" => declared.region = Some(value),
-                "access_key_id" => declared.access_key_id = Some(value),
-                "secret_access_key" => declared.secret_access_key = Some(value),
-                "session_token" => declared.session_token = Some(value),
-                "virtual_hosted_style" => declared.has_bucket_in_host = Some(is_true(&value)),
-                "anonymous" => declared.is_anonymous = is_true(&value),
-                "allow_http" => {}
-                other if other.starts_with("fs.s3a.") => {
-                    let message = format!(
-                        "the setting {other} is not supported: remove it, and use keys and defaults of the bucket that do \
-                         the same"
-                    );
-                    return Err(EngineError::invalid("storage-key", message));
-                }
-                other => {
-                    return Err(EngineError::invalid("storage-key", format!("storage key '{other}' is not known")));
-                }
-            }
+    fn new(options: &Options) -> Self {
+        let get = |key: &str| options.get(key).map(str::to_owned);
+        Self {
+            endpoint: get("endpoint"),
+            region: get("region"),
+            access_key_id: get("access_key_id"),
+            secret_access_key: get("secret_access_key"),
+            session_token: get("session_token"),
+            has_bucket_in_host: options.get("virtual_hosted_style").map(is_true),
+            is_anonymous: options.is_on("anonymous"),
+            uploads: UPLOAD_KEYS.into_iter().filter_map(|key| Some((key.parse().ok()?, get(key)?))).collect(),
         }
-        Ok(declared)
     }
 }
 
@@ -154,15 +137,18 @@ fn configured(
     let identity = Identity::of(&declared, &variables)?;
     let address = Address::of(bucket, &declared, &variables)?;
     let names_keys = declared.access_key_id.is_some() || declared.secret_access_key.is_some();
+    let names_encryption = declared.uploads.iter().any(|(key, _)| matches!(key, Key::Encryption(_)));
     let is_settled = |key: Key| match key {
         Key::AccessKeyId | Key::SecretAccessKey | Key::Token => identity.is_some(),
         // Keys that are named are meant to be used.
         Key::SkipSignature => names_keys,
         Key::Endpoint | Key::S3Endpoint | Key::VirtualHostedStyleRequest => true,
+        // A key in KMS belongs to the kind of encryption that it is named with.
+        Key::Encryption(_) => names_encryption,
         _ => false,
     };
     let mut builder = AmazonS3Builder::new();
-    for (key, value) in variables.0.iter().filter(|(key, _)| !is_settled(*key)) {
+    for (key, value) in variables.0.iter().filter(|(key, _)| !is_settled(*key)).chain(&declared.uploads) {
         builder = builder.with_config(*key, value);
     }
     builder = builder.with_bucket_name(bucket).with_virtual_hosted_style_request(address.has_bucket_in_host);
@@ -267,11 +253,6 @@ fn in_front(bucket: &str, mut endpoint: Url) -> Result<String, String> {
     };
     endpoint.set_host(Some(&host)).map_err(|error| format!("'{host}' is not a host name: {error}"))?;
     Ok(endpoint.into())
-}
-
-/// As object_store reads such values.
-fn is_true(text: &str) -> bool {
-    matches!(text.to_ascii_lowercase().as_str(), "1" | "true" | "on" | "yes" | "y")
 }
 
 #[cfg(test)]

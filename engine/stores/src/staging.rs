@@ -14,6 +14,7 @@ use bytes::Bytes;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryFutureExt, TryStreamExt};
 use lake_engine_base::{EngineError, Result};
+use lake_proto::store_url;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{
@@ -117,8 +118,7 @@ impl StagedLogs {
     }
 
     fn bucket(&self, url: &Url) -> Arc<Bucket> {
-        let scheme = if url.scheme() == "s3a" { "s3" } else { url.scheme() };
-        self.buckets.lock().entry(format!("{scheme}://{}", url.host_str().unwrap_or_default())).or_default().clone()
+        self.buckets.lock().entry(store_url::root(url.as_str())).or_default().clone()
     }
 }
 

@@ -10,6 +10,7 @@ use lake_engine_delta::ledger::{Description, describe};
 use lake_engine_delta::receipts::{Receipt, has_receipts, lost_commits};
 use lake_engine_delta::{Snapshot, remove_objects};
 use lake_proto::ErrorClass;
+use lake_proto::store_url::Cloud;
 use parking_lot::Mutex;
 
 /// The pause after an audit, in multiples of its duration.
@@ -43,7 +44,9 @@ impl LogAudit {
             return Err(report(table, lost).await?);
         }
         self.tables.lock().insert(table.id().to_owned(), (started + started.elapsed() * PAUSE_FACTOR, table.version()));
-        Ok(recent.into_iter().flatten().rfind(is_recent_spark).map(|commit| {
+        // Spark's log stores for Azure and Google create an entry only where there is none.
+        let may_overwrite = Cloud::from_scheme(table.location().scheme()) == Some(Cloud::S3);
+        Ok(recent.into_iter().flatten().rfind(is_recent_spark).filter(|_| may_overwrite).map(|commit| {
             format!(
                 "Spark has written version {} of table '{}', and its log stores for S3 can overwrite a commit that Lake makes at \
                  the same moment: {REMEDY}",

@@ -49,7 +49,7 @@ impl Beside {
     }
 
     fn locks(&self, table: &Url) -> Locks {
-        let key = table.as_str().trim_end_matches('/').replacen("s3a://", "s3://", 1);
+        let key = lake_proto::store_url::canonical(table.as_str().trim_end_matches('/'));
         let mut tables = self.0.lock();
         tables.retain(|_, locks| locks.are_in_use());
         tables.entry(key).or_default().clone()

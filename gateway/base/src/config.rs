@@ -142,14 +142,14 @@ struct Flags {
     /// '.example.org' is every name below, '*' every name [default: none]
     #[arg(long, env = "LAKE_GATEWAY_WEBUI_ALLOWED_HOSTS", value_name = "NAMES")]
     webui_allowed_hosts: Option<String>,
-    /// Folders of this host or in S3 whose files PySpark programs may read, separated by commas. They must be apart from
+    /// Folders of this host or in object stores whose files PySpark programs may read, separated by commas. They must be apart from
     /// the warehouse [default: none]
     #[arg(long, env = "LAKE_GATEWAY_ALLOW_LOCAL", value_name = "DIR,...")]
     allow_local: Option<String>,
     /// Files job.toml, separated by commas, whose [[endpoint]] the HTTP port answers below /data/ [default: none]
     #[arg(long, env = "LAKE_GATEWAY_ENDPOINTS", value_name = "FILE,...")]
     endpoints: Option<String>,
-    /// Folders of this host or in S3 where PySpark programs may write files, and read them, separated by commas [default: none]
+    /// Folders of this host or in object stores where PySpark programs may write files, and read them, separated by commas [default: none]
     #[arg(long, env = "LAKE_GATEWAY_ALLOW_WRITE", value_name = "DIR,...")]
     allow_write: Option<String>,
     /// PostgreSQL servers that PySpark programs may read with an account of their own, separated by commas [default: none]

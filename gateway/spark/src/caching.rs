@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use lake_gateway_base::apart::apart;
 use lake_job::TableName;
-use lake_proto::Fault;
+use lake_proto::{Fault, store_url};
 use lake_spark_proto::read::ReadType;
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{Read, Relation};
@@ -212,7 +212,7 @@ fn frame_key(relation: Option<&Bytes>) -> Result<Option<FrameKey>, Fault> {
 /// One form for the ways to write a path or URL. It is never opened.
 fn comparable(path: &str) -> PathBuf {
     let path = path.strip_prefix("file:").unwrap_or(path);
-    match path.split_once("://") {
+    match store_url::canonical(path).split_once("://") {
         Some((_, in_bucket)) => PathBuf::from(in_bucket),
         None => std::env::current_dir().unwrap_or_default().join(path),
     }

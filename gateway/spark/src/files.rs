@@ -1,4 +1,4 @@
-//! Files of the gateway's host and in S3 that programs read with `spark.read` and write with `df.write`, as far as its operator
+//! Files of the gateway's host and in object stores that programs read with `spark.read` and write with `df.write`, as far as its operator
 //! lets them. Edge: opens them.
 
 mod job_source;
@@ -16,6 +16,7 @@ use lake_engine_warehouse::Outside;
 use lake_gateway_base::apart::apart;
 use lake_gateway_base::config::Config;
 use lake_proto::places::Right;
+use lake_proto::store_url::Cloud;
 use lake_proto::{ErrorClass, Fault};
 use lake_settings::{invalid, listed};
 
@@ -32,7 +33,7 @@ use super::python::{Pool, pool_of};
 pub struct Files {
     readable: Option<Arc<Stores>>,
     writable: Option<Arc<Stores>>,
-    /// Folders in S3, with files and Delta tables.
+    /// Folders in object stores, with files and Delta tables.
     pub outside: Outside,
     /// They open these folders, and nothing else.
     buckets: Option<Arc<Stores>>,
@@ -96,10 +97,11 @@ impl Files {
         Ok(Self { readable, writable: Self::stores("allow_write", writable, own)?, ..Self::default() })
     }
 
-    /// The same with those of these folders that are in S3. They are opened as the warehouse at `root` is, by the `AWS_…` variables.
+    /// The same with those of these folders that are in object stores. They are opened as the warehouse at `root` is, by variables.
     fn with_buckets(self, readable: &str, writable: &str, root: &str) -> Result<Self, Fault> {
-        let in_s3 = |folders: &str| listed(folders).into_iter().filter(|folder| is_in_s3(folder)).collect::<Vec<_>>();
-        let outside = Outside::new(&in_s3(readable), &in_s3(writable), root);
+        let in_store =
+            |folders: &str| listed(folders).into_iter().filter(|folder| is_in_store(folder)).collect::<Vec<_>>();
+        let outside = Outside::new(&in_store(readable), &in_store(writable), root);
         let outside = outside.map_err(|why| invalid(format!("allow_local or allow_write: {why}")))?;
         let stores = Stores::new(Profiles::default()).with_retry_limit(RetryLimit::Short).with_places(outside.places());
         Ok(Self { outside, buckets: Some(Arc::new(stores)), ..self })
@@ -146,7 +148,7 @@ impl Files {
             save(&stores, &target, found, rows).await.map(|_| true)
         });
         match writing.await {
-            Err(error) if error.class() == ErrorClass::Denied && !is_in_s3(&place) && !self.is_private() => {
+            Err(error) if error.class() == ErrorClass::Denied && !is_in_store(&place) && !self.is_private() => {
                 let message =
                     format!("'{place}' cannot be written: --allow-write of the gateway names folders for that");
                 Err(Fault::new(ErrorClass::Denied, "local-denied", message))
@@ -166,12 +168,12 @@ impl Files {
         if let Some(stores) = &self.unrestricted {
             return Ok(stores);
         }
-        if is_in_s3(url) {
+        if is_in_store(url) {
             self.outside.check(url, right)?;
             return self
                 .buckets
                 .as_ref()
-                .ok_or_else(|| Fault::internal("folders in S3 are named without their stores"));
+                .ok_or_else(|| Fault::internal("folders in buckets are named without their stores"));
         }
         let (stores, does, option) = match right {
             Right::Read => (&self.readable, "opens", "--allow-local"),
@@ -186,13 +188,13 @@ impl Files {
     }
 }
 
-/// Those of these folders that are not in S3, between commas.
+/// Those of these folders that are in no object store, between commas.
 pub(super) fn on_host(folders: &str) -> String {
-    listed(folders).into_iter().filter(|folder| !is_in_s3(folder)).collect::<Vec<_>>().join(",")
+    listed(folders).into_iter().filter(|folder| !is_in_store(folder)).collect::<Vec<_>>().join(",")
 }
 
-fn is_in_s3(path: &str) -> bool {
-    path.starts_with("s3://") || path.starts_with("s3a://")
+fn is_in_store(path: &str) -> bool {
+    Cloud::from_url(path).is_some()
 }
 
 /// Where a path leads. What is not there yet, such as a new warehouse, is below a folder that is.
@@ -312,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn files_in_s3_are_used_only_in_the_folders_that_are_named() {
+    fn files_in_store_are_used_only_in_the_folders_that_are_named() {
         let (readable, writable) = ("/in, s3a://landing/in", "s3://exports");
         assert_eq!(on_host(readable), "/in");
         let files = Files::default().with_buckets(readable, writable, "s3://lake").unwrap();

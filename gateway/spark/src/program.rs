@@ -1,6 +1,6 @@
 //! The one program of a private gateway: its token, and those of its settings that hold for the whole process. Edge.
 
-mod s3a;
+mod storage;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,7 +18,7 @@ use lake_spark_proto::config_request::operation::OpType;
 use parking_lot::Mutex;
 use ring::digest::{Digest, SHA256, digest};
 
-use self::s3a::S3Settings;
+use self::storage::StorageSettings;
 use super::files::Files;
 use super::pipelines::Place;
 use super::python::Pool;
@@ -50,7 +50,7 @@ pub(super) struct Program {
     python: Pool,
     /// A folder that goes with the gateway.
     pub(super) directory: PathBuf,
-    s3: Mutex<S3Settings>,
+    storage: Mutex<StorageSettings>,
 }
 
 impl fmt::Debug for Program {
@@ -61,9 +61,9 @@ impl fmt::Debug for Program {
 
 /// The buckets that a program has described in the settings that it starts with.
 pub fn initial_storage(settings: &BTreeMap<String, String>) -> BTreeMap<String, StorageProfile> {
-    let mut s3 = S3Settings::from_environment(|name| std::env::var(name).ok());
-    settings.iter().for_each(|(key, value)| s3.set(key, Some(value)));
-    s3.profiles()
+    let mut storage = StorageSettings::from_environment(|name| std::env::var(name).ok());
+    settings.iter().for_each(|(key, value)| storage.set(key, Some(value)));
+    storage.profiles()
 }
 
 /// All that the program may use besides its warehouse.
@@ -78,7 +78,7 @@ pub(super) fn files_for(warehouse: &Held<Arc<Warehouse>>, options: PrivateOption
         warehouse: warehouse.clone(),
         python: python.clone(),
         directory: directory.clone(),
-        s3: Mutex::new(S3Settings::from_environment(|name| std::env::var(name).ok())),
+        storage: Mutex::new(StorageSettings::from_environment(|name| std::env::var(name).ok())),
     };
     program.apply(settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))))?;
     let resources = Resources { cores, memory_bytes: memory_bytes / 2, spill_directory: directory };
@@ -109,7 +109,7 @@ impl Program {
     }
 
     fn apply<'a>(&self, changes: impl Iterator<Item = (&'a str, Option<&'a str>)>) -> Result<(), Fault> {
-        let mut s3 = self.s3.lock();
+        let mut storage = self.storage.lock();
         for (key, value) in changes {
             match (key, value) {
                 (WORKING_DIRECTORY, Some(folder)) => {
@@ -124,11 +124,11 @@ impl Program {
                     // Functions have the whole `sys.path` of the program.
                     Some("PYTHONPATH") => {}
                     Some(name) => self.python.set_variable(name, value),
-                    None => s3.set(key, value),
+                    None => storage.set(key, value),
                 },
             }
         }
-        self.warehouse.set_program_storage(s3.profiles());
+        self.warehouse.set_program_storage(storage.profiles());
         Ok(())
     }
 }

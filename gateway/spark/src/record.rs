@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use lake_proto::store_url::Container;
 use prost::Message;
 
 /// Of all temporary views of a session, with the rows in them. Each change of the session writes them again.
 const MOST_VIEW_BYTES: usize = 4 << 20;
 /// A setting may have a secret when one of these is in its key, or is a parameter in its value.
-const SECRETS: [&str; 15] = [
+const SECRETS: [&str; 16] = [
     "secret",
     "password",
     "passwd",
@@ -24,6 +25,7 @@ const SECRETS: [&str; 15] = [
     "apikey",
     "privatekey",
     "encryptionkey",
+    "providedkey",
     "azuresas",
     "authorization",
     "authuserinfo",
@@ -93,8 +95,10 @@ pub(super) fn without_secrets(settings: &BTreeMap<String, String>) -> BTreeMap<S
 
 /// Whether a setting looks as if it had a secret.
 pub(crate) fn is_secret(key: &str, value: &str) -> bool {
+    // The `@` behind a container of Azure is no login.
+    let has_login =
+        value.contains("://") && value.matches('@').count() > usize::from(Container::from_url(value).is_some());
     let (key, value) = (key.to_lowercase().replace(SEPARATORS, ""), value.to_lowercase().replace(SEPARATORS, ""));
-    let has_login = value.contains("://") && value.contains('@');
     has_login || SECRETS.iter().any(|word| key.contains(*word) || value.contains(&format!("{word}=")))
 }
 

@@ -154,7 +154,7 @@ pub(super) fn renamed(
 /// The name of the table at any path, there or not. `root` is the URL of the warehouse, and `entries` are its tables.
 ///
 /// # Errors
-/// `invalid-job` (code `url`) for a path that is neither local nor in S3.
+/// `invalid-job` (code `url`) for a path that is neither local nor in an object store.
 pub(super) fn private_name(
     path: &str,
     working_directory: &Path,
@@ -175,7 +175,7 @@ pub(super) fn private_name(
 /// The same on a shared gateway, where a folder of the warehouse has the name, and so the rights, of its table.
 ///
 /// # Errors
-/// `invalid-job` for a path where no table can be: one is in a folder of the warehouse, or outside of that in S3.
+/// `invalid-job` for a path where no table can be: one is in a folder of the warehouse, or outside of that in a store.
 pub(super) fn shared_name(path: &str, root: &str, entries: &[Entry]) -> Result<String, Fault> {
     if !path.starts_with('/') && !path.contains(":/") {
         let instead = "a shared gateway takes absolute paths, and spark-submit any";
@@ -202,7 +202,7 @@ pub(super) fn shared_name(path: &str, root: &str, entries: &[Entry]) -> Result<S
         [schema, table] if below.len() == schema.len() + table.len() + 1 => (*schema, *table),
         _ => {
             let instead = format!(
-                "tables are in folders of the warehouse, as in {root}/gold/sales with small letters, or outside of it in S3"
+                "tables are in folders of the warehouse, as in {root}/gold/sales with small letters, or outside of it in a bucket"
             );
             return Err(unsupported(&format!("a Delta table at '{path}'"), &instead));
         }

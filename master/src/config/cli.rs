@@ -98,7 +98,7 @@ struct Flags {
     /// required]
     #[arg(long, env = "LAKE_MASTER_SECURITY", value_enum, value_name = "MODE")]
     security: Option<Protection>,
-    /// Where the records of ended applications are kept: a directory or an s3:// URL, which the masters of a group may
+    /// Where the records of ended applications are kept: a directory or a URL of a store, which the masters of a group may
     /// share [default: history in --data-dir]
     #[arg(long, env = "LAKE_MASTER_HISTORY_DIR", value_name = "DIR|URL")]
     history_dir: Option<String>,

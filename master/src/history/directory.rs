@@ -11,6 +11,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use lake_engine_base::EngineError;
 use lake_engine_stores::{Profiles, RetryLimit, Stores};
 use lake_proto::host::unix_ms;
+use lake_proto::store_url;
 use lake_proto::{ErrorClass, Fault};
 use lake_record::history::Listed;
 use object_store::path::Path as ObjectPath;
@@ -35,7 +36,7 @@ pub(crate) enum Directory {
 }
 
 impl Directory {
-    /// The directory at `location`: a path, or a URL with the scheme `file` or `s3`. The credentials of a store are those
+    /// The directory at `location`: a path, or a URL of a folder or in an object store. The credentials of a store are those
     /// of this process's environment.
     ///
     /// # Errors
@@ -47,7 +48,7 @@ impl Directory {
             return Self::local(Path::new(location)).map_err(refused);
         }
         let url = Url::parse(location).map_err(|error| refused(format!("it is not a URL: {error}")))?;
-        if !url.username().is_empty() || url.password().is_some() {
+        if store_url::has_login(url.as_str()) {
             // Not shown: it is a secret.
             let message = "--history-dir has credentials in its URL: give them in the environment of the master";
             return Err(Fault::new(ErrorClass::InvalidJob, "config", message));
@@ -332,7 +333,7 @@ mod tests {
         let fault = Directory::open("s3://key:secret@bucket/history").unwrap_err();
         assert!(fault.message.contains("environment") && !fault.message.contains("secret"), "{fault}");
         fs::write(folder.path().join("file"), b"").unwrap();
-        for refused in ["gs://bucket/x", "file://host/x", "s3://", &format!("{path}/file/x")] {
+        for refused in ["hdfs://host/x", "file://host/x", "s3://", &format!("{path}/file/x")] {
             let fault = Directory::open(refused).unwrap_err();
             assert_eq!((fault.class, fault.code.as_str()), (ErrorClass::InvalidJob, "config"));
             assert!(fault.message.contains(refused), "{fault}");

@@ -8,7 +8,7 @@ const HIDDEN: &str = "(not shown)";
 /// Of these, every variable.
 const FAMILIES: [&str; 4] = ["OTEL_", "OPENLINEAGE_", "LAKE_OPENLINEAGE_", "LAKE_MLFLOW_"];
 /// Of those for object stores, these: the others are credentials, or where credentials are.
-const STORES: [&str; 7] = [
+const STORES: [&str; 14] = [
     "AWS_ALLOW_HTTP",
     "AWS_DEFAULT_REGION",
     "AWS_ENDPOINT",
@@ -16,6 +16,13 @@ const STORES: [&str; 7] = [
     "AWS_ENDPOINT_URL_S3",
     "AWS_REGION",
     "AWS_VIRTUAL_HOSTED_STYLE_REQUEST",
+    "AZURE_ENDPOINT",
+    "AZURE_MANAGED_IDENTITY",
+    "AZURE_STORAGE_ACCOUNT_NAME",
+    "AZURE_STORAGE_ENDPOINT",
+    "GOOGLE_BASE_URL",
+    "GOOGLE_INSTANCE_ACCOUNT",
+    "STORAGE_EMULATOR_HOST",
 ];
 /// Parts of names whose values are secrets. Headers have tokens.
 const SECRET: [&str; 6] = ["SECRET", "PASSWORD", "TOKEN", "CREDENTIAL", "KEY", "HEADERS"];

@@ -7,7 +7,7 @@ use lake_job::HttpSource;
 use url::form_urlencoded;
 
 /// Parts of the names of secrets.
-const SECRET: [&str; 5] = ["secret", "password", "token", "credential", "access_key"];
+const SECRET: [&str; 6] = ["secret", "password", "token", "credential", "access_key", "account_key"];
 
 /// The value as anybody may see it.
 pub fn shown_value(key: &str, value: &str) -> String {

@@ -129,7 +129,7 @@ def test_keys_go_to_workers_in_clear_only_on_request_and_into_no_file(connect, c
     spark.table("numbers").write.format("delta").save("s3a://lake/copy")
     assert totals(spark, "s3a://lake/copy") == (100, 4950)
     assert (queries(cluster, spark) > 0) == sends_keys
-    spark.conf.set("fs.s3a.encryption.algorithm", "SSE-KMS")
+    spark.conf.set("fs.s3a.encryption.algorithm", "SSE-C")
     with pytest.raises(Exception, match=r"fs\.s3a\.encryption\.algorithm"):
         spark.range(1).write.format("delta").mode("append").save("s3a://lake/copy")
     spark.stop()

@@ -103,7 +103,7 @@ def test_a_failed_overwrite_leaves_the_old_files(spark):
 def test_what_is_not_served_is_refused_by_name(spark):
     for named, call in {
         "HDFS": lambda: spark.read.csv("hdfs://127.0.0.1/in"),
-        "Azure": lambda: spark.range(1).write.csv("abfss://c@127.0.0.1/out"),
+        "Azure": lambda: spark.range(1).write.csv("wasbs://c@127.0.0.1/out"),
         "MySQL": lambda: spark.read.jdbc("jdbc:mysql://127.0.0.1/d?useSSL=false", "t").collect(),
         "SQL Server": lambda: spark.range(1).write.jdbc("jdbc:sqlserver://127.0.0.1;databaseName=d", "t"),
         "badRecordsPath": lambda: spark.read.option("badRecordsPath", "bad").csv("."),

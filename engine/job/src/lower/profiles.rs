@@ -1,4 +1,4 @@
-//! `[storage]` and `[connection]`: secrets are references, and nothing that may be one is shown. Pure.
+//! `[connection]`, and the settings of all profiles: secrets are references, and nothing that may be one is shown. Pure.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use super::Lowering;
 use crate::document::{Node, Place};
 use crate::errors::Code;
 use crate::pipeline::{Authorities, ConnectionProfile, KafkaProfile, Mechanism, Setting, StorageProfile};
-use crate::{location, names, spec};
+use crate::{names, spec};
 
 /// Keys that only connections to Kafka have.
 const KAFKA_KEYS: [&str; 4] = ["user", "mechanism", "ca", "registry"];
@@ -18,75 +18,6 @@ const KAFKA_KEYS: [&str; 4] = ["user", "mechanism", "ca", "registry"];
 pub(super) enum Literal {
     Secret,
     Plain,
-}
-
-/// Storage profiles by normalised URL prefix.
-pub(crate) fn storage(
-    written: &BTreeMap<String, spec::Storage>,
-    section: Option<&Node>,
-    lowering: &mut Lowering<'_>,
-) -> BTreeMap<String, StorageProfile> {
-    let mut profiles = BTreeMap::new();
-    for entry in section.map_or(&[][..], Node::entries) {
-        let Some(profile) = written.get(&entry.key) else { continue };
-        let key = format!("storage.{:?}", entry.key);
-        let prefix = location::resolve(&entry.key, &lowering.folder).ok().filter(|url| url.starts_with("s3://"));
-        let Some(prefix) = prefix else {
-            let message = "expected a URL prefix such as [storage.\"s3://bucket\"]";
-            lowering.error(&entry.place, Code::InvalidUrl, &key, message);
-            continue;
-        };
-        let prefix = prefix.trim_end_matches('/').to_owned();
-        let options = storage_options(profile, &entry.node, &key, lowering);
-        if profiles.insert(prefix.clone(), StorageProfile { options }).is_some() {
-            lowering.error(
-                &entry.place,
-                Code::DuplicateName,
-                &key,
-                format!("'{prefix}' already has a storage profile"),
-            );
-        }
-    }
-    profiles
-}
-
-fn storage_options(
-    profile: &spec::Storage,
-    node: &Node,
-    key: &str,
-    lowering: &mut Lowering<'_>,
-) -> BTreeMap<String, Setting> {
-    let settings = [
-        ("endpoint", &profile.endpoint, Literal::Plain),
-        ("region", &profile.region, Literal::Plain),
-        ("access_key_id", &profile.access_key_id, Literal::Secret),
-        ("secret_access_key", &profile.secret_access_key, Literal::Secret),
-        ("session_token", &profile.session_token, Literal::Secret),
-    ];
-    let mut options = BTreeMap::new();
-    for (name, value, literal) in settings {
-        let setting = value.as_ref().and_then(|value| setting(value, literal, node, key, name, lowering));
-        options.extend(setting.map(|setting| (name.to_owned(), setting)));
-    }
-    for (name, flag) in [("allow_http", profile.allow_http), ("virtual_hosted_style", profile.virtual_hosted_style)] {
-        options.extend(flag.map(|flag| (name.to_owned(), Setting::Literal(flag.to_string()))));
-    }
-    if let Some(Setting::Literal(endpoint)) = options.get("endpoint") {
-        let url = Url::parse(endpoint).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
-        let (place, key) = (node.place_of("endpoint"), format!("{key}.endpoint"));
-        match url {
-            None => lowering.error(place, Code::InvalidUrl, &key, "expected http://host:port or https://host:port"),
-            Some(url) if has_password(&url) => {
-                lowering.error(place, Code::LiteralSecret, &key, "a password must not be written in job.toml");
-            }
-            Some(url) if url.scheme() == "http" && profile.allow_http == Some(false) => {
-                let message = "an http:// endpoint does not go with allow_http = false";
-                lowering.error(place, Code::KeyCombination, &key, message);
-            }
-            Some(_) => {}
-        }
-    }
-    options
 }
 
 /// Connection profiles by name.
@@ -296,7 +227,7 @@ fn is_host(text: &str) -> bool {
     is_name && port.is_some_and(|port| port.is_empty() || port.parse::<u16>().is_ok())
 }
 
-fn has_password(url: &Url) -> bool {
+pub(super) fn has_password(url: &Url) -> bool {
     url.password().is_some() || url.query_pairs().any(|(key, _)| key.to_ascii_lowercase().contains("password"))
 }
 
@@ -312,12 +243,7 @@ pub(super) fn setting(
     let (place, key) = (node.place_of(name), format!("{parent}.{name}"));
     match (value, literal) {
         (spec::Value::Text(_), Literal::Secret) => {
-            let variable = match name {
-                "password" => "PGPASSWORD",
-                "access_key_id" => "AWS_ACCESS_KEY_ID",
-                "secret_access_key" => "AWS_SECRET_ACCESS_KEY",
-                _ => "AWS_SESSION_TOKEN",
-            };
+            let variable = StorageProfile::secret_variable(name).unwrap_or("PGPASSWORD");
             let message = format!(
                 "a secret must not be written in job.toml: use {name} = {{ env = \"{variable}\" }} or \
                  {{ file = \"/run/secrets/{name}\" }}"

@@ -114,7 +114,7 @@ impl ExportMode {
 /// Files that are written anew by each run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilesTarget {
-    /// Absolute `file://` or `s3://` URL of the file; with [`Self::partition_by`] that of the folder, without a trailing
+    /// Absolute URL of the file; with [`Self::partition_by`] that of the folder, without a trailing
     /// slash.
     pub url: String,
     /// What is in them.

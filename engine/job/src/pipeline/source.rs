@@ -132,7 +132,7 @@ impl SourceInput {
 /// A Delta table that is no table of the warehouse.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeltaSource {
-    /// Absolute `file://` or `s3://` URL of its folder.
+    /// Absolute URL of its folder.
     pub path: String,
     /// The version that is read; `None` = the newest one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -144,7 +144,7 @@ pub struct DeltaSource {
 pub struct FilesSource {
     /// File format.
     pub format: FileFormat,
-    /// Absolute `file://` or `s3://` URL of a file, a directory (ends in `/`, read recursively) or a glob.
+    /// Absolute URL of a file, a directory (ends in `/`, read recursively) or a glob.
     pub path: String,
     /// What happens to rows that do not parse.
     pub mode: ParseMode,

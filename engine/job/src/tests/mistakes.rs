@@ -164,7 +164,11 @@ fn job_section() {
     let zone = "version = 2\ntime_zone = \"Berlin time\"";
     assert_one(&with(zone), "job.toml:4:13: error[invalid-value]: job.time_zone", "Europe/Berlin");
     assert_one(&with("").replace("\"j\"", "\"a/b\""), "job.toml:2:8: error[invalid-name]: job.name", "'a/b'");
-    assert_one(&with("").replace("\"/x\"", "\"gs://x\""), "job.toml:5:8: error[invalid-url]: warehouse.root", "gs://x");
+    assert_one(
+        &with("").replace("\"/x\"", "\"hdfs://x\""),
+        "job.toml:5:8: error[invalid-url]: warehouse.root",
+        "hdfs://x",
+    );
     assert_one(&job(""), "job.toml:1:1: error[missing-key]: table", "at least one [[table]]");
 }
 

@@ -43,7 +43,7 @@ pub struct ProgramOptions {
     pub driver: Option<DriverIdentity>,
     /// Cores that it may use at once; 0 = all.
     pub max_cores: u32,
-    /// Its keys for S3 go to the workers of a cluster without TLS, too.
+    /// Its keys for stores go to the workers of a cluster without TLS, too.
     pub sends_keys_in_clear: bool,
     /// Reads from the certificate that masters send whether all channels of their cluster have TLS.
     pub requires_tls: fn(&[u8]) -> bool,

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_job::BranchName;
+use lake_proto::store_url;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use parking_lot::Mutex;
@@ -188,6 +189,5 @@ pub async fn forks_at(stores: &Stores, location: &Url) -> Result<Vec<Fork>> {
 }
 
 pub(super) fn bucket(url: &Url) -> String {
-    let scheme = if url.scheme() == "s3a" { "s3" } else { url.scheme() };
-    format!("{scheme}://{}", url.host_str().unwrap_or_default())
+    store_url::root(url.as_str())
 }

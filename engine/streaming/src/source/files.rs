@@ -11,6 +11,7 @@ use datafusion::catalog::TableProvider;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_files::spark::file_log::{FileLog, damaged};
 use lake_engine_files::spark::{Format, Listing, ReadRequest, open_listed};
+use lake_proto::store_url;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -313,7 +314,8 @@ async fn first_columns(request: &ReadRequest) -> Result<SchemaRef> {
 
 /// One form for the ways in which Spark and Lake spell a URL.
 fn canonical(url: &str) -> String {
-    let (scheme, rest) = url.split_once(':').unwrap_or(("file", url));
+    let url = store_url::canonical(url);
+    let (scheme, rest) = url.split_once(':').unwrap_or(("file", &url));
     let scheme = if scheme.starts_with("s3") { "s3:/" } else { scheme.trim_start_matches("file") };
     format!("{scheme}/{}", percent_decode_str(rest.trim_start_matches('/')).decode_utf8_lossy())
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lake_job::TableName;
 use lake_proto::places;
+use lake_proto::store_url;
 use object_store::path::Path;
 use url::Url;
 
@@ -83,10 +84,7 @@ impl Objects {
 /// As stores write the URLs of their files: without escapes.
 pub(super) fn folder(url: &Url) -> String {
     let path = Path::from_url_path(url.path()).map_or_else(|_| url.path().trim_matches('/').to_owned(), String::from);
-    let scheme = if url.scheme() == "s3a" { "s3" } else { url.scheme() };
-    format!("{scheme}://{}/{path}", url.host_str().filter(|_| scheme != "file").unwrap_or_default())
-        .trim_end_matches('/')
-        .to_owned()
+    format!("{}/{path}", store_url::root(url.as_str())).trim_end_matches('/').to_owned()
 }
 
 #[cfg(test)]

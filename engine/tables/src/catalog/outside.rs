@@ -1,4 +1,4 @@
-//! Folders in S3 outside the warehouse that a gateway lets its clients use, and the names of Delta tables by path. Pure.
+//! Folders in object stores outside the warehouse that a gateway lets its clients use, and the names of Delta tables by path. Pure.
 //!
 //! Such a name has the URL of its table in hexadecimal digits. So it needs no entry in the catalogue, and keeps the case of its
 //! path in every language. The folders alone decide who may use it: the rights of the warehouse do not know it.
@@ -9,12 +9,14 @@ use std::path::Path;
 use lake_engine_base::{EngineError, Result};
 use lake_job::{TableName, resolve_location};
 use lake_proto::places::{Places, Right, normal};
+use lake_proto::store_url::{self, Cloud, Container, FORMS};
 use lake_proto::{ErrorClass, Fault};
 use url::Url;
 
 const SCHEMA: &str = "_lake_outside";
 /// Before the digits, because a name begins with a letter.
 const LETTER: char = 't';
+/// Names leave out these two schemes, and have all others.
 const SCHEME: &str = "s3://";
 const LOCAL_SCHEME: &str = "file://";
 
@@ -28,12 +30,18 @@ impl Outside {
     /// # Errors
     /// What was expected, for a text that is no folder, and for a folder that shares files with the warehouse.
     pub fn new(readable: &[String], writable: &[String], root: &str) -> Result<Self, String> {
-        let root = root.replacen("s3a://", SCHEME, 1);
+        let root = store_url::canonical(root);
         let root = root.trim_end_matches('/');
         let mut folders = BTreeMap::<String, Right>::new();
         for (texts, right) in [(writable, Right::Write), (readable, Right::Read)] {
             for text in texts {
                 let folder = normal(text).map_err(|fault: Fault| fault.message)?;
+                let containers = Container::from_url(&folder).zip(Container::from_url(root));
+                if containers.is_some_and(|(one, other)| one.may_be_alias(other)) {
+                    return Err(format!(
+                        "'{text}' may be in the container of the warehouse: name the account in both URLs"
+                    ));
+                }
                 if is_within(&folder, root) || is_within(root, &folder) {
                     return Err(format!("'{text}' shares files with the warehouse: name a folder apart from that"));
                 }
@@ -70,9 +78,10 @@ impl Outside {
         Err(EngineError::new(ErrorClass::Denied, "local-denied", message))
     }
 
-    /// The name of the table at a URL, as [`resolve_location`] writes it; `None` for one that is neither in S3 nor local.
+    /// The name of the table at a URL, as [`resolve_location`] writes it; `None` for one that is neither in a store nor local.
     pub fn name(url: &str) -> Option<TableName> {
-        let path = url.strip_prefix(SCHEME).or_else(|| url.strip_prefix(LOCAL_SCHEME))?.trim_end_matches('/');
+        let path = url.strip_prefix(SCHEME).or_else(|| url.strip_prefix(LOCAL_SCHEME));
+        let path = path.or_else(|| Cloud::from_url(url).map(|_| url))?.trim_end_matches('/');
         let digits: Vec<String> = path.bytes().map(|byte| format!("{byte:02x}")).collect();
         Some(TableName { schema: SCHEMA.to_owned(), table: format!("{LETTER}{}", digits.concat()) })
     }
@@ -86,7 +95,10 @@ impl Outside {
         let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
         let bytes: Option<Vec<u8>> = (0..digits.len()).step_by(2).map(byte).collect();
         let path = String::from_utf8(bytes?).ok()?;
-        let text = format!("{}{path}", if path.starts_with('/') { LOCAL_SCHEME } else { SCHEME });
+        let text = match Cloud::from_url(&path) {
+            Some(_) => path,
+            None => format!("{}{path}", if path.starts_with('/') { LOCAL_SCHEME } else { SCHEME }),
+        };
         // A client can write such a name by itself.
         Url::parse(&resolve_location(&text, Path::new("/")).ok()?).ok()
     }
@@ -110,18 +122,19 @@ impl Outside {
 /// The URL of a table's folder, without a trailing slash. A relative path begins in `working_directory`.
 ///
 /// # Errors
-/// `invalid-job` (code `url`) for what is neither a local path nor one in S3.
+/// `invalid-job` (code `url`) for what is neither a local path nor one in an object store.
 pub fn table_url(path: &str, working_directory: &Path) -> Result<Url> {
     let invalid = |message: String| EngineError::invalid("url", message);
     let path = match path.split_once(':') {
         // Hadoop prints local URLs with one slash.
         Some(("file", rest)) if rest.starts_with('/') && !rest.starts_with("//") => format!("{LOCAL_SCHEME}{rest}"),
         Some((scheme, rest))
-            if rest.starts_with('/') && !scheme.contains('/') && !matches!(scheme, "file" | "s3" | "s3a") =>
+            if rest.starts_with('/')
+                && !scheme.contains('/')
+                && scheme != "file"
+                && Cloud::from_scheme(scheme).is_none() =>
         {
-            return Err(invalid(format!(
-                "'{scheme}:' is not supported for tables: use a local path or s3a://bucket/path"
-            )));
+            return Err(invalid(format!("'{scheme}:' is not supported for tables: use a local path, {FORMS}")));
         }
         _ => path.to_owned(),
     };
@@ -202,6 +215,9 @@ mod tests {
         assert_eq!(Outside::with_urls(&message), expected);
 
         assert_eq!(Outside::name("hdfs://silver"), None);
+        for url in ["gs://silver/t", "abfss://silver@acme.dfs.core.windows.net/t"] {
+            assert_eq!(Outside::location(&Outside::name(url).unwrap()).unwrap().as_str(), url);
+        }
         assert_eq!(Outside::location(&Outside::name("file:///Silver").unwrap()).unwrap().as_str(), "file:///Silver");
         assert_eq!(Outside::location(&Outside::name("s3://silver/a/../b").unwrap()), None);
         assert_eq!(Outside::location(&TableName { schema: "gold".to_owned(), table: name.table }), None);

@@ -258,7 +258,7 @@ impl Tables {
         // Links can lead out of a folder, and scans of tables open their files without a guard.
         if url.scheme() == "file" {
             let message = format!(
-                "'{url}' is on the host of a shared gateway, whose tables are in its warehouse or in S3: use one of these, or run \
+                "'{url}' is on the host of a shared gateway, whose tables are in its warehouse or in an object store: use one of these, or run \
                  the program with spark-submit"
             );
             return Err(EngineError::new(ErrorClass::Denied, "local-denied", message));

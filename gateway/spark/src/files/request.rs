@@ -7,9 +7,10 @@ use lake_engine_base::EngineError;
 use lake_engine_connectors::export::SUCCESS_OPTION;
 use lake_engine_files::spark::{Format, Options, Strictness};
 use lake_job::resolve_location;
+use lake_proto::store_url::FORMS;
 use lake_proto::{ErrorClass, Fault};
 
-use super::{Files, is_in_s3};
+use super::{Files, is_in_store};
 use crate::client::Client;
 use crate::options::{Direction, Verdict, check, verdict};
 use crate::problem::unsupported;
@@ -118,25 +119,24 @@ fn add_defaults(options: &mut Options, settings: &BTreeMap<String, String>) {
 /// The scheme of a path, if it has one.
 ///
 /// # Errors
-/// `invalid-job` (code `spark-unsupported`) for other file systems than the host's and S3.
+/// `invalid-job` (code `spark-unsupported`) for other file systems than the host's and the object stores.
 pub(crate) fn supported_scheme<'a>(path: &'a str, call: &str) -> Result<Option<&'a str>, Fault> {
     let scheme = path.split_once(":/").map(|(scheme, _)| scheme).filter(|scheme| !scheme.contains('/'));
-    if let Some(scheme) = scheme.filter(|scheme| *scheme != "file" && !is_in_s3(path)) {
+    if let Some(scheme) = scheme.filter(|scheme| *scheme != "file" && !is_in_store(path)) {
         let system = match scheme {
             "hdfs" | "webhdfs" | "viewfs" => "HDFS",
-            "abfs" | "abfss" | "wasb" | "wasbs" | "adl" => "Azure Storage",
-            "gs" => "Google Cloud Storage",
+            "wasb" | "wasbs" | "adl" => "an older driver of Azure Storage",
             "dbfs" => "DBFS",
             _ => "this file system",
         };
-        let remedy = "copy the files to a local folder or to S3, and name that path";
-        return Err(unsupported(&format!("{call} with {system} ({scheme}:)"), remedy));
+        let remedy = format!("name a local folder, {FORMS}");
+        return Err(unsupported(&format!("{call} with {system} ({scheme}:)"), &remedy));
     }
     Ok(scheme)
 }
 
 impl Files {
-    /// The URL of a path on this host or in S3. Only a private gateway knows the folder of a relative one.
+    /// The URL of a path on this host or in an object store. Only a private gateway knows the folder of a relative one.
     ///
     /// # Errors
     /// `invalid-job`: `spark-unsupported` for other file systems, `url` for what is no path.
@@ -148,7 +148,8 @@ impl Files {
             return resolve_location(path, Path::new("/")).map_err(invalid);
         }
         if !self.is_private() {
-            let remedy = "name an absolute path on the gateway's host, or one that begins with s3:// or s3a://";
+            let remedy =
+                "name an absolute path on the gateway's host, or a URL that begins with s3a://, abfss:// or gs://";
             return Err(unsupported(&format!("{call} of '{path}'"), remedy));
         }
         let folder =

@@ -33,7 +33,7 @@ pub const OPTIONS: &[OptionRow] = &[
         NoEffect,
     ),
     row(DELTA, READ, "ignoreMissingFiles ignoreCorruptFiles", Only("false", "restore the files, or an intact version")),
-    row(DELTA, READ, "fs.* dfs.*", Refused("set it for the session, as spark.hadoop.fs.s3a.…")),
+    row(DELTA, READ, "fs.* dfs.*", Refused("set it for the session, as spark.hadoop.fs.…")),
     // All plain files.
     row(FILES, BOTH, "path timeZone", Honoured),
     row(FILES, READ, "basePath pathGlobFilter recursiveFileLookup modifiedBefore modifiedAfter", Honoured),

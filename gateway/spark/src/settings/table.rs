@@ -27,10 +27,12 @@ pub const SETTINGS: &[SettingRow] = &[
     SettingRow {
         prefix: "spark.",
         keys: "app.name=Lake master lake.* hadoop.fs.s3a.* submit.pyFiles files executorEnv.* \
+               hadoop.fs.azure.* hadoop.fs.gs.* hadoop.google.cloud.auth.* \
                hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs",
         verdict: Honoured,
     },
-    SettingRow { prefix: "fs.s3a.", keys: "*", verdict: Honoured },
+    SettingRow { prefix: "fs.", keys: "s3a.* azure.* gs.*", verdict: Honoured },
+    SettingRow { prefix: "google.cloud.auth.", keys: "*", verdict: Honoured },
     // Defaults for the options of readers and writers.
     SettingRow {
         prefix: "spark.sql.",
@@ -232,7 +234,7 @@ pub const SETTINGS: &[SettingRow] = &[
     SettingRow {
         prefix: "spark.hadoop.",
         keys: "fs.defaultFS=file:///|file://|file:/",
-        verdict: DefaultOnly { triggers: PATH_WITHOUT_SCHEME, remedy: "write paths with file:// or s3a://" },
+        verdict: DefaultOnly { triggers: PATH_WITHOUT_SCHEME, remedy: "write paths with file://, s3a://, abfss:// or gs://" },
     },
     SettingRow {
         prefix: "spark.sql.legacy.",

@@ -1,5 +1,6 @@
 //! Names of data sets and runs, by OpenLineage's rules for names. Pure.
 
+use lake_proto::store_url;
 use sha2::{Digest, Sha256};
 use url::Url;
 use uuid::{Builder, Uuid};
@@ -21,11 +22,9 @@ pub fn of_url(text: &str) -> DataSetName {
     let path = url.path().trim_end_matches('/');
     match (url.scheme(), url.host_str()) {
         ("file", _) | (_, None) => named("file".to_owned(), if path.is_empty() { "/" } else { path }),
-        (scheme, Some(host)) => {
-            // Hadoop's names of the same store.
-            let scheme = if scheme.starts_with("s3") { "s3" } else { scheme };
+        (_, Some(_)) => {
             let name = path.trim_start_matches('/');
-            named(format!("{scheme}://{host}"), if name.is_empty() { "/" } else { name })
+            named(store_url::root(url.as_str()), if name.is_empty() { "/" } else { name })
         }
     }
 }
@@ -63,6 +62,7 @@ mod tests {
             ("file:///", "file", "/"),
             ("s3://lakehouse/gold/a/", "s3://lakehouse", "gold/a"),
             ("s3a://lakehouse/gold/a", "s3://lakehouse", "gold/a"),
+            ("abfs://gold@acme.dfs.core.windows.net/a", "abfss://gold@acme.dfs.core.windows.net", "a"),
             ("s3://lakehouse", "s3://lakehouse", "/"),
             ("not a url", "file", "not a url"),
         ] {

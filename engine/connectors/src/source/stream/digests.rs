@@ -4,6 +4,7 @@
 
 use futures::{StreamExt, stream};
 use lake_engine_files::{Listing, SourceFile, display_name};
+use lake_proto::store_url::Cloud;
 
 use super::known::{Files, Mark};
 
@@ -17,7 +18,7 @@ const CONCURRENT_FILES: usize = 8;
 pub(super) fn choose(listing: &Listing, new: &[SourceFile], old: &[SourceFile]) -> Listing {
     let mut files = Vec::new();
     // The ETag of S3 is a digest itself.
-    if !matches!(listing.base.scheme(), "s3" | "s3a") {
+    if Cloud::from_scheme(listing.base.scheme()) != Some(Cloud::S3) {
         files.extend(within(new, MAX_NEW_BYTES).chain(within(old, MAX_OLD_BYTES).take(MAX_OLD_FILES)).cloned());
     }
     Listing { base: listing.base.clone(), store: listing.store.clone(), files }

@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use lake_job::{Setting, StorageProfile};
+use lake_job::StorageProfile;
+
+use super::{ProfileBuilder, milliseconds};
 
 const ACCESS_KEY: &str = "access.key";
 const SECRET_KEY: &str = "secret.key";
@@ -15,10 +17,38 @@ const REGION: &str = "endpoint.region";
 const PATH_STYLE: &str = "path.style.access";
 const SSL: &str = "connection.ssl.enabled";
 const PROVIDER: &str = "aws.credentials.provider";
-const HONOURED: [&str; 8] = [ACCESS_KEY, SECRET_KEY, SESSION_TOKEN, ENDPOINT, REGION, PATH_STYLE, SSL, PROVIDER];
+const ENCRYPTION: &str = "encryption.algorithm";
+const ENCRYPTION_KEY: &str = "encryption.key";
+const CHECKSUM: &str = "create.checksum.algorithm";
+const CONNECT_TIMEOUT: &str = "connection.establish.timeout";
+const REQUEST_TIMEOUT: &str = "connection.request.timeout";
+const SOCKET_TIMEOUT: &str = "connection.timeout";
+/// Options with their names before Hadoop 3.3.2. Of the two in one scope the newer wins.
+const OLDER_NAMES: [(&str, &str); 2] =
+    [(ENCRYPTION, "server-side-encryption-algorithm"), (ENCRYPTION_KEY, "server-side-encryption.key")];
+const HONOURED: [&str; 14] = [
+    ACCESS_KEY,
+    SECRET_KEY,
+    SESSION_TOKEN,
+    ENDPOINT,
+    REGION,
+    PATH_STYLE,
+    SSL,
+    PROVIDER,
+    ENCRYPTION,
+    ENCRYPTION_KEY,
+    CHECKSUM,
+    CONNECT_TIMEOUT,
+    REQUEST_TIMEOUT,
+    SOCKET_TIMEOUT,
+];
 /// These decide who can read what is written, or where it goes. The store refuses a profile that names one.
-const REFUSED: [&str; 5] =
-    ["server-side-encryption-algorithm", "encryption.algorithm", "acl.default", "assumed.role.arn", "accesspoint.arn"];
+const REFUSED: [&str; 3] = ["acl.default", "assumed.role.arn", "accesspoint.arn"];
+/// Refused with encryption by KMS, which alone uses it.
+const ENCRYPTION_CONTEXT: &str = "encryption.context";
+const REMEDY: &str = "remove it, and use keys and defaults of the bucket that do the same";
+/// How long the store's client lets a request take.
+const DEFAULT_TIMEOUT_MS: u64 = 30_000;
 
 type Options = BTreeMap<&'static str, String>;
 
@@ -48,18 +78,17 @@ impl S3Settings {
         Self { environment, ..Self::default() }
     }
 
-    /// Sets or removes a setting of Spark. One that has no part in a profile is left out.
     pub(super) fn set(&mut self, key: &str, value: Option<&str>) {
-        let key = key.strip_prefix("spark.hadoop.").unwrap_or(key);
         let Some(key) = key.strip_prefix("fs.s3a.") else { return };
-        for option in HONOURED.into_iter().chain(REFUSED) {
+        let older = OLDER_NAMES.map(|(_, older)| older);
+        for option in HONOURED.into_iter().chain(older).chain(REFUSED).chain([ENCRYPTION_CONTEXT]) {
             let Some(scope) = key.strip_suffix(option) else { continue };
             let options = match scope.strip_prefix("bucket.").and_then(|bucket| bucket.strip_suffix('.')) {
                 Some(bucket) => self.buckets.entry(bucket.to_owned()).or_default(),
                 None if scope.is_empty() => &mut self.common,
                 None => continue,
             };
-            match value.map(str::trim).filter(|value| !value.is_empty()) {
+            match value {
                 Some(value) => options.insert(option, value.to_owned()),
                 None => options.remove(option),
             };
@@ -77,8 +106,6 @@ impl S3Settings {
         for (bucket, options) in &self.buckets {
             profiles.insert(format!("s3://{bucket}"), profile(&overlay(common.clone(), options)));
         }
-        // An empty one would hide the profiles of the cluster.
-        profiles.retain(|_, profile| !profile.options.is_empty());
         profiles
     }
 }
@@ -90,16 +117,17 @@ fn overlay(mut lower: Options, upper: &Options) -> Options {
         lower.remove(SESSION_TOKEN);
     }
     lower.extend(upper.clone());
+    for (name, older) in OLDER_NAMES {
+        lower.extend(upper.get(name).or_else(|| upper.get(older)).map(|value| (name, value.clone())));
+    }
     lower
 }
 
 fn profile(settings: &Options) -> StorageProfile {
     let get = |option: &str| settings.get(option).map(String::as_str);
     let is_off = |option: &str| get(option).is_some_and(|value| value.eq_ignore_ascii_case("false"));
-    let mut options = BTreeMap::new();
-    let mut put = |key: &str, value: Option<&str>| {
-        options.extend(value.map(|value| (key.to_owned(), Setting::Literal(value.to_owned()))));
-    };
+    let mut profile = ProfileBuilder::default();
+    let mut put = |key: &str, value: Option<&str>| profile.put(key, value);
     // Hadoop takes the first provider of the list that has keys.
     let anonymous_at = get(PROVIDER).and_then(|list| list.split(',').position(|name| name.contains("Anonymous")));
     if anonymous_at.is_some_and(|at| at == 0 || get(ACCESS_KEY).is_none()) {
@@ -123,10 +151,40 @@ fn profile(settings: &Options) -> StorageProfile {
     let is_address = host.is_some_and(|host| host.starts_with('[') || host.parse::<Ipv4Addr>().is_ok());
     let is_virtual = is_off(PATH_STYLE) && !is_address;
     put("virtual_hosted_style", get(PATH_STYLE).map(|_| if is_virtual { "true" } else { "false" }));
-    for option in REFUSED {
-        put(&format!("fs.s3a.{option}"), get(option).map(|_| "set"));
+    for option in REFUSED.into_iter().filter(|option| get(option).is_some()) {
+        profile.refuse(&format!("fs.s3a.{option}"), REMEDY);
     }
-    StorageProfile { options }
+    put_uploads(settings, &mut profile);
+    put_timeouts(settings, &mut profile);
+    profile.0
+}
+
+fn put_uploads(settings: &Options, profile: &mut ProfileBuilder) {
+    let get = |option: &str| settings.get(option).map(String::as_str);
+    match get(ENCRYPTION).map(str::to_ascii_uppercase).as_deref() {
+        None => {}
+        Some("AES256" | "SSE-S3") => profile.put("server_side_encryption", Some("AES256")),
+        Some(kms @ ("SSE-KMS" | "DSSE-KMS")) => {
+            profile.put("server_side_encryption", Some(if kms == "SSE-KMS" { "aws:kms" } else { "aws:kms:dsse" }));
+            profile.put("sse_kms_key_id", get(ENCRYPTION_KEY));
+            if get(ENCRYPTION_CONTEXT).is_some() {
+                profile.refuse("fs.s3a.encryption.context", REMEDY);
+            }
+        }
+        Some(_) => profile.refuse("fs.s3a.encryption.algorithm", "expected AES256, SSE-KMS or DSSE-KMS"),
+    }
+    // The client has no other checksum, and a bucket with object lock takes any.
+    profile
+        .put("checksum_algorithm", get(CHECKSUM).filter(|name| !name.eq_ignore_ascii_case("none")).map(|_| "sha256"));
+}
+
+fn put_timeouts(settings: &Options, profile: &mut ProfileBuilder) {
+    let get = |option: &str| settings.get(option).and_then(|text| milliseconds(text));
+    // It limits silence, and a request that takes longer may be well.
+    let socket_ms = get(SOCKET_TIMEOUT).filter(|ms| *ms > DEFAULT_TIMEOUT_MS);
+    for (key, ms) in [("timeout", get(REQUEST_TIMEOUT).or(socket_ms)), ("connect_timeout", get(CONNECT_TIMEOUT))] {
+        profile.put(key, ms.map(|ms| format!("{ms}ms")).as_deref());
+    }
 }
 
 fn host_name(endpoint: &str) -> &str {
@@ -142,6 +200,8 @@ fn region_in_host(host: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
+    use lake_job::Setting;
+
     use super::*;
 
     fn option(settings: &S3Settings, prefix: &str, key: &str) -> Option<String> {
@@ -154,7 +214,7 @@ mod tests {
     #[test]
     fn a_bucket_inherits_the_endpoint_and_nothing_of_another_identity() {
         let mut settings = S3Settings::from_environment(|name| name.ends_with("_TOKEN").then(|| "old".to_owned()));
-        settings.set("spark.hadoop.fs.s3a.endpoint", Some("store.test:9000"));
+        settings.set("fs.s3a.endpoint", Some("store.test:9000"));
         settings.set("fs.s3a.connection.ssl.enabled", Some("False"));
         settings.set("fs.s3a.bucket.raw.data.access.key", Some("reader"));
         assert_eq!(option(&settings, "s3://raw.data", "endpoint").as_deref(), Some("http://store.test:9000"));
