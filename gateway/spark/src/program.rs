@@ -1,13 +1,12 @@
 //! The one program of a private gateway: its token, and those of its settings that hold for the whole process. Edge.
 
-mod storage;
-
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use lake_engine_driver::Resources;
+use lake_engine_stores::HadoopSettings;
 use lake_engine_warehouse::Warehouse;
 use lake_gateway_base::credentials::of_scheme;
 use lake_gateway_base::held::Held;
@@ -18,7 +17,6 @@ use lake_spark_proto::config_request::operation::OpType;
 use parking_lot::Mutex;
 use ring::digest::{Digest, SHA256, digest};
 
-use self::storage::StorageSettings;
 use super::files::Files;
 use super::pipelines::Place;
 use super::python::Pool;
@@ -50,7 +48,7 @@ pub(super) struct Program {
     python: Pool,
     /// A folder that goes with the gateway.
     pub(super) directory: PathBuf,
-    storage: Mutex<StorageSettings>,
+    storage: Mutex<HadoopSettings>,
 }
 
 impl fmt::Debug for Program {
@@ -61,7 +59,7 @@ impl fmt::Debug for Program {
 
 /// The buckets that a program has described in the settings that it starts with.
 pub fn initial_storage(settings: &BTreeMap<String, String>) -> BTreeMap<String, StorageProfile> {
-    let mut storage = StorageSettings::from_environment(|name| std::env::var(name).ok());
+    let mut storage = HadoopSettings::from_environment(|name| std::env::var(name).ok());
     settings.iter().for_each(|(key, value)| storage.set(key, Some(value)));
     storage.profiles()
 }
@@ -78,7 +76,7 @@ pub(super) fn files_for(warehouse: &Held<Arc<Warehouse>>, options: PrivateOption
         warehouse: warehouse.clone(),
         python: python.clone(),
         directory: directory.clone(),
-        storage: Mutex::new(StorageSettings::from_environment(|name| std::env::var(name).ok())),
+        storage: Mutex::new(HadoopSettings::from_environment(|name| std::env::var(name).ok())),
     };
     program.apply(settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))))?;
     let resources = Resources { cores, memory_bytes: memory_bytes / 2, spill_directory: directory };

@@ -234,7 +234,7 @@ pub const SETTINGS: &[SettingRow] = &[
     SettingRow {
         prefix: "spark.hadoop.",
         keys: "fs.defaultFS=file:///|file://|file:/",
-        verdict: DefaultOnly { triggers: PATH_WITHOUT_SCHEME, remedy: "write paths with file://, s3a://, abfss:// or gs://" },
+        verdict: DefaultOnly { triggers: PATH_WITHOUT_SCHEME, remedy: "write whole URLs, as with file:// or s3a://" },
     },
     SettingRow {
         prefix: "spark.sql.legacy.",

@@ -12,22 +12,22 @@ use self::abfs::AzureSettings;
 use self::gcs::GoogleSettings;
 use self::s3a::S3Settings;
 
-/// What a program has set. It has secrets, and so no `Debug`.
-pub(super) struct StorageSettings {
+/// What a PySpark program has set. It has secrets, and so no `Debug`.
+pub struct HadoopSettings {
     s3: S3Settings,
     azure: AzureSettings,
     google: GoogleSettings,
 }
 
-impl StorageSettings {
+impl HadoopSettings {
     /// What the program's variables say, before it sets anything.
-    pub(super) fn from_environment(variable: impl Fn(&str) -> Option<String>) -> Self {
+    pub fn from_environment(variable: impl Fn(&str) -> Option<String>) -> Self {
         let s3 = S3Settings::from_environment(variable);
         Self { s3, azure: AzureSettings::default(), google: GoogleSettings::default() }
     }
 
     /// Sets or removes a setting of Spark. One that has no part in a profile is left out.
-    pub(super) fn set(&mut self, key: &str, value: Option<&str>) {
+    pub fn set(&mut self, key: &str, value: Option<&str>) {
         let key = key.strip_prefix("spark.hadoop.").unwrap_or(key);
         let value = value.map(str::trim).filter(|value| !value.is_empty());
         self.s3.set(key, value);
@@ -36,7 +36,7 @@ impl StorageSettings {
     }
 
     /// The profiles by URL prefix.
-    pub(super) fn profiles(&self) -> BTreeMap<String, StorageProfile> {
+    pub fn profiles(&self) -> BTreeMap<String, StorageProfile> {
         let all = self.s3.profiles().into_iter().chain(self.azure.profiles()).chain(self.google.profiles());
         // An empty one would hide the profiles of the cluster.
         all.filter(|(_, profile)| !profile.options.is_empty()).collect()
@@ -78,7 +78,7 @@ mod tests {
 
     /// The profile of a prefix after these settings, as `key=value` between blanks.
     fn profile(prefix: &str, pairs: &[(&str, &str)]) -> String {
-        let mut settings = StorageSettings::from_environment(|_| None);
+        let mut settings = HadoopSettings::from_environment(|_| None);
         for (key, value) in pairs {
             settings.set(key, Some(value));
         }
