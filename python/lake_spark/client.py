@@ -20,6 +20,7 @@ from pyspark.sql.connect.client import SparkConnectClient
 from lake_spark import wire
 from lake_spark.errors import add_classic_class
 from lake_spark.gateway import Gateway
+from lake_spark.settings import is_for_store
 
 CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0)]
 
@@ -53,12 +54,12 @@ class Client(SparkConnectClient):
             warnings.warn(warning, stacklevel=2)
 
     def config(self, operation: Any) -> Any:
-        """The gateway has one set of `fs.s3a.*` for all sessions. The context follows it, so files are listed where they are read."""
+        """The gateway has one set of settings for stores. The context follows it, so files are listed where they are read."""
         result = super().config(operation)
         for key, value in [*((pair.key, pair.value) for pair in operation.set.pairs), *((key, None) for key in operation.unset.keys)]:
             self.chosen[key] = value
             name = key.removeprefix("spark.hadoop.")
-            if name.startswith("fs.s3a."):
+            if is_for_store(name):
                 self._context_settings.pop(name, None)
                 self._context_settings.pop(f"spark.hadoop.{name}", None)
                 if value is not None:

@@ -105,7 +105,7 @@ class FileInfo(NamedTuple):
 
 
 class Files(Substitute):
-    _remedy = "name local paths or s3a:// directly"
+    _remedy = "name local paths, s3a://, abfss:// or gs:// directly"
 
     def __init__(self, configuration: Configuration) -> None:
         self._configuration = configuration

@@ -23,7 +23,7 @@ from lake_spark.delta_messages import (Command, DeltaPlan, Fields, Relation, ass
                                        optional_condition, send_command, to_frame)
 from lake_spark.errors import Substitute
 from lake_spark.session import SparkSession
-from lake_spark.settings import absolute_path
+from lake_spark.settings import absolute_path, is_for_store
 
 # The Connect client of delta-spark 4 uses the private methods of this class, so ours derives from it.
 ClassicTable: Any = sys.modules["delta.tables"].DeltaTable
@@ -63,7 +63,7 @@ class DeltaTable(Substitute, ClassicTable):  # type: ignore[misc]
     @entry_point
     def forPath(cls, sparkSession: Any, path: str, hadoopConf: dict[str, str] | None = None) -> DeltaTable:
         for key, value in (hadoopConf or {}).items():
-            is_used = path.startswith(("s3://", "s3a://")) and key.startswith("fs.s3a.")
+            is_used = is_for_store(key, path.partition("://")[0])
             if is_used and sparkSession.conf.get(f"spark.hadoop.{key}", None) != value:
                 raise UnsupportedOperationException(f"{key} for one DeltaTable is not supported: set spark.hadoop.{key} for the session")
         return cls(sparkSession, {1: {1: absolute_path(path)}})

@@ -1,9 +1,8 @@
-"""Hadoop's `Configuration` and `FileSystem` for local files and S3, over `pyarrow.fs`."""
+"""Hadoop's `Configuration` and `FileSystem` for local files and object stores, over `pyarrow.fs`."""
 from __future__ import annotations
 
 import contextlib
 import fnmatch
-import functools
 import io
 import os
 import re
@@ -17,11 +16,10 @@ from pyspark.sql.connect.conf import RuntimeConf
 
 from lake_spark.client import Client
 from lake_spark.errors import JavaError, Substitute, unsupported
-from lake_spark.hadoop_files import ContentSummary, FileStatus, InputStream, OutputStream, RemoteIterator
+from lake_spark.hadoop_files import ContentSummary, FileStatus, InputStream, OutputStream, RemoteIterator, java_errors
 from lake_spark.hadoop_path import URI, Path, expand_braces, has_wildcards
 from lake_spark.settings import BRANCH, launch_settings
-
-PREFIX = "spark.hadoop."
+from lake_spark.stores import PREFIX, connect, needs_encryption
 
 
 class Configuration(Substitute):
@@ -50,9 +48,8 @@ class Configuration(Substitute):
         root = Path(path if path.scheme else str(self.get("fs.defaultFS")), "/")
         if root.scheme == "file":
             return FileSystem.getLocal(self)
-        if root.scheme not in ("s3", "s3a", "s3n"):
-            raise unsupported(f"the file system {root.scheme}:", "use a local path or s3a://")
-        return FileSystem(root, connect_s3(**s3_options(self._settings, root.authority)))
+        store = connect(self._settings, root.scheme, root.authority)
+        return FileSystem(root, store, needs_encryption(self._settings, root.scheme, root.authority))
 
 
 class SessionConfiguration(Configuration):
@@ -72,15 +69,6 @@ class SessionConfiguration(Configuration):
         super().unset(key)
 
 
-@contextlib.contextmanager
-def java_errors() -> Iterator[None]:
-    try:
-        yield
-    except OSError as error:
-        kind = "FileNotFoundException" if isinstance(error, FileNotFoundError) else "IOException"
-        raise JavaError(f"java.io.{kind}", str(error)) from None
-
-
 class FileSystem(Substitute):
     """The files of this host, or those of one bucket. Failures are `Py4JJavaError`s."""
 
@@ -88,8 +76,10 @@ class FileSystem(Substitute):
     # The program's. Files have no branches, so it changes none.
     branch: ClassVar[str | None] = launch_settings().get(BRANCH)
 
-    def __init__(self, root: Path, store: Any) -> None:
-        self._root, self._store = root, store
+    def __init__(self, root: Path, store: Any, is_encrypted: bool = False) -> None:
+        self._root, self._store, self._is_encrypted = root, store, is_encrypted
+        # The authority of a container also has its account.
+        self._bucket = root.authority.partition("@")[0]
         self._is_local = root.scheme == "file"
 
     @staticmethod
@@ -200,6 +190,9 @@ class FileSystem(Substitute):
     @java_errors()
     def create(self, path: Path, overwrite: bool = True) -> OutputStream:
         self._refuse_on_branch(path)
+        if self._is_encrypted:
+            raise unsupported(f"FileSystem.create of {path} with fs.s3a.encryption.algorithm",
+                              "write it with df.write, or unset the setting and rely on the default encryption of the bucket")
         if not overwrite and self.exists(path):
             raise JavaError("org.apache.hadoop.fs.FileAlreadyExistsException", f"File already exists: {path}")
         if self._is_local:
@@ -231,7 +224,7 @@ class FileSystem(Substitute):
             raise unsupported(f"a change of {path} on branch '{self.branch}'", "leave it out, because it would change production")
 
     def _key(self, path: Path) -> str:
-        return (self._root.authority + self.makeQualified(path).path).rstrip("/") or "/"
+        return (self._bucket + self.makeQualified(path).path).rstrip("/") or "/"
 
     @java_errors()
     def _status(self, path: Path) -> FileStatus:
@@ -247,7 +240,7 @@ class FileSystem(Substitute):
             return [status]
         entries = sorted(self._store.get_file_info(fs.FileSelector(self._key(path), recursive=recursive)), key=lambda entry: entry.path)
         # Hadoop hides the checksums that it has written beside local files.
-        return [FileStatus(Path(self._root, entry.path.removeprefix(self._root.authority)), entry) for entry in entries
+        return [FileStatus(Path(self._root, entry.path.removeprefix(self._bucket)), entry) for entry in entries
                 if not (self._is_local and fnmatch.fnmatchcase(entry.base_name, ".*.crc"))]
 
     def _match(self, pattern: str) -> list[Path]:
@@ -262,7 +255,12 @@ class FileSystem(Substitute):
 
     @java_errors()
     def _copy(self, source: Path, system: FileSystem, target: Path, overwrite: bool) -> None:
-        if f"{system._key(target)}/".startswith(f"{self._key(source)}/"):
+        # Two clouds, or two accounts, may have buckets of one name.
+        if system._store is self._store or self._is_local:
+            is_inside = f"{system._key(target)}/".startswith(f"{self._key(source)}/")
+        else:
+            is_inside = f"{system.makeQualified(target)}/".startswith(f"{self.makeQualified(source)}/")
+        if is_inside:
             raise OSError(f"Cannot copy {source} to itself or to its subdirectory {target}")
         if self.getFileStatus(source).isFile():
             with self._read(source, None) as content, contextlib.closing(system.create(target, overwrite)) as copy:
@@ -283,28 +281,6 @@ class FileUtil:
         return source_system.delete(source) if delete_source else True
 
 
-def s3_options(settings: dict[str, str], bucket: str) -> dict[str, Any]:
-    """The arguments of pyarrow's S3FileSystem for `fs.s3a.*`. Those of the bucket come first."""
-    def setting(name: str) -> str:
-        return settings.get(f"{PREFIX}fs.s3a.bucket.{bucket}.{name}") or settings.get(f"{PREFIX}fs.s3a.{name}", "")
-
-    endpoint = setting("endpoint") or os.environ.get("AWS_ENDPOINT_URL", "")
-    scheme, _, host = endpoint.rstrip("/").rpartition("://")
-    options = {
-        "endpoint_override": host, "scheme": scheme or ("http" if setting("connection.ssl.enabled").lower() == "false" else "https"),
-        "region": setting("endpoint.region") or os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or "us-east-1",
-    }
-    if setting("aws.credentials.provider").endswith("AnonymousAWSCredentialsProvider") and not setting("access.key"):
-        return {**options, "anonymous": True}
-    options.update(access_key=setting("access.key"), secret_key=setting("secret.key"), session_token=setting("session.token"))
-    return {name: value for name, value in options.items() if value}
-
-
-@functools.lru_cache(maxsize=8)
-def connect_s3(**options: Any) -> Any:
-    return fs.S3FileSystem(**options)
-
-
 def input_files(patterns: str, configuration: Configuration) -> list[str]:
     """The files that `textFile` reads for patterns that are separated by commas."""
     files: list[Path] = []
@@ -318,13 +294,13 @@ def input_files(patterns: str, configuration: Configuration) -> list[str]:
 
 
 def read_bytes(location: str, configuration: Configuration, compression: str | None) -> bytes:
-    with configuration.file_system(Path(location))._read(Path(location), compression) as stream:
+    with java_errors(), configuration.file_system(Path(location))._read(Path(location), compression) as stream:
         return stream.read()
 
 
 def read_lines(location: str, configuration: Configuration) -> Iterator[str]:
     stream = configuration.file_system(Path(location))._read(Path(location), "detect")
-    with io.TextIOWrapper(stream, encoding="utf-8-sig", errors="replace") as lines:
+    with java_errors(), io.TextIOWrapper(stream, encoding="utf-8-sig", errors="replace") as lines:
         yield from (line.removesuffix("\n") for line in lines)
 
 

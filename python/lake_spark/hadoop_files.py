@@ -1,14 +1,28 @@
-"""What Hadoop's `FileSystem` returns: states of files, listings and streams."""
+"""What Hadoop's `FileSystem` returns: states of files, listings, streams and errors."""
 from __future__ import annotations
 
 import collections
-from collections.abc import Iterable
+import contextlib
+import re
+from collections.abc import Iterable, Iterator
 from typing import Any
 
-from pyarrow import fs
+from pyarrow import ArrowException, fs
 
-from lake_spark.errors import Substitute
+from lake_spark.errors import JavaError, Substitute
 from lake_spark.hadoop_path import Path
+
+# pyarrow shows the URLs of Azure with their shared access signatures.
+SIGNATURE = re.compile(r"\bsig=[^&\s'\"]+")
+
+
+@contextlib.contextmanager
+def java_errors() -> Iterator[None]:
+    try:
+        yield
+    except (OSError, ArrowException) as error:
+        kind = "FileNotFoundException" if isinstance(error, FileNotFoundError) else "IOException"
+        raise JavaError(f"java.io.{kind}", SIGNATURE.sub("sig=…", str(error))) from None
 
 
 class FileStatus(Substitute):
@@ -70,12 +84,15 @@ class InputStream(Substitute):
         self._stream = stream
         self.close = stream.close
 
+    @java_errors()
     def read(self) -> int:
         return next(iter(self._stream.read(1)), -1)
 
+    @java_errors()
     def readAllBytes(self) -> bytes:
         return self._stream.read()
 
+    @java_errors()
     def readLine(self) -> str | None:
         line = self._stream.readline()
         return line.rstrip(b"\r\n").decode("latin-1") if line else None
@@ -86,9 +103,10 @@ class OutputStream(Substitute):
 
     def __init__(self, stream: Any) -> None:
         self._stream = stream
-        self.close = stream.close
-        self.flush = self.hflush = stream.flush
+        self.close = java_errors()(stream.close)
+        self.flush = self.hflush = java_errors()(stream.flush)
 
+    @java_errors()
     def write(self, content: bytes | int, offset: int = 0, length: int | None = None) -> None:
         self._stream.write(bytes([content & 0xFF]) if isinstance(content, int) else content[offset:][:length])
 

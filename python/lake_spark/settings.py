@@ -15,6 +15,15 @@ BRANCH = "spark.lake.branch"
 SUBMIT_OPTIONS = {"--branch": BRANCH, "--master": "spark.master", "--name": "spark.app.name", "--py-files": "spark.submit.pyFiles",
                   "--files": "spark.files", "--packages": "spark.jars.packages", "--jars": "spark.jars",
                   "--driver-memory": "spark.driver.memory", "--driver-java-options": "spark.driver.extraJavaOptions"}
+S3_SCHEMES = ("s3", "s3a", "s3n")
+AZURE_SCHEMES = ("abfss", "abfs", "az")
+# The beginnings of the settings that the gateway has once for all sessions, by the schemes that they are for.
+STORE_SETTINGS = {S3_SCHEMES: ("fs.s3a.",), AZURE_SCHEMES: ("fs.azure.",), ("gs",): ("fs.gs.", "google.cloud.")}
+
+
+def is_for_store(name: str, scheme: str | None = None) -> bool:
+    """Whether this setting of Hadoop is for the stores of a scheme, or for any store."""
+    return any(name.startswith(beginnings) for schemes, beginnings in STORE_SETTINGS.items() if scheme is None or scheme in schemes)
 
 
 def application_settings(chosen: dict[str, str]) -> dict[str, str]:

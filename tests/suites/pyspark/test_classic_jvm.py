@@ -4,7 +4,7 @@ from py4j.java_gateway import java_import
 from py4j.protocol import Py4JJavaError
 from pyspark.errors import IllegalArgumentException
 
-from lake_spark.hadoop import s3_options
+from lake_spark.stores import s3_options
 
 
 def test_files_are_listed_moved_and_removed(spark, tmp_path):

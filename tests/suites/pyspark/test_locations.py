@@ -74,7 +74,7 @@ def test_a_definition_must_fit_its_location(spark: SparkSession, tmp_path: Path)
         (f"(n INT) LOCATION '{tmp_path}'", "not empty"),
         (f"LOCATION '{tmp_path}/none'", "no Delta table"),
         (f"USING parquet LOCATION '{table}'", "USING delta"),
-        ("(n INT) LOCATION 'dbfs:/mnt/t'", "s3a://"),
+        ("(n INT) LOCATION 'dbfs:/mnt/t'", "s3://bucket/path"),
     ]:
         with pytest.raises(AnalysisException, match=words):
             spark.sql(f"CREATE TABLE fitting {clauses}")
