@@ -1,0 +1,146 @@
+"""PySpark programs that reach a store by the settings of Hadoop's connectors."""
+import re
+import textwrap
+
+import pytest
+from azure_server import CLIENT, TENANT
+from bucket_server import S3Server
+from clouds import HOST
+
+START = """
+import sys
+from delta.tables import DeltaTable
+from pyspark.sql import SparkSession
+spark = SparkSession.builder.master("local[2]").getOrCreate()
+lake, landing = sys.argv[1:]
+"""
+
+
+def submit(project, form, settings, program):
+    """The program has the URLs of the two buckets in `lake` and `landing`."""
+    project.write("job.py", START + textwrap.dedent(program))
+    options = [word for key, value in settings.items() for word in ("--conf", f"{key}={value}")]
+    return project.lake("submit", *options, "job.py", form.format("lake"), form.format("landing"))
+
+
+def run(project, form, settings, program):
+    done = submit(project, form, settings, program)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def test_a_program_uses_files_tables_locations_and_a_stream(project, cloud):
+    cloud.server.put("landing", "in/a.json", '{"id": 1, "city": "Bonn"}\n{"id": 2, "city": "Köln"}\n')
+    settings = cloud.spark_settings | {"spark.sql.warehouse.dir": cloud.url("lake/w")}
+    output = run(project, cloud.form.replace("abfss", "abfs"), settings, """
+        orders = spark.read.json(f"{landing}/in").select("id", "city")
+        for _ in range(2):
+            orders.write.partitionBy("city").parquet(f"{landing}/out", mode="overwrite")
+        assert sorted(spark.read.parquet(f"{landing}/out").collect()) == [(1, "Bonn"), (2, "Köln")]
+        orders.write.saveAsTable("named")
+        spark.sql(f"CREATE TABLE placed (id bigint, city string) USING delta LOCATION '{lake}/placed'")
+        DeltaTable.forPath(spark, f"{lake}/placed").alias("t").merge(orders.alias("s"), "t.id = s.id").whenNotMatchedInsertAll().execute()
+        assert spark.table("placed").count() == spark.sql(f"SELECT * FROM delta.`{lake}/placed`").count() == 2
+        for _ in range(2):
+            stream = spark.readStream.schema(orders.schema).json(f"{landing}/in").writeStream.format("delta").trigger(availableNow=True)
+            stream.option("checkpointLocation", f"{lake}/checkpoint").start(f"{lake}/streamed").awaitTermination()
+        print(spark.sql("SET").collect())
+    """)
+    assert cloud.secret not in output
+    for path in ("w/named", "placed", "streamed"):
+        assert cloud.rows(f"lake/{path}") == [(1, "Bonn"), (2, "Köln")]
+    assert len(cloud.server.keys("landing", ".parquet")) == 2
+
+
+@pytest.mark.parametrize("source", ["settings", "variables"])
+def test_hadoops_file_system_sees_what_the_gateway_writes(project, cloud, source):
+    project.environment |= cloud.variables if source == "variables" else {}
+    run(project, cloud.form, cloud.spark_settings if source == "settings" else {}, """
+        spark.range(3).coalesce(1).write.csv(f"{landing}/out")
+        Path = spark._jvm.org.apache.hadoop.fs.Path
+        files = Path(landing).getFileSystem(spark._jsc.hadoopConfiguration())
+        part, = files.globStatus(Path(f"{landing}/out/part-*"))
+        assert str(part.getPath()).startswith(f"{landing}/out/part-") and part.getLen() == 6
+        assert files.rename(part.getPath(), Path(f"{landing}/numbers.csv"))
+        assert spark.sparkContext.textFile(f"{landing}/numbers.csv").collect() == ["0", "1", "2"]
+        assert spark.read.csv(f"{landing}/numbers.csv").count() == 3
+        assert not files.exists(part.getPath())
+    """)
+    assert cloud.server.buckets["landing"]["numbers.csv"].content == b"0\n1\n2\n"
+
+
+def test_a_program_without_credentials_is_refused_before_any_request(project, cloud):
+    project.environment |= {"AZURE_STORAGE_ENDPOINT": cloud.server.url, "GOOGLE_BASE_URL": cloud.server.url}
+    output = run(project, cloud.form, {}, """
+        for call in (spark.read.csv, lambda url: spark.sparkContext.textFile(url).collect()):
+            try:
+                call(f"{landing}/a.csv").collect()
+            except Exception as error:
+                print(error)
+    """)
+    assert "there are no credentials" in output and "FileSystem has no key" in output
+    assert cloud.server.requests == []
+
+
+def test_a_service_principal_and_the_signature_of_one_container_are_set_while_the_program_runs(project, azure):
+    server = azure.server
+    settings = {
+        f"fs.azure.account.auth.type.{HOST}": "OAuth",
+        f"fs.azure.account.oauth.provider.type.{HOST}": "org.apache.hadoop.fs.azurebfs.oauth2.ClientCredsTokenProvider",
+        f"fs.azure.account.oauth2.client.id.{HOST}": CLIENT,
+        f"fs.azure.account.oauth2.client.secret.{HOST}": server.client_secret,
+        f"fs.azure.account.oauth2.client.endpoint.{HOST}": f"{server.url}/{TENANT}/oauth2/token",
+        f"fs.azure.account.auth.type.landing.{HOST}": "SAS",
+        f"fs.azure.sas.fixed.token.landing.{HOST}": server.sas_token("landing"),
+    }
+    run(project, azure.form, {"spark.hadoop.fs.azure.abfs.endpoint": server.url}, f"""
+        for key, value in {settings}.items():
+            spark.conf.set(key, value)
+        spark.range(2).write.csv(f"{{landing}}/out")
+        numbers = spark.sparkContext.textFile(f"{{landing}}/out").map(lambda line: (int(line),))
+        spark.createDataFrame(numbers).write.format("delta").save(f"{{lake}}/t")
+    """)
+    assert all(("sig" in request.query) == request.path.startswith("/acme/landing") for request in server.requests)
+    assert azure.rows("lake/t") == [(0,), (1,)]
+
+
+def test_hadoops_file_system_shows_no_signature_in_its_errors(project, azure):
+    azure.server.put("landing", "a.txt", "a")
+    project.environment |= {"AZURE_STORAGE_ENDPOINT": azure.server.url, "AZURE_STORAGE_SAS_TOKEN": azure.server.sas_token("landing", "l")}
+    output = run(project, azure.form, {}, """
+        path = spark._jvm.org.apache.hadoop.fs.Path(f"{landing}/a.txt")
+        files = path.getFileSystem(spark._jsc.hadoopConfiguration())
+        for call in (files.exists, files.open, lambda path: files.create(path).close(), files.mkdirs):
+            try:
+                call(path)
+            except Exception as error:
+                print("refused:", error)
+    """)
+    assert output.count("refused:") == 4 and not re.search(r"sig=\w", output), output
+
+
+@pytest.mark.parametrize(("name", "key", "value"), [
+    ("azure", "fs.azure.account.auth.type", "Custom"),
+    ("azure", "fs.azure.encryption.encoded.client-provided-key", "hunter2"),
+    ("google", "fs.gs.auth.impersonation.service.account", "other@project.test"),
+    ("google", "fs.gs.encryption.key", "hunter2"),
+])
+def test_a_setting_that_cannot_be_honoured_is_refused_when_the_store_is_used(project, request, name, key, value):
+    cloud = request.getfixturevalue(name)
+    settings = cloud.spark_settings | {f"spark.hadoop.{key}": value}
+    done = submit(project, cloud.form, settings, 'spark.range(1).write.format("delta").save(f"{lake}/t")')
+    assert f"{key} is not supported" in done.stderr and "hunter2" not in done.stderr, done.stderr
+    assert cloud.server.requests == []
+
+
+def test_s3_gets_the_encryption_and_the_checksum_that_a_program_sets(project):
+    with S3Server() as server:
+        settings = {"endpoint": server.url, "bucket.lake.server-side-encryption-algorithm": "SSE-KMS", "encryption.key": server.kms_key,
+                    "create.checksum.algorithm": "SHA256", "connection.timeout": "200s", "connection.establish.timeout": "5000"}
+        done = submit(project, "s3a://{}", {f"spark.hadoop.fs.s3a.{key}": value for key, value in settings.items()}, """
+            spark.range(3).write.format("delta").save(f"{lake}/t")
+            print("rows:", spark.read.format("delta").load(f"{lake}/t").count())
+            path = spark._jvm.org.apache.hadoop.fs.Path(f"{lake}/plain")
+            path.getFileSystem(spark._jsc.hadoopConfiguration()).create(path)
+        """)
+    assert "rows: 3" in done.stdout and "fs.s3a.encryption.algorithm is not supported" in done.stderr, done.stderr
