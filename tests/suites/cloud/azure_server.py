@@ -44,6 +44,9 @@ class AzureServer(StoreServer):
             return self.log_in(dict(urllib.parse.parse_qsl(request.body.decode())))
         answer = self.route(request)
         answer.headers |= USUAL_HEADERS
+        if request.method == "HEAD" and answer.status >= 400:
+            # The SDK would parse the missing body.
+            answer.headers.pop("Content-Type", None)
         return answer
 
     def log_in(self, form: dict[str, str]) -> Answer:
