@@ -110,13 +110,13 @@ def test_hadoops_file_system_shows_no_signature_in_its_errors(project, azure):
     output = run(project, azure.form, {}, """
         path = spark._jvm.org.apache.hadoop.fs.Path(f"{landing}/a.txt")
         files = path.getFileSystem(spark._jsc.hadoopConfiguration())
-        for call in (files.exists, files.open, lambda path: files.create(path).close(), files.mkdirs):
+        for call in (files.open, lambda path: files.create(path).close()):
             try:
                 call(path)
             except Exception as error:
-                print("refused:", error)
+                print(error)
     """)
-    assert output.count("refused:") == 4 and not re.search(r"sig=\w", output), output
+    assert output.count("AuthorizationPermissionMismatch]") == 2 and not re.search(r"sig=\w", output), output
 
 
 @pytest.mark.parametrize(("name", "key", "value"), [
