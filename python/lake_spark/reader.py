@@ -21,8 +21,12 @@ from lake_spark.settings import absolute_path
 class DataFrameReader(readwriter.DataFrameReader):
     def _df(self, plan: Any) -> Any:
         if isinstance(plan, plans.DataSource):
-            plan._paths = plan._paths and [absolute_path(path) for path in plan._paths]
-            plan._options = {key: absolute_path(value) if key.lower() in ("path", "basepath") else value
+            def resolve(path: str) -> str:
+                # For Iceberg, what has no slash is the name of a table.
+                return path if "/" not in path and (plan._format or "").lower() == "iceberg" else absolute_path(path)
+
+            plan._paths = plan._paths and [resolve(path) for path in plan._paths]
+            plan._options = {key: resolve(value) if key.lower() in ("path", "basepath") else value
                              for key, value in (plan._options or {}).items()}
         elif isinstance(plan, plans.Read):
             with self._client._views.using(plan.table_name):

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
 use lake_engine_base::{EngineError, Result};
+pub(crate) use lake_engine_iceberg::field_ids::PARQUET_ID as FIELD_ID;
 use serde::{Deserialize, Serialize};
 
 use super::char_type::CharType;
@@ -17,9 +18,9 @@ use super::types::scan_type;
 /// What a column is called in files, in the log.
 pub(super) const PHYSICAL_NAME: &str = "delta.columnMapping.physicalName";
 /// The number of a column, in the log.
-pub(super) const COLUMN_ID: &str = "delta.columnMapping.id";
-/// Where arrow's Parquet reader and writer keep a column's field id.
-pub(crate) const FIELD_ID: &str = "PARQUET:field_id";
+pub const COLUMN_ID: &str = "delta.columnMapping.id";
+/// The names of a column of an Iceberg table in files without field ids, with NUL between them.
+pub const FILE_NAMES: &str = "lake.fileNames";
 
 /// How columns are found in files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -143,8 +144,9 @@ fn without_metadata(field: &Field) -> FieldRef {
 fn physical_field(field: &Field) -> FieldRef {
     let metadata = field.metadata();
     let name = metadata.get(PHYSICAL_NAME).unwrap_or(field.name());
+    let kept = |(from, to): (&str, &str)| Some((to.to_owned(), metadata.get(from)?.clone()));
     let id: HashMap<String, String> =
-        metadata.get(COLUMN_ID).map(|id| (FIELD_ID.to_owned(), id.clone())).into_iter().collect();
+        [(COLUMN_ID, FIELD_ID), (FILE_NAMES, FILE_NAMES)].into_iter().filter_map(kept).collect();
     let kind = map_children(field.data_type(), &physical_field);
     Arc::new(Field::new(name, kind, field.is_nullable()).with_metadata(id))
 }

@@ -25,7 +25,7 @@ use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, Return, put_or_stage, re
 use super::newest::outdated;
 use super::publication::{self, Lock};
 use super::table::Snapshot;
-use super::{receipts, short_lived, stats};
+use super::{iceberg, receipts, short_lived, stats};
 
 /// How commits name their writer.
 pub(super) const ENGINE: &str = concat!("lake/", env!("CARGO_PKG_VERSION"));
@@ -112,12 +112,15 @@ pub async fn commit_while(
         return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message));
     }
     if is_committed? {
+        Box::pin(iceberg::after_commit(stores, snapshot, snapshot.version())).await;
         return Ok(CommitOutcome::AlreadyCommitted(snapshot.version()));
     }
     stores.probe(snapshot.location()).await?;
+    Box::pin(iceberg::check_files(snapshot, &request.change)).await?;
     let attempt = Attempt::new(snapshot, request).await?;
     let outcome = Box::pin(attempt.run(stores, on_branch, may_write)).await?;
     Box::pin(branching::confirm(stores)).await?;
+    Box::pin(iceberg::after_commit(stores, snapshot, outcome.version())).await;
     Ok(outcome)
 }
 

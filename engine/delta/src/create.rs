@@ -13,7 +13,6 @@ use lake_proto::ErrorClass;
 use serde_json::json;
 use url::Url;
 
-use super::branching;
 use super::columns::physical_path;
 use super::commit::{CONFLICT, CommitRequest, metrics, transactions};
 use super::definition::{MAPPING_MODE, TableDefinition};
@@ -21,6 +20,7 @@ use super::log::{Draft, Put, put_or_stage};
 use super::protocol::{Protocol, is_true};
 use super::table::{DeltaTable, NewTable, Snapshot};
 use super::types::table_schema;
+use super::{branching, iceberg};
 
 /// The code of a table that cannot be created; with class `conflict`, because others have created another one there.
 pub const DIFFERENT: &str = "delta-create";
@@ -40,6 +40,7 @@ pub(super) async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTabl
     }
     let id = uuid::Uuid::new_v4().to_string();
     warn_of_names(&schema, &table.name);
+    Box::pin(iceberg::check_folder(stores, location, &table.properties)).await?;
     let created = Box::pin(put_first(stores, location, &draft(&id, table, None)?)).await?;
     // Others may have been first, or have committed since.
     let is_our_entry = created.version() == 0 && created.id() == id.as_str();
@@ -68,6 +69,7 @@ pub(super) async fn create_with_rows(
         if !table.properties.contains_key(MAPPING_MODE) {
             warn_of_names(&schema, &table.name);
         }
+        Box::pin(iceberg::check_folder(stores, location, &table.properties)).await?;
         lake_proto::point::reached("commit-before-put");
         let created = Box::pin(put_first(stores, location, &draft)).await?;
         if created.id() == id.as_str() {
@@ -88,6 +90,7 @@ async fn put_first(stores: &Arc<Stores>, location: &Url, draft: &Draft) -> Resul
         // Whatever was said: what is there counts.
         if let Some(created) = DeltaTable::open(stores, location).await? {
             Box::pin(branching::confirm(stores)).await?;
+            Box::pin(iceberg::after_commit(stores, &created, created.version())).await;
             return Ok(created);
         }
         match answer {

@@ -1,9 +1,10 @@
 //! A table as CREATE TABLE and ALTER TABLE describe it: columns as the log writes them, partitions, properties and comment. Pure,
 //! but for random names.
 //!
-//! `columns` changes single columns. Source: "Change Metadata" and "Column Mapping" in the Delta protocol.
+//! `columns` changes single columns, and `iceberg` has what that format asks of them. Source: "Change Metadata" and "Column Mapping" in the Delta protocol.
 
 mod columns;
+mod iceberg;
 
 use std::collections::BTreeMap;
 
@@ -12,11 +13,13 @@ use delta_kernel::actions::Metadata;
 use delta_kernel::engine::arrow_conversion::{TryFromKernel, TryIntoKernel};
 use delta_kernel::schema::StructType;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_iceberg::field_ids::FieldIds;
+use lake_engine_iceberg::properties::COMPATIBILITY;
 use serde_json::{Value, json};
 
 use super::columns::{COLUMN_ID, Mapping, PHYSICAL_NAME};
 use super::metadata::{LAST_ID, damaged, fields_of, greatest_id, set};
-use super::protocol::{Protocol, ProtocolChange};
+use super::protocol::{ICEBERG_COMPAT, Protocol, ProtocolChange, is_true};
 use super::table::{NewTable, annotate};
 use super::types::table_schema;
 
@@ -59,6 +62,8 @@ pub struct TableDefinition {
     pub properties: BTreeMap<String, String>,
     /// The comment of the table.
     pub description: Option<String>,
+    /// Whether a change of a column has switched column mapping on, so that the physical names are settled.
+    is_newly_mapped: bool,
 }
 
 impl TableDefinition {
@@ -71,7 +76,13 @@ impl TableDefinition {
         let mut schema = serde_json::to_value(&kernel).map_err(damaged)?;
         annotate(&mut schema, columns);
         let fields = fields_of(&schema);
-        Ok(Self { fields, partition_by: Vec::new(), properties: BTreeMap::new(), description: None })
+        Ok(Self {
+            fields,
+            partition_by: Vec::new(),
+            properties: BTreeMap::new(),
+            description: None,
+            is_newly_mapped: false,
+        })
     }
 
     /// That of a new table. `declared` has its comment, and what else a statement says of the same columns.
@@ -89,6 +100,7 @@ impl TableDefinition {
             partition_by: metadata.partition_columns().to_vec(),
             properties: metadata.configuration().clone().into_iter().collect(),
             description: metadata.description().map(str::to_owned),
+            is_newly_mapped: false,
         })
     }
 
@@ -106,22 +118,25 @@ impl TableDefinition {
     /// # Errors
     /// As [`Mapping::parse`].
     pub fn mapping(&self) -> Result<Mapping> {
-        Mapping::parse(self.properties.get(MAPPING_MODE).map(String::as_str), "of the statement")
+        let implied = is_true(&self.properties, COMPATIBILITY).then_some("name");
+        let named =
+            self.properties.get(MAPPING_MODE).map(String::as_str).filter(|mode| !mode.eq_ignore_ascii_case("none"));
+        Mapping::parse(named.or(implied), "of the statement")
     }
 
     /// Under column mapping, gives a number and a physical name to each column without them. When the mapping was `None` before,
     /// files have the names of the columns. Later names are random, so that no new column finds the values of a dropped one.
     pub(crate) fn assign_ids(&mut self, before: Mapping) -> Result<()> {
-        if self.mapping()? == Mapping::None {
-            return Ok(());
+        let before = if self.is_newly_mapped { Mapping::Name } else { before };
+        if self.mapping()? != Mapping::None {
+            let noted = self.properties.get(LAST_ID).and_then(|text| text.parse().ok()).unwrap_or(0);
+            let mut schema = self.schema_json();
+            let mut last_id = greatest_id(&schema).max(noted).max(FieldIds::last_stored(&self.properties));
+            assign_ids(&mut schema, &mut last_id, before)?;
+            self.fields = fields_of(&schema);
+            self.properties.insert(LAST_ID.to_owned(), last_id.to_string());
         }
-        let noted = self.properties.get(LAST_ID).and_then(|text| text.parse().ok()).unwrap_or(0);
-        let mut schema = self.schema_json();
-        let mut last_id = greatest_id(&schema).max(noted);
-        assign_ids(&mut schema, &mut last_id, before)?;
-        self.fields = fields_of(&schema);
-        self.properties.insert(LAST_ID.to_owned(), last_id.to_string());
-        Ok(())
+        self.assign_field_ids(before)
     }
 
     /// The action that gives it to the table whose id and format are in `known`.
@@ -153,6 +168,7 @@ impl TableDefinition {
         }
         let needed = [
             ("columnMapping", self.mapping()? != Mapping::None, (2, 5)),
+            (ICEBERG_COMPAT, is_true(&self.properties, COMPATIBILITY), (1, 1)),
             ("generatedColumns", is_used(GENERATED), (1, 4)),
             ("allowColumnDefaults", is_used(DEFAULT), (1, 1)),
         ];

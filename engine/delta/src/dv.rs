@@ -103,6 +103,24 @@ pub(super) fn encode(rows: &RoaringTreemap) -> Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// A vector that travels with its file, for rows that no log has deleted.
+///
+/// # Errors
+/// Never below two gigabytes.
+pub fn inline_deletion_vector(rows: &RoaringTreemap) -> Result<DeletionVectorDescriptor> {
+    let mut bytes = encode(rows)?;
+    let size_in_bytes = i32::try_from(bytes.len()).map_err(|_| damaged("it is too large"))?;
+    bytes.resize(bytes.len().next_multiple_of(4), 0);
+    let (path_or_inline_dv, cardinality) = (z85::encode(bytes), rows.len().cast_signed());
+    Ok(DeletionVectorDescriptor {
+        storage_type: StorageType::Inline,
+        path_or_inline_dv,
+        offset: None,
+        size_in_bytes,
+        cardinality,
+    })
+}
+
 fn damaged(why: &str) -> EngineError {
     EngineError::new(
         lake_proto::ErrorClass::Internal,

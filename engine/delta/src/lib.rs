@@ -23,7 +23,7 @@
 //! data files for readers that know no log. `ancestry` leaves out the commits that a RESTORE has taken back, and [`receipts`]
 //! finds those that another writer has overwritten. [`char_type`] and [`char_comparisons`] have `CHAR` and `VARCHAR`, and
 //! [`column_origin`] finds the scan that a column of a plan comes from. [`publication`] makes staged commits of several tables
-//! visible at once, and [`branching`] has what differs on a branch.
+//! visible at once, and [`branching`] has what differs on a branch. [`iceberg`] gives a table the metadata of that format, too.
 
 pub mod adopt;
 mod after;
@@ -53,6 +53,7 @@ mod fence;
 pub mod files;
 mod fit;
 pub mod hide;
+pub mod iceberg;
 pub mod ledger;
 mod log;
 pub mod log_files;
@@ -95,6 +96,7 @@ pub use columns::Columns;
 pub use commit::{CONFLICT, CommitOutcome, CommitRequest, commit, commit_while};
 pub use committed::{Committed, committed};
 pub use create::DIFFERENT;
+pub use dv::inline_deletion_vector;
 pub use expire::remove_objects;
 pub use feed::{Feed, Obstacle, schemas_since};
 pub use fence::{Settled, settle};

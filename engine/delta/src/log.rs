@@ -124,10 +124,16 @@ pub(super) fn entry_path(version: i64) -> Path {
 
 /// The entry of `version`, or `None` when there is none.
 pub(super) async fn read(root: &dyn ObjectStore, version: i64) -> Result<Option<Entry>> {
+    Ok(read_with_time(root, version).await?.map(|(entry, _)| entry))
+}
+
+/// As [`read`], with the time of the entry's file in milliseconds.
+pub(super) async fn read_with_time(root: &dyn ObjectStore, version: i64) -> Result<Option<(Entry, i64)>> {
     let path = entry_path(version);
     let Some(found) = if_there(root.get(&path).await)? else { return Ok(None) };
+    let written_ms = found.meta.last_modified.timestamp_millis();
     parse(&found.bytes().await?)
-        .map(Some)
+        .map(|entry| Some((entry, written_ms)))
         .map_err(|error| error.within(format!("the table's log is damaged: '{path}'")))
 }
 

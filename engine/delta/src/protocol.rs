@@ -45,7 +45,7 @@ const READ: [&str; 7] = [
 
 /// Writer-only features of tables that we write: what they ask for beyond whole files is done by `constraints`,
 /// `position` and the statistics. A default is for rows that leave its column out, which a query cannot.
-const WRITE: [&str; 11] = [
+const WRITE: [&str; 12] = [
     "allowColumnDefaults",
     "appendOnly",
     "changeDataFeed",
@@ -54,11 +54,14 @@ const WRITE: [&str; 11] = [
     CLUSTERING,
     "domainMetadata",
     "generatedColumns",
+    ICEBERG_COMPAT,
     "inCommitTimestamp",
     "invariants",
     "rowTracking",
 ];
 
+/// A feature of tables whose files have field ids and partition columns, as Iceberg's do.
+pub(crate) const ICEBERG_COMPAT: &str = "icebergCompatV2";
 /// A feature of tables that need the entries before some version.
 const PROTECTION: &str = "checkpointProtection";
 /// A feature of tables whose files are sorted later, by columns that must have statistics.
@@ -291,8 +294,8 @@ mod tests {
     #[test]
     fn writer_features_are_refused_only_when_they_bind_us() {
         named(&[], &["appendOnly", "identityColumns", "rowTracking"]).check_write("t", &plain()).unwrap();
-        let error = named(&[], &["clustering", "icebergCompatV2"]).check_write("t", &plain()).unwrap_err();
-        assert!(error.to_string().contains("icebergCompatV2"));
+        let error = named(&[], &["clustering", "icebergCompatV3"]).check_write("t", &plain()).unwrap_err();
+        assert!(error.to_string().contains("icebergCompatV3"));
         let legacy = Protocol { min_reader_version: 1, min_writer_version: 6, ..Protocol::default() };
         let marked = |name: &str, key: &str| -> SchemaRef {
             let field =

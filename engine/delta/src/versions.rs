@@ -11,6 +11,8 @@ use chrono::{DateTime, SecondsFormat, Utc};
 use futures::{StreamExt, TryStreamExt, stream};
 pub use lake_engine_base::as_of::Wanted;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_iceberg::export::FIRST_SNAPSHOT_ID;
+use lake_engine_iceberg::properties::{OLDEST_VERSION, has_metadata};
 use lake_engine_stores::{Stores, if_there};
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
@@ -122,6 +124,13 @@ pub async fn opens_since(table: &Snapshot) -> Result<i64> {
 pub async fn version_of(table: &Snapshot, wanted: Wanted) -> Result<i64> {
     match wanted {
         Wanted::Version(version) if (0..=table.version()).contains(&version) => Ok(version),
+        Wanted::Version(id) if id >= FIRST_SNAPSHOT_ID && has_metadata(table.properties()) => {
+            let oldest = table.properties().get(OLDEST_VERSION).and_then(|oldest| oldest.parse().ok()).unwrap_or(0);
+            let message =
+                || format!("table '{}' has no snapshot {id}: its table `snapshots` lists them", table.location());
+            let version = Some(id - FIRST_SNAPSHOT_ID).filter(|version| (oldest..=table.version()).contains(version));
+            version.ok_or_else(|| EngineError::not_found(NO_VERSION, message()))
+        }
         Wanted::Version(version) => Err(no_version(table, version, &log_of(table).await?)),
         Wanted::At(moment_ms) => version_at(table, moment_ms).await,
         Wanted::Pin(name) => Box::pin(pins::version(table, name)).await,

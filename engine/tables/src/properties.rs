@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{MAPPING_MODE, is_protocol_property};
+use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
+use lake_engine_iceberg::properties::OLDEST_VERSION;
 use lake_job::{SENSITIVE, check_property, property_spelling};
 
 use crate::maintain::AUTO_COMPACT;
@@ -14,14 +16,13 @@ const OFF: &[&str] = &["false"];
 
 /// What statements take besides the properties of jobs, with the values. All but the first two change no result: they say how
 /// files are laid out, or ask for less than every commit does.
-const CHOICES: [(&str, &[&str]); 12] = [
+const CHOICES: [(&str, &[&str]); 11] = [
     (MAPPING_MODE, &["none", "name", "id"]),
     (AUTO_COMPACT, &["true", "false", "auto", "legacy"]),
     ("delta.autoOptimize", BOOLEAN),
     ("delta.autoOptimize.optimizeWrite", BOOLEAN),
     ("delta.compatibility.symlinkFormatManifest.enabled", OFF),
     ("delta.enableIcebergCompatV1", OFF),
-    ("delta.enableIcebergCompatV2", OFF),
     ("delta.enableIcebergCompatV3", OFF),
     ("delta.isolationLevel", &["Serializable", "WriteSerializable"]),
     ("delta.randomizeFilePrefixes", BOOLEAN),
@@ -59,8 +60,12 @@ pub fn is_structural(key: &str) -> bool {
 fn normal_value(key: &str, value: &str) -> Result<String, String> {
     let lower = key.to_ascii_lowercase();
     // The empty list takes all marks away, and keeps statements from adding new ones.
-    if lower.starts_with("lake.") && (key, value) != (SENSITIVE, "") {
-        return Err(format!("'{key}' is kept by Lake itself: leave it out"));
+    if lower.starts_with("lake.")
+        && (key, value) != (SENSITIVE, "")
+        && ![HIDDEN_PARTITIONING, OLDEST_VERSION].contains(&key)
+    {
+        let or_empty = if key == SENSITIVE { ", or set it to '' to take all marks away" } else { "" };
+        return Err(format!("'{key}' is kept by Lake itself: leave it out{or_empty}"));
     }
     if !lower.starts_with("delta.") || is_protocol_property(key) {
         return Ok(value.to_owned());

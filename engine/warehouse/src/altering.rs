@@ -289,6 +289,7 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
             definition.set_nullable(column, true)?;
             definition.properties.remove(&not_null_key(column));
         }
+        Alteration::Partitioning(dropped, added) => definition.change_partitioning(dropped.as_ref(), added.as_ref())?,
         Alteration::Comment(comment) => definition.description.clone_from(comment),
         Alteration::SetProperties(properties) => set_properties(definition, properties)?,
         Alteration::UnsetProperties(keys) => {
@@ -393,6 +394,10 @@ fn operation(alteration: &Alteration) -> (&'static str, Vec<(&'static str, Strin
             ("ADD CONSTRAINT", vec![("name", name.clone()), ("expr", condition.clone())])
         }
         Alteration::DropConstraint { name, .. } => ("DROP CONSTRAINT", vec![("name", name.clone())]),
+        Alteration::Partitioning(dropped, added) => {
+            let field = |field: &Option<_>| field.as_ref().map(ToString::to_string).unwrap_or_default();
+            ("CHANGE PARTITIONING", vec![("dropped", field(dropped)), ("added", field(added))])
+        }
         Alteration::ClusterBy(columns) => ("CLUSTER BY", vec![("newClusteringColumns", columns.join(","))]),
     }
 }

@@ -8,6 +8,8 @@ use lake_engine_base::sql_type::{self, sql_type};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{CLUSTER_BY, COMMENT, DEFAULT, GENERATED, TableDefinition, is_protocol_property};
 use lake_engine_delta::{Snapshot, table_schema};
+use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
+use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
 use lake_engine_session::planning;
 use lake_engine_session::sensitive;
 use lake_engine_sql::spark_sql;
@@ -242,6 +244,7 @@ impl Session {
         self.check_expressions(&columns, clauses)?;
         definition.partition_by = writes::spelled(&clauses.partition_by, definition.schema()?.fields());
         definition.description = clauses.comment.clone().or(definition.description);
+        definition.properties.remove(HIDDEN_PARTITIONING);
         set_properties(&mut definition, &clauses.properties)?;
         set_clustering(&mut definition, &clauses.cluster_by)?;
         definition.properties.retain(|key, _| !key.starts_with(UNIQUE));
@@ -254,7 +257,9 @@ impl Session {
     /// Spark forgets the properties of a table that it replaces. An append-only one keeps that, and so refuses to lose its rows.
     pub(super) fn reset_properties(&self, definition: &mut TableDefinition) -> Result<()> {
         let mut kept = std::mem::replace(&mut definition.properties, self.default_properties()?);
-        kept.retain(|key, _| properties::is_structural(key) || key == "delta.appendOnly");
+        kept.retain(|key, _| {
+            properties::is_structural(key) || ["delta.appendOnly", UNIVERSAL_FORMAT].contains(&key.as_str())
+        });
         definition.properties.extend(kept);
         definition.description = None;
         Ok(())
@@ -285,8 +290,9 @@ fn defined_like(model: &Snapshot, clauses: &TableClauses) -> Result<TableDefinit
     let mut definition = model.definition()?;
     // What a statement cannot set belongs to the files or the jobs of that table.
     definition.properties.retain(|key, value| {
-        [CLUSTER_BY, SENSITIVE].contains(&key.as_str())
-            || properties::normalize(&[(key.clone(), value.clone())].into()).is_ok()
+        [CLUSTER_BY, SENSITIVE, HIDDEN_PARTITIONING].contains(&key.as_str())
+            || (!key.starts_with("lake.") || value.is_empty())
+                && properties::normalize(&[(key.clone(), value.clone())].into()).is_ok()
     });
     if !clauses.partition_by.is_empty() || !clauses.cluster_by.is_empty() {
         definition.partition_by = writes::spelled(&clauses.partition_by, model.schema().fields());

@@ -39,7 +39,7 @@ use super::rows::Rows;
 use super::shown::{self, rows, texts};
 use super::statement::{Statement, begins_query, read, temporary_view};
 use super::words::name;
-use super::{catalog, pipelines, writing};
+use super::{catalog, iceberg, pipelines, writing};
 
 /// Rows that are on their way.
 struct Found {
@@ -327,6 +327,9 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
 }
 
 async fn plain_statement(client: &Client, text: &str) -> Result<Rows, Fault> {
+    if let Some(rows) = Box::pin(iceberg::run_statement(client, text)).await? {
+        return Ok(rows);
+    }
     match read(text) {
         Statement::Shown(asked) => shown::answer(client, &asked).await,
         Statement::Set(command) => client.run_setting_command(command),

@@ -57,11 +57,18 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         CatType::TableExists(asked) => {
             let parts = named(&asked.table_name, asked.db_name.as_deref());
             let is_view = matches!(parts.as_slice(), [view] if client.views().contains(&view.to_lowercase()));
-            one_flag(is_view || entry(client, &parts).await?.is_some())
+            match Box::pin(crate::iceberg::IcebergRead::exists(client, &parts)).await? {
+                Some(exists) => one_flag(exists),
+                None => one_flag(is_view || entry(client, &parts).await?.is_some()),
+            }
         }
         CatType::ListColumns(asked) => of_columns(client, &named(&asked.table_name, asked.db_name.as_deref())).await,
         CatType::CurrentCatalog(_) => one_text(CATALOG.to_owned()),
-        CatType::SetCurrentCatalog(chosen) if chosen.catalog_name == CATALOG => Ok(Rows::none()),
+        CatType::SetCurrentCatalog(chosen)
+            if chosen.catalog_name == CATALOG || client.catalogs().is_warehouse(&chosen.catalog_name) =>
+        {
+            Ok(Rows::none())
+        }
         CatType::SetCurrentCatalog(_) => Err(unsupported("another catalogue", "there is only spark_catalog")),
         CatType::ListCatalogs(asked) => {
             let names = || [CATALOG.to_owned()].into_iter().filter(|name| fits(name, asked.pattern.as_deref()));

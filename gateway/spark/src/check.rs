@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::databases::refuse_other_databases;
 use crate::files::{file_format, supported_scheme};
+use crate::iceberg::Catalogs;
 use crate::options::{self, Direction, Verdict};
 use crate::saved::of_tables;
 use crate::settings::{self, PATH_WITHOUT_SCHEME, Triggers};
@@ -24,7 +25,14 @@ const WRITE_STREAM: &str = "df.writeStream";
 /// For each fact of a project, the refusal that a private gateway would give.
 pub fn judge_facts(facts: &[Value]) -> Vec<Option<Fault>> {
     let triggers: Triggers = facts.iter().flat_map(|fact| Fact::new(fact).triggers()).collect();
-    facts.iter().map(|fact| Fact::new(fact).check(&triggers).err()).collect()
+    let settings = facts.iter().map(Fact::new).filter(|fact| fact.kind == "setting");
+    let catalogs = Catalogs::new(
+        &settings.map(|fact| (fact.name.to_owned(), fact.value.unwrap_or_default().to_owned())).collect(),
+        None,
+    );
+    let judge =
+        |fact: Fact<'_>| fact.check(&triggers).err().filter(|_| fact.kind != "setting" || !catalogs.serves(fact.name));
+    facts.iter().map(Fact::new).map(judge).collect()
 }
 
 struct Fact<'a> {
@@ -73,7 +81,7 @@ impl<'a> Fact<'a> {
 
     fn check_format(&self) -> Result<(), Fault> {
         match (self.call, self.format) {
-            (_, "delta") | (READ | WRITE, "jdbc" | "kafka") => Ok(()),
+            (_, "delta" | "iceberg") | (READ | WRITE, "jdbc" | "kafka") => Ok(()),
             (WRITE_STREAM, name) => check_sink_format(name),
             (READ_STREAM, name) => check_source_format(name),
             (call, name) => file_format(name, call).map(drop),

@@ -52,6 +52,7 @@ pub(super) async fn lend(client: &Client, lendable: &[(String, Lendable)]) -> Re
             Lendable::Stream(read) => Box::pin(read.empty(client)).await?,
             Lendable::Topics(options) => Box::pin(topics::read(options)).await?,
             Lendable::Mapped(mapped) => Box::pin(mapped.table(client)).await?,
+            Lendable::Iceberg(read) => Box::pin(read.provider(client)).await?,
             Lendable::Known(asked) => {
                 let Rows { columns, batches } = Box::pin(known::answer(client, &asked)).await?;
                 Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)

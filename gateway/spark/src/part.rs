@@ -11,6 +11,7 @@ use ring::digest::{SHA256, digest};
 use super::client::CachedFrame;
 use super::databases::Database;
 use super::files::Reading;
+use super::iceberg::IcebergRead;
 use super::python::{Function, Mapped};
 use super::rows::Rows;
 use super::stream_sources::StreamRead;
@@ -64,6 +65,8 @@ pub(super) enum Lendable {
     Database(Box<Database>),
     /// What is known of a table.
     Known(Asked),
+    /// A table by its Iceberg metadata, or a table of that metadata.
+    Iceberg(Box<IcebergRead>),
     /// It becomes no table, but a function of SQL.
     Function(Box<Function>),
     /// What a function makes of the rows of a query.

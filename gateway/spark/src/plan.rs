@@ -262,7 +262,7 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
             if client.session.is_interpreted(&text) || !matches!(read(&text), Statement::Other(_)) {
                 return Ok(Source::Statement(text));
             }
-            let text = translator.with_files(&text)?;
+            let text = translator.with_sources(&text).await?;
             return translator.statement(text).map(Source::Query);
         }
         _ => {}
@@ -356,7 +356,7 @@ async fn sql(client: &Client, translator: &mut Translator<'_>, command: SqlComma
             let query = translator.substitute(&sent)?;
             let (text, is_rewritten) = (translator.with_values(&query)?, query.query != sent.query);
             let rewritten = Relation { rel_type: Some(RelType::Sql(query)), common: opened.common };
-            let text = translator.with_files(&text)?;
+            let text = translator.with_sources(&text).await?;
             let Query { text, lent, .. } = translator.statement(text)?;
             Ok(Work::Sql {
                 text,

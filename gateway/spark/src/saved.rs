@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use lake_engine_connectors::export::Found;
+use lake_engine_iceberg::partition::HiddenField;
 use lake_engine_streaming::Options;
 use lake_engine_warehouse::{self as warehouse, Creation, Matching, TableWrite};
 use lake_proto::{ErrorClass, Fault};
@@ -9,11 +10,12 @@ use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
 use lake_spark_proto::write_operation_v2::Mode;
 use lake_spark_proto::{WriteOperation, WriteOperationV2};
-use lake_syntax::Expr;
+use lake_syntax::{Expr, ExprId};
 
 use super::buckets::BucketSpec;
 use super::databases::DatabaseWrite;
 use super::files::{FileWrite, path_option};
+use super::iceberg::{FORMAT, prepare_write, table_in_sql};
 use super::options::Direction;
 use super::part::Query;
 use super::problem::unsupported;
@@ -73,6 +75,7 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
             let is_inserted = *save_method == i32::from(TableSaveMethod::InsertInto);
             (dotted(table_name), if is_inserted { Creation::Never } else { Creation::InCatalog })
         }
+        Some(SaveType::Path(name)) if chosen == FORMAT => (table_in_sql(name), Creation::AtPath),
         Some(SaveType::Path(path)) if chosen == "delta" => (by_path(path), Creation::AtPath),
         Some(SaveType::Path(path)) => {
             let target = Target::Files(Box::new(FileWrite::new(&chosen, path, write)?), found(write));
@@ -98,7 +101,7 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
     let options = write_options::parse(write.options.iter())?;
     let merge_schema = write.with_schema_evolution.then_some(true).or(options.merge_schema);
     let partition_by = write.partitioning_columns.clone();
-    let wanted = TableWrite {
+    let mut wanted = TableWrite {
         mode,
         creation,
         matching,
@@ -111,6 +114,10 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
         cluster_by: write.clustering_columns.clone(),
         ..options
     };
+    if chosen == FORMAT {
+        wanted.location = wanted.location.filter(|_| creation == Creation::InCatalog);
+        prepare_write(&mut wanted);
+    }
     let buckets = BucketSpec::parse(write)?.map(Box::new);
     Ok(Save { buckets, ..save(translator, write.input.as_ref(), table, Target::Table(Box::new(wanted))).await? })
 }
@@ -139,10 +146,21 @@ fn check_layout(write: &WriteOperation) -> Result<(), Fault> {
 pub(super) async fn written_to(translator: &mut Translator<'_>, write: &WriteOperationV2) -> Result<Save, Fault> {
     of_tables(write.provider.as_deref())?;
     let mut wanted = write_options::parse(write.options.iter())?;
+    let mut transforms = Vec::new();
     for column in &write.partitioning_columns {
         let column = translator.value(Some(column))?;
         match &translator.tree[column] {
             Expr::Column { parts, .. } if parts.len() == 1 => wanted.partition_by.extend(parts.clone()),
+            Expr::Call(call) => {
+                let argument = |id: &ExprId| match &translator.tree[*id] {
+                    Expr::Column { parts, .. } => parts.join("."),
+                    _ => translator.describe(*id),
+                };
+                transforms.push(HiddenField::from_call(
+                    &call.name,
+                    &call.arguments.iter().map(argument).collect::<Vec<_>>(),
+                )?);
+            }
             _ => {
                 let what = format!("partitionedBy({})", translator.describe(column));
                 return Err(unsupported(&what, "add a column with that value, and name it"));
@@ -173,9 +191,13 @@ pub(super) async fn written_to(translator: &mut Translator<'_>, write: &WriteOpe
     } else {
         wanted.cluster_by.clone_from(&write.clustering_columns);
         wanted.properties.extend(write.table_properties.clone());
+        HiddenField::store(&transforms, &mut wanted.properties);
         wanted.location = wanted.properties.remove("location").or(wanted.location);
         if wanted.location.is_some()
-            && write.provider.as_ref().is_some_and(|format| !format.eq_ignore_ascii_case("delta"))
+            && write
+                .provider
+                .as_ref()
+                .is_some_and(|format| !["delta", FORMAT].contains(&format.to_lowercase().as_str()))
         {
             return Err(unsupported("a table of plain files at a location", "write using(\"delta\")"));
         }
@@ -187,6 +209,9 @@ pub(super) async fn written_to(translator: &mut Translator<'_>, write: &WriteOpe
         wanted.matching = Matching::LikeParquet;
         wanted.file_format = format.filter(|_| wanted.properties.is_empty());
         wanted.file_options = write.options.clone().into_iter().collect();
+    }
+    if write.provider.as_ref().is_some_and(|format| format.eq_ignore_ascii_case(FORMAT)) {
+        prepare_write(&mut wanted);
     }
     wanted.merge_schema = write.with_schema_evolution.then_some(true).or(wanted.merge_schema);
     save(translator, write.input.as_ref(), dotted(&write.table_name), Target::Table(Box::new(wanted))).await
@@ -228,7 +253,7 @@ pub(super) fn of_tables(format: Option<&str>) -> Result<(), Fault> {
     match format {
         None | Some("") => Ok(()),
         Some(format) if is_format(format) => Ok(()),
-        Some(format) => Err(unsupported(&format!("a table in the format {format}"), "all tables are Delta tables")),
+        Some(format) => Err(unsupported(&format!("a table in the format {format}"), "write delta or iceberg")),
     }
 }
 

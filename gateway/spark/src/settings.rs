@@ -89,10 +89,12 @@ impl Settings {
         keys.filter_map(|key| Some((key.clone(), self.get(&key)?.to_owned()))).collect()
     }
 
-    /// One for each setting that is not honoured and would change a statement with these triggers.
-    pub(super) fn refusals(&self, has_trigger: &impl Fn(&str) -> bool) -> Vec<(Setting, Fault)> {
-        let refused = self.own.iter().filter_map(|(key, value)| Some((key, refusal(key, value, has_trigger)?)));
-        refused.map(|(key, fault)| (Setting::find(key), fault)).collect()
+    /// With its key, one for each setting that is not honoured and would change a statement with these triggers.
+    pub(super) fn refusals(&self, has_trigger: &impl Fn(&str) -> bool) -> Vec<(String, Fault)> {
+        self.own
+            .iter()
+            .filter_map(|(key, value)| refusal(key, value, has_trigger).map(|fault| (key.clone(), fault)))
+            .collect()
     }
 
     /// The requests that `RESET` of one key, or of all, stands for. Those that describe the program's process stay.

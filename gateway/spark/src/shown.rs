@@ -9,6 +9,8 @@ use arrow::datatypes::{Field, SchemaRef};
 use lake_engine_base::EngineError;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
+use lake_engine_iceberg::partition::HiddenField;
+use lake_engine_iceberg::properties::has_metadata;
 use lake_engine_tables::catalog::{Objects, Outside};
 use lake_engine_warehouse::{Entry, EntryKind, string_type};
 use lake_gateway_base::apart;
@@ -289,7 +291,11 @@ async fn described(
         found.push(row("", "", none()));
         found.push(row("# Detailed Table Information", "", none()));
         let catalog = catalog(client).await?;
-        found.extend(facts(&entry, &catalog).into_iter().map(|(name, value)| row(name, &value, none())));
+        let is_iceberg = table.is_some_and(|table| has_metadata(table.properties()));
+        let fact = |(name, value): (&str, String)| {
+            row(name, if is_iceberg && name == "Provider" { "iceberg" } else { &value }, none())
+        };
+        found.extend(facts(&entry, &catalog).into_iter().map(fact));
     }
     rows([
         ("col_name", texts(found.iter().map(|(name, ..)| Some(name.clone())))),
@@ -311,9 +317,12 @@ async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
         format!("\n  {} {}{required}{comment}", name(field.name()), column_type(field, Some(&table)).to_uppercase())
     };
     let columns: Vec<String> = columns.fields().iter().map(of_column).collect();
-    let mut text = format!("CREATE TABLE {} ({})\nUSING delta", joined(parts, "."), columns.join(","));
-    if !table.partition_columns().is_empty() {
-        text.push_str(&format!("\nPARTITIONED BY ({})", joined(table.partition_columns(), ", ")));
+    let format = if has_metadata(table.properties()) { "iceberg" } else { "delta" };
+    let mut text = format!("CREATE TABLE {} ({})\nUSING {format}", joined(parts, "."), columns.join(","));
+    let mut partitioning: Vec<String> = table.partition_columns().iter().map(|column| name(column)).collect();
+    partitioning.extend(HiddenField::from_properties(table.properties())?.iter().map(HiddenField::to_string));
+    if !partitioning.is_empty() {
+        text.push_str(&format!("\nPARTITIONED BY ({})", partitioning.join(", ")));
     }
     if let Some(entry) = &entry
         && catalog(client).await?.is_external(&entry.name)

@@ -279,7 +279,7 @@ fn describe(text: &str, statement: &mut Reader<'_>) -> Option<Shown> {
 
 /// Whether tables that Spark keeps can have this format. Here all are Delta tables, which read and write the same.
 pub(super) fn is_format(word: &str) -> bool {
-    ["delta", "parquet", "csv", "json", "orc", "text"].iter().any(|format| word.eq_ignore_ascii_case(format))
+    ["delta", "iceberg", "parquet", "csv", "json", "orc", "text"].iter().any(|format| word.eq_ignore_ascii_case(format))
 }
 
 /// Whether a text is a query, by its first word. WITH and FROM may also stand before a change.

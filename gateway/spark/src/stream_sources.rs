@@ -66,7 +66,7 @@ impl StreamRead {
         let path =
             || path.clone().ok_or_else(|| unsupported(&format!("{CALL} of '{format}' without a path"), "name one"));
         let has_schema = source.schema.as_ref().is_some_and(|schema| !schema.is_empty());
-        if ["delta", "kafka", "rate", "rate-micro-batch"].contains(&format) {
+        if ["delta", "iceberg", "kafka", "rate", "rate-micro-batch"].contains(&format) {
             check_stream(format, Direction::Read, &source.options)?
                 .into_iter()
                 .for_each(|warning| client.warn(warning));
@@ -76,6 +76,12 @@ impl StreamRead {
         }
         let kind = match format {
             "delta" => Kind::Table(by_path(&path()?)),
+            "iceberg" if !crate::iceberg::selects(&source.options) => {
+                Kind::Table(crate::iceberg::table_in_sql(&path()?))
+            }
+            "iceberg" => {
+                return Err(unsupported("a stream of a chosen snapshot", "set startingVersion or startingTimestamp"));
+            }
             "kafka" => Kind::Kafka,
             "rate" => Kind::Rate,
             "rate-micro-batch" => Kind::RatePerBatch,
@@ -148,7 +154,7 @@ impl StreamRead {
 /// # Errors
 /// `invalid-job` (code `spark-unsupported`) for a format that is no source.
 pub(crate) fn check_source_format(format: &str) -> Result<(), Fault> {
-    if ["delta", "kafka", "rate", "rate-micro-batch", "cloudfiles"].contains(&format)
+    if ["delta", "iceberg", "kafka", "rate", "rate-micro-batch", "cloudfiles"].contains(&format)
         || file_format(format, CALL).is_ok()
     {
         return Ok(());

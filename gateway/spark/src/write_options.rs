@@ -15,10 +15,12 @@ pub(super) fn parse<'a>(options: impl Iterator<Item = (&'a String, &'a String)> 
     for (option, value) in options {
         let flag = || choice(option, value, ["true", "false"]);
         match option.to_lowercase().as_str() {
-            "mergeschema" => write.merge_schema = Some(flag()?),
+            "mergeschema" | "merge-schema" => write.merge_schema = Some(flag()?),
             "overwriteschema" => write.overwrite_schema = flag()?,
             "datachange" => write.is_rearranging = !flag()?,
-            "partitionoverwritemode" => write.is_dynamic = Some(choice(option, value, ["dynamic", "static"])?),
+            "partitionoverwritemode" | "overwrite-mode" => {
+                write.is_dynamic = Some(choice(option, value, ["dynamic", "static"])?)
+            }
             "compression" => write.compression = Some(value.clone()),
             "maxrecordsperfile" => write.max_records_per_file = Some(value.clone()),
             "path" => write.location = Some(value.clone()),

@@ -57,6 +57,7 @@ fn apply_default_format(client: &Client, write: &mut TableWrite) -> Result<(), F
     let chosen = client.settings().own().get(DEFAULT_FORMAT).map(|format| format.to_lowercase());
     match chosen {
         Some(format) if format == "delta" => write.matching = Matching::ByName,
+        Some(format) if format == crate::iceberg::FORMAT => crate::iceberg::prepare_write(write),
         _ if !client.warehouse.is_private() || !write.properties.is_empty() => {}
         Some(format) => {
             of_tables(Some(&format))?;

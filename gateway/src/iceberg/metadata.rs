@@ -1,4 +1,4 @@
-//! The metadata of a table as Iceberg has it. Pure.
+//! Iceberg's metadata for a table that has none of its own, and so no manifests. Pure.
 
 use arrow::datatypes::Schema;
 use lake_proto::Fault;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::columns::Numbered;
 
 /// Partition columns that each may have files without a value.
-const MOST_PARTITION_COLUMNS: usize = 6;
+pub(super) const MOST_PARTITION_COLUMNS: usize = 6;
 const FIRST_PARTITION: usize = 1_000;
 
 /// A table at one version.

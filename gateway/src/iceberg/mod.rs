@@ -1,10 +1,11 @@
 //! Iceberg's REST catalogue, to read: clients of Iceberg list the tables, and ask here which files a scan reads. Edge: asks the
 //! warehouse.
 //!
-//! Rooms: [`columns`] and [`metadata`] (a table as Iceberg has it), [`plan`] (the files of a scan). Nothing is written: there are
-//! no manifests.
+//! Rooms: [`exported`] (a table with metadata of its own), [`columns`] and [`metadata`] (any other table as Iceberg has it), and
+//! [`plan`] (the files of a scan).
 
 mod columns;
+mod exported;
 mod metadata;
 mod plan;
 
@@ -19,6 +20,7 @@ use axum::{Extension, Json, Router};
 use bytes::Bytes;
 use lake_engine_delta::columns::Mapping;
 use lake_engine_delta::{LiveFile, Snapshot};
+use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
 use lake_engine_warehouse::audit::{Event, Kind};
 use lake_engine_warehouse::{Caller, EntryKind, User, Warehouse};
 use lake_gateway_base::apart;
@@ -37,6 +39,7 @@ use self::plan::{File, Scan};
 
 /// As the audit names it.
 pub(crate) const PROTOCOL: &str = "iceberg";
+const PLANNING_MODE: &str = "scan-planning-mode";
 /// What clients may ask for.
 const ENDPOINTS: [&str; 6] = [
     "GET /v1/{prefix}/namespaces",
@@ -113,9 +116,8 @@ async fn check(State(catalog): State<Arc<Catalog>>, mut request: Request, next: 
 }
 
 async fn config() -> Json<Value> {
-    // Otherwise clients look for manifests, which are not there.
-    let overrides = json!({"scan-planning-mode": "server"});
-    Json(json!({"defaults": {}, "overrides": overrides, "endpoints": ENDPOINTS}))
+    // Only some tables have manifests, and PyIceberg takes one mode for all.
+    Json(json!({"defaults": {PLANNING_MODE: "server"}, "overrides": {}, "endpoints": ENDPOINTS}))
 }
 
 #[derive(Debug, Deserialize)]
@@ -148,8 +150,16 @@ async fn table(
     State(catalog): State<Arc<Catalog>>,
     Extension(caller): Extension<Caller>,
     Path((schema, table)): Path<(String, String)>,
+    headers: HeaderMap,
 ) -> Answer {
     let snapshot = catalog.open(&schema, &table, caller).await?;
+    if let Some((mut metadata, url)) = exported::load(&snapshot).await? {
+        if is_pyiceberg(&headers) {
+            exported::add_planning_specs(&mut metadata);
+        }
+        return Ok(Json(json!({"metadata-location": url, "metadata": metadata, "config": {PLANNING_MODE: "client"}})));
+    }
+    check_names(&snapshot)?;
     let files = apart::files(&snapshot).await?;
     let location = snapshot.location().as_str();
     let metadata = metadata(&Table {
@@ -172,14 +182,17 @@ async fn scan(
 ) -> Answer {
     let mut scan: Scan =
         serde_json::from_slice(&body).map_err(|error| refused(format!("the scan cannot be read: {error}")))?;
-    scan.has_numeric_times =
-        headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"PyIceberg/"));
+    scan.is_of_pyiceberg = is_pyiceberg(&headers);
     let snapshot = catalog.open(&schema, &table, caller).await?;
-    scan.check(snapshot.version(), snapshot.partition_columns())?;
-    let mut tasks = Vec::new();
-    for file in apart::files(&snapshot).await?.iter() {
-        tasks.push(scan.task(&described(&snapshot, file)?)?);
-    }
+    let tasks = match exported::load(&snapshot).await? {
+        Some((metadata, _)) => exported::tasks(&snapshot, metadata, &scan).await?,
+        None => {
+            check_names(&snapshot)?;
+            scan.check(snapshot.version(), snapshot.partition_columns())?;
+            let files = apart::files(&snapshot).await?;
+            files.iter().map(|file| scan.task(&described(&snapshot, file)?)).collect::<Result<_, Fault>>()?
+        }
+    };
     let id = uuid::Uuid::new_v4().to_string();
     Ok(Json(
         json!({"status": "completed", "plan-id": id, "file-scan-tasks": tasks, "delete-files": [], "plan-tasks": []}),
@@ -211,12 +224,19 @@ impl Catalog {
         }
         let found = found?;
         let missing = || Fault::new(ErrorClass::NotFound, "table", format!("there is no table '{schema}.{table}'"));
-        let snapshot = found.ok_or_else(missing)?;
-        if snapshot.columns().mapping != Mapping::None {
-            return Err(refused("the table has other names for its columns in its files (column mapping)"));
-        }
-        Ok(snapshot)
+        found.ok_or_else(missing)
     }
+}
+
+fn is_pyiceberg(headers: &HeaderMap) -> bool {
+    headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"PyIceberg/"))
+}
+
+fn check_names(table: &Snapshot) -> Result<(), Fault> {
+    if table.columns().mapping == Mapping::None {
+        return Ok(());
+    }
+    Err(refused(format!("the table has column mapping: set its property '{UNIVERSAL_FORMAT}' to 'iceberg'")))
 }
 
 fn name(schema: &str, table: &str) -> TableName {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use chrono::{DateTime, NaiveDate};
 use datafusion::common::ScalarValue;
 use lake_proto::Fault;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::metadata::{snapshot_id, spec_id};
@@ -24,7 +24,7 @@ pub(super) struct Scan {
     filter: Option<Value>,
     /// PyIceberg does not convert partition values, so it needs days and microseconds where the protocol has strings.
     #[serde(skip)]
-    pub(super) has_numeric_times: bool,
+    pub(super) is_of_pyiceberg: bool,
 }
 
 /// A data file.
@@ -37,15 +37,23 @@ pub(super) struct File {
 }
 
 impl Scan {
+    /// The one that it names.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `iceberg`) for an incremental scan.
+    pub(super) fn snapshot(&self) -> Result<Option<i64>, Fault> {
+        if self.start_snapshot_id.is_some() {
+            return Err(refused("what was added between two versions cannot be read: read the whole table"));
+        }
+        Ok(self.snapshot_id)
+    }
+
     /// Refuses a scan that its client would answer with too few rows.
     ///
     /// # Errors
     /// `invalid-job` (code `iceberg`).
     pub(super) fn check(&self, version: i64, partition_by: &[String]) -> Result<(), Fault> {
-        if self.start_snapshot_id.is_some() {
-            return Err(refused("what was added between two versions cannot be read: read the whole table"));
-        }
-        if self.snapshot_id.is_some_and(|wanted| wanted != snapshot_id(version)) {
+        if self.snapshot()?.is_some_and(|wanted| wanted != snapshot_id(version)) {
             return Err(refused("only the newest version can be read: load the table again"));
         }
         let (Some(select), Some(filter)) = (&self.select, &self.filter) else { return Ok(()) };
@@ -70,25 +78,36 @@ impl Scan {
     pub(super) fn task(&self, file: &File) -> Result<Value, Fault> {
         let mut partition = Vec::with_capacity(file.partition.len());
         for value in file.partition.iter().filter(|value| !value.is_null()) {
-            partition.push(match iso_time(value).filter(|_| !self.has_numeric_times) {
+            partition.push(match iso_time(value).filter(|_| !self.is_of_pyiceberg) {
                 Some(time) => Value::String(time),
                 None => json_of(value)?,
             });
         }
+        let spec_id = spec_id(file.partition.iter().map(|value| !value.is_null()));
+        Ok(self.file_task(spec_id.into(), &partition, &file.path, (file.bytes, file.rows)))
+    }
+
+    pub(super) fn file_task<N: Serialize>(
+        &self,
+        spec_id: Value,
+        partition: &[Value],
+        path: &str,
+        (bytes, rows): (N, N),
+    ) -> Value {
         let data_file = json!({
             "content": "data",
-            "spec-id": spec_id(file.partition.iter().map(|value| !value.is_null())),
+            "spec-id": spec_id,
             "partition": partition,
-            "file-path": file.path,
+            "file-path": path,
             "file-format": "parquet",
-            "file-size-in-bytes": file.bytes,
-            "record-count": file.rows,
+            "file-size-in-bytes": bytes,
+            "record-count": rows,
         });
-        Ok(match &self.filter {
+        match &self.filter {
             // Without it clients would count the rows of the whole file.
             Some(filter) => json!({"data-file": data_file, "residual-filter": filter}),
             None => json!({"data-file": data_file}),
-        })
+        }
     }
 }
 

@@ -1,12 +1,13 @@
 //! Where rows come from: a module for each kind, behind the trait `Source`. Edge.
 //!
-//! [`files`] (CSV, JSON, Parquet, Avro, workbooks), [`postgres`], `http` (answers of web servers), `kafka` (topics), and `delta`,
+//! [`files`] (CSV, JSON, Parquet, Avro, workbooks), [`postgres`], `http` (answers of web servers), `kafka` (topics), [`iceberg`], and `delta`,
 //! which also opens tables of the warehouse. `stream` is what is new in files, tables and topics, and `script` what a script
 //! makes of the rows of a step.
 
 mod delta;
 mod files;
 pub(crate) mod http;
+pub mod iceberg;
 mod kafka;
 pub mod postgres;
 pub mod script;

@@ -37,7 +37,7 @@ const NULL_PARTITION: &str = "__HIVE_DEFAULT_PARTITION__";
 /// # Errors
 /// `not-found` (code `source-files`) without files; `invalid-job` (code `delta-convert`) for a file that is not Parquet, is in
 /// other folders, or has other types than the rest; `conflict` when a table is made there meanwhile; else the store's class.
-pub async fn convert(stores: &Stores, location: &Url, partitions: &Schema) -> Result<()> {
+pub async fn convert(stores: &Arc<Stores>, location: &Url, partitions: &Schema) -> Result<()> {
     // Readers of the plain files would see the files that the branch adds.
     stores.refuse_on_branch("CONVERT TO DELTA")?;
     let (root, partitions) = (stores.rooted(location)?, table_schema(partitions)?);

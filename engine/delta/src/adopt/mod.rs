@@ -5,6 +5,7 @@ mod clone;
 mod convert;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use deltalake_core::kernel::CommitInfo;
 use lake_engine_base::{EngineError, Result};
@@ -34,13 +35,17 @@ fn commit_info(operation: &str, parameters: &[(&str, String)], metrics: &BTreeMa
 }
 
 /// Writes version 0 of a table. After any doubt the log decides.
-async fn put_first(stores: &Stores, location: &Url, mut draft: Draft) -> Result<()> {
+async fn put_first(stores: &Arc<Stores>, location: &Url, mut draft: Draft) -> Result<()> {
     stores.probe(location).await?;
     let (root, id) = (stores.rooted(location)?, uuid::Uuid::new_v4().to_string());
     draft.info.info.insert(COMMIT_ID.to_owned(), json!(id));
     Box::pin(branching::fork_new(stores, location)).await?;
-    let error = match put(root.as_ref(), 0, draft.encode()?).await {
-        Put::Written => return Box::pin(branching::confirm(stores)).await,
+    let body = draft.encode()?;
+    let error = match put(root.as_ref(), 0, body.clone()).await {
+        Put::Written => {
+            crate::iceberg::after_entries(stores, location, &[&String::from_utf8_lossy(&body)]).await;
+            return Box::pin(branching::confirm(stores)).await;
+        }
         Put::Doubtful(error) => error.within(format!("cannot create table '{location}'")),
         Put::Exists => {
             let message =

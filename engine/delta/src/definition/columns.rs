@@ -77,7 +77,7 @@ impl TableDefinition {
             to.clone_into(column);
         }
         self.update_lists(path, Some(to));
-        Ok(())
+        if let [name] = path { self.rename_partition_source(name, to) } else { Ok(()) }
     }
 
     /// Puts a column at another position.
@@ -128,6 +128,7 @@ impl TableDefinition {
     /// Refuses to take the name from a column that files or expressions know by it.
     fn check_changeable(&mut self, path: &[String], operation: &str) -> Result<()> {
         self.find(path)?;
+        self.map_columns_for_iceberg()?;
         if self.mapping()? == Mapping::None {
             let remedy = format!("first run ALTER TABLE … SET TBLPROPERTIES ('{MAPPING_MODE}' = 'name')");
             return Err(invalid(format!("{operation} is not supported for a table without column mapping: {remedy}")));

@@ -101,6 +101,10 @@ pub(super) async fn apply(
         }
         point::reached("publish-after-table");
     }
+    for table in tables {
+        let entries: Vec<&str> = table.entries.iter().map(String::as_str).collect();
+        crate::iceberg::after_entries(&stores.unstaged(), &table.location, &entries).await;
+    }
     Ok(placements)
 }
 

@@ -21,7 +21,7 @@ use datafusion::physical_expr_adapter::{
 use lake_engine_base::EngineError;
 use parquet::arrow::is_virtual_column;
 
-use crate::columns::FIELD_ID;
+use crate::columns::{FIELD_ID, FILE_NAMES};
 use crate::fit::{fit, place_of};
 use crate::rename::retype;
 
@@ -77,7 +77,10 @@ fn is_cast_wrongly(file: &DataType, table: &DataType) -> bool {
 /// name that no column has, so that it is not taken for one of the same name. What a change file says of its rows has no id, nor
 /// has the column that we read it by.
 fn named_by_id(field: &Field, table: &Fields) -> FieldRef {
-    let same = |other: &&FieldRef| id(other) == id(field) && (id(field).is_some() || other.name() == field.name());
+    let same = |other: &&FieldRef| match (id(field), file_names(other)) {
+        (None, Some(names)) => names.split('\0').any(|name| name == field.name()),
+        (found, _) => id(other) == found && (found.is_some() || other.name() == field.name()),
+    };
     Arc::new(match table.iter().find(same) {
         Some(known) => {
             field.clone().with_name(known.name()).with_data_type(named_inside(field.data_type(), known.data_type()))
@@ -93,7 +96,10 @@ fn named_inside(file: &DataType, table: &DataType) -> DataType {
         Arc::new(file.as_ref().clone().with_data_type(named_inside(file.data_type(), table.data_type())))
     };
     match (file, table) {
-        (DataType::Struct(fields), DataType::Struct(known)) if fields.iter().any(|field| id(field).is_some()) => {
+        (DataType::Struct(fields), DataType::Struct(known))
+            if fields.iter().any(|field| id(field).is_some())
+                || known.iter().any(|field| file_names(field).is_some()) =>
+        {
             DataType::Struct(fields.iter().map(|field| named_by_id(field, known)).collect())
         }
         (DataType::List(file), DataType::List(table)) => DataType::List(element(file, table)),
@@ -110,6 +116,10 @@ fn named_inside(file: &DataType, table: &DataType) -> DataType {
 
 fn id(field: &Field) -> Option<&String> {
     field.metadata().get(FIELD_ID)
+}
+
+fn file_names(field: &Field) -> Option<&String> {
+    field.metadata().get(FILE_NAMES)
 }
 
 /// A column of a file.

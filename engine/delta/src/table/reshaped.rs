@@ -50,6 +50,16 @@ impl Snapshot {
         TableDefinition::from_metadata(self.next_metadata())
     }
 
+    /// Those that the log has. [`Self::properties`] are those that the next commit leaves.
+    pub(crate) fn committed_properties(&self) -> BTreeMap<String, String> {
+        self.inner.kernel.metadata().configuration().clone().into_iter().collect()
+    }
+
+    /// Its `metaData`, as the log writes it.
+    pub(crate) fn metadata_action(&self) -> Result<serde_json::Value> {
+        serde_json::to_value(self.next_metadata()).map_err(metadata::damaged)
+    }
+
     /// The table with another definition, which the next commit on top of this snapshot gives it. The caller knows that the files
     /// which stay go with it.
     ///
@@ -88,8 +98,7 @@ impl Snapshot {
             );
             return Err(EngineError::invalid("delta-protocol", message));
         }
-        let metadata =
-            definition.to_metadata(serde_json::to_value(self.next_metadata()).map_err(metadata::damaged)?)?;
+        let metadata = definition.to_metadata(self.metadata_action()?)?;
         let properties: BTreeMap<String, String> = metadata.configuration().clone().into_iter().collect();
         let protocol = definition.protocol(&known.protocol)?;
         // An earlier statement of the transaction may have raised it.

@@ -31,7 +31,9 @@ impl Alignment {
     /// # Errors
     /// As [`Self::new`].
     pub(super) fn of(input: &Schema, target: &Target) -> Result<Self> {
-        Self::new(input, &target.schema, &target.partition_by, &target.optional)
+        // For Iceberg an empty string is no NULL, so the writer must see it to refuse it.
+        let partition_by = if target.stores_partition_columns { &[] } else { target.partition_by.as_slice() };
+        Self::new(input, &target.schema, partition_by, &target.optional)
     }
 
     /// Columns of the table in `optional` may be missing in `input`.

@@ -52,7 +52,7 @@ impl DeltaWriteExec {
 
     /// Whether the table has partition columns.
     pub fn is_partitioned(&self) -> bool {
-        !self.spec.target.partition_by.is_empty()
+        !self.spec.target.partition_by.is_empty() || !self.spec.target.hidden_partitioning.is_empty()
     }
 
     /// # Errors
@@ -67,7 +67,7 @@ impl DeltaWriteExec {
             quarantine.alignment(&spec.target.schema)?;
         }
         let mut alignment = Alignment::of(&input.schema(), &spec.target)?;
-        if spec.checks.is_empty() && spec.target.partition_by.is_empty() {
+        if spec.checks.is_empty() && spec.target.partition_by.is_empty() && spec.target.hidden_partitioning.is_empty() {
             alignment = alignment.keeping_views(&input.schema());
         }
         let properties = properties(SCHEMA.clone(), &input).with_emission_type(EmissionType::Final);

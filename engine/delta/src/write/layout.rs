@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
-use arrow::datatypes::{FieldRef, SchemaRef};
+use arrow::datatypes::{Field, FieldRef, Schema, SchemaRef};
 use chrono::DateTime;
 use datafusion::execution::memory_pool::{MemoryLimit, MemoryPool};
 use delta_kernel::expressions::Scalar;
@@ -13,6 +13,7 @@ use deltalake_core::datafile::writer::{PartitionWriter, PartitionWriterConfig};
 use deltalake_core::kernel::scalars::ScalarExt;
 use lake_engine_base::parquet_file::mark_gregorian;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_iceberg::partition::PARTITION_TAG;
 use object_store::ObjectStore;
 use object_store::path::Path;
 use parquet::arrow::ArrowSchemaConverter;
@@ -21,6 +22,7 @@ use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPrope
 
 use super::align::with_views;
 use super::flat::{FlatWriter, ROWS_AT_ONCE, Series, is_flat};
+use super::hidden_partitions::HiddenPartitions;
 use super::partitions::Partitions;
 use super::statistics::{NaNs, trimmed};
 use super::uploads::UPLOADS_PER_FILE;
@@ -48,6 +50,7 @@ pub(super) struct Layout {
     file: SchemaRef,
     file_columns: Vec<usize>,
     partition_columns: Vec<usize>,
+    hidden: HiddenPartitions,
     properties: WriterPropertiesBuilder,
     /// A row group ends at this size.
     pub(super) row_group_bytes: usize,
@@ -63,9 +66,12 @@ impl Layout {
         let is_in_files =
             |(index, field): &(usize, &FieldRef)| !partition_columns.contains(index) && !field.data_type().is_null();
         let columns = target.schema.fields().iter().enumerate();
-        let file_columns: Vec<usize> = columns.filter(is_in_files).map(|(index, _)| index).collect();
+        let mut file_columns: Vec<usize> = columns.filter(is_in_files).map(|(index, _)| index).collect();
+        file_columns.extend(partition_columns.iter().filter(|_| target.stores_partition_columns));
+        let hidden = HiddenPartitions::new(&target)?;
+        let is_whole = partition_columns.is_empty() && target.hidden_partitioning.is_empty();
         let file = Arc::new(target.physical.project(&file_columns)?);
-        let most = if partition_columns.is_empty() { ROW_GROUP_BYTES } else { PARTITIONED_ROW_GROUP_BYTES };
+        let most = if is_whole { ROW_GROUP_BYTES } else { PARTITIONED_ROW_GROUP_BYTES };
         let row_group_bytes = row_group_bytes(pool).min(most);
         let properties = mark_gregorian(WriterProperties::builder())
             // In the shape that the format asks for: readers such as Spark skip nothing by the texts in files of a writer
@@ -73,10 +79,10 @@ impl Layout {
             .set_created_by(concat!("lake version ", env!("CARGO_PKG_VERSION"), " (build release)").to_owned())
             .set_compression(compression(target.compression)?)
             .set_max_row_group_bytes(Some(row_group_bytes));
-        Ok(Self { target, file, file_columns, partition_columns, properties, row_group_bytes })
+        Ok(Self { target, file, file_columns, partition_columns, hidden, properties, row_group_bytes })
     }
 
-    /// The rows of `batch` as a data file holds them: without partition columns. Texts that are views stay views.
+    /// The rows of `batch` as a data file holds them: as a rule without partition columns. Texts that are views stay views.
     pub(super) fn rows(&self, batch: &RecordBatch) -> Result<RecordBatch> {
         let given = self.file_columns.iter().map(|index| Some(batch.schema_ref().field(*index).data_type()));
         let schema = with_views(&self.file, given);
@@ -85,17 +91,17 @@ impl Layout {
         Ok(RecordBatch::try_new(schema.clone(), columns.collect::<Result<Vec<_>, _>>()?)?)
     }
 
-    /// The partition columns of `batch`; none for a table without partitions.
-    pub(super) fn keys(&self, batch: &RecordBatch) -> Vec<ArrayRef> {
-        self.partition_columns.iter().map(|index| batch.column(*index).clone()).collect()
+    /// The partition columns of `batch`, and then the hidden ones; none for a table without partitions.
+    pub(super) fn keys(&self, batch: &RecordBatch) -> Result<Vec<ArrayRef>> {
+        let columns = self.partition_columns.iter().map(|index| batch.column(*index).clone());
+        Ok(columns.chain(self.hidden.keys(batch)?).collect())
     }
 
     /// Tells the rows of different partitions apart; `None` for a table without partitions.
     pub(super) fn partitions(&self) -> Result<Option<Partitions>> {
-        if self.partition_columns.is_empty() {
-            return Ok(None);
-        }
-        Partitions::new(&self.target.schema.project(&self.partition_columns)?).map(Some)
+        let keys = self.keys(&RecordBatch::new_empty(self.target.schema.clone()))?;
+        let fields: Vec<Field> = keys.iter().map(|key| Field::new("key", key.data_type().clone(), true)).collect();
+        (!fields.is_empty()).then(|| Partitions::new(&Schema::new(fields))).transpose()
     }
 
     /// Partition values of one row under physical names, as the log has them.
@@ -108,10 +114,14 @@ impl Layout {
             })?;
             let value = match value {
                 Scalar::Timestamp(micros) => Scalar::String(instant(micros)?),
+                Scalar::String(string) if string.is_empty() && self.target.stores_partition_columns => {
+                    return Err(empty_partition(self.target.schema.field(*index).name()));
+                }
                 other => other,
             };
             values.push((name.clone(), value));
         }
+        values.extend(self.hidden.value(keys.get(values.len()..).unwrap_or_default(), row)?);
         Ok(values)
     }
 
@@ -197,6 +207,13 @@ impl Layout {
     }
 }
 
+fn empty_partition(column: &str) -> EngineError {
+    lake_engine_iceberg::unsupported(format!(
+        "the partition column '{column}' has an empty string, which readers of Delta Lake would take for NULL and those of Iceberg \
+         would not: write nullif({column}, ''), or partition by identity({column})"
+    ))
+}
+
 /// What one row group may hold of the pool's memory.
 fn row_group_bytes(pool: &dyn MemoryPool) -> usize {
     match pool.memory_limit() {
@@ -216,7 +233,8 @@ fn instant(micros: i64) -> Result<String> {
 /// `a=1/b=x%20y`, names and values percent-encoded.
 fn hive_path(values: &[(String, Scalar)]) -> String {
     let name = |name: &String| Scalar::String(name.clone()).serialize_encoded();
-    let parts = values.iter().map(|(column, value)| format!("{}={}", name(column), value.serialize_encoded()));
+    let values = values.iter().filter(|(column, _)| column != PARTITION_TAG);
+    let parts = values.map(|(column, value)| format!("{}={}", name(column), value.serialize_encoded()));
     parts.collect::<Vec<_>>().join("/")
 }
 

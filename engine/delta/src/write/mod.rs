@@ -2,7 +2,7 @@
 //! actions, [`Written`] reads them back in the driver. Nothing here touches the log. Edge.
 //!
 //! `align` turns a query's columns into the table's, `checks` evaluates expectations and constraints, `samples` keeps some
-//! rows that violate them, `layout` says how rows lie in files, `partitions` tells rows of different partitions apart, `sink`
+//! rows that violate them, `layout` says how rows lie in files, `partitions` and `hidden_partitions` tell rows of different partitions apart, `sink`
 //! owns the open files of one task, `uploads` their way to the store and `statistics` what the log says of them,
 //! `deferred` keeps the rows of partitions that have no open file,
 //! `dictionaries` says which columns have none, `quarantine` writes rows that are not good enough for the table, `outcome` is
@@ -14,6 +14,7 @@ mod deferred;
 mod dictionaries;
 mod exec;
 mod flat;
+mod hidden_partitions;
 mod layout;
 mod outcome;
 mod partitions;
@@ -34,6 +35,8 @@ use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, Partitioning};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_iceberg::partition::HiddenField;
+use lake_engine_iceberg::properties::is_compatible;
 use lake_job::{STATS_COLUMNS, column_names};
 use serde::{Deserialize, Serialize};
 use url::Url;
@@ -91,6 +94,12 @@ pub struct Target {
     /// Columns that rows may lack: they are NULL then.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) optional: Vec<String>,
+    /// Whether files have the partition columns too, as readers of Iceberg expect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) stores_partition_columns: bool,
+    /// Further values by which rows are split into files.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) hidden_partitioning: Vec<HiddenField>,
 }
 
 /// Compression of data files.
@@ -164,7 +173,7 @@ impl WriteSpec {
             // The columns that it is clustered by must have statistics, wherever they stand.
             spec.target.indexed_columns = -1;
         }
-        Ok(spec)
+        if is_compatible(snapshot.properties()) { spec.for_iceberg(&snapshot.definition()?) } else { Ok(spec) }
     }
 
     /// For a table that does not exist yet and will be created as `table` at `location`, so that nothing is there
@@ -174,13 +183,24 @@ impl WriteSpec {
     /// As [`super::DeltaTable::create`].
     pub fn create(location: &Url, table: &NewTable, file_bytes: u64) -> Result<Self> {
         let schema = planned_schema(table)?;
-        let columns = if table.properties.contains_key(MAPPING_MODE) {
-            let definition = TableDefinition::from_new(table, None)?;
-            Columns::new(&definition.schema()?, &table.partition_by, definition.mapping()?)?
-        } else {
-            Columns::new(&schema, &table.partition_by, Mapping::None)?
-        };
-        Self::build(location, &columns, &table.partition_by, &table.properties, file_bytes)
+        let build =
+            |columns: Columns| Self::build(location, &columns, &table.partition_by, &table.properties, file_bytes);
+        if !table.properties.contains_key(MAPPING_MODE) && !is_compatible(&table.properties) {
+            return build(Columns::new(&schema, &table.partition_by, Mapping::None)?);
+        }
+        let definition = TableDefinition::from_new(table, None)?;
+        build(Columns::new(&definition.schema()?, &table.partition_by, definition.mapping()?)?)?
+            .for_iceberg(&definition)
+    }
+
+    /// With files that readers of Iceberg understand, if the table is for them.
+    fn for_iceberg(mut self, definition: &TableDefinition) -> Result<Self> {
+        let Some(ids) = definition.field_ids()? else { return Ok(self) };
+        let target = &mut self.target;
+        target.physical = Arc::new(ids.annotate(&target.physical)?);
+        target.stores_partition_columns = true;
+        target.hidden_partitioning = HiddenField::from_properties(&definition.properties)?;
+        Ok(self)
     }
 
     fn build(
@@ -223,6 +243,8 @@ impl WriteSpec {
             stats_columns,
             prefix_length: mapped.then_some(PREFIX_LENGTH),
             optional: Vec::new(),
+            stores_partition_columns: false,
+            hidden_partitioning: Vec::new(),
         };
         Ok(Self { target, checks: Vec::new(), quarantine: None })
     }
@@ -284,6 +306,7 @@ impl WriteSpec {
         {
             return Err(crate::create::reserved_by_feed(target.location.as_str(), field.name()));
         }
+        (target.stores_partition_columns, target.hidden_partitioning) = (false, Vec::new());
         // Constraints were checked on the table's own rows.
         let with_type = |columns: &SchemaRef| -> SchemaRef {
             let fields = columns.fields().iter().map(|field| Arc::new(field.as_ref().clone().with_nullable(true)));

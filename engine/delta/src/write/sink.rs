@@ -117,7 +117,7 @@ impl Sink {
         }
         self.clock += 1;
         let rows = self.layout.rows(batch)?;
-        let keys = self.layout.keys(batch);
+        let keys = self.layout.keys(batch)?;
         let Some(partitions) = &mut self.partitions else {
             return self.write_partition(0, &[], 0, &rows).await;
         };
@@ -282,6 +282,7 @@ impl Sink {
         file.sketches.tag(&mut closed);
         for mut add in closed {
             add.stats = add.stats.map(|text| self.layout.statistics(&text, &file.nans)).transpose()?;
+            super::hidden_partitions::move_to_tag(&mut add);
             self.adds.push(add);
         }
         Ok(())

@@ -27,13 +27,15 @@ enum Kind {
     /// An interval during which the last run number of a job must not be forgotten.
     TransactionInterval,
     Compression,
+    /// Other formats whose metadata the table gets.
+    Formats,
 }
 
 /// The property that lists the columns with statistics.
 pub const STATS_COLUMNS: &str = "delta.dataSkippingStatsColumns";
 
 /// What our writer honours, or leaves to programs that clean the table up.
-const KNOWN: [(&str, Kind); 15] = [
+const KNOWN: [(&str, Kind); 17] = [
     ("delta.appendOnly", Kind::Boolean),
     ("delta.checkpoint.writeStatsAsJson", Kind::Boolean),
     ("delta.checkpoint.writeStatsAsStruct", Kind::Boolean),
@@ -45,14 +47,16 @@ const KNOWN: [(&str, Kind); 15] = [
     ("delta.enableChangeDataFeed", Kind::Boolean),
     ("delta.enableDeletionVectors", Kind::Boolean),
     ("delta.enableExpiredLogCleanup", Kind::Boolean),
+    ("delta.enableIcebergCompatV2", Kind::Boolean),
     ("delta.enableTypeWidening", Kind::Boolean),
     ("delta.logRetentionDuration", Kind::Interval),
     ("delta.parquet.compression.codec", Kind::Compression),
     ("delta.setTransactionRetentionDuration", Kind::TransactionInterval),
+    ("delta.universalFormat.enabledFormats", Kind::Formats),
 ];
 
 /// Properties of Delta that our writer would not honour, and what to do.
-const NOT_HONOURED: [(&str, &str); 20] = [
+const NOT_HONOURED: [(&str, &str); 18] = [
     ("delta.autoOptimize", COMPACTION),
     ("delta.autoOptimize.autoCompact", COMPACTION),
     ("delta.autoOptimize.optimizeWrite", COMPACTION),
@@ -60,7 +64,6 @@ const NOT_HONOURED: [(&str, &str); 20] = [
     ("delta.columnMapping.mode", MAPPING),
     ("delta.compatibility.symlinkFormatManifest.enabled", "no manifests are written"),
     ("delta.enableIcebergCompatV1", ICEBERG),
-    ("delta.enableIcebergCompatV2", ICEBERG),
     ("delta.enableIcebergCompatV3", ICEBERG),
     ("delta.enableInCommitTimestamps", "commits have the time of their file"),
     ("delta.enableRowTracking", "rows get no ids"),
@@ -72,11 +75,11 @@ const NOT_HONOURED: [(&str, &str); 20] = [
     ("delta.randomizeFilePrefixes", "paths of data files are those of Hive"),
     ("delta.targetFileSize", "the key target_file_size of the table says it"),
     ("delta.tuneFileSizesForRewrites", COMPACTION),
-    ("delta.universalFormat.enabledFormats", ICEBERG),
 ];
 
 const COMPACTION: &str = "files are closed at target_file_size, and merged by `lake table optimize`";
-const ICEBERG: &str = "tables are Delta tables only";
+const ICEBERG: &str =
+    "'delta.universalFormat.enabledFormats' = 'iceberg' gives a table the metadata of Iceberg's version 2";
 const MAPPING: &str = "tables are created without column mapping; those that have it are written";
 const PROTOCOL: &str = "the protocol follows from the columns and properties";
 
@@ -227,6 +230,7 @@ impl Kind {
                 let codecs = ["snappy", "zstd", "gzip", "lz4", "none", "uncompressed"];
                 (codecs.contains(&value), "snappy, zstd, gzip, lz4 or none")
             }
+            Self::Formats => (matches!(value, "iceberg" | ""), "iceberg"),
             Self::Interval => (interval(value).is_some(), INTERVAL),
             Self::TransactionInterval => {
                 let enough = interval(value).is_some_and(|time| time >= LEAST_TRANSACTION_RETENTION);

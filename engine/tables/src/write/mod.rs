@@ -9,6 +9,7 @@
 //! what a step reads, and commits.
 
 mod contract;
+pub mod dynamic_overwrite;
 pub mod event_time;
 mod evolve;
 pub mod expectations;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use lake_engine_base::Result;
 use lake_engine_delta::definition::{COMMENT, ColumnPosition};
+use lake_engine_iceberg::partition::HiddenField;
 use lake_engine_tables::catalog::{Edit, User};
 use lake_job::TableName;
 
@@ -49,6 +50,8 @@ pub(crate) enum Alteration {
     Columns(Vec<Alteration>),
     SetNotNull(Vec<String>),
     DropNotNull(Vec<String>),
+    /// The transform that is dropped, and the one that is added.
+    Partitioning(Option<HiddenField>, Option<HiddenField>),
     Comment(Option<String>),
     SetProperties(BTreeMap<String, String>),
     UnsetProperties(Vec<String>),
@@ -132,6 +135,14 @@ impl Cursor<'_> {
         }
         if self.is_postgres() && (self.is_next("ADD PRIMARY KEY") || self.is_next("ADD UNIQUE")) {
             return Err(refused(NO_KEYS));
+        }
+        let field = |cursor: &mut Self| cursor.identifier().and_then(|name| cursor.transform(name)).map(Some);
+        if self.take("ADD PARTITION FIELD") {
+            return Ok(Alteration::Partitioning(None, field(self)?));
+        } else if self.take("DROP PARTITION FIELD") {
+            return Ok(Alteration::Partitioning(field(self)?, None));
+        } else if self.take("REPLACE PARTITION FIELD") {
+            return Ok(Alteration::Partitioning(field(self)?, self.expect("WITH").and_then(|()| field(self))?));
         }
         let others = ["ADD PARTITION", "ADD IF NOT", "ADD PRIMARY KEY", "ADD FOREIGN KEY", "ADD UNIQUE", "ADD CHECK"];
         if others.iter().any(|words| self.is_next(words)) {

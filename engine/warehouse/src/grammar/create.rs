@@ -6,6 +6,8 @@ use datafusion::sql::sqlparser::ast::{CastKind, Expr, SetExpr};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::definition::{COMMENT, ColumnPosition, DEFAULT, GENERATED, TableDefinition};
+use lake_engine_iceberg::partition::HiddenField;
+use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
 use lake_engine_sql::trees::{expression, named, template};
 use lake_engine_tables::catalog::{Edit, Otherwise};
 use lake_job::{Language, TableName, Unnamed};
@@ -16,7 +18,7 @@ use super::cursor::{ColumnType, Cursor};
 use crate::query::Query;
 use crate::statement::{Asked, refused, unless};
 
-const USAGE: &str = "CREATE TABLE takes columns, USING delta, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
+const USAGE: &str = "CREATE TABLE takes columns, USING delta or iceberg, PARTITIONED BY, CLUSTER BY, LOCATION, COMMENT, TBLPROPERTIES, \
                      OPTIONS and AS SELECT";
 pub(super) const NO_KEYS: &str =
     "keys, and constraints behind a column, stand only in CREATE TABLE: create a table with them, and insert the rows";
@@ -69,7 +71,7 @@ pub(crate) struct TableClauses {
     pub(crate) must_exist: bool,
     /// Clauses that have no effect, for a warning.
     pub(crate) ignored: Vec<&'static str>,
-    /// Whether it says `USING delta`.
+    /// Whether it says `USING delta` or `USING iceberg`.
     pub(crate) is_delta: bool,
     /// One of [`FILE_FORMATS`].
     pub(crate) file_format: Option<String>,
@@ -273,9 +275,7 @@ impl Cursor<'_> {
             match clause {
                 "USING" | "STORED AS" => clauses.set_format(&self.identifier()?.to_lowercase())?,
                 "OPTIONS" => clauses.add_options(self.properties()?)?,
-                "PARTITIONED BY" => {
-                    clauses.partition_by = self.list(|cursor| cursor.partition_column(&mut clauses.columns))?
-                }
+                "PARTITIONED BY" => drop(self.list(|cursor| cursor.partition_column(clauses))?),
                 "CLUSTER BY" => clauses.cluster_by = self.cluster_columns()?,
                 "LOCATION" => clauses.set_location(self.string()?)?,
                 "COMMENT" => clauses.comment = Some(self.string()?),
@@ -300,19 +300,34 @@ impl Cursor<'_> {
     }
 
     /// With a type, as Hive writes it, the column is a further one.
-    fn partition_column(&mut self, columns: &mut Vec<ColumnClauses>) -> Result<String> {
+    fn partition_column(&mut self, clauses: &mut TableClauses) -> Result<()> {
         let name = self.identifier()?;
         if self.is_next("(") {
-            let remedy = "add a column with that value, and name it";
-            return Err(refused(&format!("a Delta table is partitioned by columns, and not by {name}(…): {remedy}")));
+            let mut fields = HiddenField::from_properties(&clauses.properties)?;
+            fields.push(self.transform(name)?);
+            HiddenField::store(&fields, &mut clauses.properties);
+            return Ok(());
         }
         if !self.is_next(",") && !self.is_next(")") {
             let column = self.column(name.clone())?;
-            if !columns.iter().any(|known| known.name.eq_ignore_ascii_case(&name)) {
-                columns.push(column);
+            if !clauses.columns.iter().any(|known| known.name.eq_ignore_ascii_case(&name)) {
+                clauses.columns.push(column);
             }
         }
-        Ok(name)
+        clauses.partition_by.push(name);
+        Ok(())
+    }
+
+    /// The rest of a column, or of a call such as `bucket(4, id)`, whose first word is `name`.
+    pub(super) fn transform(&mut self, name: String) -> Result<HiddenField> {
+        if !self.is_next("(") {
+            return HiddenField::from_call("identity", &[name]);
+        }
+        let argument = |cursor: &mut Self| match cursor.peek() {
+            number if number.parse::<u64>().is_ok() && cursor.take(&number) => Ok(number),
+            _ => cursor.identifier(),
+        };
+        HiddenField::from_call(&name, &self.list(argument)?)
     }
 
     pub(super) fn cluster_columns(&mut self) -> Result<Vec<String>> {
@@ -347,11 +362,14 @@ impl TableClauses {
     }
 
     fn set_format(&mut self, format: &str) -> Result<()> {
-        self.is_delta = format == "delta";
+        self.is_delta = matches!(format, "delta" | "iceberg");
+        self.properties.extend((format == "iceberg").then(|| (UNIVERSAL_FORMAT.to_owned(), format.to_owned())));
         if FILE_FORMATS.contains(&format) {
             self.file_format = Some(format.to_owned());
         } else if !self.is_delta {
-            return Err(refused(&format!("tables in the format '{format}' are not supported: write USING delta")));
+            return Err(refused(&format!(
+                "tables in the format '{format}' are not supported: write USING delta or USING iceberg"
+            )));
         }
         Ok(())
     }
@@ -371,7 +389,7 @@ impl TableClauses {
             let lower = key.to_ascii_lowercase();
             if lower == "path" {
                 self.set_location(value)?;
-            } else if lower.starts_with("delta.") {
+            } else if ["delta.", "write.", "format-version"].iter().any(|start| lower.starts_with(start)) {
                 self.properties.insert(key, value);
             } else {
                 self.options.insert(key, value);

@@ -9,6 +9,8 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{CLUSTER_BY, DEFAULT, GENERATED, TableDefinition};
 use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot};
+use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
+use lake_engine_iceberg::properties::has_metadata;
 use lake_engine_session::planning;
 use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
@@ -111,7 +113,7 @@ impl Writing<'_> {
     pub(super) fn match_by_name(&self, table: Snapshot, input: Input, write: &TableWrite) -> Result<(Snapshot, Input)> {
         for objection in self.objections(&table, &input, write)? {
             match objection.code() {
-                "write-types" if write.matching == Matching::LikeParquet => {}
+                "write-types" if write.matching == Matching::LikeParquet || has_metadata(table.properties()) => {}
                 "write-types" => self.session.tolerate(objection, "casts the values unless that changes one")?,
                 "partition-mismatch" => self.session.tolerate(objection, "the table keeps its partitioning")?,
                 _ => return Err(objection),
@@ -158,7 +160,11 @@ impl Writing<'_> {
 
     /// The table as `write` defines it anew.
     pub(super) fn redefine(&self, table: Snapshot, input: &Input, write: &TableWrite) -> Result<Snapshot> {
-        let table = replace_schema(table, input, write)?;
+        let mut unpartitioned = table.definition()?;
+        let loses_transforms =
+            write.mode == SaveMode::Replace && unpartitioned.properties.remove(HIDDEN_PARTITIONING).is_some();
+        let table =
+            replace_schema(if loses_transforms { table.redefined(unpartitioned)? } else { table }, input, write)?;
         let before = table.definition()?;
         let mut definition = before.clone();
         forget_lengths(&mut definition)?;

@@ -1,18 +1,17 @@
 //! Carries out a [`TableWrite`]: the rows of a data frame or of an INSERT, in one commit. Edge.
 
-use std::collections::HashSet;
-
 use arrow::datatypes::Schema;
-use datafusion::common::ScalarValue;
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{TableDefinition, is_protocol_property};
-use lake_engine_delta::{CONFLICT, Change, LiveFile, Removes, Snapshot};
+use lake_engine_delta::{CONFLICT, Change, Removes, Snapshot};
+use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_session::sensitive;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, Right, Scope, name_taken};
 use lake_engine_tables::properties;
 use lake_engine_tables::schema_merge::find;
 use lake_engine_tables::write::Uncommitted;
+use lake_engine_tables::write::dynamic_overwrite::in_same_partitions;
 use lake_engine_tables::write::target::Target;
 use lake_job::{Evolution, Language, Table, TableName, WriteMode};
 use lake_proto::ErrorClass;
@@ -215,7 +214,7 @@ impl Writing<'_> {
             SaveMode::Append | SaveMode::ErrorIfExists | SaveMode::Ignore => return Ok(Overwritten::Nothing),
         }
         let is_dynamic = write.is_dynamic.unwrap_or_else(|| self.session.overwrites_dynamically())
-            && !table.partition_columns().is_empty();
+            && (!table.partition_columns().is_empty() || table.properties().contains_key(HIDDEN_PARTITIONING));
         let is_asked_dynamic = is_dynamic && write.is_dynamic.is_some();
         let excluded = |option: &str| {
             let message =
@@ -234,7 +233,9 @@ impl Writing<'_> {
                 return Err(refused("a transaction replaces no partition: COMMIT first"));
             }
             let conditions = partition.conditions(table)?;
-            if !conditions.is_empty() && (!is_dynamic || conditions.len() == table.partition_columns().len()) {
+            let is_whole = conditions.len() == table.partition_columns().len()
+                && !table.properties().contains_key(HIDDEN_PARTITIONING);
+            if !conditions.is_empty() && (!is_dynamic || is_whole) {
                 return Ok(Overwritten::Matching(table.ignore_padding(&conditions.join(" AND "))));
             }
         }
@@ -301,32 +302,11 @@ impl Writing<'_> {
         let (target, mut rows) =
             Box::pin(self.write_files(step, location, Some(table.clone()), &input.plan, &columns)).await?;
         if *overwritten == Overwritten::Partitions {
-            let replaced = in_same_partitions(table, &self.sight.files(table).await?, &rows)?;
+            let replaced = in_same_partitions(table, &self.sight.files(table).await?, rows.adds())?;
             rows.change = Change { removes: Removes::Files(replaced), ..Change::overwrite() };
         }
         Ok((target, rows))
     }
-}
-
-/// Those of the `live` files that share a partition with a new one. Values are parsed, because writers spell them differently.
-#[allow(clippy::mutable_key_type, reason = "values of partitions are scalars, which never change")]
-fn in_same_partitions(table: &Snapshot, live: &[LiveFile], rows: &Uncommitted) -> Result<Vec<LiveFile>> {
-    let partition_of = |file: &LiveFile| -> Result<Vec<ScalarValue>> {
-        let columns =
-            table.columns().list.iter().zip(table.schema().fields()).filter(|(column, _)| column.is_partition);
-        columns.map(|(column, field)| file.partition_value(&column.physical, field.data_type())).collect()
-    };
-    let mut written = HashSet::new();
-    for add in rows.adds() {
-        written.insert(partition_of(&LiveFile::of_add(add)?)?);
-    }
-    let mut replaced = Vec::new();
-    for file in live {
-        if written.contains(&partition_of(file)?) {
-            replaced.push(file.clone());
-        }
-    }
-    Ok(replaced)
 }
 
 fn has_actions(rows: &Uncommitted) -> bool {

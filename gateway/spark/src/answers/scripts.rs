@@ -18,7 +18,7 @@ pub(super) async fn interpret(client: &Client, text: &str) -> Result<Rows, Fault
 async fn inner_statement(client: &Client, text: String) -> Result<Option<ResultSet>, Fault> {
     let query = {
         let mut translator = Translator::new(client);
-        let text = translator.with_files(&text)?;
+        let text = translator.with_sources(&text).await?;
         translator.statement(text)?
     };
     let lent = Box::pin(lend(client, &query.lent)).await?;

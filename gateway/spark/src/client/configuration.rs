@@ -13,6 +13,7 @@ use lake_spark_proto::config_request::Set;
 use lake_spark_proto::config_request::operation::OpType;
 
 use super::Client;
+use crate::iceberg::Catalogs;
 use crate::problem::unsupported;
 use crate::rows::Rows;
 use crate::settings::{
@@ -104,7 +105,10 @@ impl Client {
     /// The same for the query of a stream or pipeline. Its words are also triggers with `job:` before them.
     pub(crate) fn check_job_query(&self, text: &str) -> Result<(), Fault> {
         let found = triggers(text);
-        self.check_settings(&|trigger: &str| found.contains(trigger.trim_start_matches("job:")))
+        let catalogs = self.catalogs();
+        self.check_unserved(&|trigger: &str| found.contains(trigger.trim_start_matches("job:")), |key| {
+            catalogs.serves_jobs(key)
+        })
     }
 
     /// The same for the dates in a table of Parquet files. Their statistics mostly answer this.
@@ -145,11 +149,26 @@ impl Client {
         }
     }
 
+    /// The catalogues of Iceberg that its settings describe.
+    pub(crate) fn catalogs(&self) -> Catalogs {
+        Catalogs::new(self.settings().own(), Some(self.warehouse.root()))
+    }
+
     fn check_settings(&self, has_trigger: &impl Fn(&str) -> bool) -> Result<(), Fault> {
+        let catalogs = self.catalogs();
+        self.check_unserved(has_trigger, |key| catalogs.serves(key))
+    }
+
+    fn check_unserved(
+        &self,
+        has_trigger: &impl Fn(&str) -> bool,
+        is_served: impl Fn(&str) -> bool,
+    ) -> Result<(), Fault> {
         self.check_pool()?;
         self.check_branch()?;
         let refusals = self.settings().refusals(has_trigger);
-        for (setting, refusal) in refusals {
+        for (key, refusal) in refusals.into_iter().filter(|(key, _)| !is_served(key)) {
+            let setting = Setting::find(&key);
             if setting.default_value().is_some() || setting.verdict == Verdict::Catalog {
                 return Err(refusal);
             }

@@ -50,6 +50,9 @@ impl Client {
     /// `invalid-job` for a path where no table can be; those of the store.
     pub(crate) async fn named<'a>(&self, text: &'a str) -> Result<Cow<'a, str>, Fault> {
         let mut text = self.settings().with_plain_strings(with_table_names(text));
+        if let Some(with_paths) = self.catalogs().with_paths(&text)? {
+            text = Cow::Owned(with_paths);
+        }
         for read in versioned_paths(&text) {
             // A table may have such a name.
             if Box::pin(self.files.has_delta_log(&read.path)).await != Some(true) {
@@ -131,6 +134,9 @@ impl Client {
         write.replace_where =
             write.replace_where.take().map(|sql| self.settings().with_plain_strings(Cow::Owned(sql)).into_owned());
         self.check_statement(&format!("INSERT INTO {table}"))?;
+        if self.catalogs().makes_iceberg(&parts(table).unwrap_or_default()) {
+            crate::iceberg::prepare_write(&mut write);
+        }
         let description = format!("-- written into {table}\n{}", query.text);
         let table = self.table_name(table).await?;
         self.run_tree(TreeStatement::Write { table, query: query.to_tree()?, write: Box::new(write) }, &description)

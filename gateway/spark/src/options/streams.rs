@@ -4,8 +4,20 @@ use super::Verdict::{Honoured, NoEffect, Only, Refused};
 use super::table::{DELTA, KAFKA, LEAVE_OUT, READ, WRITE, row};
 use super::{FILE_FORMATS as FILES, OptionRow};
 
-const SINKS: &[&str] =
-    &["delta", "kafka", "csv", "json", "parquet", "text", "console", "memory", "noop", "foreachbatch", "foreach"];
+const SINKS: &[&str] = &[
+    "delta",
+    "iceberg",
+    "kafka",
+    "csv",
+    "json",
+    "parquet",
+    "text",
+    "console",
+    "memory",
+    "noop",
+    "foreachbatch",
+    "foreach",
+];
 pub(super) const WITHOUT_FILES: &[&str] = &["kafka", "console", "memory", "noop", "foreachbatch", "foreach"];
 const RATE: &[&str] = &["rate"];
 const RATES: &[&str] = &["rate", "rate-micro-batch"];

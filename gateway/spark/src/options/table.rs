@@ -14,7 +14,9 @@ const TEXT: &[&str] = &["text"];
 const PARQUET: &[&str] = &["parquet"];
 const JDBC: &[&str] = &["jdbc"];
 pub(super) const KAFKA: &[&str] = &["kafka"];
-pub(super) const DELTA: &[&str] = &["delta"];
+/// Tables with Iceberg metadata are Delta tables.
+pub(super) const DELTA: &[&str] = &["delta", "iceberg"];
+const ICEBERG: &[&str] = &["iceberg"];
 
 const CONVERT: &str = "use a string column, and convert it in the query";
 pub(super) const LEAVE_OUT: &str = "leave it out";
@@ -34,6 +36,8 @@ pub const OPTIONS: &[OptionRow] = &[
     ),
     row(DELTA, READ, "ignoreMissingFiles ignoreCorruptFiles", Only("false", "restore the files, or an intact version")),
     row(DELTA, READ, "fs.* dfs.*", Refused("set it for the session, as spark.hadoop.fs.…")),
+    row(ICEBERG, READ, "snapshot-id as-of-timestamp branch tag start-snapshot-id end-snapshot-id", Honoured),
+    row(DELTA, READ, "split-size lookback file-open-cost vectorization-enabled batch-size locality", NoEffect),
     // All plain files.
     row(FILES, BOTH, "path timeZone", Honoured),
     row(FILES, READ, "basePath pathGlobFilter recursiveFileLookup modifiedBefore modifiedAfter", Honoured),
@@ -88,6 +92,14 @@ pub const OPTIONS: &[OptionRow] = &[
     row(DELTA, WRITE, "replaceOn replaceUsing targetAlias", Refused("use replaceWhere, or a merge")),
     row(DELTA, WRITE, "useNullIntolerantEqualityWithDPO", Only("false", "use replaceWhere, or a merge")),
     row(DELTA, WRITE, "versionAsOf timestampAsOf", Refused("restore that version first")),
+    row(DELTA, WRITE, "merge-schema overwrite-mode", Honoured),
+    row(
+        DELTA,
+        WRITE,
+        "fanout-enabled distribution-mode target-file-size-bytes check-nullability check-ordering",
+        NoEffect,
+    ),
+    row(DELTA, WRITE, "write-format", Only("parquet", LEAVE_OUT)),
     // Kafka. Other keys of Java's client tune it, and change no row.
     row(
         KAFKA,

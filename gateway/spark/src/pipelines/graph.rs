@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
 use lake_job::TableName;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::OutputType;
@@ -10,6 +11,7 @@ use lake_spark_proto::pipeline_command::define_output::{Details, TableDetails};
 use lake_spark_proto::pipeline_command::{DefineFlow, DefineOutput, define_flow};
 
 use super::auto_cdc::AutoCdc;
+use crate::iceberg::FORMAT;
 use crate::problem::unsupported;
 use crate::statement::{parts, table};
 
@@ -62,12 +64,23 @@ pub(crate) struct Graph {
     schema: String,
     pub(super) outputs: BTreeMap<TableName, Output>,
     flows: Vec<(TableName, Flow)>,
+    /// Whether its catalogue is one of Iceberg.
+    pub(super) makes_iceberg: bool,
+    /// Catalogues whose tables are not those of the warehouse, in lower case.
+    pub(super) foreign_catalogs: Vec<String>,
 }
 
 impl Graph {
     pub(super) fn new(schema: &str) -> Self {
         let id = uuid::Uuid::new_v4().to_string();
-        Self { id, schema: schema.to_lowercase(), outputs: BTreeMap::new(), flows: Vec::new() }
+        Self {
+            id,
+            schema: schema.to_lowercase(),
+            outputs: BTreeMap::new(),
+            flows: Vec::new(),
+            makes_iceberg: false,
+            foreign_catalogs: Vec::new(),
+        }
     }
 
     /// The table that these parts of a name mean.
@@ -81,7 +94,21 @@ impl Graph {
     /// `invalid-job` for what is no name.
     pub(super) fn named(&self, text: &str) -> Result<TableName, Fault> {
         let parts = parts(text).ok_or_else(|| wrong(format!("'{text}' is no name of a table")))?;
+        if let [catalog, _, _, ..] = parts.as_slice() {
+            self.check_catalog(catalog)?;
+        }
         Ok(self.name_of(&parts))
+    }
+
+    /// # Errors
+    /// `invalid-job` (code `spark-unsupported`) for a catalogue whose tables the pipeline would write elsewhere.
+    pub(super) fn check_catalog(&self, catalog: &str) -> Result<(), Fault> {
+        if self.foreign_catalogs.contains(&catalog.to_lowercase()) {
+            let remedy =
+                "a pipeline writes the warehouse: name spark_catalog, or a default catalogue of the type hadoop";
+            return Err(unsupported(&format!("a pipeline in the catalogue {catalog}"), remedy));
+        }
+        Ok(())
     }
 
     /// The queries that fill a table, or the one that is a view.
@@ -96,7 +123,10 @@ impl Graph {
 
     /// # Errors
     /// `invalid-job` when there is one of this name.
-    pub(super) fn add(&mut self, name: TableName, output: Output) -> Result<(), Fault> {
+    pub(super) fn add(&mut self, name: TableName, mut output: Output) -> Result<(), Fault> {
+        if self.makes_iceberg {
+            output.properties.insert(UNIVERSAL_FORMAT.to_owned(), FORMAT.to_owned());
+        }
         if self.outputs.contains_key(&name) {
             return Err(wrong(format!("two tables or views of the pipeline have the name '{name}': rename one")));
         }
@@ -127,8 +157,8 @@ impl Graph {
         };
         let mut output = Output { comment: asked.comment, ..Output::new(kind) };
         if let Some(Details::TableDetails(details)) = asked.details {
-            // All tables are Delta tables, whatever their format says.
-            let TableDetails { table_properties, partition_cols, clustering_columns, schema, .. } = details;
+            // Any other format gives a Delta table.
+            let TableDetails { table_properties, partition_cols, clustering_columns, schema, format, .. } = details;
             if schema.is_some() {
                 let what = format!("the schema of '{name}' in a pipeline");
                 return Err(unsupported(&what, "leave it out, because the query has the columns: cast them there"));
@@ -136,6 +166,9 @@ impl Graph {
             output.partition_by = partition_cols;
             output.cluster_by = clustering_columns;
             output.properties = table_properties.into_iter().collect();
+            if format.is_some_and(|format| format.eq_ignore_ascii_case(FORMAT)) {
+                output.properties.insert(UNIVERSAL_FORMAT.to_owned(), FORMAT.to_owned());
+            }
         }
         self.add(name, output)
     }

@@ -42,7 +42,13 @@ const CONTEXT: &str = "PipelineAnalysisContext";
 pub(super) async fn answer(client: &Client, operation: &Operation, asked: PipelineCommand) -> Result<(), Fault> {
     match asked.command_type {
         Some(CommandType::CreateDataflowGraph(asked)) => {
-            let graph = Graph::new(&asked.default_database.unwrap_or_else(|| client.schema()));
+            let mut graph = Graph::new(&asked.default_database.unwrap_or_else(|| client.schema()));
+            let mut settings = client.settings().own().clone();
+            settings.extend(asked.sql_conf);
+            let catalogs = crate::iceberg::Catalogs::new(&settings, Some(client.warehouse.root()));
+            let catalog = asked.default_catalog.unwrap_or_else(|| catalogs.default.clone());
+            (graph.makes_iceberg, graph.foreign_catalogs) = (catalogs.is_warehouse(&catalog), catalogs.foreign.clone());
+            graph.check_catalog(&catalog)?;
             let dataflow_graph_id = Some(graph.id.clone());
             // A program has one at a time.
             *client.pipeline() = Some(graph);

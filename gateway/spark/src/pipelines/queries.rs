@@ -342,7 +342,9 @@ fn refused(lent: &Lendable) -> Fault {
             ("spark.read of a topic", "read it with spark.readStream, into a streaming table")
         }
         Lendable::Cached(_) => ("a cached data frame", "leave out cache()"),
-        Lendable::Known(_) => ("the history or details of a table", "ask for them beside the pipeline"),
+        Lendable::Known(_) | Lendable::Iceberg(_) => {
+            ("the history or details of a table", "ask for them beside the pipeline")
+        }
         Lendable::Function(_) | Lendable::Mapped(_) => {
             ("a function in Python over groups or tables", "use udf() or pandas_udf() for each row, or SQL")
         }

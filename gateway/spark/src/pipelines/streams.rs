@@ -136,6 +136,7 @@ async fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<
         _ => return Err(stream_limits::sink_refusal()),
     };
     let mut graph = Graph::new(&client.schema());
+    graph.foreign_catalogs = client.catalogs().foreign;
     let table = graph.named(&name)?;
     if let Some(url) = Outside::location(&table).map(String::from) {
         let what = format!("df.writeStream into '{url}', outside the warehouse,");

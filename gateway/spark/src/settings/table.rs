@@ -169,6 +169,14 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow { prefix: "spark.sql.", keys: "catalog.*", verdict: Catalog },
     SettingRow { prefix: "spark.sql.", keys: "catalog.spark_catalog catalog.spark_catalog.*", verdict: NoEffect },
+    SettingRow {
+        prefix: "spark.sql.catalog.spark_catalog.",
+        keys: "type=hive|hadoop catalog-impl=org.apache.iceberg.hive.HiveCatalog|org.apache.iceberg.hadoop.HadoopCatalog",
+        verdict: DefaultOnly {
+            triggers: "table insert update delete merge",
+            remedy: "Lake commits to no other catalogue: unset it, and the gateway serves the tables as a REST catalogue",
+        },
+    },
     // `LEGACY` is honoured by the functions that take a pattern.
     SettingRow {
         prefix: "spark.sql.legacy.",

@@ -41,7 +41,7 @@ pub enum Verdict {
     FailsInstead,
     /// It changes no rows, but the program may expect more of it. It gets this warning.
     Warned(&'static str),
-    /// It describes another catalogue. Statements that name that catalogue are refused.
+    /// It describes another catalogue. Statements that name that catalogue are refused, unless it is one of Iceberg that is served.
     Catalog,
     /// With a value that its row does not list, some statements are refused.
     DefaultOnly {
@@ -131,7 +131,7 @@ pub(crate) fn refusal(key: &str, value: &str, has_trigger: &impl Fn(&str) -> boo
         }
         Verdict::Catalog => {
             let catalog = key.strip_prefix(CATALOGS)?.to_lowercase();
-            let remedy = "use Delta tables, with names such as schema.table";
+            let remedy = "use names such as schema.table; of Iceberg's catalogues there are the type hadoop, and rest for queries to read";
             has_trigger(&format!("catalog:{catalog}")).then(|| unsupported(&format!("the catalogue of {key}"), remedy))
         }
         _ => None,

@@ -20,11 +20,13 @@ use crate::columns::{described_with_metadata, plain_columns, unreadable};
 use crate::databases::Database;
 use crate::delta::{Extension, extension, read_source};
 use crate::files::{Reading, default_format, path_option};
+use crate::iceberg::{self, IcebergRead};
 use crate::options::Direction;
 use crate::part::Lendable;
 use crate::problem::{syntax_error, unsupported};
 use crate::rows::Rows;
 use crate::settings::{PATH_WITHOUT_FORMAT, PATH_WITHOUT_SCHEME};
+use crate::statement::parts;
 use crate::stream_limits::{check_table_option, source_refusal};
 use crate::stream_sources::{StreamRead, needs_start};
 use crate::tables::{by_path, dotted};
@@ -43,7 +45,7 @@ impl Translator<'_> {
             RelType::Sql(sent) => {
                 let text = self.with_values(&self.substitute(sent)?)?;
                 let over_files =
-                    self.with_files(&if self.job.is_some() { with_streams(&text) } else { text.clone() })?;
+                    self.with_sources(&if self.job.is_some() { with_streams(&text) } else { text.clone() }).await?;
                 // That form would pass by the limits of the parser.
                 if lake_syntax::Query::is_encoded(&over_files) {
                     return Err(syntax_error(lake_syntax::Parser::head(&over_files).expected("a SELECT")));
@@ -125,8 +127,13 @@ impl Translator<'_> {
             }
             _ if streams == Streams::MicroBatches => return self.stream_source(read_type),
             ReadType::NamedTable(table) => {
-                let table = delta_table(&dotted(&table.unparsed_identifier), &table.options, streams)?;
-                return self.table(&table).await;
+                return Box::pin(self.named_table(&dotted(&table.unparsed_identifier), &table.options, streams)).await;
+            }
+            ReadType::DataSource(source) if self.format(source.format.as_deref()) == iceberg::FORMAT => {
+                let [name] = paths(source)
+                    .try_into()
+                    .map_err(|_| unsupported("this read of Iceberg", "name one table in load()"))?;
+                return Box::pin(self.named_table(&iceberg::table_in_sql(&name), &source.options, streams)).await;
             }
             ReadType::DataSource(source) => source,
         };
@@ -140,6 +147,21 @@ impl Translator<'_> {
             frame.description = format!("FROM {format}.{}", name(&paths(source).join(", ")));
         }
         Ok(frame)
+    }
+
+    /// A table by its name in SQL, with the options of its reader.
+    async fn named_table(
+        &mut self,
+        name: &str,
+        options: &HashMap<String, String>,
+        streams: Streams,
+    ) -> Result<Translated, Fault> {
+        let is_batch = self.job.is_none() && streams != Streams::NewRows;
+        let found = if is_batch { IcebergRead::from_reader(self.client, name, options).await? } else { None };
+        let Some(read) = found else { return self.table(&delta_table(name, options, streams)?).await };
+        let alias = parts(name).and_then(|mut parts| parts.pop()).unwrap_or_default();
+        let lent = format!("{} AS {}", self.lend_iceberg(read), crate::words::name(&alias));
+        Ok(Translated { description: format!("FROM {name}"), ..self.table(&lent).await? })
     }
 
     /// What stands in SQL for a Delta table at a path, for a table of a database, or for files.

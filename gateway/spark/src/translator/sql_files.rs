@@ -1,10 +1,14 @@
-//! Files in a text of SQL: FROM csv.`path`, and CREATE TEMPORARY VIEW … USING. They are read as by `spark.read`. Pure.
+//! Files in a text of SQL: FROM csv.`path`, and CREATE TEMPORARY VIEW … USING. They are read as by `spark.read`. Edge: looks
+//! for tables of Iceberg.
 
+use lake_gateway_base::schemas::PUBLIC;
 use lake_proto::Fault;
 use lake_spark_proto::read::DataSource;
 
 use super::{Streams, Translator};
+use crate::iceberg::IcebergRead;
 use crate::options::FILE_FORMATS;
+use crate::part::Lendable;
 use crate::problem::unsupported;
 use crate::reader::Reader;
 use crate::statement::temporary_view;
@@ -15,11 +19,24 @@ impl Translator<'_> {
     ///
     /// # Errors
     /// As for `spark.read`; `invalid-job` (code `spark-unsupported`) for a stored view, which would outlive these tables.
-    pub(crate) fn with_files(&mut self, text: &str) -> Result<String, Fault> {
+    pub(crate) async fn with_sources(&mut self, text: &str) -> Result<String, Fault> {
         // Each statement of a script gets its files when it runs.
         if self.client.session.is_interpreted(text) {
             return Ok(text.to_owned());
         }
+        let text = self.with_files(text)?;
+        if self.job.is_some() {
+            return Ok(text);
+        }
+        Box::pin(IcebergRead::lend_all(self.client, &text, |read| self.lend_iceberg(read))).await
+    }
+
+    /// Its name in SQL.
+    pub(super) fn lend_iceberg(&mut self, read: IcebergRead) -> String {
+        format!("{PUBLIC}.{}", self.register(Lendable::Iceberg(Box::new(read))))
+    }
+
+    fn with_files(&mut self, text: &str) -> Result<String, Fault> {
         if let Some((head, source)) = view_using(text) {
             return Ok(format!("{head} AS SELECT * FROM {}", self.data_source(&source, Streams::AllRows)?));
         }

@@ -41,7 +41,10 @@ pub(super) fn bins(files: Vec<LiveFile>, target_bytes: u64) -> Vec<Vec<LiveFile>
 pub(super) fn in_partitions(files: Vec<LiveFile>, target_bytes: u64) -> Vec<Vec<LiveFile>> {
     let mut partitions: BTreeMap<_, Vec<LiveFile>> = BTreeMap::new();
     for file in files {
-        partitions.entry(file.partition_values.clone()).or_default().push(file);
+        partitions
+            .entry((file.partition_values.clone(), file.hidden_partition().map(str::to_owned)))
+            .or_default()
+            .push(file);
     }
     let mut bins = Vec::new();
     for files in partitions.into_values() {

@@ -77,7 +77,8 @@ pub(super) fn clusters(files: Vec<LiveFile>, by: &ClusterBy, target_bytes: u64, 
     let wanted = by.tag();
     let mut partitions: BTreeMap<_, Partition> = BTreeMap::new();
     for file in files.into_iter().filter(is_free) {
-        let partition = partitions.entry(file.partition_values.clone()).or_default();
+        let partition =
+            partitions.entry((file.partition_values.clone(), file.hidden_partition().map(str::to_owned))).or_default();
         match tag(&file, RUN).filter(|_| tag(&file, BY) == Some(wanted.as_str()) && !is_worn(&file)) {
             Some(run) => partition.runs.entry(run.to_owned()).or_default().push(file),
             None => partition.new.push(file),

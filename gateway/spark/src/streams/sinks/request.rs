@@ -12,6 +12,7 @@ use lake_spark_proto::{WriteOperation, WriteStreamOperationStart};
 
 use crate::client::Client;
 use crate::files::{FileWrite, default_format, file_format, path_option};
+use crate::iceberg::{FORMAT, prepare_write};
 use crate::options::{Direction, Verdict, check_stream, verdict};
 use crate::pipelines::stream_job;
 use crate::problem::unsupported;
@@ -56,12 +57,27 @@ impl SinkRequest {
             client.warn(warning);
         }
         let has_partitions = !asked.partitioning_column_names.is_empty();
-        if format != "delta" && (name.is_some() || !asked.clustering_column_names.is_empty()) {
+        if !["delta", FORMAT].contains(&format.as_str())
+            && (name.is_some() || !asked.clustering_column_names.is_empty())
+        {
             return Err(unsupported(&format!("toTable() or clusterBy() in the format '{format}'"), "write delta"));
         }
         let missing = |what: &str| invalid(format!("the sink '{format}' has no {what}"));
         match format.as_str() {
             "delta" => Self::table(client, asked, (name, path)),
+            FORMAT => {
+                let (name, path) = match (name, path) {
+                    (None, Some(table)) if !table.contains('/') => (Some(table), None),
+                    place => place,
+                };
+                let mut sink = Self::table(client, asked, (name, path))?;
+                if let Self::Table(_, write) = &mut sink {
+                    // The option `path` may have the name of the table.
+                    write.location.take_if(|location| !location.contains('/'));
+                    prepare_write(write);
+                }
+                Ok(sink)
+            }
             "foreachbatch" if has_partitions => {
                 Err(unsupported("partitionBy() of foreachBatch()", "call it in the function"))
             }
@@ -147,7 +163,7 @@ pub(super) async fn transactions(client: &Client, name: &str) -> Result<BTreeMap
 /// # Errors
 /// `invalid-job` (code `spark-unsupported`) for a format that is no sink.
 pub(crate) fn check_sink_format(format: &str) -> Result<(), Fault> {
-    if ["delta", "kafka", "memory", "noop"].contains(&format)
+    if ["delta", FORMAT, "kafka", "memory", "noop"].contains(&format)
         || FUNCTIONS.contains(&format)
         || file_format(format, CALL).is_ok()
     {

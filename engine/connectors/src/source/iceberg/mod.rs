@@ -1,0 +1,139 @@
+//! Iceberg tables of other programs as sources. Their files go through the scan of Delta tables, by field ids. Edge.
+//!
+//! `rest` asks a catalogue, `selection` finds the snapshots that are meant, `columns` converts the schema, and `deletes` takes
+//! deleted rows out.
+
+mod columns;
+mod deletes;
+mod rest;
+mod selection;
+
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::{DeltaTableProvider, LiveFile};
+use lake_engine_iceberg::manifest::Content;
+use lake_engine_iceberg::metadata::TableMetadata;
+use lake_engine_iceberg::scan::{self, LiveEntry, file_url};
+use lake_engine_iceberg::schema::Schema;
+use lake_engine_iceberg::{statistics, unsupported};
+use lake_engine_stores::{Stores, if_there};
+use object_store::ObjectStoreExt;
+use object_store::path::Path;
+use url::Url;
+
+pub use self::columns::arrow_type;
+use self::columns::{IdentityColumn, scan_columns};
+pub use self::rest::RestCatalog;
+pub use self::selection::Selection;
+
+/// A table as one file of metadata has it.
+pub struct IcebergTable {
+    pub stores: Arc<Stores>,
+    pub metadata: TableMetadata,
+}
+
+impl IcebergTable {
+    /// By the URL of a metadata file, or of the folder of a table in a Hadoop catalogue; `None` when there is none.
+    ///
+    /// # Errors
+    /// `invalid-job` for metadata that cannot be read; else the store's class.
+    pub async fn open(stores: &Arc<Stores>, url: &Url) -> Result<Option<Self>> {
+        let (store, path) = (stores.store(url)?, Stores::path(url)?);
+        let read = async |path: &Path| match if_there(store.get(path).await)? {
+            Some(found) => Ok::<_, EngineError>(Some(found.bytes().await?)),
+            None => Ok(None),
+        };
+        let mut bytes = None;
+        if url.path().ends_with(".json") || url.path().ends_with(".json.gz") {
+            bytes = read(&path).await?;
+        } else if let Some(hint) = read(&path.clone().join("metadata").join("version-hint.text")).await? {
+            // The hint may be behind.
+            for number in String::from_utf8_lossy(&hint).trim().parse::<u64>().unwrap_or(1).. {
+                let file = |ending: &str| path.clone().join("metadata").join(format!("v{number}{ending}"));
+                let mut found = read(&file(".metadata.json")).await?;
+                if found.is_none() {
+                    found = read(&file(".gz.metadata.json")).await?;
+                }
+                let Some(found) = found else { break };
+                bytes = Some(found);
+            }
+        }
+        let metadata = bytes.map(|bytes| TableMetadata::parse(&bytes)).transpose()?;
+        Ok(metadata.map(|metadata| Self { stores: stores.clone(), metadata }))
+    }
+
+    /// The files of the current snapshot.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub async fn files(&self) -> Result<Vec<LiveEntry>> {
+        match self.metadata.current_snapshot()? {
+            Some(snapshot) => scan::live_entries(&self.stores, snapshot).await,
+            None => Ok(Vec::new()),
+        }
+    }
+
+    /// The rows of a snapshot, or those that some snapshots have appended.
+    ///
+    /// # Errors
+    /// `not-found` (code `table-version`) for a snapshot that the table lacks; `invalid-job` (code `iceberg`) for what cannot be
+    /// read here; else the store's class.
+    pub async fn provider(&self, selection: &Selection) -> Result<Arc<dyn TableProvider>> {
+        let (schema, snapshots) = selection.resolve(&self.metadata)?;
+        let mut entries = Vec::new();
+        for snapshot in snapshots {
+            entries.extend(match selection {
+                Selection::Appended { .. } => scan::added_entries(&self.stores, snapshot).await?,
+                _ => scan::live_entries(&self.stores, snapshot).await?,
+            });
+        }
+        if let Some(other) = entries.iter().find(|live| !live.entry.file.format.eq_ignore_ascii_case("parquet")) {
+            let (path, format) = (&other.entry.file.path, &other.entry.file.format);
+            return Err(unsupported(format!(
+                "'{path}' has the format {format}: Lake reads Iceberg tables of Parquet files"
+            )));
+        }
+        let (data, deletes): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|live| live.entry.file.content == Content::Data);
+        let identity = IdentityColumn::find_all(&self.metadata, schema, &data)?;
+        let mut files = data.iter().map(|live| live_file(live, schema, &identity)).collect::<Result<Vec<_>>>()?;
+        Box::pin(deletes::apply_positions(&self.stores, &data, &deletes, &mut files)).await?;
+        let partition_by: Vec<String> = identity.iter().map(|column| column.name.clone()).collect();
+        let scan = Scan { table: self, schema, partition_by };
+        if deletes.iter().any(|live| live.entry.file.content == Content::EqualityDeletes) {
+            return deletes::without_equal_rows(&scan, (&data, files), &deletes);
+        }
+        scan.provider(files, &[])
+    }
+}
+
+/// How files of a table are read.
+struct Scan<'a> {
+    table: &'a IcebergTable,
+    schema: &'a Schema,
+    /// Columns whose values come from the manifests.
+    partition_by: Vec<String>,
+}
+
+impl Scan<'_> {
+    /// `numbers` are further columns, whose values the files have as partition values.
+    fn provider(&self, files: Vec<LiveFile>, numbers: &[&str]) -> Result<Arc<dyn TableProvider>> {
+        let IcebergTable { stores, metadata } = self.table;
+        let columns = scan_columns(self.schema, &metadata.file_names()?, &self.partition_by, numbers)?;
+        let location = file_url(metadata.location.trim_end_matches('/'))?;
+        Ok(Arc::new(DeltaTableProvider::apart(stores.clone(), location, columns, files)))
+    }
+}
+
+fn live_file(live: &LiveEntry, schema: &Schema, identity: &[IdentityColumn]) -> Result<LiveFile> {
+    let file = &live.entry.file;
+    Ok(LiveFile {
+        path: file_url(&file.path)?.into(),
+        size: file.size_bytes.try_into().unwrap_or(0),
+        partition_values: identity.iter().map(|column| (column.name.clone(), column.value(live).flatten())).collect(),
+        stats: Some(statistics::to_delta(file, &schema.fields)),
+        ..LiveFile::default()
+    })
+}

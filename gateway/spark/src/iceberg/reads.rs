@@ -1,0 +1,276 @@
+//! Lends queries the tables of other programs' catalogues, metadata tables, and what Iceberg's options choose. Edge.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use datafusion::datasource::MemTable;
+use lake_engine_base::EngineError;
+use lake_engine_connectors::source::iceberg::{IcebergTable, RestCatalog, Selection};
+use lake_engine_delta::ledger::log_of;
+use lake_engine_delta::{Snapshot, Wanted as WantedVersion};
+use lake_engine_iceberg::export::FIRST_SNAPSHOT_ID;
+use lake_engine_iceberg::properties::has_metadata;
+use lake_engine_warehouse::table_url;
+use lake_gateway_base::apart::{self, apart};
+use lake_proto::{ErrorClass, Fault};
+
+use super::catalogs::{Catalog, Catalogs, RestOptions};
+use super::metadata_tables::MetadataTable;
+use super::names::{AsOf, DottedName, Role, dotted_names};
+use super::options::{self, FORMAT, Wanted};
+use crate::client::Client;
+use crate::options::{Direction, check};
+use crate::problem::unsupported;
+use crate::shown::{CATALOG, entry};
+use crate::statement::{parts, temporary_view};
+use crate::words::{joined, name, words};
+
+/// What a query reads of a table with Iceberg metadata.
+#[derive(Debug, Clone)]
+pub(crate) struct IcebergRead {
+    place: Place,
+    /// `None` for its rows.
+    metadata_table: Option<MetadataTable>,
+    selection: Selection,
+}
+
+#[derive(Debug, Clone)]
+enum Place {
+    /// A table of ours, by the parts of its name.
+    Own(Vec<String>),
+    /// The folder or the metadata file of another program's table.
+    Path(String),
+    /// With the namespace and the name.
+    Rest(RestOptions, Vec<String>),
+}
+
+impl IcebergRead {
+    /// The text, in which `lend` has given another name to each such table.
+    ///
+    /// # Errors
+    /// `invalid-job` for a time that is none, and for a stored view, which would outlive these tables.
+    pub(crate) async fn lend_all(
+        client: &Client,
+        text: &str,
+        mut lend: impl FnMut(Self) -> String,
+    ) -> Result<String, Fault> {
+        let catalogs = client.catalogs();
+        let mut written = text.to_owned();
+        if catalogs.is_empty() && !MetadataTable::may_be_in(text) {
+            return Ok(written);
+        }
+        let names = dotted_names(text);
+        let mut lent: Vec<&DottedName> = Vec::new();
+        let mut replacements = Vec::new();
+        let is_described = words(text).first().is_some_and(|verb| verb.is("describe") || verb.is("desc"));
+        for found in names.iter().filter(|found| found.role == Role::Source && !is_described) {
+            let Some(mut read) = Box::pin(Self::find(client, &catalogs, &found.parts)).await? else { continue };
+            let mut end = found.place.end;
+            if let Some((as_of, clause_end)) = &found.as_of {
+                (read.selection, end) = (selection(client, as_of)?, *clause_end);
+            }
+            let last = found.parts.last().map(|last| format!(" AS {}", name(last))).filter(|_| !found.has_alias);
+            replacements.push((found.place.start..end, format!("{}{}", lend(read), last.unwrap_or_default())));
+            lent.push(found);
+        }
+        for column in names.iter().filter(|found| found.role == Role::Other) {
+            let table = lent.iter().find(|table| column.parts.starts_with(&table.parts));
+            let parts = table.and_then(|table| column.parts.get(table.parts.len() - 1..));
+            replacements.extend(parts.map(|parts| (column.place.clone(), joined(parts, "."))));
+        }
+        let head = words(text);
+        let is_stored =
+            head.first().is_some_and(|verb| verb.is("cache") || head.iter().take(5).any(|word| word.is("view")));
+        if !lent.is_empty() && is_stored && temporary_view(text).is_none() {
+            return Err(unsupported(
+                "a stored view or CACHE TABLE over a metadata table or another program's table",
+                "write CREATE TEMPORARY VIEW",
+            ));
+        }
+        replacements.sort_by_key(|(place, _)| std::cmp::Reverse(place.start));
+        replacements.into_iter().for_each(|(place, replacement)| written.replace_range(place, &replacement));
+        Ok(written)
+    }
+
+    /// What `spark.read` means by a name in SQL with these options; `None` for a table of ours, which is read as any other.
+    ///
+    /// # Errors
+    /// `invalid-job` for options that are refused.
+    pub(crate) async fn from_reader(
+        client: &Client,
+        table: &str,
+        options: &HashMap<String, String>,
+    ) -> Result<Option<Self>, Fault> {
+        let name = parts(table).unwrap_or_default();
+        let found = Box::pin(Self::find(client, &client.catalogs(), &name)).await?;
+        let Some(read) = found.or_else(|| options::selects(options).then(|| Self::new(Place::Own(name)))) else {
+            return Ok(None);
+        };
+        check(FORMAT, Direction::Read, options)?;
+        if options.keys().any(|key| key.to_lowercase().starts_with("readchange")) {
+            return Err(unsupported(
+                "the change feed of an Iceberg table",
+                "read appended rows with start-snapshot-id",
+            ));
+        }
+        let selection = match options::wanted(options)? {
+            Wanted::Selected(selection) => selection,
+            Wanted::AsOf(as_of) => selection(client, &as_of)?,
+        };
+        Ok(Some(Self { selection, ..read }))
+    }
+
+    /// Whether a name is that of a table in another program's catalogue; `None` for the name of anything else.
+    ///
+    /// # Errors
+    /// Those of the catalogue or the store.
+    pub(crate) async fn exists(client: &Client, name: &[String]) -> Result<Option<bool>, Fault> {
+        let Some(read) = Box::pin(Self::find(client, &client.catalogs(), name)).await? else { return Ok(None) };
+        match Box::pin(read.open(client)).await {
+            Err(fault) if fault.class == ErrorClass::NotFound => Ok(Some(false)),
+            opened => opened.map(|_| Some(true)),
+        }
+    }
+
+    /// # Errors
+    /// `not-found` for a table or snapshot that is not there; `denied` when the user may not read all of the table.
+    pub(crate) async fn provider(self, client: &Client) -> Result<Arc<dyn TableProvider>, Fault> {
+        let table = Box::pin(self.open(client)).await?;
+        let Self { metadata_table, selection, place } = self;
+        let provide = move || async move {
+            let Some(wanted) = metadata_table else { return table.provider(&selection).await };
+            if selection != Selection::Current {
+                return Err(EngineError::invalid(
+                    "sql-unsupported",
+                    "a metadata table is read as it is now: leave out AS OF",
+                ));
+            }
+            let rows = Box::pin(wanted.rows(&table, matches!(place, Place::Own(_)))).await?;
+            Ok(Arc::new(MemTable::try_new(rows.schema(), vec![vec![rows]])?) as Arc<dyn TableProvider>)
+        };
+        Ok(apart(provide).await?)
+    }
+
+    const fn new(place: Place) -> Self {
+        Self { place, metadata_table: None, selection: Selection::Current }
+    }
+
+    async fn find(client: &Client, catalogs: &Catalogs, name: &[String]) -> Result<Option<Self>, Fault> {
+        let Some((last, table)) = name.split_last() else { return Ok(None) };
+        let catalog = name.first().and_then(|first| catalogs.get(first));
+        let is_in_catalog = catalog.is_some() || name.first().is_some_and(|first| first.eq_ignore_ascii_case(CATALOG));
+        // A table may have such a name itself.
+        let metadata_table = MetadataTable::parse(last).filter(|_| table.len() >= 2 + usize::from(is_in_catalog));
+        let table = if metadata_table.is_some() { table } else { name };
+        let path = match table {
+            [format, path] if format == "delta" && path.contains('/') => Some(path.clone()),
+            _ => catalogs.folder(table)?,
+        };
+        let place = match (catalog, path) {
+            (Some(Catalog::Rest(options)), _) if table.len() > 2 => {
+                Place::Rest(options.clone(), table.iter().skip(1).cloned().collect())
+            }
+            (_, Some(folder)) if table.len() > 1 && Box::pin(is_foreign(client, &folder)).await? => Place::Path(folder),
+            _ if metadata_table.is_some() && Box::pin(has_own_metadata(client, table)).await? => {
+                Place::Own(table.to_vec())
+            }
+            _ => return Ok(None),
+        };
+        Ok(Some(Self { metadata_table, ..Self::new(place) }))
+    }
+
+    async fn open(&self, client: &Client) -> Result<IcebergTable, Fault> {
+        let stores = client.warehouse.stores().clone();
+        if !matches!(self.place, Place::Own(_)) && !client.warehouse.is_private() {
+            return Err(unsupported(
+                "an Iceberg table of another program on a shared gateway",
+                "run the program with spark-submit",
+            ));
+        }
+        match self.place.clone() {
+            Place::Own(name) => open_own(own_table(client, &name).await?).await,
+            Place::Path(path) => {
+                let url = table_url(&path, &std::env::current_dir().unwrap_or_default())?;
+                let found = apart(move || async move { IcebergTable::open(&stores, &url).await }).await?;
+                found.ok_or_else(|| {
+                    Fault::new(ErrorClass::NotFound, "table", format!("there is no Iceberg table at '{path}'"))
+                })
+            }
+            Place::Rest(RestOptions(options), mut namespace) => {
+                let table = namespace.pop().unwrap_or_default();
+                let load = move || async move {
+                    RestCatalog::connect(&stores, &options).await?.load_table(&namespace, &table).await
+                };
+                Ok(apart(load).await?)
+            }
+        }
+    }
+}
+
+/// A table of ours with Iceberg metadata, for a user who may read all of it.
+pub(super) async fn own_table(client: &Client, name: &[String]) -> Result<Snapshot, Fault> {
+    let written = name.join(".");
+    let missing = || Fault::new(ErrorClass::NotFound, "table", format!("there is no table {written}: check its name"));
+    let found = entry(client, name).await?.ok_or_else(missing)?;
+    let table = apart::table(&client.warehouse, found.name, client.user())
+        .await?
+        .filter(|table| has_metadata(table.properties()));
+    let remedy = "run ALTER TABLE … SET TBLPROPERTIES ('delta.universalFormat.enabledFormats' = 'iceberg') first";
+    table.ok_or_else(|| unsupported(&format!("asking Iceberg about {written}, which has no such metadata,"), remedy))
+}
+
+/// Its snapshots have the times by which time travel finds them, which a store tells more exactly in a listing.
+pub(super) async fn open_own(table: Snapshot) -> Result<IcebergTable, Fault> {
+    let open = move || async move {
+        let found = lake_engine_delta::iceberg::metadata(&table).await?;
+        let (mut metadata, _) =
+            found.ok_or_else(|| EngineError::not_found("table", "the table has lost its Iceberg metadata"))?;
+        let first = metadata.snapshots.first().map_or(0, |snapshot| snapshot.snapshot_id - FIRST_SNAPSHOT_ID);
+        let times: HashMap<i64, i64> = log_of(&table).await?.times(first..metadata.last_sequence_number).collect();
+        for (snapshot, entry) in metadata.snapshots.iter_mut().zip(&mut metadata.snapshot_log) {
+            snapshot.timestamp_ms =
+                times.get(&(snapshot.snapshot_id - FIRST_SNAPSHOT_ID)).copied().unwrap_or(snapshot.timestamp_ms);
+            entry.timestamp_ms = snapshot.timestamp_ms;
+        }
+        Ok(IcebergTable { stores: table.stores().clone(), metadata })
+    };
+    Ok(apart(open).await?)
+}
+
+async fn has_own_metadata(client: &Client, name: &[String]) -> Result<bool, Fault> {
+    let Some(found) = entry(client, name).await? else { return Ok(false) };
+    let table = apart::table_definition(&client.warehouse, found.name, client.user()).await?;
+    Ok(table.is_some_and(|table| has_metadata(table.properties())))
+}
+
+/// Whether another program's table is there, and no Delta table. A shared gateway does not look.
+pub(super) async fn is_foreign(client: &Client, path: &str) -> Result<bool, Fault> {
+    if !client.warehouse.is_private() || Box::pin(client.files.has_delta_log(path)).await != Some(false) {
+        return Ok(false);
+    }
+    let (stores, url) =
+        (client.warehouse.stores().clone(), table_url(path, &std::env::current_dir().unwrap_or_default())?);
+    Ok(apart(move || async move { IcebergTable::open(&stores, &url).await }).await?.is_some())
+}
+
+fn selection(client: &Client, as_of: &AsOf) -> Result<Selection, Fault> {
+    Ok(match as_of {
+        AsOf::Version(version) => {
+            version.parse().map_or_else(|_| Selection::Reference(version.clone()), Selection::Snapshot)
+        }
+        AsOf::Timestamp(seconds) if let Ok(seconds) = seconds.parse::<i64>() => {
+            Selection::At(seconds.saturating_mul(1_000))
+        }
+        AsOf::Timestamp(timestamp) => Selection::At(timestamp_ms(client, timestamp)?),
+    })
+}
+
+/// Without an offset it is in the time zone of the session.
+pub(super) fn timestamp_ms(client: &Client, timestamp: &str) -> Result<i64, Fault> {
+    let wanted = timestamp.parse().ok().map(|as_of| WantedVersion::of(as_of, Some(&client.time_zone()))).transpose()?;
+    match wanted {
+        Some(WantedVersion::At(timestamp_ms)) => Ok(timestamp_ms),
+        _ => Err(unsupported(&format!("the timestamp '{timestamp}'"), "write one such as '2026-12-01 08:00:00'")),
+    }
+}

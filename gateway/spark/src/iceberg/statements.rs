@@ -1,0 +1,239 @@
+//! Statements about the namespaces and tables of Iceberg's catalogues that the engine cannot run as they are. Edge.
+
+use lake_engine_base::EngineError;
+use lake_engine_connectors::source::iceberg::RestCatalog;
+use lake_engine_delta::DeltaTable;
+use lake_engine_stores::Stores;
+use lake_engine_tables::catalog::remove_table;
+use lake_engine_warehouse::table_url;
+use lake_gateway_base::apart::apart;
+use lake_proto::{ErrorClass, Fault};
+use object_store::ObjectStoreExt;
+use object_store::path::Path;
+use url::Url;
+
+use super::catalogs::{Catalog, Catalogs, RestOptions, only_read};
+use super::options::FORMAT;
+use super::procedures;
+use crate::answers::run;
+use crate::client::Client;
+use crate::problem::unsupported;
+use crate::reader::Reader;
+use crate::rows::Rows;
+use crate::shown::{flags, rows, texts};
+use crate::statement::fits;
+
+const SCHEMA_WORDS: [&str; 3] = ["namespace", "database", "schema"];
+/// Object stores have no empty folders, so a namespace has this file.
+const MARKER: &str = ".namespace";
+
+/// What is asked of a catalogue, or of a name in it.
+enum Request {
+    CreateNamespace { may_exist: bool },
+    DropNamespace { may_lack: bool, is_cascade: bool },
+    DropTable { may_lack: bool },
+    ShowTables(Option<String>),
+    ShowNamespaces(Option<String>),
+    Use,
+}
+
+/// Runs a statement of these; `None` for any other.
+///
+/// # Errors
+/// `invalid-job` (code `spark-unsupported`) for what the catalogue does not do; those of the catalogue or the store.
+pub(crate) async fn run_statement(client: &Client, text: &str) -> Result<Option<Rows>, Fault> {
+    if let Some(rows) = Box::pin(procedures::call(client, text)).await? {
+        return Ok(Some(rows));
+    }
+    let catalogs = client.catalogs();
+    if catalogs.is_empty() {
+        return Ok(None);
+    }
+    if let Some(creation) = with_format(&catalogs, text) {
+        return run(client, &creation).await.map(Some);
+    }
+    let Some((request, name)) = parse(text) else { return Ok(None) };
+    let Some((catalog, inside)) = name.split_first() else { return Ok(None) };
+    let listed = match (catalogs.get(catalog), &request) {
+        (Some(Catalog::Warehouse), Request::Use) if inside.is_empty() => return Ok(Some(Rows::none())),
+        (None | Some(Catalog::Warehouse), _) => return Ok(None),
+        (Some(_), Request::Use) => {
+            let remedy =
+                "name its tables with all parts, or set spark.sql.defaultCatalog to a catalogue of the type hadoop";
+            return Err(unsupported(&format!("USE of the catalogue {catalog}"), remedy));
+        }
+        // A schema or a table of the warehouse may be called like a catalogue.
+        (Some(_), Request::CreateNamespace { .. } | Request::DropNamespace { .. } | Request::DropTable { .. })
+            if inside.is_empty() =>
+        {
+            return Ok(None);
+        }
+        (Some(_), _) if !client.warehouse.is_private() => {
+            return Err(unsupported(
+                &format!("this statement about the catalogue {catalog} on a shared gateway"),
+                "run the program with spark-submit",
+            ));
+        }
+        (Some(Catalog::Rest(options)), Request::ShowTables(_) | Request::ShowNamespaces(_)) => {
+            let (stores, RestOptions(options), namespace) =
+                (client.warehouse.stores().clone(), options.clone(), inside.to_vec());
+            let wants_tables = matches!(request, Request::ShowTables(_));
+            let list = move || async move {
+                let catalog = RestCatalog::connect(&stores, &options).await?;
+                if wants_tables { catalog.tables(&namespace).await } else { catalog.namespaces(&namespace).await }
+            };
+            apart(list).await?
+        }
+        (Some(Catalog::Rest(_)), _) => return Err(only_read(catalog)),
+        (Some(Catalog::Folder(_)), _) => {
+            let url = table_url(&catalogs.folder(&name)?.unwrap_or_default(), std::path::Path::new("/"))?;
+            Box::pin(Folder { stores: client.warehouse.stores(), url, name: &name }.run(&request)).await?
+        }
+    };
+    let fitting = |pattern: &Option<String>| {
+        listed.iter().filter(|name| fits(name, pattern.as_deref())).cloned().map(Some).collect::<Vec<_>>()
+    };
+    Ok(Some(match &request {
+        Request::ShowNamespaces(pattern) => rows([("namespace", texts(fitting(pattern).into_iter()))])?,
+        Request::ShowTables(pattern) => {
+            let tables = fitting(pattern);
+            let namespaces = texts(tables.iter().map(|_| Some(inside.join("."))));
+            let are_temporary = flags(tables.iter().map(|_| false));
+            rows([("namespace", namespaces), ("tableName", texts(tables.into_iter())), ("isTemporary", are_temporary)])?
+        }
+        _ => Rows::none(),
+    }))
+}
+
+fn parse(text: &str) -> Option<(Request, Vec<String>)> {
+    let mut reader = Reader::of(text);
+    let take_any = |reader: &mut Reader<'_>, words: &[&str]| words.iter().any(|word| reader.take(word));
+    if reader.take("create") {
+        take_any(&mut reader, &SCHEMA_WORDS).then_some(())?;
+        return Some((
+            Request::CreateNamespace { may_exist: reader.take_all(&["if", "not", "exists"]) },
+            reader.name()?,
+        ));
+    }
+    if reader.take("use") {
+        let _ = take_any(&mut reader, &SCHEMA_WORDS) || reader.take("catalog");
+        return Some((Request::Use, reader.name()?));
+    }
+    if reader.take("drop") {
+        let is_table = reader.take("table");
+        (is_table || take_any(&mut reader, &SCHEMA_WORDS)).then_some(())?;
+        let (may_lack, name) = (reader.take_all(&["if", "exists"]), reader.name()?);
+        let is_cascade = reader.take("cascade");
+        return Some((
+            if is_table { Request::DropTable { may_lack } } else { Request::DropNamespace { may_lack, is_cascade } },
+            name,
+        ));
+    }
+    reader.take("show").then_some(())?;
+    let wants_tables = reader.take("tables");
+    (wants_tables || take_any(&mut reader, &["namespaces", "databases", "schemas"])).then_some(())?;
+    take_any(&mut reader, &["in", "from"]).then_some(())?;
+    let (name, pattern) = (reader.name()?, reader.pattern());
+    Some((if wants_tables { Request::ShowTables(pattern) } else { Request::ShowNamespaces(pattern) }, name))
+}
+
+/// CREATE TABLE with `USING iceberg`, where the catalogue of its name knows no other format.
+fn with_format(catalogs: &Catalogs, text: &str) -> Option<String> {
+    let mut reader = Reader::of(text);
+    let is_made = reader.take_all(&["create", "or", "replace"]) || reader.take("create") || reader.take("replace");
+    (is_made && reader.take("table")).then_some(())?;
+    reader.take_all(&["if", "not", "exists"]);
+    reader.name().filter(|name| catalogs.makes_iceberg(name))?;
+    let mut depth = 0_usize;
+    while let Some(word) = reader.take_if(|word| depth > 0 || word.is("(")) {
+        depth = depth + usize::from(word.is("(")) - usize::from(word.is(")"));
+    }
+    let start = reader.tokens.get(reader.at - 1)?.end();
+    let end = if reader.take("using") { reader.take_next()?.end() } else { start };
+    Some(format!("{} USING {FORMAT} {}", text.get(..start)?, text.get(end..)?))
+}
+
+/// A namespace or table of a Hadoop catalogue.
+struct Folder<'a> {
+    stores: &'a Stores,
+    url: Url,
+    name: &'a [String],
+}
+
+impl Folder<'_> {
+    /// Also the names that it lists.
+    async fn run(&self, request: &Request) -> Result<Vec<String>, Fault> {
+        let (root, name) = (self.stores.rooted(&self.url)?, self.name.join("."));
+        let missing =
+            |what: &str| Fault::new(ErrorClass::NotFound, what, format!("there is no {what} {name}: check its name"));
+        if !matches!(request, Request::ShowTables(_) | Request::ShowNamespaces(_)) {
+            self.stores.refuse_on_branch("a change of a Hadoop catalogue")?;
+        }
+        if let Request::DropTable { may_lack } = request {
+            if self.is_table(&self.url).await? {
+                remove_table(self.stores, &self.url).await?;
+            } else if !may_lack {
+                return Err(missing("table"));
+            }
+            return Ok(Vec::new());
+        }
+        let listed = root.list_with_delimiter(None).await.map_err(EngineError::from)?;
+        let is_there = !listed.objects.is_empty() || !listed.common_prefixes.is_empty() || self.name.len() == 1;
+        let (mut tables, mut namespaces) = (Vec::new(), Vec::new());
+        for child in listed.common_prefixes.iter().filter_map(Path::filename).filter(|child| !child.starts_with('.')) {
+            if self.is_table(&self.child(child)).await? {
+                tables.push(child.to_owned())
+            } else {
+                namespaces.push(child)
+            }
+        }
+        match request {
+            Request::CreateNamespace { may_exist: false } if is_there => {
+                return Err(Fault::new(
+                    ErrorClass::Conflict,
+                    "schema-exists",
+                    format!("the namespace {name} already exists: write IF NOT EXISTS"),
+                ));
+            }
+            Request::CreateNamespace { .. } => {
+                drop(root.put(&Path::from(MARKER), Vec::new().into()).await.map_err(EngineError::from)?)
+            }
+            Request::DropNamespace { may_lack: true, .. } if !is_there => {}
+            _ if !is_there => return Err(missing("schema")),
+            Request::DropNamespace { is_cascade, .. } => {
+                if let Some(table) = tables.first().filter(|_| !is_cascade) {
+                    return Err(EngineError::invalid(
+                        "schema-filled",
+                        format!("the namespace {name} has the table {table}: write CASCADE"),
+                    )
+                    .into());
+                }
+                for table in &tables {
+                    remove_table(self.stores, &self.child(table)).await?;
+                }
+                lake_engine_stores::if_there(root.delete(&Path::from(MARKER)).await)?;
+            }
+            Request::ShowTables(_) => return Ok(tables),
+            Request::ShowNamespaces(_) => {
+                let above: String = self.name.iter().skip(1).map(|level| format!("{level}.")).collect();
+                return Ok(namespaces.into_iter().map(|child| format!("{above}{child}")).collect());
+            }
+            Request::DropTable { .. } | Request::Use => {}
+        }
+        Ok(Vec::new())
+    }
+
+    fn child(&self, name: &str) -> Url {
+        let mut url = self.url.clone();
+        if let Ok(mut path) = url.path_segments_mut() {
+            path.push(name);
+        }
+        url
+    }
+
+    /// One of ours, or of another program.
+    async fn is_table(&self, url: &Url) -> Result<bool, EngineError> {
+        let hint = self.stores.rooted(url)?.head(&Path::from("metadata/version-hint.text")).await;
+        Ok(lake_engine_stores::if_there(hint)?.is_some() || DeltaTable::is_at(self.stores, url).await?)
+    }
+}
