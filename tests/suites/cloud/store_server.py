@@ -143,6 +143,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = do_CONNECT = serve
 
+    def handle_expect_100(self) -> bool:
+        # Without a body to wait for, the final answer would follow at once, and Microsoft's SDK misreads the two.
+        return self.headers.get("Content-Length", "0") == "0" or super().handle_expect_100()
+
     def handle(self) -> None:
         # Readers of a log drop the requests that they have sent ahead.
         with contextlib.suppress(ConnectionError):
