@@ -11,7 +11,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_iceberg::export::{DeltaCommit, DeltaFile, DeltaMetadata, MetadataFolder, delta_version};
 use lake_engine_iceberg::metadata::TableMetadata;
 use lake_engine_iceberg::partition::PARTITION_TAG;
-use lake_engine_iceberg::properties::has_metadata;
+use lake_engine_iceberg::properties::{UNIVERSAL_FORMAT, has_metadata};
 use lake_engine_iceberg::unsupported;
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
@@ -62,10 +62,10 @@ pub(crate) async fn after_commit(stores: &Arc<Stores>, table: &Snapshot, version
 pub(crate) fn after_entries<'a>(
     stores: &'a Arc<Stores>,
     location: &'a Url,
-    entries: &'a [&'a str],
+    entries: &'a [String],
 ) -> BoxFuture<'a, ()> {
     let exported = async move {
-        let is_declared = entries.iter().any(|entry| entry.contains(lake_engine_iceberg::properties::UNIVERSAL_FORMAT));
+        let (stores, is_declared) = (&stores.unstaged(), declares_metadata(entries));
         if stores.branch().is_some() || !(is_declared || folder(stores, location)?.is_published().await?) {
             return Ok(None);
         }
@@ -77,6 +77,11 @@ pub(crate) fn after_entries<'a>(
             tracing::warn!(table = %location, %error, "Iceberg metadata was not written");
         }
     })
+}
+
+/// Whether one of these entries may give its table the property.
+pub(crate) fn declares_metadata(entries: &[String]) -> bool {
+    entries.iter().any(|entry| entry.contains(UNIVERSAL_FORMAT))
 }
 
 /// Refuses the commit that asks for metadata of a table whose files readers of Iceberg would misread.

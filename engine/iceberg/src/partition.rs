@@ -16,8 +16,8 @@ use crate::unsupported;
 
 /// The table property with its [`HiddenField`]s, as a JSON array.
 pub const HIDDEN_PARTITIONING: &str = "lake.iceberg.partitioning";
-/// The tag of a data file with [`HiddenValues`], as a JSON object.
-pub const PARTITION_TAG: &str = "lake.iceberg.partition";
+/// The tag of a data file with [`HiddenValues`], as a JSON object. A tag that begins with `lake.` would keep OPTIMIZE away.
+pub const PARTITION_TAG: &str = "lakeIcebergPartition";
 
 /// By [`HiddenField::key`], in the form of Delta's partition values; but the empty string is not NULL.
 pub type HiddenValues = BTreeMap<String, Option<String>>;

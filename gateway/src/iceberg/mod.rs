@@ -39,6 +39,7 @@ use self::plan::{File, Scan};
 
 /// As the audit names it.
 pub(crate) const PROTOCOL: &str = "iceberg";
+const PYICEBERG: &str = "PyIceberg/";
 const PLANNING_MODE: &str = "scan-planning-mode";
 /// What clients may ask for.
 const ENDPOINTS: [&str; 6] = [
@@ -154,10 +155,12 @@ async fn table(
 ) -> Answer {
     let snapshot = catalog.open(&schema, &table, caller).await?;
     if let Some((mut metadata, url)) = exported::load(&snapshot).await? {
-        if is_pyiceberg(&headers) {
+        if is_client(&headers, PYICEBERG) {
             exported::add_planning_specs(&mut metadata);
         }
-        return Ok(Json(json!({"metadata-location": url, "metadata": metadata, "config": {PLANNING_MODE: "client"}})));
+        // DuckDB always plans by itself, and takes any configuration of a table for the keys of a store.
+        let config = if is_client(&headers, "duckdb") { json!({}) } else { json!({PLANNING_MODE: "client"}) };
+        return Ok(Json(json!({"metadata-location": url, "metadata": metadata, "config": config})));
     }
     check_names(&snapshot)?;
     let files = apart::files(&snapshot).await?;
@@ -182,7 +185,7 @@ async fn scan(
 ) -> Answer {
     let mut scan: Scan =
         serde_json::from_slice(&body).map_err(|error| refused(format!("the scan cannot be read: {error}")))?;
-    scan.is_of_pyiceberg = is_pyiceberg(&headers);
+    scan.is_of_pyiceberg = is_client(&headers, PYICEBERG);
     let snapshot = catalog.open(&schema, &table, caller).await?;
     let tasks = match exported::load(&snapshot).await? {
         Some((metadata, _)) => exported::tasks(&snapshot, metadata, &scan).await?,
@@ -228,8 +231,8 @@ impl Catalog {
     }
 }
 
-fn is_pyiceberg(headers: &HeaderMap) -> bool {
-    headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"PyIceberg/"))
+fn is_client(headers: &HeaderMap, name: &str) -> bool {
+    headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(name.as_bytes()))
 }
 
 fn check_names(table: &Snapshot) -> Result<(), Fault> {

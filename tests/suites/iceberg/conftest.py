@@ -60,12 +60,10 @@ def gateway(tmp_path: pathlib.Path) -> Iterator[Any]:
 
 
 @pytest.fixture
-def lake(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., subprocess.CompletedProcess[str]]:
+def lake(tmp_path: pathlib.Path) -> Callable[..., subprocess.CompletedProcess[str]]:
     """`lake(*arguments, **variables)` runs the program in `tmp_path`."""
     def run(*arguments: object, **variables: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([PROGRAMS / "lake", *map(str, arguments)], cwd=tmp_path, env={**os.environ, **variables}, text=True,
                               stdin=subprocess.DEVNULL, capture_output=True, timeout=180)
 
-    # ClickHouse reads only below the working directory.
-    monkeypatch.chdir(tmp_path)
     return run

@@ -3,10 +3,11 @@ import functools
 import importlib
 import json
 import pathlib
+import subprocess
+import sys
 from collections.abc import Iterable
 from typing import Any
 
-import chdb
 import duckdb
 import pyarrow
 from deltalake import DeltaTable
@@ -49,15 +50,23 @@ def by_deltalake(folder: pathlib.Path, columns: list[str], version: int | None =
     return of_arrow(DeltaTable(folder, version=version).scan().read_all(), columns)
 
 
+def by_clickhouse(query: str, folder: pathlib.Path) -> list[Any]:
+    """In a process of its own, because it reads only below its working directory."""
+    program = "import chdb, sys; print(chdb.query(sys.argv[1], 'JSONEachRow'), end='')"
+    done = subprocess.run([sys.executable, "-c", program, query], cwd=folder, text=True, capture_output=True)
+    assert done.returncode == 0, done.stderr[-1000:]
+    return [json.loads(line) for line in done.stdout.splitlines()]
+
+
 def by_iceberg_readers(folder: pathlib.Path, columns: list[str], version: int | None = None, where: str = "true") -> dict[str, Rows]:
     snapshot = None if version is None else FIRST_SNAPSHOT_ID + version
     for_duckdb = f", snapshot_from_id = {snapshot}" if snapshot else ""
     for_clickhouse = f"SETTINGS iceberg_snapshot_id = {snapshot}" if snapshot else ""
-    clickhouse = chdb.query(f"SELECT * FROM icebergLocal('{folder}') WHERE {where} {for_clickhouse}", "JSONEachRow")
+    clickhouse = by_clickhouse(f"SELECT * FROM icebergLocal('{folder}') WHERE {where} {for_clickhouse}", folder)
     return {
         "pyiceberg": of_arrow(static_table(folder).scan(row_filter=where, snapshot_id=snapshot).to_arrow(), columns),
         "DuckDB": of_arrow(duck().sql(f"FROM iceberg_scan('{folder}'{for_duckdb}) WHERE {where}").to_arrow_table(), columns),
-        "ClickHouse": ordered([row[name] for name in columns] for row in map(json.loads, str(clickhouse).splitlines())),
+        "ClickHouse": ordered([row[name] for name in columns] for row in clickhouse),
     }
 
 

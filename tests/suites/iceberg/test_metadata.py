@@ -67,7 +67,8 @@ VALUES = {
     "DECIMAL(9,2)": ["-0.05", "1234567.89"], "DECIMAL(30,4)": ["-12345678901234567890.0001", "12345678901234567890.0001"],
     "DATE": ["1969-12-31", "2026-03-01"], "TIMESTAMP": ["1969-12-31 23:59:59.999999", "2026-03-01 12:00:00.123456"],
     "TIMESTAMP_NTZ": ["1969-12-31 23:59:59.999999", "2026-03-01 12:00:00.123456"], "STRING": ["a" * 80 + "b", "äöü😀x"],
-    "DOUBLE": ["-0.30000000000000004", "1e300"],
+    # pyiceberg reads the doubles of partitions as floats.
+    "DOUBLE": ["-0.375", "1048576.5"],
 }
 TRANSFORMS = {"BOOLEAN": ["identity(v)"], "DOUBLE": [], "DATE": ["bucket(7, v)", "years(v)", "months(v)", "days(v)"],
               "TIMESTAMP": ["identity(v)", "bucket(7, v)", "months(v)", "hours(v)"], "TIMESTAMP_NTZ": ["years(v)", "days(v)"]}

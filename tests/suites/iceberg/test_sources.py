@@ -53,7 +53,9 @@ def test_transforms_evolved_schemas_and_snapshots(catalog, settings, start):
     table.append(events(12, 16))
     table.delete("id = 6")
     with table.update_schema() as schema:
-        schema.update_column("id", LongType()).rename_column("nested.x", "y").rename_column("kind", "sort").add_column("kind", StringType())
+        schema.update_column("id", LongType()).rename_column("nested.x", "y").rename_column("kind", "sort")
+    table.update_spec().rename_field("kind", "sort").commit() if "kind" in [field.name for field in table.spec().fields] else None
+    table.update_schema().add_column("kind", StringType()).commit()
     columns = ["id", "sort", "kind", "ts", "amount", "nested"]
     assert of_arrow(spark.table("remote.db.t").toArrow(), columns) == of_arrow(table.scan().to_arrow(), columns)
     for condition in ["id >= 13", "sort = 'a b/%ä'", "sort IS NULL", "kind IS NULL", "ts > '1970-01-01T01:00:00.000007+00:00'", "amount < 1.50"]:

@@ -8,6 +8,7 @@ use delta_kernel::actions::Metadata;
 use deltalake_core::kernel::{DeletionVectorDescriptor, StorageType};
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_iceberg::partition::PARTITION_TAG;
 use object_store::ObjectStoreExt;
 use object_store::buffered::BufWriter;
 use serde_json::json;
@@ -194,7 +195,9 @@ impl TableClone {
         let root = self.source.location();
         let mut copies = BTreeMap::new();
         for file in &mut files {
-            (file.base_row_id, file.row_version, file.tags) = (None, None, None);
+            (file.base_row_id, file.row_version) = (None, None);
+            let partition = file.tags.take().and_then(|mut tags| tags.remove_entry(PARTITION_TAG));
+            file.tags = partition.map(|tag| [tag].into());
             file.path = match self.depth {
                 CloneDepth::Shallow => absolute(root, &file.path)?,
                 CloneDepth::Deep => {

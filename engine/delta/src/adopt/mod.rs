@@ -43,7 +43,7 @@ async fn put_first(stores: &Arc<Stores>, location: &Url, mut draft: Draft) -> Re
     let body = draft.encode()?;
     let error = match put(root.as_ref(), 0, body.clone()).await {
         Put::Written => {
-            crate::iceberg::after_entries(stores, location, &[&String::from_utf8_lossy(&body)]).await;
+            crate::iceberg::after_entries(stores, location, &[String::from_utf8_lossy(&body).into_owned()]).await;
             return Box::pin(branching::confirm(stores)).await;
         }
         Put::Doubtful(error) => error.within(format!("cannot create table '{location}'")),

@@ -69,6 +69,9 @@ pub(super) async fn finish(
         Err(error) if error.code() == INCOMPLETE => tracing::error!(error.code = INCOMPLETE, "{error}"),
         outcome => drop(outcome?),
     }
+    for table in &tables {
+        crate::iceberg::after_entries(stores, &table.location, &table.entries).await;
+    }
     Ok(())
 }
 
@@ -100,10 +103,6 @@ pub(super) async fn apply(
             }
         }
         point::reached("publish-after-table");
-    }
-    for table in tables {
-        let entries: Vec<&str> = table.entries.iter().map(String::as_str).collect();
-        crate::iceberg::after_entries(&stores.unstaged(), &table.location, &entries).await;
     }
     Ok(placements)
 }

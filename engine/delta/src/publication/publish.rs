@@ -67,6 +67,14 @@ impl Publication {
     /// As [`Self::check`], and that of `may_write`: nothing is published. `unavailable` (code [`PENDING`]): all of it is.
     /// `data-quality` (code `publish-incomplete`). After the store's class all of it may be published, or none.
     pub async fn publish(mut self, may_write: MayWrite<'_>) -> Result<Vec<PublishedTable>> {
+        let published = Box::pin(self.publish_entries(may_write)).await?;
+        for table in &self.tables {
+            Box::pin(table.export(&self.stores)).await;
+        }
+        Ok(published)
+    }
+
+    async fn publish_entries(&mut self, may_write: MayWrite<'_>) -> Result<Vec<PublishedTable>> {
         Box::pin(self.create_tables(may_write)).await?;
         self.tables.retain(|table| !table.entries.is_empty());
         match self.tables.as_mut_slice() {

@@ -21,9 +21,9 @@ use crate::checkpoint::{checkpoint_if_due, wants_checkpoint};
 use crate::commit::{CONFLICT, MayWrite};
 use crate::log::{Entry, parse, read};
 use crate::position::Position;
-use crate::receipts;
 use crate::table::{DeltaTable, Snapshot};
 use crate::versions::NO_FILES;
+use crate::{iceberg, receipts};
 
 /// A table that a publication has changed.
 #[derive(Debug)]
@@ -143,7 +143,20 @@ impl StagedTable {
         may_write()?;
         put_ungated(stores.rooted(self.location())?.as_ref(), 0, creation.into()).await?;
         self.on_branch = Box::pin(BranchWrite::begin(stores, self.location())).await?;
-        Box::pin(self.open(stores)).await.map(drop)
+        Box::pin(self.open(stores)).await?;
+        Box::pin(self.export(stores)).await;
+        Ok(())
+    }
+
+    /// Has its Iceberg metadata follow what was published, if it has any.
+    pub(super) async fn export(&self, stores: &Arc<Stores>) {
+        match &self.real {
+            _ if iceberg::declares_metadata(&self.entries) => {
+                iceberg::after_entries(stores, self.location(), &self.entries).await
+            }
+            Some((table, _)) => Box::pin(iceberg::after_commit(stores, table, table.version())).await,
+            None => {}
+        }
     }
 
     /// Reads what others have committed since the last look.

@@ -43,7 +43,9 @@ pub(super) async fn write(
     };
     let (kept, empty): (Vec<_>, Vec<_>) = inherited.into_iter().partition(|manifest| manifest.live_files() > 0);
     let list = ManifestList { manifests: kept, replaced: empty.into_iter().map(|manifest| manifest.path).collect() };
-    let mut writer = SnapshotWriter { folder, snapshot, prefix, list, unwritten: Vec::new(), names: Vec::new() };
+    let keeps_schema = parent.as_ref().is_some_and(|parent| parent.schema_id == snapshot.schema_id);
+    let mut writer =
+        SnapshotWriter { folder, snapshot, prefix, keeps_schema, list, unwritten: Vec::new(), names: Vec::new() };
     let deleted = writer.remove(&commit.removed).await?;
     writer.merge().await?;
     let added = writer.add(metadata, commit).await?;
@@ -69,6 +71,8 @@ struct SnapshotWriter<'a> {
     folder: &'a MetadataFolder,
     snapshot: Snapshot,
     prefix: String,
+    /// Whether the parent has the same columns.
+    keeps_schema: bool,
     /// The newest manifest comes first.
     list: ManifestList,
     unwritten: Vec<(String, Vec<u8>)>,
@@ -92,7 +96,10 @@ impl SnapshotWriter<'_> {
             }
             if manifest.entries.iter().any(|entry| entry.status == Status::Deleted) {
                 self.drop_manifest(&listed);
-                self.push(&manifest).await?;
+                // Readers parse deleted entries too, by the current types. A table that is replaced may have others.
+                if self.keeps_schema || manifest.entries.iter().any(|entry| entry.status != Status::Deleted) {
+                    self.push(&manifest).await?;
+                }
             }
         }
         Ok(deleted)
