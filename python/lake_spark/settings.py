@@ -10,6 +10,8 @@ import sys
 import time
 import zoneinfo
 
+from lake_spark.iceberg import implied_settings
+
 SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*):")
 BRANCH = "spark.lake.branch"
 SUBMIT_OPTIONS = {"--branch": BRANCH, "--master": "spark.master", "--name": "spark.app.name", "--py-files": "spark.submit.pyFiles",
@@ -34,11 +36,7 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
     if BRANCH in launch_settings():
         # A program must not leave the branch that it was started on.
         settings[BRANCH] = launch_settings()[BRANCH]
-    catalog = f"spark.sql.catalog.{settings.get('spark.sql.defaultCatalog', '')}"
-    is_hadoop = settings.get(f"{catalog}.type", "").lower() == "hadoop" or settings.get(f"{catalog}.catalog-impl", "").endswith(".HadoopCatalog")
-    if is_hadoop and catalog != "spark.sql.catalog.spark_catalog" and f"{catalog}.warehouse" in settings:
-        # A Hadoop catalogue of Iceberg has the folders of a warehouse.
-        settings["spark.sql.warehouse.dir"] = settings[f"{catalog}.warehouse"]
+    settings.update(implied_settings(settings))
     settings["spark.sql.warehouse.dir"] = absolute_path(settings.get("spark.sql.warehouse.dir", "spark-warehouse"))
     jvm_zone = re.search(r"-Duser\.timezone=[\"']?([^\s\"']+)", settings.get("spark.driver.extraJavaOptions", ""))
     settings.setdefault("spark.sql.session.timeZone", jvm_zone[1] if jvm_zone else host_time_zone())

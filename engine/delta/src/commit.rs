@@ -116,7 +116,7 @@ pub async fn commit_while(
         return Ok(CommitOutcome::AlreadyCommitted(snapshot.version()));
     }
     stores.probe(snapshot.location()).await?;
-    Box::pin(iceberg::check_files(snapshot, &request.change)).await?;
+    Box::pin(iceberg::before_commit(stores, snapshot, &request.change)).await?;
     let attempt = Attempt::new(snapshot, request).await?;
     let outcome = Box::pin(attempt.run(stores, on_branch, may_write)).await?;
     Box::pin(branching::confirm(stores)).await?;

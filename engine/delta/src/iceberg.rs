@@ -84,10 +84,20 @@ pub(crate) fn declares_metadata(entries: &[String]) -> bool {
     entries.iter().any(|entry| entry.contains(UNIVERSAL_FORMAT))
 }
 
-/// Refuses the commit that asks for metadata of a table whose files readers of Iceberg would misread.
-pub(crate) async fn check_files(table: &Snapshot, change: &Change) -> Result<()> {
-    let is_new =
-        table.is_reshaped() && has_metadata(table.properties()) && !has_metadata(&table.committed_properties());
+/// Refuses the commit that asks for metadata of a table whose files readers of Iceberg would misread. Before one that ends the
+/// metadata it is removed, because nothing would look at it after a crash.
+pub(crate) async fn before_commit(stores: &Stores, table: &Snapshot, change: &Change) -> Result<()> {
+    if !table.is_reshaped() {
+        return Ok(());
+    }
+    let (had_it, has_it) = (has_metadata(&table.committed_properties()), has_metadata(table.properties()));
+    if had_it && !has_it && stores.staged().is_none() && stores.branch().is_none() {
+        folder(stores, table.location())?.clear().await?;
+    }
+    let is_new = has_it && !had_it;
+    if is_new {
+        check_folder(stores, table.location(), table.properties()).await?;
+    }
     if !is_new || matches!(change.removes, Removes::Everything) {
         return Ok(());
     }
@@ -103,9 +113,12 @@ pub(crate) async fn check_files(table: &Snapshot, change: &Change) -> Result<()>
 }
 
 /// Refuses a new table in the folder of another program's Iceberg table.
-pub(crate) async fn check_folder(stores: &Stores, location: &Url, properties: &BTreeMap<String, String>) -> Result<()> {
+///
+/// # Errors
+/// `invalid-job` (code `iceberg`); else the store's class.
+pub async fn check_folder(stores: &Stores, location: &Url, properties: &BTreeMap<String, String>) -> Result<()> {
     if has_metadata(properties) {
-        folder(stores, location)?.current().await?;
+        folder(stores, location)?.check_is_ours().await?;
     }
     Ok(())
 }
@@ -138,7 +151,7 @@ impl<'a> Exporter<'a> {
         let is_ours =
             |metadata: &TableMetadata| metadata.table_uuid == self.table.id() && self.folder.is_location_of(metadata);
         if found.as_ref().is_some_and(|metadata| !is_ours(metadata)) {
-            self.folder.clear().await?;
+            self.folder.reset().await?;
         }
         let mut exported = Box::pin(self.replay(found.filter(is_ours), version)).await;
         if exported.as_ref().is_err_and(|error| error.class() == ErrorClass::NotFound) {
@@ -184,7 +197,7 @@ impl<'a> Exporter<'a> {
     async fn rebuild(&self) -> Result<Option<TableMetadata>> {
         let newest = super::DeltaTable::open_log(self.stores, self.table.location()).await?;
         let Some(newest) = newest.filter(|newest| has_metadata(newest.properties())) else { return Ok(None) };
-        self.folder.clear().await?;
+        self.folder.reset().await?;
         let mut added = Vec::new();
         newest.each_file(|file| self.file(file).map(|file| added.push(file))).await?;
         let commit = DeltaCommit {
@@ -194,6 +207,7 @@ impl<'a> Exporter<'a> {
             added,
             removed: Vec::new(),
             changes_rows: true,
+            is_restore: false,
         };
         let metadata = self.folder.append(None, &commit).await?;
         self.folder.publish(&metadata).await?;
@@ -210,7 +224,15 @@ impl<'a> Exporter<'a> {
         }
         let metadata = entry.metadata.clone().map(delta_metadata).transpose()?;
         let timestamp_ms = entry.timestamp_ms.unwrap_or(written_ms);
-        Ok(DeltaCommit { version, timestamp_ms, metadata, added, removed, changes_rows: entry.changes_rows() })
+        Ok(DeltaCommit {
+            version,
+            timestamp_ms,
+            metadata,
+            added,
+            removed,
+            changes_rows: entry.changes_rows(),
+            is_restore: entry.restore.is_some(),
+        })
     }
 
     fn file(&self, file: &LiveFile) -> Result<DeltaFile> {

@@ -75,6 +75,12 @@ impl FieldIds {
         Self::stored(properties).map_or(0, |stored| stored.last.into())
     }
 
+    /// The property of an `older` version that is restored, so that it gives out no id again that the `newest` has had.
+    pub fn restored(older: &BTreeMap<String, String>, newest: &BTreeMap<String, String>) -> Option<String> {
+        let (older, newest) = (Self::stored(older).ok()?, Self::stored(newest).ok()?);
+        (older.last > 0 && older.last < newest.last).then(|| json!(Self { last: newest.last, ..older }).to_string())
+    }
+
     /// The columns of data files, with an id on every field.
     ///
     /// # Errors

@@ -24,6 +24,9 @@ pub struct Field {
     pub data_type: Type,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub doc: Option<String>,
+    /// What files without it have. It belongs to version 3, and PyIceberg writes it into earlier ones, too.
+    #[serde(default, rename = "initial-default", skip_serializing_if = "Option::is_none")]
+    pub initial_default: Option<serde_json::Value>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

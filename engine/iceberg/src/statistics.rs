@@ -118,6 +118,7 @@ mod tests {
             required: false,
             data_type: Type::Primitive(primitive),
             doc: None,
+            initial_default: None,
         };
         let fields: Vec<Field> = (1..).zip(types).map(field).collect();
         let names = (1..5).map(|id| (id, vec![format!("c{id}")])).collect();

@@ -32,7 +32,6 @@ use super::observed::{self, Observations};
 use super::operation::Operation;
 use super::part::Query;
 use super::plan::{self, Form, Frame, Print, Source, Work};
-use super::printed::Printed;
 use super::problem::unsupported;
 use super::python::{self, Function, Kind};
 use super::rows::Rows;
@@ -40,6 +39,7 @@ use super::shown::{self, rows, texts};
 use super::statement::{Statement, begins_query, read, temporary_view};
 use super::words::name;
 use super::{catalog, iceberg, pipelines, writing};
+use lake_engine_connectors::export::printed::Printed;
 
 /// Rows that are on their way.
 struct Found {

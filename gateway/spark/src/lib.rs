@@ -7,7 +7,7 @@
 //! `writing` writes them. `merges` translates changes of tables, `delta` reads them from the messages of `DeltaTable`, `known` says
 //! what is known of a table, `tables` finds it by its path. `answers` gives the rows of a plan, and `observed` what else is asked
 //! about them. `statement` (with `reader` and `words`) knows the statements that the gateway answers, `shown` and `catalog` answer
-//! them, and `analysis` says what a plan would give. `rows`, `columns` and `printed` are the forms of rows and types, `settings`
+//! them, and `analysis` says what a plan would give. `rows` and `columns` are the forms of rows and types, `settings`
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
 //! programs send along, `pipelines` makes jobs of pipelines, and `streams` runs the streams of a private gateway.
 //! `record` is what is written down of a session, `records` keeps that
@@ -45,7 +45,6 @@ mod partitions;
 mod pipelines;
 mod plan;
 mod port;
-mod printed;
 mod problem;
 mod program;
 mod python;

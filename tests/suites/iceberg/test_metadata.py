@@ -137,6 +137,17 @@ def test_replaced_cloned_and_copied_tables_get_metadata_of_their_own(spark, tmp_
     assert len(assert_same_rows(tmp_path / "copy", ["id", "p"])) == 2
 
 
+def test_vacuum_spares_the_metadata_and_restore_gives_no_id_twice(spark, tmp_path):
+    folder = tmp_path / "w/db/t"
+    spark.sql("CREATE TABLE db.t USING iceberg TBLPROPERTIES ('write.parquet.compression-codec' = 'zstd') AS SELECT 1 AS id")
+    for statement in ["ALTER TABLE db.t ADD COLUMN b INT", "INSERT INTO db.t VALUES (2, 5)", "RESTORE db.t VERSION AS OF 0",
+                      "ALTER TABLE db.t ADD COLUMN c INT", "SET spark.databricks.delta.retentionDurationCheck.enabled = false",
+                      "VACUUM db.t RETAIN 0 HOURS"]:
+        spark.sql(statement)
+    assert assert_same_rows(folder, ["id", "c"]) == [(1, None)] and static_table(folder).schema().find_field("c").field_id == 3
+    assert [path.suffixes for path in folder.glob("*.parquet")] == [[".zstd", ".parquet"]]
+
+
 def test_what_readers_would_misread_is_refused(spark):
     spark.sql("CREATE TABLE db.hidden (id BIGINT) USING delta TBLPROPERTIES ('delta.enableDeletionVectors' = 'true')")
     spark.sql("CREATE TABLE db.t (id INT, p STRING, ts TIMESTAMP) USING iceberg PARTITIONED BY (p, days(ts))")

@@ -54,11 +54,11 @@ def test_transforms_evolved_schemas_and_snapshots(catalog, settings, start):
     table.delete("id = 6")
     with table.update_schema() as schema:
         schema.update_column("id", LongType()).rename_column("nested.x", "y").rename_column("kind", "sort")
-    table.update_spec().rename_field("kind", "sort").commit() if "kind" in [field.name for field in table.spec().fields] else None
-    table.update_schema().add_column("kind", StringType()).commit()
-    columns = ["id", "sort", "kind", "ts", "amount", "nested"]
+    table.update_schema().rename_column("nested", "fields").commit()
+    table.update_schema().add_column("nested", StringType()).commit()
+    columns = ["id", "sort", "ts", "amount", "fields", "nested"]
     assert of_arrow(spark.table("remote.db.t").toArrow(), columns) == of_arrow(table.scan().to_arrow(), columns)
-    for condition in ["id >= 13", "sort = 'a b/%ä'", "sort IS NULL", "kind IS NULL", "ts > '1970-01-01T01:00:00.000007+00:00'", "amount < 1.50"]:
+    for condition in ["id >= 13", "sort = 'a b/%ä'", "sort IS NULL", "nested IS NULL", "ts > '1970-01-01T01:00:00.000007+00:00'", "amount < 1.50"]:
         found = spark.sql(f"SELECT t.id FROM remote.db.t WHERE {condition}").collect()
         assert ordered(found) == of_arrow(table.scan(row_filter=condition).to_arrow(), ["id"]) and found, condition
     older = of_arrow(table.scan(snapshot_id=first).to_arrow(), ["id", "kind"])
@@ -127,3 +127,17 @@ def test_a_rest_catalogue_is_listed_and_never_written(catalog, settings, start, 
     with pytest.raises(Exception, match="gives no token") as refusal:
         start({**settings, f"{PREFIX}.credential": "reader:wrong secret"}).table("remote.db.a").count()
     assert "wrong secret" not in str(refusal.value)
+
+
+def test_a_view_sees_new_rows_and_no_table_is_made_in_the_folder(catalog, settings, start, tmp_path):
+    table = catalog.create_table("db.t", pyarrow.schema([("id", pyarrow.int64())]))
+    spark = start(settings)
+    spark.sql("CREATE TEMPORARY VIEW v AS SELECT * FROM remote.db.t")
+    table.append(pyarrow.table({"id": [1]}))
+    assert spark.table("v").count() == 1
+    with pytest.raises(Exception, match="metadata of another program"):
+        spark.range(1).write.format("iceberg").mode("append").save(table.location())
+    assert len(list(tmp_path.rglob("*.parquet"))) == 1
+    table.update_schema().add_column("d", LongType(), default_value=5).commit()
+    with pytest.raises(Exception, match="initial-default"):
+        spark.table("remote.db.t").collect()

@@ -1,8 +1,9 @@
 """The statements and calls of Spark's Iceberg projects give the rows that Iceberg's manual describes."""
 import datetime
-import time
+import subprocess
 
 import pytest
+from conftest import PROGRAMS, processes
 from pyspark.sql import functions as F
 from readers import assert_same_rows, ordered, static_table
 
@@ -73,9 +74,8 @@ def test_snapshots_time_travel_and_procedures(spark, tmp_path):
     previous, current = spark.sql(f"CALL spark_catalog.system.rollback_to_snapshot('db.t', {second})").first()
     assert previous == last and ids(spark.sql(f"SELECT * FROM db.t VERSION AS OF {current}")) == ids(spark.table("db.t")) == [1, 2, 11]
     assert spark.sql("CALL spark_catalog.system.rewrite_data_files(table => 'db.t', options => map('min-input-files', '2'))").first()[:2] == (2, 1)
-    assert spark.sql("CALL spark_catalog.system.rewrite_data_files('db.t')").first()[:2] == (0, 0)
+    assert spark.sql("CALL spark_catalog.system.rewrite_data_files(table => 'db.t', where => 'id > 0')").first()[:2] == (0, 0)
     assert spark.sql("CALL spark_catalog.system.expire_snapshots('db.t')").first().deleted_manifest_lists_count == 0
-    time.sleep(2.1)
     spark.sql("INSERT INTO db.t VALUES (4)")
     expired = spark.sql("CALL spark_catalog.system.expire_snapshots(table => 'db.t', older_than => now(), retain_last => 1)").first()
     assert expired.deleted_data_files_count == 3 and spark.table("db.t.snapshots").count() == 1
@@ -115,6 +115,12 @@ def test_a_hadoop_catalogue_keeps_its_tables_in_its_folder(start, tmp_path):
     assert spark.table("local.db.u").select("u.id").count() == 3 and spark.table("local.db.u.snapshots").count() == 2
     assert spark.sql("DESCRIBE TABLE local.db.t").first()[:2] == ("id", "bigint")
     assert spark.sql("CALL local.system.rewrite_data_files('db.u')").first().added_data_files_count == 1
+    spark.sql("CREATE TABLE u USING iceberg AS SELECT 1 AS id")
+    with pytest.raises(Exception, match="there is no table local.u"):
+        spark.sql("CALL local.system.expire_snapshots('u')")
+    with pytest.raises(Exception, match="branch or tag"):
+        spark.range(1).write.mode("append").saveAsTable("local.db.u.branch_audit")
+    assert spark.sql("SELECT extract(year FROM local.day) FROM (SELECT date'2026-03-01' AS day) local").first()[0] == 2026
     spark.sql("DROP TABLE local.db.t PURGE")
     assert [spark.catalog.tableExists(f"local.db.{name}") for name in "tu"] == [False, True]
     with pytest.raises(Exception, match="CASCADE"):
@@ -132,13 +138,18 @@ def test_the_default_catalogue_is_the_warehouse(start, tmp_path):
     spark.range(2).write.saveAsTable("main.db.u")
     assert assert_same_rows(tmp_path / "main/db/t", ["id"]) == [(1,)] and len(assert_same_rows(tmp_path / "main/db/u", ["id"])) == 2
     assert spark.table("main.db.t.snapshots").count() == 1
+    with pytest.raises(Exception, match="RENAME TO in a Hadoop catalogue"):
+        spark.sql("ALTER TABLE t RENAME TO other")
 
 
 @pytest.mark.parametrize("name, options", [("other", {"type": "glue"}), ("other", {"type": "hive", "uri": "thrift://127.0.0.1:1"}),
-                                           ("spark_catalog", {"type": "rest", "uri": "http://127.0.0.1:1"})])
+                                           ("spark_catalog", {"type": "rest"}), ("spark_catalog", {"type": "hadoop", "warehouse": "ice"})])
 def test_no_table_of_another_kind_of_catalogue_is_written_elsewhere(start, tmp_path, name, options):
     spark = start({f"spark.sql.catalog.{name}": CATALOG, **{f"spark.sql.catalog.{name}.{key}": value for key, value in options.items()}})
-    for write in [lambda: spark.sql(f"CREATE TABLE {name}.db.t USING iceberg AS SELECT 1 AS id"),
+    statements = [f"CREATE TABLE {name}.db.t USING iceberg AS SELECT 1 AS id"]
+    if name == "other":
+        statements += ["USE other.db", "CREATE NAMESPACE other.db", "CREATE TABLE other.t AS SELECT 1 AS id"]
+    for write in [*(lambda statement=statement: spark.sql(statement) for statement in statements),
                   lambda: spark.range(1).writeTo(f"{name}.db.t").using("iceberg").create()]:
         with pytest.raises(Exception, match=f"spark.sql.catalog.{name}"):
             write()
@@ -152,3 +163,39 @@ def test_a_stream_writes_and_reads_a_table(spark, tmp_path):
         stream.option("checkpointLocation", f"{tmp_path}/checkpoint").option("fanout-enabled", "true").toTable("db.t").awaitTermination()
         assert len(assert_same_rows(tmp_path / "w/db/t", ["id"])) == count
         spark.range(3, 5).writeTo("db.source").append()
+
+
+def test_a_rollback_changes_only_rows_and_appends_none(spark):
+    spark.sql("CREATE TABLE db.t USING iceberg AS SELECT 1 AS id")
+    spark.sql("DELETE FROM db.t")
+    first, deleted = (row.snapshot_id for row in spark.sql("SELECT * FROM db.t.snapshots ORDER BY committed_at").collect())
+    spark.sql(f"CALL system.rollback_to_snapshot('db.t', {first})")
+    assert ids(spark.table("db.t")) == [1] and ids(spark.read.option("start-snapshot-id", deleted).table("db.t")) == []
+    spark.sql("ALTER TABLE db.t ADD CONSTRAINT positive CHECK (id > 0)")
+    with pytest.raises(Exception, match="past a change of"):
+        spark.sql(f"CALL system.rollback_to_snapshot('db.t', {first})")
+
+
+def test_a_temporary_view_follows_snapshots_and_rights(lake, tmp_path):
+    from pyspark.sql.connect.session import SparkSession
+
+    (tmp_path / "w").mkdir()
+    lines = [subprocess.run([PROGRAMS / "lake", "gateway", "user", *user], input="right\n", text=True, capture_output=True).stdout
+             for user in (["root", "--admin"], ["ann"])]
+    (tmp_path / "users").write_text("".join(lines))
+    with processes.Gateway(tmp_path, tmp_path / "w", "--users", tmp_path / "users", programs=PROGRAMS) as gateway:
+        port = gateway.ports["connect"].rpartition(":")[2]
+        root, ann = (SparkSession.builder.remote(f"sc://localhost:{port}/;token={name}:right").create() for name in ("root", "ann"))
+        root.sql("CREATE TABLE db.t USING iceberg AS SELECT 1 AS id, 'hidden' AS note")
+        root.sql("GRANT SELECT ON db.t TO ann")
+        ann.sql("CREATE TEMPORARY VIEW files AS SELECT * FROM db.t.files")
+        ann.read.option("snapshot-id", 10**12).table("db.t").createOrReplaceTempView("first")
+        root.sql("INSERT INTO db.t VALUES (2, 'more')")
+        assert (ann.table("files").count(), ann.table("first").count()) == (2, 1)
+        for change in ["ALTER TABLE db.t ALTER COLUMN note SET MASK ('*')", "REVOKE SELECT ON db.t FROM ann"]:
+            root.sql(change)
+            for name in ("files", "first", "db.t.snapshots"):
+                with pytest.raises(Exception, match="denied"):
+                    ann.table(name).collect()
+        root.stop()
+        ann.stop()

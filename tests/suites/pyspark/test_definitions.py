@@ -112,7 +112,7 @@ def test_what_would_not_be_followed_is_refused(spark: SparkSession) -> None:
         ("CREATE TABLE no (a BIGINT GENERATED ALWAYS AS IDENTITY)", "row_number"),
         ("CREATE TABLE no (a INT, b INT GENERATED ALWAYS AS (c))", "no column"),
         ("CREATE TABLE no (a INT, PRIMARY KEY (a))", "no keys"),
-        ("CREATE TABLE no (a INT) USING iceberg", "USING delta"),
+        ("CREATE TABLE no (a INT) USING hudi", "USING delta"),
         ("CREATE TABLE no (a INT) INHERITS (firm)", "INHERITS"),
         ("CREATE TABLE no (a INT) OPTIONS (versionAsOf 1)", "versionAsOf"),
         ("CREATE TABLE no (a INT) CLUSTER BY (b)", "no 'b'"),

@@ -89,6 +89,7 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
         }
         Verb::Vacuum { table, retain, dry_run, allow_loss } => {
             let wanted = VacuumOptions {
+                retain_since_ms: None,
                 removes_strays: false,
                 retain: *retain,
                 dry_run: *dry_run,

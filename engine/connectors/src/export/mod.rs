@@ -1,6 +1,6 @@
 //! Rows on their way to where they are used: `postgres` and `clickhouse` put them into a table of a database, `files` writes
 //! files, `folder` adds some to others that are there, `http` sends them to a web server; `web` has the requests of those that go
-//! over HTTP. Edge.
+//! over HTTP. [`printed`] has them as PySpark shows them. Edge.
 //!
 //! But on web servers, nobody sees a part of them. All work is done aside; then the run's permission is waited for; then one step
 //! shows all rows. A repeat of the run leaves its rows there once. PostgreSQL also remembers how far streams were read.
@@ -12,6 +12,7 @@ pub(crate) mod files;
 mod folder;
 mod http;
 mod postgres;
+pub mod printed;
 mod web;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,10 +7,11 @@ use std::time::Duration;
 use delta_kernel::actions::{LOG_REMOVE_SCHEMA, Metadata};
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_iceberg::field_ids::{FIELD_IDS, FieldIds};
 use serde_json::Value;
 
 use super::{Inner, Snapshot};
-use crate::metadata::{Reshaping, damaged};
+use crate::metadata::{Reshaping, damaged, set};
 use crate::protocol::is_true;
 use crate::replay::{self, Removed};
 
@@ -56,14 +57,21 @@ impl Snapshot {
     /// gives back.
     pub(crate) fn shaped_as(&self, then: &Self) -> Result<Self> {
         let (now, then) = (&self.inner, &then.inner);
-        let metadata = with_identity_marks(then.kernel.metadata(), now.kernel.metadata()).map_err(damaged)?;
+        let mut metadata = with_identity_marks(then.kernel.metadata(), now.kernel.metadata()).map_err(damaged)?;
+        let mut properties = then.properties.clone();
+        if let Some(ids) = FieldIds::restored(&properties, &now.properties) {
+            properties.insert(FIELD_IDS.to_owned(), ids);
+            let mut action = serde_json::to_value(&metadata).map_err(damaged)?;
+            set(&mut action, "configuration", serde_json::json!(properties))?;
+            metadata = serde_json::from_value(action).map_err(damaged)?;
+        }
         if *now.kernel.metadata() == metadata {
             return Ok(self.clone());
         }
         let inner = Inner {
             columns: then.columns.clone(),
             schema: then.schema.clone(),
-            properties: then.properties.clone(),
+            properties,
             partition_by: then.partition_by.clone(),
             reshaping: Some(Reshaping { metadata, protocol: None }),
             ..Inner::clone(now)

@@ -218,7 +218,8 @@ impl WriteSpec {
             )
         };
         let key = "delta.parquet.compression.codec";
-        let codec = property(key).unwrap_or("snappy");
+        let of_iceberg = property("write.parquet.compression-codec").filter(|_| is_compatible(properties));
+        let codec = property(key).or(of_iceberg).unwrap_or("snappy");
         let compression = Codec::parse(codec).ok_or_else(|| unusable(key, codec, Codec::NAMES))?;
         let key = "delta.dataSkippingNumIndexedCols";
         let indexed_columns = match property(key) {

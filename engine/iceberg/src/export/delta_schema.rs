@@ -24,7 +24,14 @@ fn convert_fields(data_type: &Value, parent: &str, ids: &FieldIds) -> Result<(Ve
         let converted = convert_child(&field["type"], parent, physical, ids);
         let (id, data_type, names) = converted.map_err(|error| error.within(format!("column '{name}'")))?;
         let doc = field["metadata"]["comment"].as_str().map(str::to_owned);
-        fields.push(Field { id, name: name.to_owned(), required: field["nullable"] == false, data_type, doc });
+        fields.push(Field {
+            id,
+            name: name.to_owned(),
+            required: field["nullable"] == false,
+            data_type,
+            doc,
+            initial_default: None,
+        });
         mapping.push(names);
     }
     Ok((fields, mapping))

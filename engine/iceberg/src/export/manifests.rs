@@ -191,6 +191,7 @@ fn summary(
     deleted: Totals,
 ) -> BTreeMap<String, String> {
     let operation = match (added.0, deleted.0) {
+        _ if commit.is_restore => "overwrite",
         (_, [0, ..]) => "append",
         _ if !commit.changes_rows => "replace",
         ([0, ..], _) => "delete",

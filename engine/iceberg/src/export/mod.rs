@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use chrono::{DateTime, TimeDelta, Utc};
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::if_there;
@@ -35,6 +36,8 @@ const FOLDER: &str = "metadata";
 const HINT: &str = "version-hint.text";
 /// How the names of our manifests and lists begin.
 const PREFIX: &str = "lake-";
+/// No export takes longer.
+const GRACE: TimeDelta = TimeDelta::hours(1);
 const REQUESTS_AT_ONCE: usize = 16;
 
 /// One commit of a Delta table, or all of the table at one version.
@@ -48,6 +51,8 @@ pub struct DeltaCommit {
     /// By [`DeltaFile::url`].
     pub removed: Vec<String>,
     pub changes_rows: bool,
+    /// Whether the added files are those of an older version, whose rows are not new.
+    pub is_restore: bool,
 }
 
 /// Delta's action `metaData`.
@@ -162,20 +167,66 @@ impl MetadataFolder {
         Ok(())
     }
 
+    /// Refuses a folder with the metadata of another program.
+    ///
+    /// # Errors
+    /// As [`Self::current`].
+    pub async fn check_is_ours(&self) -> Result<()> {
+        self.list_ours().await.map(drop)
+    }
+
     /// Removes all metadata of ours, so that no reader takes an old state for the table.
     ///
     /// # Errors
     /// As [`Self::current`].
     pub async fn clear(&self) -> Result<()> {
+        self.clear_before(DateTime::<Utc>::MAX_UTC).await
+    }
+
+    /// The same before a new beginning. Young manifests stay, because another process may be beginning with them.
+    ///
+    /// # Errors
+    /// As [`Self::current`].
+    pub async fn reset(&self) -> Result<()> {
+        self.clear_before(Utc::now() - GRACE).await
+    }
+
+    /// In an order after which, at any crash, no file that is left names one that is gone.
+    async fn clear_before(&self, written: DateTime<Utc>) -> Result<()> {
+        let listed = self.list_ours().await?;
+        let named = |is_wanted: &dyn Fn(&str, DateTime<Utc>) -> bool| -> Vec<String> {
+            listed.iter().filter(|(name, time)| is_wanted(name, *time)).map(|(name, _)| name.clone()).collect()
+        };
+        let steps = [
+            named(&|name, _| name == HINT),
+            named(&|name, _| metadata_number(name).is_some()),
+            named(&|name, time| name.starts_with(PREFIX) && time < written),
+        ];
+        for names in steps {
+            self.delete(names).await?;
+        }
+        Ok(())
+    }
+
+    async fn list_ours(&self) -> Result<Vec<(String, DateTime<Utc>)>> {
         let listed = self.root.list_with_delimiter(Some(&Path::from(FOLDER))).await?.objects;
-        let names = || listed.iter().filter_map(|object| object.location.filename());
-        let version = |name: &str| name.strip_prefix('v')?.strip_suffix(".metadata.json")?.parse::<i64>().ok();
-        // This refuses the folder of another program.
-        if let Some(number) = names().filter_map(version).max() {
+        let listed =
+            listed.iter().filter_map(|object| Some((object.location.filename()?.to_owned(), object.last_modified)));
+        let listed: Vec<_> = listed.collect();
+        if listed.iter().any(|(name, _)| name.contains(".metadata.json") && metadata_number(name).is_none()) {
+            return Err(self.foreign());
+        }
+        if let Some(number) = listed.iter().filter_map(|(name, _)| metadata_number(name)).max() {
             self.read_metadata(number - 1).await?;
         }
-        let ours = names().filter(|name| *name == HINT || version(name).is_some() || name.starts_with(PREFIX));
-        self.delete(ours.map(str::to_owned).collect()).await
+        Ok(listed)
+    }
+
+    fn foreign(&self) -> EngineError {
+        let location = &self.location;
+        unsupported(format!(
+            "'{location}/{FOLDER}' has Iceberg metadata of another program, whose table Lake does not write: use another location"
+        ))
     }
 
     /// The oldest snapshot that stays says which manifests only those before it had.
@@ -194,10 +245,7 @@ impl MetadataFolder {
         let Some(bytes) = self.find(&metadata_name(version)).await? else { return Ok(None) };
         let metadata = TableMetadata::parse(&bytes)?;
         if !metadata.properties.contains_key(evolve::WRITER) {
-            let location = &self.location;
-            return Err(unsupported(format!(
-                "'{location}/{FOLDER}' has Iceberg metadata of another program: move that folder away, or use another location"
-            )));
+            return Err(self.foreign());
         }
         Ok(Some(metadata))
     }
@@ -230,6 +278,10 @@ impl MetadataFolder {
 /// Only the last part of a URL counts, so no content of a file leads out of the folder.
 fn path(name: &str) -> Path {
     Path::from_iter([FOLDER, name.rsplit('/').next().unwrap_or_default()])
+}
+
+fn metadata_number(name: &str) -> Option<i64> {
+    name.strip_prefix('v')?.strip_suffix(".metadata.json")?.parse().ok()
 }
 
 fn metadata_name(version: i64) -> String {

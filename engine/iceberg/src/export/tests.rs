@@ -31,7 +31,7 @@ fn commit(version: i64, added: &[i64], removed: &[i64]) -> DeltaCommit {
         added,
         removed,
         changes_rows: true,
-        timestamp_ms: 0,
+        ..DeltaCommit::default()
     }
 }
 

@@ -103,6 +103,7 @@ mod tests {
 
     /// Everything that the newest version does not need.
     const NOW: VacuumOptions = VacuumOptions {
+        retain_since_ms: None,
         retain: Some(Duration::ZERO),
         dry_run: false,
         allow_loss: true,

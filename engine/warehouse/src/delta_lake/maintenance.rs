@@ -7,6 +7,7 @@ use std::time::Duration;
 use arrow::array::RecordBatch;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
+use lake_engine_iceberg::properties::has_metadata;
 use lake_engine_tables::catalog::Right;
 use lake_engine_tables::maintain::{self, OptimizeOptions, VacuumOptions, commit_operation};
 use lake_job::{AsOf, TableName};
@@ -55,7 +56,8 @@ impl Session {
             return Err(EngineError::invalid("cluster-by", message));
         }
         // A table with CLUSTER BY is clustered incrementally, in Delta Lake too.
-        let follows_delta = self.warehouse.is_private() && table.cluster_columns().is_empty();
+        let follows_delta =
+            self.warehouse.is_private() && table.cluster_columns().is_empty() && !has_metadata(table.properties());
         let target_bytes =
             self.spark_setting(MAX_FILE_SIZE).and_then(|bytes| bytes.parse::<u64>().ok()).filter(|bytes| *bytes > 0);
         let options = OptimizeOptions {

@@ -4,6 +4,7 @@ use arrow::datatypes::Schema;
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{TableDefinition, is_protocol_property};
+use lake_engine_delta::iceberg::check_folder;
 use lake_engine_delta::{CONFLICT, Change, Removes, Snapshot};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_session::sensitive;
@@ -115,6 +116,7 @@ impl Writing<'_> {
         let mut definition = TableDefinition::new(&Schema::new(columns.clone()))?;
         definition.partition_by = spelled(&write.partition_by, &columns);
         declare(&mut definition, write)?;
+        Box::pin(check_folder(&self.session.warehouse.stores, &location, &definition.properties)).await?;
         sensitive::mark(&mut definition.properties, sensitive::output_columns(&plan, view_plan));
         let step = Table {
             partition_by: definition.partition_by.clone(),

@@ -136,6 +136,8 @@ impl Client {
         self.check_statement(&format!("INSERT INTO {table}"))?;
         if self.catalogs().makes_iceberg(&parts(table).unwrap_or_default()) {
             crate::iceberg::prepare_write(&mut write);
+        } else if lake_engine_iceberg::properties::has_metadata(&write.properties) {
+            self.check_statement("USING iceberg")?;
         }
         let description = format!("-- written into {table}\n{}", query.text);
         let table = self.table_name(table).await?;

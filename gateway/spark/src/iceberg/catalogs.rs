@@ -1,4 +1,4 @@
-//! The catalogues of Iceberg that a program configures as `spark.sql.catalog.…`. Pure.
+//! The catalogues of Iceberg that a program configures as `spark.sql.catalog.…`. Edge: a relative folder begins in the working directory.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +13,7 @@ use crate::shown::CATALOG;
 const PREFIX: &str = "spark.sql.catalog.";
 const DEFAULT_CATALOG: &str = "spark.sql.defaultCatalog";
 
-/// Those that are served, by their names in lower case. The settings refuse statements that name any other.
+/// By their names in lower case. The settings refuse statements that name a catalogue of another format.
 #[derive(Debug, Default)]
 pub(crate) struct Catalogs {
     known: BTreeMap<String, Catalog>,
@@ -21,6 +21,8 @@ pub(crate) struct Catalogs {
     pub(crate) default: String,
     /// All that are configured, served or not, and do not mean the warehouse.
     pub(crate) foreign: Vec<String>,
+    /// Whether the folder that `spark_catalog` names is that of the warehouse.
+    has_session_folder: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,6 +33,8 @@ pub(super) enum Catalog {
     Folder(String),
     /// Its tables are only read.
     Rest(RestOptions),
+    /// Of any other type.
+    Refused,
 }
 
 /// They have secrets.
@@ -54,6 +58,7 @@ impl Catalogs {
             keys.map_while(move |(key, value)| Some((key.strip_prefix(&prefix)?.to_owned(), value.trim().to_owned())))
         };
         let (mut known, mut foreign) = (BTreeMap::new(), Vec::new());
+        let mut has_session_folder = false;
         for (name, class) in with_prefix(PREFIX.to_owned()).filter(|(name, _)| !name.contains('.')) {
             let kind = settings.get(&format!("{PREFIX}{name}.type"));
             if name != CATALOG || kind.is_some_and(|kind| !["hive", "hadoop"].contains(&kind.to_lowercase().as_str())) {
@@ -65,10 +70,15 @@ impl Catalogs {
             let options: BTreeMap<String, String> = with_prefix(format!("{PREFIX}{name}.")).collect();
             let name = name.to_lowercase();
             let is_root = |url: &str| root.map_or(name == default, |root| root.trim_end_matches('/') == url);
-            known.extend(catalog(options, is_root).filter(|_| name != CATALOG).map(|catalog| (name.clone(), catalog)));
+            let found = catalog(options, is_root).unwrap_or(Catalog::Refused);
+            if name != CATALOG {
+                known.insert(name, found);
+            } else if found == Catalog::Warehouse {
+                has_session_folder = true;
+            }
         }
         foreign.retain(|name| known.get(name) != Some(&Catalog::Warehouse));
-        Self { known, default, foreign }
+        Self { known, default, foreign, has_session_folder }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -81,11 +91,15 @@ impl Catalogs {
 
     /// Whether the setting describes one of these catalogues, or makes the warehouse the default one.
     pub(crate) fn serves(&self, key: &str) -> bool {
-        key.strip_prefix(PREFIX).is_some_and(|name| self.get(name).is_some()) || self.serves_jobs(key)
+        key.strip_prefix(PREFIX).and_then(|name| self.get(name)).is_some_and(|catalog| *catalog != Catalog::Refused)
+            || self.serves_jobs(key)
     }
 
     /// The same for pipelines and other jobs, which know only the warehouse.
     pub(crate) fn serves_jobs(&self, key: &str) -> bool {
+        if key == "spark.sql.catalog.spark_catalog.warehouse" {
+            return self.has_session_folder;
+        }
         key.strip_prefix(PREFIX)
             .or((key == DEFAULT_CATALOG).then_some(&self.default))
             .is_some_and(|name| self.is_warehouse(name))
@@ -118,6 +132,14 @@ impl Catalogs {
         let is_plain = |part: &String| {
             !part.is_empty() && part.chars().all(|letter| letter.is_alphanumeric() || "_-".contains(letter))
         };
+        if let [_, _, last] = parts
+            && ["branch_", "tag_"].iter().any(|start| last.starts_with(start))
+        {
+            return Err(unsupported(
+                &format!("the branch or tag '{last}' in a name"),
+                "read it with VERSION AS OF, and write the table itself",
+            ));
+        }
         if let Some(part) = parts.iter().find(|part| !is_plain(part)) {
             return Err(unsupported(
                 &format!("the name '{part}' in a Hadoop catalogue"),
@@ -129,6 +151,10 @@ impl Catalogs {
 }
 
 fn catalog(options: BTreeMap<String, String>, is_root: impl Fn(&str) -> bool) -> Option<Catalog> {
+    // Names without a namespace would lead elsewhere.
+    if options.get("default-namespace").is_some_and(|namespace| namespace != "default") {
+        return None;
+    }
     let class = options.get("catalog-impl").and_then(|class| class.rsplit('.').next()?.strip_suffix("Catalog"));
     match class.or(options.get("type").map(String::as_str)).map(str::to_lowercase).as_deref() {
         Some("rest") => Some(Catalog::Rest(RestOptions(options))),
@@ -142,6 +168,14 @@ fn catalog(options: BTreeMap<String, String>, is_root: impl Fn(&str) -> bool) ->
         None if !options.contains_key("uri") && !options.contains_key("warehouse") => Some(Catalog::Warehouse),
         _ => None,
     }
+}
+
+/// The refusal of a name in a catalogue of another type.
+pub(super) fn refused(catalog: &str) -> Fault {
+    unsupported(
+        &format!("the catalogue of {PREFIX}{catalog}"),
+        "use one of the type hadoop, or rest to read, without default-namespace",
+    )
 }
 
 /// The refusal of anything but a read of a REST catalogue's table.

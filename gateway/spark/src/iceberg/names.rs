@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use lake_proto::Fault;
 
-use super::catalogs::{Catalog, Catalogs, only_read};
+use super::catalogs::{Catalog, Catalogs, only_read, refused};
 use crate::reader::Reader;
 use crate::tables::by_path;
 use crate::words::{Word, joined, name, unquoted};
@@ -58,6 +58,8 @@ const CLAUSES: [&str; 27] = [
     "inner",
     "cross",
 ];
+/// Functions in whose parentheses FROM stands before a value.
+const CALLS_WITH_FROM: [&str; 5] = ["extract", "trim", "substring", "substr", "overlay"];
 const MORE_KEYWORDS: [&str; 6] = ["natural", "semi", "anti", "pivot", "unpivot", "tablesample"];
 
 /// A name of several parts.
@@ -91,9 +93,16 @@ pub(super) fn dotted_names(text: &str) -> Vec<DottedName> {
     let (mut reader, mut found) = (Reader::of(text), Vec::new());
     // For each open parenthesis, whether a comma comes before a table there.
     let mut in_from = vec![false];
+    let mut in_call = Vec::new();
     while let Some(word) = reader.peek() {
         let earlier = |back: usize| reader.at.checked_sub(back).and_then(|at| reader.tokens.get(at)).copied();
         let role = role(earlier(2), earlier(1), in_from.last() == Some(&true));
+        let role = if in_call.last() == Some(&true) { Role::Other } else { role };
+        if word.is("(") {
+            in_call.push(earlier(1).is_some_and(|function| CALLS_WITH_FROM.iter().any(|known| function.is(known))));
+        } else if word.is(")") {
+            in_call.pop();
+        }
         let start = reader.at;
         let Some(parts) = reader.name().filter(|parts| parts.len() > 1) else {
             reader.at = start + 1;
@@ -171,6 +180,7 @@ impl Catalogs {
             let [catalog, .., last] = found.parts.as_slice() else { continue };
             let (place, replacement) = match (self.get(catalog), found.role) {
                 (Some(Catalog::Rest(_)), Role::Source | Role::Table) => return Err(only_read(catalog)),
+                (Some(Catalog::Refused), Role::Source | Role::Table) => return Err(refused(catalog)),
                 (Some(Catalog::Folder(_) | Catalog::Rest(_)), Role::Other) => {
                     // The table before a column has the alias of its last part.
                     let is_table =
@@ -195,7 +205,7 @@ impl Catalogs {
                     let alias = if needs_alias { format!(" AS {}", name(last)) } else { String::new() };
                     (found.place.start..end, format!("{path}{as_of}{alias}"))
                 }
-                (Some(Catalog::Warehouse) | None, _) => continue,
+                (Some(Catalog::Warehouse | Catalog::Refused) | None, _) => continue,
             };
             written.get_or_insert_with(|| text.to_owned()).replace_range(place, &replacement);
         }
@@ -232,6 +242,6 @@ mod tests {
         ] {
             assert_eq!(catalogs.with_paths(text).unwrap().unwrap(), expected);
         }
-        assert_eq!(catalogs.with_paths("SELECT c.x, extract(year FROM d.x) FROM db.t c").unwrap(), None);
+        assert_eq!(catalogs.with_paths("SELECT c.x, extract(year FROM c.x) FROM db.t c").unwrap(), None);
     }
 }

@@ -1,9 +1,10 @@
 //! Iceberg's procedures, as the statements of Delta Lake that do the same. Edge.
 
 use std::collections::BTreeMap;
-use std::iter::once;
+use std::sync::Arc;
 
-use lake_engine_connectors::source::iceberg::IcebergTable;
+use arrow::array::{ArrayRef, Int32Array, Int64Array};
+use lake_engine_connectors::source::iceberg::{IcebergTable, without_empty_snapshots};
 use lake_engine_delta::Snapshot;
 use lake_engine_iceberg::export::FIRST_SNAPSHOT_ID;
 use lake_engine_iceberg::metadata::{self, TableMetadata};
@@ -13,8 +14,8 @@ use lake_gateway_base::apart::apart;
 use lake_proto::{ErrorClass, Fault};
 
 use super::call_syntax::Call;
-use super::metadata_tables::{ints, longs, without_empty_snapshots};
-use super::reads::{open_own, own_table};
+use super::provider::{Source, own_table};
+use super::reads::stored_name;
 use crate::answers::run;
 use crate::client::Client;
 use crate::problem::unsupported;
@@ -35,8 +36,6 @@ const PROCEDURES: [(&str, &str); 7] = [
 ];
 /// Iceberg's default for the age at which snapshots expire.
 const MAX_AGE_MS: i64 = 5 * 24 * 60 * 60 * 1_000;
-/// The clean-up looks at the clock a little later, and must not pass the oldest snapshot that stays.
-const MARGIN_MS: i64 = 2_000;
 
 /// Runs `CALL catalog.system.procedure(…)`; `None` for any other statement.
 pub(super) async fn call(client: &Client, text: &str) -> Result<Option<Rows>, Fault> {
@@ -52,24 +51,25 @@ pub(super) async fn call(client: &Client, text: &str) -> Result<Option<Rows>, Fa
     };
     let arguments = Arguments { client, procedure, values: call.bind(parameters)? };
     let mut name = parts(&arguments.required("table", "STRING").await?).unwrap_or_default();
-    if let Some(catalog) = call
-        .catalog
-        .filter(|catalog| name.len() == 2 && !name.first().is_some_and(|first| first.eq_ignore_ascii_case(catalog)))
+    let foreign = client.catalogs().foreign;
+    if let Some(catalog) = call.catalog.filter(|catalog| foreign.contains(&catalog.to_lowercase()))
+        && !matches!(name.as_slice(), [first, _, ..] if first.eq_ignore_ascii_case(&catalog))
     {
         name.insert(0, catalog);
     }
     client.check_statement(&format!("ALTER TABLE {}", joined(&name, ".")))?;
-    let snapshot = own_table(client, &name).await?;
-    let table = Table { client, name, iceberg: open_own(snapshot.clone()).await?, snapshot };
-    let zero = || ints(once(0));
+    let stored = stored_name(client, &name).await?;
+    let snapshot = own_table(&client.warehouse, stored.clone(), client.user()).await?;
+    let source = Source::Own(client.warehouse.clone(), stored, client.user());
+    let table = Table { client, name, iceberg: source.open().await?, snapshot, source };
     let answer = match procedure {
         "rewrite_data_files" => Box::pin(table.rewrite(&arguments)).await,
         "expire_snapshots" => Box::pin(table.expire(&arguments)).await,
         // Commits merge manifests, and write no delete files.
-        "rewrite_manifests" => rows([("rewritten_manifests_count", zero()), ("added_manifests_count", zero())]),
+        "rewrite_manifests" => rows([("rewritten_manifests_count", int(0)), ("added_manifests_count", int(0))]),
         "rewrite_position_delete_files" => rows([
-            ("rewritten_delete_files_count", zero()),
-            ("added_delete_files_count", zero()),
+            ("rewritten_delete_files_count", int(0)),
+            ("added_delete_files_count", int(0)),
             ("rewritten_bytes_count", long(0)),
             ("added_bytes_count", long(0)),
         ]),
@@ -114,6 +114,7 @@ struct Table<'a> {
     name: Vec<String>,
     snapshot: Snapshot,
     iceberg: IcebergTable,
+    source: Source,
 }
 
 impl Table<'_> {
@@ -144,12 +145,12 @@ impl Table<'_> {
             })
         };
         let sum = |key: &str| new().map(|snapshot| snapshot.count(key)).sum::<i64>();
-        let count = |key: &str| ints(once(sum(key).try_into().unwrap_or(i32::MAX)));
+        let count = |key: &str| int(sum(key).try_into().unwrap_or(i32::MAX));
         rows([
             ("rewritten_data_files_count", count("deleted-data-files")),
             ("added_data_files_count", count("added-data-files")),
             ("rewritten_bytes_count", long(sum("removed-files-size"))),
-            ("failed_data_files_count", ints(once(0))),
+            ("failed_data_files_count", int(0)),
         ])
     }
 
@@ -180,10 +181,12 @@ impl Table<'_> {
                 ),
             )
             .await?;
-            let age_ms = now_ms() - oldest.timestamp_ms + MARGIN_MS;
-            let retain = Some(std::time::Duration::from_millis(age_ms.try_into().unwrap_or(u64::MAX)));
             let (tables, location) = (self.client.warehouse.maintenance().0, self.snapshot.location().to_string());
-            let options = VacuumOptions { retain, allow_loss: true, ..VacuumOptions::default() };
+            let options = VacuumOptions {
+                retain_since_ms: Some(oldest.timestamp_ms),
+                allow_loss: true,
+                ..VacuumOptions::default()
+            };
             data_files =
                 apart(move || async move { Ok(maintain::vacuum(&tables, &location, options).await) }).await??.files;
         }
@@ -191,7 +194,7 @@ impl Table<'_> {
             ("deleted_data_files_count", long(data_files.try_into().unwrap_or(i64::MAX))),
             ("deleted_position_delete_files_count", long(0)),
             ("deleted_equality_delete_files_count", long(0)),
-            ("deleted_manifest_files_count", longs(once(None))),
+            ("deleted_manifest_files_count", long(None)),
             ("deleted_manifest_lists_count", long(expired.try_into().unwrap_or(i64::MAX))),
             ("deleted_statistics_files_count", long(0)),
         ])
@@ -216,13 +219,19 @@ impl Table<'_> {
         };
         let wanted = wanted.ok_or_else(missing)?;
         let version = wanted.snapshot_id - FIRST_SNAPSHOT_ID;
-        if wanted.schema_id != Some(metadata.current_schema_id) {
-            let remedy =
-                format!("RESTORE TABLE {name} TO VERSION AS OF {version} also gives it the columns of that time");
-            return Err(unsupported("a rollback past a change of columns", &remedy));
+        let newest = self.snapshot.clone();
+        let older = apart(move || async move { newest.as_of(version).await }).await?;
+        let properties = |table: &Snapshot| {
+            let mut properties = table.properties().clone();
+            properties.remove(OLDEST_VERSION);
+            properties
+        };
+        if wanted.schema_id != Some(metadata.current_schema_id) || properties(&older) != properties(&self.snapshot) {
+            let remedy = format!("RESTORE TABLE {name} TO VERSION AS OF {version} also takes those back");
+            return Err(unsupported("a rollback past a change of columns, partitions or properties", &remedy));
         }
         run(self.client, &format!("RESTORE TABLE {name} TO VERSION AS OF {version}")).await?;
-        let current = |metadata: TableMetadata| longs(once(without_empty_snapshots(metadata).current_snapshot_id));
+        let current = |metadata: TableMetadata| long(without_empty_snapshots(metadata).current_snapshot_id);
         rows([
             ("previous_snapshot_id", current(metadata.clone())),
             ("current_snapshot_id", current(self.reopen().await?)),
@@ -230,10 +239,14 @@ impl Table<'_> {
     }
 
     async fn reopen(&self) -> Result<TableMetadata, Fault> {
-        Ok(open_own(own_table(self.client, &self.name).await?).await?.metadata)
+        Ok(self.source.open().await?.metadata)
     }
 }
 
-fn long(value: i64) -> arrow::array::ArrayRef {
-    longs(once(Some(value)))
+fn int(value: i32) -> ArrayRef {
+    Arc::new(Int32Array::from(vec![value]))
+}
+
+fn long(value: impl Into<Option<i64>>) -> ArrayRef {
+    Arc::new(Int64Array::from(vec![value.into()]))
 }

@@ -4,21 +4,18 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
-use datafusion::datasource::MemTable;
-use lake_engine_base::EngineError;
-use lake_engine_connectors::source::iceberg::{IcebergTable, RestCatalog, Selection};
-use lake_engine_delta::ledger::log_of;
-use lake_engine_delta::{Snapshot, Wanted as WantedVersion};
-use lake_engine_iceberg::export::FIRST_SNAPSHOT_ID;
+use lake_engine_connectors::source::iceberg::{IcebergTable, MetadataTable, Selection};
+use lake_engine_delta::Wanted as WantedVersion;
 use lake_engine_iceberg::properties::has_metadata;
 use lake_engine_warehouse::table_url;
 use lake_gateway_base::apart::{self, apart};
+use lake_job::TableName;
 use lake_proto::{ErrorClass, Fault};
 
 use super::catalogs::{Catalog, Catalogs, RestOptions};
-use super::metadata_tables::MetadataTable;
 use super::names::{AsOf, DottedName, Role, dotted_names};
 use super::options::{self, FORMAT, Wanted};
+use super::provider::{IcebergProvider, Source};
 use crate::client::Client;
 use crate::options::{Direction, check};
 use crate::problem::unsupported;
@@ -127,7 +124,7 @@ impl IcebergRead {
     /// Those of the catalogue or the store.
     pub(crate) async fn exists(client: &Client, name: &[String]) -> Result<Option<bool>, Fault> {
         let Some(read) = Box::pin(Self::find(client, &client.catalogs(), name)).await? else { return Ok(None) };
-        match Box::pin(read.open(client)).await {
+        match Box::pin(read.source(client)).await?.open().await.map_err(Fault::from) {
             Err(fault) if fault.class == ErrorClass::NotFound => Ok(Some(false)),
             opened => opened.map(|_| Some(true)),
         }
@@ -136,20 +133,11 @@ impl IcebergRead {
     /// # Errors
     /// `not-found` for a table or snapshot that is not there; `denied` when the user may not read all of the table.
     pub(crate) async fn provider(self, client: &Client) -> Result<Arc<dyn TableProvider>, Fault> {
-        let table = Box::pin(self.open(client)).await?;
-        let Self { metadata_table, selection, place } = self;
-        let provide = move || async move {
-            let Some(wanted) = metadata_table else { return table.provider(&selection).await };
-            if selection != Selection::Current {
-                return Err(EngineError::invalid(
-                    "sql-unsupported",
-                    "a metadata table is read as it is now: leave out AS OF",
-                ));
-            }
-            let rows = Box::pin(wanted.rows(&table, matches!(place, Place::Own(_)))).await?;
-            Ok(Arc::new(MemTable::try_new(rows.schema(), vec![vec![rows]])?) as Arc<dyn TableProvider>)
-        };
-        Ok(apart(provide).await?)
+        if self.metadata_table.is_some() && self.selection != Selection::Current {
+            return Err(unsupported("a metadata table as of another snapshot", "leave out AS OF"));
+        }
+        let source = Box::pin(self.source(client)).await?;
+        Ok(Arc::new(Box::pin(IcebergProvider::new(source, self.metadata_table, self.selection)).await?))
     }
 
     const fn new(place: Place) -> Self {
@@ -180,7 +168,7 @@ impl IcebergRead {
         Ok(Some(Self { metadata_table, ..Self::new(place) }))
     }
 
-    async fn open(&self, client: &Client) -> Result<IcebergTable, Fault> {
+    async fn source(&self, client: &Client) -> Result<Source, Fault> {
         let stores = client.warehouse.stores().clone();
         if !matches!(self.place, Place::Own(_)) && !client.warehouse.is_private() {
             return Err(unsupported(
@@ -188,54 +176,19 @@ impl IcebergRead {
                 "run the program with spark-submit",
             ));
         }
-        match self.place.clone() {
-            Place::Own(name) => open_own(own_table(client, &name).await?).await,
-            Place::Path(path) => {
-                let url = table_url(&path, &std::env::current_dir().unwrap_or_default())?;
-                let found = apart(move || async move { IcebergTable::open(&stores, &url).await }).await?;
-                found.ok_or_else(|| {
-                    Fault::new(ErrorClass::NotFound, "table", format!("there is no Iceberg table at '{path}'"))
-                })
-            }
-            Place::Rest(RestOptions(options), mut namespace) => {
-                let table = namespace.pop().unwrap_or_default();
-                let load = move || async move {
-                    RestCatalog::connect(&stores, &options).await?.load_table(&namespace, &table).await
-                };
-                Ok(apart(load).await?)
-            }
-        }
+        Ok(match self.place.clone() {
+            Place::Own(name) => Source::Own(client.warehouse.clone(), stored_name(client, &name).await?, client.user()),
+            Place::Path(path) => Source::Path(stores, table_url(&path, &std::env::current_dir().unwrap_or_default())?),
+            Place::Rest(options, name) => Source::Rest(stores, options, name),
+        })
     }
 }
 
-/// A table of ours with Iceberg metadata, for a user who may read all of it.
-pub(super) async fn own_table(client: &Client, name: &[String]) -> Result<Snapshot, Fault> {
-    let written = name.join(".");
-    let missing = || Fault::new(ErrorClass::NotFound, "table", format!("there is no table {written}: check its name"));
-    let found = entry(client, name).await?.ok_or_else(missing)?;
-    let table = apart::table(&client.warehouse, found.name, client.user())
-        .await?
-        .filter(|table| has_metadata(table.properties()));
-    let remedy = "run ALTER TABLE … SET TBLPROPERTIES ('delta.universalFormat.enabledFormats' = 'iceberg') first";
-    table.ok_or_else(|| unsupported(&format!("asking Iceberg about {written}, which has no such metadata,"), remedy))
-}
-
-/// Its snapshots have the times by which time travel finds them, which a store tells more exactly in a listing.
-pub(super) async fn open_own(table: Snapshot) -> Result<IcebergTable, Fault> {
-    let open = move || async move {
-        let found = lake_engine_delta::iceberg::metadata(&table).await?;
-        let (mut metadata, _) =
-            found.ok_or_else(|| EngineError::not_found("table", "the table has lost its Iceberg metadata"))?;
-        let first = metadata.snapshots.first().map_or(0, |snapshot| snapshot.snapshot_id - FIRST_SNAPSHOT_ID);
-        let times: HashMap<i64, i64> = log_of(&table).await?.times(first..metadata.last_sequence_number).collect();
-        for (snapshot, entry) in metadata.snapshots.iter_mut().zip(&mut metadata.snapshot_log) {
-            snapshot.timestamp_ms =
-                times.get(&(snapshot.snapshot_id - FIRST_SNAPSHOT_ID)).copied().unwrap_or(snapshot.timestamp_ms);
-            entry.timestamp_ms = snapshot.timestamp_ms;
-        }
-        Ok(IcebergTable { stores: table.stores().clone(), metadata })
-    };
-    Ok(apart(open).await?)
+/// The name that the warehouse has for a table.
+pub(super) async fn stored_name(client: &Client, name: &[String]) -> Result<TableName, Fault> {
+    let missing =
+        || Fault::new(ErrorClass::NotFound, "table", format!("there is no table {}: check its name", name.join(".")));
+    Ok(entry(client, name).await?.ok_or_else(missing)?.name)
 }
 
 async fn has_own_metadata(client: &Client, name: &[String]) -> Result<bool, Fault> {

@@ -12,7 +12,7 @@ use object_store::ObjectStoreExt;
 use object_store::path::Path;
 use url::Url;
 
-use super::catalogs::{Catalog, Catalogs, RestOptions, only_read};
+use super::catalogs::{Catalog, Catalogs, RestOptions, only_read, refused};
 use super::options::FORMAT;
 use super::procedures;
 use crate::answers::run;
@@ -52,11 +52,14 @@ pub(crate) async fn run_statement(client: &Client, text: &str) -> Result<Option<
     if let Some(creation) = with_format(&catalogs, text) {
         return run(client, &creation).await.map(Some);
     }
+    check_rename(&catalogs, text)?;
     let Some((request, name)) = parse(text) else { return Ok(None) };
     let Some((catalog, inside)) = name.split_first() else { return Ok(None) };
     let listed = match (catalogs.get(catalog), &request) {
         (Some(Catalog::Warehouse), Request::Use) if inside.is_empty() => return Ok(Some(Rows::none())),
         (None | Some(Catalog::Warehouse), _) => return Ok(None),
+        (Some(Catalog::Refused), _) if inside.is_empty() && !matches!(request, Request::Use) => return Ok(None),
+        (Some(Catalog::Refused), _) => return Err(refused(catalog)),
         (Some(_), Request::Use) => {
             let remedy =
                 "name its tables with all parts, or set spark.sql.defaultCatalog to a catalogue of the type hadoop";
@@ -137,6 +140,16 @@ fn parse(text: &str) -> Option<(Request, Vec<String>)> {
     Some((if wants_tables { Request::ShowTables(pattern) } else { Request::ShowNamespaces(pattern) }, name))
 }
 
+/// A table keeps its folder, and other readers of a Hadoop catalogue go by that.
+fn check_rename(catalogs: &Catalogs, text: &str) -> Result<(), Fault> {
+    let mut reader = Reader::of(text);
+    let name = reader.take_all(&["alter", "table"]).then(|| reader.name()).flatten();
+    if name.is_some_and(|name| catalogs.makes_iceberg(&name)) && reader.take_all(&["rename", "to"]) {
+        return Err(unsupported("RENAME TO in a Hadoop catalogue", "write CREATE OR REPLACE TABLE … AS SELECT"));
+    }
+    Ok(())
+}
+
 /// CREATE TABLE with `USING iceberg`, where the catalogue of its name knows no other format.
 fn with_format(catalogs: &Catalogs, text: &str) -> Option<String> {
     let mut reader = Reader::of(text);
@@ -171,7 +184,7 @@ impl Folder<'_> {
         }
         if let Request::DropTable { may_lack } = request {
             if self.is_table(&self.url).await? {
-                remove_table(self.stores, &self.url).await?;
+                self.remove_table(&self.url).await?;
             } else if !may_lack {
                 return Err(missing("table"));
             }
@@ -209,7 +222,7 @@ impl Folder<'_> {
                     .into());
                 }
                 for table in &tables {
-                    remove_table(self.stores, &self.child(table)).await?;
+                    self.remove_table(&self.child(table)).await?;
                 }
                 lake_engine_stores::if_there(root.delete(&Path::from(MARKER)).await)?;
             }
@@ -221,6 +234,17 @@ impl Folder<'_> {
             Request::DropTable { .. } | Request::Use => {}
         }
         Ok(Vec::new())
+    }
+
+    async fn remove_table(&self, url: &Url) -> Result<(), Fault> {
+        remove_table(self.stores, url).await?;
+        if self.is_table(url).await? {
+            return Err(unsupported(
+                &format!("dropping the table at '{url}', whose folder has another table,"),
+                "drop that one first",
+            ));
+        }
+        Ok(())
     }
 
     fn child(&self, name: &str) -> Url {

@@ -171,6 +171,14 @@ pub const SETTINGS: &[SettingRow] = &[
     SettingRow { prefix: "spark.sql.", keys: "catalog.spark_catalog catalog.spark_catalog.*", verdict: NoEffect },
     SettingRow {
         prefix: "spark.sql.catalog.spark_catalog.",
+        keys: "warehouse uri",
+        verdict: DefaultOnly {
+            triggers: "iceberg write:iceberg",
+            remedy: "its tables are in spark.sql.warehouse.dir and in no metastore: unset it, or set that to the same folder",
+        },
+    },
+    SettingRow {
+        prefix: "spark.sql.catalog.spark_catalog.",
         keys: "type=hive|hadoop catalog-impl=org.apache.iceberg.hive.HiveCatalog|org.apache.iceberg.hadoop.HadoopCatalog",
         verdict: DefaultOnly {
             triggers: "table insert update delete merge",

@@ -29,6 +29,12 @@ pub(super) fn scan_columns(
 
 fn arrow_fields(fields: &[schema::Field], names: &FileNames) -> Result<Fields> {
     let convert = |field: &schema::Field| {
+        if field.initial_default.is_some() {
+            return Err(unsupported(format!(
+                "column '{}' has an initial-default, which is not supported: copy the table",
+                field.name
+            )));
+        }
         let data_type =
             nested_type(&field.data_type, names).map_err(|error| error.within(format!("column '{}'", field.name)))?;
         // A name mapping that lacks a field says that no file without ids has it.
@@ -67,7 +73,7 @@ fn nested_type(data_type: &Type, names: &FileNames) -> Result<DataType> {
 ///
 /// # Errors
 /// `invalid-job` (code `iceberg`) when there is none.
-pub fn arrow_type(primitive: &Primitive) -> Result<DataType> {
+pub(super) fn arrow_type(primitive: &Primitive) -> Result<DataType> {
     Ok(match primitive {
         Primitive::Boolean => DataType::Boolean,
         Primitive::Int => DataType::Int32,

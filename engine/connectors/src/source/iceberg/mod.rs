@@ -1,15 +1,17 @@
 //! Iceberg tables of other programs as sources. Their files go through the scan of Delta tables, by field ids. Edge.
 //!
 //! `rest` asks a catalogue, `selection` finds the snapshots that are meant, `columns` converts the schema, and `deletes` takes
-//! deleted rows out.
+//! deleted rows out. `metadata_tables` has `t.snapshots` and its like.
 
 mod columns;
 mod deletes;
+mod metadata_tables;
 mod rest;
 mod selection;
 
 use std::sync::Arc;
 
+use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaTableProvider, LiveFile};
@@ -23,8 +25,8 @@ use object_store::ObjectStoreExt;
 use object_store::path::Path;
 use url::Url;
 
-pub use self::columns::arrow_type;
 use self::columns::{IdentityColumn, scan_columns};
+pub use self::metadata_tables::{MetadataTable, without_empty_snapshots};
 pub use self::rest::RestCatalog;
 pub use self::selection::Selection;
 
@@ -73,6 +75,15 @@ impl IcebergTable {
             Some(snapshot) => scan::live_entries(&self.stores, snapshot).await,
             None => Ok(Vec::new()),
         }
+    }
+
+    /// The columns of [`Self::provider`], for which no manifest is read.
+    ///
+    /// # Errors
+    /// As [`Self::provider`].
+    pub fn columns(&self, selection: &Selection) -> Result<SchemaRef> {
+        let (schema, _) = selection.resolve(&self.metadata)?;
+        Ok(Scan { table: self, schema, partition_by: Vec::new() }.provider(Vec::new(), &[])?.schema())
     }
 
     /// The rows of a snapshot, or those that some snapshots have appended.

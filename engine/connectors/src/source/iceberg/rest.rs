@@ -23,7 +23,7 @@ const MAX_PAGES: usize = 10_000;
 /// Between the levels of a namespace.
 const SEPARATOR: &str = "\u{1f}";
 
-/// A catalogue that has told its configuration. Never shown: it has secrets.
+/// A catalogue whose configuration was read. Never shown: it has secrets.
 pub struct RestCatalog {
     stores: Arc<Stores>,
     client: Client,

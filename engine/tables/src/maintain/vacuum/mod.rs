@@ -16,6 +16,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::ledger::log_of;
 use lake_engine_delta::log_files::Log;
 use lake_engine_delta::{DeltaTable, Snapshot, branching, pins, publication, readable_since, remove_objects};
+use lake_engine_iceberg::properties::has_metadata;
 use lake_engine_stores::Stores;
 use lake_proto::Fault;
 use lake_proto::quantity::{bytes, counted, period};
@@ -42,6 +43,8 @@ pub struct VacuumOptions {
     /// Versions that the table has had within this time stay readable; `None` = as long as the table says, a week by default
     /// and a day at least.
     pub retain: Option<Duration>,
+    /// In the place of `retain`: versions stay readable that the table has had since this timestamp, in milliseconds.
+    pub retain_since_ms: Option<i64>,
     /// Nothing is removed.
     pub dry_run: bool,
     /// Versions may become unreadable that the table says it keeps.
@@ -103,8 +106,10 @@ async fn clean(table: &Snapshot, others: &Others, options: VacuumOptions) -> Res
     })?;
     // A job that runs may read a version of this time, whatever the table says.
     let safe = safe.max(Duration::from_millis(YOUNG_MS.unsigned_abs()));
-    let retention = options.retain.unwrap_or(safe);
     let now_ms = Utc::now().timestamp_millis();
+    let since =
+        options.retain_since_ms.map(|since_ms| Duration::from_millis((now_ms - since_ms).try_into().unwrap_or(0)));
+    let retention = since.or(options.retain).unwrap_or(safe);
     let ages = |retention: Duration| Ages::new(now_ms, i64::try_from(retention.as_millis()).unwrap_or(i64::MAX));
     if !options.dry_run {
         Box::pin(publication::finish_all(table)).await?;
@@ -208,7 +213,8 @@ impl Sweep<'_> {
     fn is_rubbish(&self, path: &str, file: &ObjectMeta) -> bool {
         let (object, written_ms) = (object(path), file.last_modified.timestamp_millis());
         let is_needed = self.needed.contains(object, &file.location, written_ms);
-        if self.options.removes_strays && object == Object::Other && !path.split('/').any(is_hidden) {
+        let is_iceberg = path.starts_with("metadata/") && has_metadata(self.table.properties());
+        if self.options.removes_strays && object == Object::Other && !is_iceberg && !path.split('/').any(is_hidden) {
             return !is_needed && written_ms < self.ages.kept_ms;
         }
         self.ages.is_rubbish(object, written_ms, is_needed, self.needed.was_removed(&file.location))

@@ -15,6 +15,7 @@ const COLUMNS: [(&str, DataType); 1] = [("n", DataType::Int64)];
 const ROWS: &str = "SELECT value AS n FROM generate_series(1, 10)";
 /// Everything that the newest version does not need.
 const NOW: VacuumOptions = VacuumOptions {
+    retain_since_ms: None,
     retain: Some(Duration::ZERO),
     dry_run: false,
     allow_loss: true,

@@ -4,21 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arrow::array::{
-    ArrayRef, BinaryBuilder, Int32Array, Int32Builder, Int64Array, Int64Builder, MapBuilder, RecordBatch,
-    StringBuilder, StructArray, TimestampMicrosecondArray,
+    ArrayRef, BinaryBuilder, BooleanArray, Int32Array, Int32Builder, Int64Array, Int64Builder, MapBuilder, RecordBatch,
+    StringArray, StringBuilder, StructArray, TimestampMicrosecondArray,
 };
 use arrow::compute::cast;
 use lake_engine_base::Result;
-use lake_engine_connectors::source::iceberg::{IcebergTable, arrow_type};
 use lake_engine_iceberg::manifest::{Content, DataFile};
 use lake_engine_iceberg::metadata::{Snapshot, TableMetadata};
 use lake_engine_iceberg::partition::PartitionField;
 use lake_engine_iceberg::scan::LiveEntry;
 
-use crate::shown::{flags, texts};
+use super::IcebergTable;
+use super::columns::arrow_type;
 
+/// What a table tells about itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum MetadataTable {
+pub enum MetadataTable {
     Snapshots,
     History,
     Refs,
@@ -39,12 +40,12 @@ const NAMES: [(&str, MetadataTable); 6] = [
 type Column = (&'static str, ArrayRef);
 
 impl MetadataTable {
-    pub(super) fn parse(name: &str) -> Option<Self> {
+    pub fn parse(name: &str) -> Option<Self> {
         NAMES.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name)).map(|(_, table)| table)
     }
 
     /// Spares nearly all statements a second pass over their words.
-    pub(super) fn may_be_in(text: &str) -> bool {
+    pub fn may_be_in(text: &str) -> bool {
         let begins =
             |rest: &str, name: &str| rest.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
         text.split('.')
@@ -53,14 +54,14 @@ impl MetadataTable {
     }
 
     /// A table that `is_own` has a snapshot for each version. Those that change no file are left out, as Spark has none for them.
-    pub(super) async fn rows(self, table: &IcebergTable, is_own: bool) -> Result<RecordBatch> {
+    pub async fn rows(self, table: &IcebergTable, is_own: bool) -> Result<RecordBatch> {
         let metadata = if is_own { &without_empty_snapshots(table.metadata.clone()) } else { &table.metadata };
         let columns = match self {
             Self::Snapshots => snapshots(metadata)?,
             Self::History => history(metadata)?,
             Self::Refs => vec![
-                ("name", texts(metadata.refs.keys().cloned().map(Some))),
-                ("type", texts(metadata.refs.values().map(|reference| Some(reference.kind.to_uppercase())))),
+                ("name", strings(metadata.refs.keys().cloned().map(Some))),
+                ("type", strings(metadata.refs.values().map(|reference| Some(reference.kind.to_uppercase())))),
                 ("snapshot_id", longs(metadata.refs.values().map(|reference| Some(reference.snapshot_id)))),
             ],
             Self::Files | Self::DataFiles => {
@@ -75,7 +76,7 @@ impl MetadataTable {
 }
 
 /// The metadata of a table of ours as Iceberg's own writers would have left it.
-pub(super) fn without_empty_snapshots(mut metadata: TableMetadata) -> TableMetadata {
+pub fn without_empty_snapshots(mut metadata: TableMetadata) -> TableMetadata {
     metadata.snapshots.retain(|snapshot| snapshot.count("added-data-files") + snapshot.count("deleted-data-files") > 0);
     let mut parent = None;
     for snapshot in &mut metadata.snapshots {
@@ -102,8 +103,8 @@ fn snapshots(metadata: &TableMetadata) -> Result<Vec<Column>> {
         ("committed_at", timestamps(all().map(|snapshot| Some(snapshot.timestamp_ms)))),
         ("snapshot_id", longs(all().map(|snapshot| Some(snapshot.snapshot_id)))),
         ("parent_id", longs(all().map(|snapshot| snapshot.parent_snapshot_id))),
-        ("operation", texts(all().map(|snapshot| Some(snapshot.operation().to_owned())))),
-        ("manifest_list", texts(all().map(|snapshot| Some(snapshot.manifest_list.clone())))),
+        ("operation", strings(all().map(|snapshot| Some(snapshot.operation().to_owned())))),
+        ("manifest_list", strings(all().map(|snapshot| Some(snapshot.manifest_list.clone())))),
         ("summary", Arc::new(summaries.finish())),
     ])
 }
@@ -116,7 +117,7 @@ fn history(metadata: &TableMetadata) -> Result<Vec<Column>> {
         ("made_current_at", timestamps(metadata.snapshot_log.iter().map(|entry| Some(entry.timestamp_ms)))),
         ("snapshot_id", longs(ids().map(Some))),
         ("parent_id", longs(ids().map(|id| metadata.snapshot(id)?.parent_snapshot_id))),
-        ("is_current_ancestor", flags(ids().map(|id| ancestors.contains(&id)))),
+        ("is_current_ancestor", Arc::new(ids().map(|id| Some(ancestors.contains(&id))).collect::<BooleanArray>())),
     ])
 }
 
@@ -142,8 +143,8 @@ fn files(metadata: &TableMetadata, entries: &[LiveEntry]) -> Result<Vec<Column>>
     };
     let mut columns = vec![
         ("content", ints(all().map(|file| file.content as i32))),
-        ("file_path", texts(all().map(|file| Some(file.path.clone())))),
-        ("file_format", texts(all().map(|file| Some(file.format.to_uppercase())))),
+        ("file_path", strings(all().map(|file| Some(file.path.clone())))),
+        ("file_format", strings(all().map(|file| Some(file.format.to_uppercase())))),
         ("spec_id", ints(entries.iter().map(|live| live.spec_id))),
     ];
     columns.extend(partition_column(metadata, &entries.iter().collect::<Vec<_>>())?);
@@ -210,16 +211,20 @@ fn partition_column(metadata: &TableMetadata, entries: &[&LiveEntry]) -> Result<
             let position = metadata.spec(live.spec_id).ok()?.fields.iter().position(|field| field.field_id == *id)?;
             live.entry.file.partition.get(position)?.as_ref()?.format(&primitive)
         };
-        children.insert(0, (&field.name, cast(&texts(entries.iter().map(value)), &arrow_type(&primitive)?)?));
+        children.insert(0, (&field.name, cast(&strings(entries.iter().map(value)), &arrow_type(&primitive)?)?));
     }
     Ok(if children.is_empty() { None } else { Some(("partition", Arc::new(StructArray::try_from(children)?))) })
 }
 
-pub(super) fn ints(values: impl Iterator<Item = i32>) -> ArrayRef {
+fn strings(values: impl Iterator<Item = Option<String>>) -> ArrayRef {
+    Arc::new(values.collect::<StringArray>())
+}
+
+fn ints(values: impl Iterator<Item = i32>) -> ArrayRef {
     Arc::new(Int32Array::from_iter_values(values))
 }
 
-pub(super) fn longs(values: impl Iterator<Item = Option<i64>>) -> ArrayRef {
+fn longs(values: impl Iterator<Item = Option<i64>>) -> ArrayRef {
     Arc::new(values.collect::<Int64Array>())
 }
 

@@ -14,7 +14,7 @@ const TIME: &str = "%Y-%m-%d %H:%M:%S%.f";
 
 /// The first rows of an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Printed {
+pub struct Printed {
     names: Vec<String>,
     rows: Vec<Vec<String>>,
     /// Whether there are more.
@@ -28,7 +28,7 @@ impl Printed {
     ///
     /// # Errors
     /// When a value cannot be written.
-    pub(super) fn of(
+    pub fn of(
         names: Vec<String>,
         batches: &[RecordBatch],
         most: usize,
@@ -47,7 +47,7 @@ impl Printed {
     }
 
     /// As a table of letters.
-    pub(super) fn table(&self) -> String {
+    pub fn table(&self) -> String {
         let width = |at: usize| widest(self.rows.iter().filter_map(|row| row.get(at)).chain(self.names.get(at)));
         let widths: Vec<usize> = (0..self.names.len()).map(width).collect();
         let line = widths.iter().map(|width| "-".repeat(*width)).collect::<Vec<_>>().join("+");
@@ -63,7 +63,7 @@ impl Printed {
     }
 
     /// Each row as lines of names and values.
-    pub(super) fn records(&self) -> String {
+    pub fn records(&self) -> String {
         if self.rows.is_empty() {
             return "(0 rows)\n".to_owned();
         }
@@ -80,7 +80,7 @@ impl Printed {
     }
 
     /// As a table of HTML.
-    pub(super) fn html(&self) -> String {
+    pub fn html(&self) -> String {
         let row = |tag: &str, cells: &[String]| {
             let cells: Vec<String> = cells.iter().map(|cell| escaped(cell)).collect();
             let between = format!("</{tag}><{tag}>");
@@ -179,7 +179,7 @@ fn formatted(array: &dyn Array, row: usize) -> Result<String, ArrowError> {
 }
 
 /// As Java writes it: very large and very small ones with an exponent, always with a point.
-pub(super) fn float(number: f64, plain: String, scientific: String) -> String {
+pub fn float(number: f64, plain: String, scientific: String) -> String {
     let size = number.abs();
     if number.is_nan() {
         "NaN".to_owned()
