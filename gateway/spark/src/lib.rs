@@ -6,7 +6,7 @@
 //! those of `spark.read` and writes those of `df.write`, `databases` has `spark.read.jdbc`. `saved` says where rows are written, and
 //! `writing` writes them. `merges` translates changes of tables, `delta` reads them from the messages of `DeltaTable`, `known` says
 //! what is known of a table, `tables` finds it by its path. `answers` gives the rows of a plan, and `observed` what else is asked
-//! about them. `statement` (with `reader` and `words`) knows the statements that the gateway answers, `shown` and `catalog` answer
+//! about them. `statement` knows the statements that the gateway answers, `shown` and `catalog` answer
 //! them, and `analysis` says what a plan would give. `rows` and `columns` are the forms of rows and types, `settings`
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
 //! programs send along, `pipelines` makes jobs of pipelines, and `streams` runs the streams of a private gateway.
@@ -48,7 +48,6 @@ mod port;
 mod problem;
 mod program;
 mod python;
-mod reader;
 mod record;
 mod records;
 mod restore;
@@ -66,9 +65,10 @@ mod tables;
 mod topics;
 mod translator;
 mod types;
-mod words;
 mod write_options;
 mod writing;
+
+use lake_gateway_spark_tokens::{reader, words};
 
 pub use self::check::judge_facts;
 pub use self::files::Files;

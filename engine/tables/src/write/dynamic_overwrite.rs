@@ -13,7 +13,6 @@ use lake_engine_iceberg::unsupported;
 ///
 /// # Errors
 /// `invalid-job` (code `iceberg`) for a file that may have rows of such a partition and of others.
-#[expect(clippy::mutable_key_type, reason = "values of partitions are scalars, which never change")]
 pub fn in_same_partitions<'a>(
     table: &Snapshot,
     live: &[LiveFile],

@@ -3,25 +3,25 @@
 
 /// A name, a number, a text in quotes or a mark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Word<'a> {
-    pub(super) text: &'a str,
+pub struct Word<'a> {
+    pub text: &'a str,
     /// Its first byte in the statement.
-    pub(super) start: usize,
+    pub start: usize,
 }
 
 impl Word<'_> {
-    pub(super) fn is(&self, word: &str) -> bool {
+    pub fn is(&self, word: &str) -> bool {
         self.text.eq_ignore_ascii_case(word)
     }
 
     /// The byte behind it.
-    pub(super) fn end(&self) -> usize {
+    pub fn end(&self) -> usize {
         self.start + self.text.len()
     }
 }
 
 /// All words of a statement.
-pub(super) fn words(text: &str) -> Vec<Word<'_>> {
+pub fn words(text: &str) -> Vec<Word<'_>> {
     let mut found = Vec::new();
     let mut start = 0;
     while let Some(rest) = text.get(start..).filter(|rest| !rest.is_empty()) {
@@ -69,7 +69,7 @@ fn quoted(text: &str, quote: char) -> usize {
 }
 
 /// What stands between the commas of a list; those in parentheses and in types are none of its own.
-pub(super) fn listed_in<'a, 'b>(words: &'b [Word<'a>]) -> Vec<&'b [Word<'a>]> {
+pub fn listed_in<'a, 'b>(words: &'b [Word<'a>]) -> Vec<&'b [Word<'a>]> {
     let mut depth = 0_usize;
     let is_between = |word: &Word<'a>| {
         match word.text {
@@ -83,7 +83,7 @@ pub(super) fn listed_in<'a, 'b>(words: &'b [Word<'a>]) -> Vec<&'b [Word<'a>]> {
 }
 
 /// What stands in quotes, or the word itself.
-pub(super) fn unquoted(word: &str) -> String {
+pub fn unquoted(word: &str) -> String {
     let Some(quote) = word.chars().next().filter(|letter| matches!(letter, '\'' | '"' | '`')) else {
         return word.to_owned();
     };
@@ -100,17 +100,17 @@ pub(super) fn unquoted(word: &str) -> String {
 }
 
 /// A name as it stands in SQL.
-pub(super) fn name(text: &str) -> String {
+pub fn name(text: &str) -> String {
     format!("`{}`", text.replace('`', "``"))
 }
 
 /// Names as they stand in SQL, with `mark` between them: `.` for the parts of one name.
-pub(super) fn joined(names: impl IntoIterator<Item = impl AsRef<str>>, mark: &str) -> String {
+pub fn joined(names: impl IntoIterator<Item = impl AsRef<str>>, mark: &str) -> String {
     names.into_iter().map(|part| name(part.as_ref())).collect::<Vec<_>>().join(mark)
 }
 
 /// A text as it stands in SQL.
-pub(super) fn literal(text: &str) -> String {
+pub fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "\\'"))
 }
 

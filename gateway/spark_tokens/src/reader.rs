@@ -4,28 +4,28 @@ use std::ops::{Deref, DerefMut};
 
 use lake_engine_sql::token_cursor::{Keyword, TokenCursor};
 
-use super::words::{Word, unquoted, words};
+use crate::words::{Word, unquoted, words};
 
 /// The words of a statement, one after the other.
-pub(super) struct Reader<'a>(pub(super) TokenCursor<Word<'a>>);
+pub struct Reader<'a>(pub TokenCursor<Word<'a>>);
 
 impl<'a> Reader<'a> {
-    pub(super) fn of(text: &'a str) -> Self {
+    pub fn of(text: &'a str) -> Self {
         Self(TokenCursor::new(words(text)))
     }
 
     /// The word that the statement begins with, out of those that matter here.
-    pub(super) fn first(&mut self) -> Option<&'static str> {
+    pub fn first(&mut self) -> Option<&'static str> {
         let known = ["show", "describe", "desc", "use", "insert", "create", "alter"];
         known.into_iter().find(|known| self.take(known))
     }
 
-    pub(super) fn part(&mut self) -> Option<String> {
+    pub fn part(&mut self) -> Option<String> {
         let is_name = |letter: char| letter.is_alphanumeric() || matches!(letter, '_' | '`');
         self.take_if(|word| word.text.starts_with(is_name)).map(|word| unquoted(word.text))
     }
 
-    pub(super) fn name(&mut self) -> Option<Vec<String>> {
+    pub fn name(&mut self) -> Option<Vec<String>> {
         let mut parts = vec![self.part()?];
         while self.take(".") {
             parts.push(self.part()?);
@@ -33,13 +33,13 @@ impl<'a> Reader<'a> {
         Some(parts)
     }
 
-    pub(super) fn text(&mut self) -> Option<String> {
+    pub fn text(&mut self) -> Option<String> {
         let word = self.take_if(|word| word.text.starts_with(['\'', '"']))?;
         Some(unquoted(word.text))
     }
 
     /// The schema after IN or FROM.
-    pub(super) fn place(&mut self) -> Option<String> {
+    pub fn place(&mut self) -> Option<String> {
         if !self.take("in") && !self.take("from") {
             return None;
         }
@@ -47,7 +47,7 @@ impl<'a> Reader<'a> {
     }
 
     /// A pattern, for which LIKE is optional.
-    pub(super) fn pattern(&mut self) -> Option<String> {
+    pub fn pattern(&mut self) -> Option<String> {
         self.take("like");
         self.text()
     }
