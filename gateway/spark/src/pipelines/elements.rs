@@ -49,7 +49,7 @@ fn element(graph: &mut Graph, text: &str) -> Result<(), Fault> {
         let _ = statement.take("not") && statement.take("exists");
     }
     let name = statement.name().ok_or_else(|| other(text))?;
-    let name = graph.name_of(&name);
+    let name = graph.name_of(&name)?;
     let output = described(&mut statement, kind).ok_or_else(|| {
         let found = statement.tokens.get(statement.at).map_or("its end", |word| word.text);
         let instead = "COMMENT, PARTITIONED BY, CLUSTER BY and TBLPROPERTIES may stand before AS and the query";
@@ -78,8 +78,7 @@ fn described(statement: &mut Reader<'_>, kind: Kind) -> Option<Output> {
         } else if statement.take("tblproperties") {
             properties(statement, &mut output)
         } else {
-            // All tables are Delta tables.
-            statement.take("using") && statement.part().is_some()
+            statement.take("using") && statement.part().map(|format| output.set_format(&format)).is_some()
         };
         if !is_known {
             statement.at = begin;
@@ -135,7 +134,7 @@ fn flow(graph: &mut Graph, text: &str, mut statement: Reader<'_>) -> Result<(), 
         let _ = statement.take("name");
     }
     let query = rest(text, &statement).ok_or_else(|| other(text))?;
-    graph.fill(graph.name_of(&target), Flow::Text(query.to_owned()));
+    graph.fill(graph.name_of(&target)?, Flow::Text(query.to_owned()));
     Ok(())
 }
 
@@ -191,6 +190,24 @@ mod tests {
         ] {
             let flows: Vec<&Flow> = graph.flows_into(&name).collect();
             assert_eq!(flows, [&Flow::Text(expected.to_owned())]);
+        }
+    }
+
+    #[test]
+    fn using_iceberg_asks_for_its_metadata() {
+        for (format, expected) in [("Iceberg", Some("iceberg")), ("delta", None)] {
+            let graph = graph(&format!("CREATE STREAMING TABLE t USING {format}")).unwrap();
+            let found = graph.outputs[&name("", "t")].properties.get("delta.universalFormat.enabledFormats");
+            assert_eq!(found.map(String::as_str), expected);
+        }
+    }
+
+    #[test]
+    fn a_table_of_another_catalogue_is_refused() {
+        for text in ["CREATE STREAMING TABLE rest.db.t", "CREATE FLOW f AS INSERT INTO REST.db.t BY NAME SELECT 1"] {
+            let mut graph = Graph::new("default");
+            graph.foreign_catalogs.push("rest".to_owned());
+            assert_eq!(add(&mut graph, text).unwrap_err().code, "spark-unsupported", "{text}");
         }
     }
 

@@ -42,6 +42,13 @@ impl Output {
         let (partition_by, cluster_by, properties) = (Vec::new(), Vec::new(), BTreeMap::new());
         Self { kind, comment: None, partition_by, cluster_by, properties }
     }
+
+    /// Every format gives a Delta table, and `iceberg` adds its metadata.
+    pub(super) fn set_format(&mut self, format: &str) {
+        if format.eq_ignore_ascii_case(FORMAT) {
+            self.properties.insert(UNIVERSAL_FORMAT.to_owned(), FORMAT.to_owned());
+        }
+    }
 }
 
 /// A query that fills a table, or is a view.
@@ -84,8 +91,14 @@ impl Graph {
     }
 
     /// The table that these parts of a name mean.
-    pub(super) fn name_of(&self, parts: &[String]) -> TableName {
-        table(parts, &self.schema)
+    ///
+    /// # Errors
+    /// As [`Self::check_catalog`].
+    pub(super) fn name_of(&self, parts: &[String]) -> Result<TableName, Fault> {
+        if let [catalog, _, _, ..] = parts {
+            self.check_catalog(catalog)?;
+        }
+        Ok(table(parts, &self.schema))
     }
 
     /// The same for a name as a program writes it.
@@ -94,18 +107,14 @@ impl Graph {
     /// `invalid-job` for what is no name.
     pub(super) fn named(&self, text: &str) -> Result<TableName, Fault> {
         let parts = parts(text).ok_or_else(|| wrong(format!("'{text}' is no name of a table")))?;
-        if let [catalog, _, _, ..] = parts.as_slice() {
-            self.check_catalog(catalog)?;
-        }
-        Ok(self.name_of(&parts))
+        self.name_of(&parts)
     }
 
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for a catalogue whose tables the pipeline would write elsewhere.
     pub(super) fn check_catalog(&self, catalog: &str) -> Result<(), Fault> {
         if self.foreign_catalogs.contains(&catalog.to_lowercase()) {
-            let remedy =
-                "a pipeline writes the warehouse: name spark_catalog, or a default catalogue of the type hadoop";
+            let remedy = "a pipeline reads and writes the warehouse: name spark_catalog, or a default catalogue of the type hadoop";
             return Err(unsupported(&format!("a pipeline in the catalogue {catalog}"), remedy));
         }
         Ok(())
@@ -125,7 +134,7 @@ impl Graph {
     /// `invalid-job` when there is one of this name.
     pub(super) fn add(&mut self, name: TableName, mut output: Output) -> Result<(), Fault> {
         if self.makes_iceberg {
-            output.properties.insert(UNIVERSAL_FORMAT.to_owned(), FORMAT.to_owned());
+            output.set_format(FORMAT);
         }
         if self.outputs.contains_key(&name) {
             return Err(wrong(format!("two tables or views of the pipeline have the name '{name}': rename one")));
@@ -157,7 +166,6 @@ impl Graph {
         };
         let mut output = Output { comment: asked.comment, ..Output::new(kind) };
         if let Some(Details::TableDetails(details)) = asked.details {
-            // Any other format gives a Delta table.
             let TableDetails { table_properties, partition_cols, clustering_columns, schema, format, .. } = details;
             if schema.is_some() {
                 let what = format!("the schema of '{name}' in a pipeline");
@@ -166,9 +174,7 @@ impl Graph {
             output.partition_by = partition_cols;
             output.cluster_by = clustering_columns;
             output.properties = table_properties.into_iter().collect();
-            if format.is_some_and(|format| format.eq_ignore_ascii_case(FORMAT)) {
-                output.properties.insert(UNIVERSAL_FORMAT.to_owned(), FORMAT.to_owned());
-            }
+            output.set_format(&format.unwrap_or_default());
         }
         self.add(name, output)
     }

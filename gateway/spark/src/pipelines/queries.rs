@@ -202,7 +202,7 @@ impl Queries<'_> {
         }
         for id in tree.tables(root) {
             let Plan::Table { name, version, mut is_stream } = tree[id].clone() else { continue };
-            let mut table = graph.name_of(&name);
+            let mut table = graph.name_of(&name)?;
             if let Some(rows) = files.get(&table.table) {
                 tree[id] = tree[*rows].clone();
                 continue;
