@@ -4,7 +4,9 @@ from pyspark.sql import DataFrame, SparkSession
 
 spark = SparkSession.active()
 
+dp.create_streaming_table("orders", format="iceberg")
 
-@dp.table(format="iceberg")
-def orders() -> DataFrame:
+
+@dp.append_flow(target="orders")
+def new_orders() -> DataFrame:
     return spark.readStream.table("bronze.orders").select("order_id", "customer_id", "ordered_at", "quantity", "unit_price")
