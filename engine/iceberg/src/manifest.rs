@@ -9,7 +9,8 @@ use serde_json::{Value as Json, json};
 use crate::avro::{self, AvroFile, Record, nullable, optional, record, record_type, required};
 use crate::damaged;
 use crate::datum::{Datum, unscaled};
-use crate::manifest_list::ManifestFile;
+use crate::manifest_list::{FieldSummary, ManifestFile};
+use crate::metadata::Snapshot;
 use crate::partition::PartitionSpec;
 use crate::schema::{Primitive, Schema};
 
@@ -68,6 +69,37 @@ pub struct Metrics {
     pub null_counts: BTreeMap<i32, i64>,
     pub lower_bounds: BTreeMap<i32, Vec<u8>>,
     pub upper_bounds: BTreeMap<i32, Vec<u8>>,
+}
+
+impl ManifestFile {
+    /// Describes a manifest that `snapshot` adds.
+    pub fn new(manifest: &Manifest, path: String, length_bytes: usize, snapshot: &Snapshot) -> Self {
+        let with = |status: Status| manifest.entries.iter().filter(move |entry| entry.status == status);
+        let statuses = [Status::Existing, Status::Added, Status::Deleted];
+        let live = with(Status::Existing).chain(with(Status::Added));
+        let summary = |index: usize| {
+            let values =
+                || manifest.entries.iter().map(|entry| entry.file.partition.get(index).and_then(Option::as_ref));
+            let ordered = || values().flatten().filter(|value| !value.is_nan());
+            FieldSummary {
+                contains_null: values().any(|value| value.is_none()),
+                contains_nan: Some(values().flatten().any(Datum::is_nan)),
+                lower_bound: ordered().reduce(|one, other| if other < one { other } else { one }).map(Datum::to_bytes),
+                upper_bound: ordered().reduce(|one, other| if other > one { other } else { one }).map(Datum::to_bytes),
+            }
+        };
+        Self {
+            path,
+            length_bytes: length_bytes.try_into().unwrap_or(i64::MAX),
+            spec_id: manifest.spec.spec_id,
+            sequence_number: snapshot.sequence_number,
+            min_sequence_number: live.map(|entry| entry.sequence_number).min().unwrap_or(snapshot.sequence_number),
+            added_snapshot_id: snapshot.snapshot_id,
+            file_counts: statuses.map(|status| with(status).count().try_into().unwrap_or(i32::MAX)),
+            row_counts: statuses.map(|status| with(status).map(|entry| entry.file.record_count).sum()),
+            partitions: (0..manifest.spec.fields.len()).map(summary).collect(),
+        }
+    }
 }
 
 impl Manifest {

@@ -1,6 +1,8 @@
 //! What a plan gives: rows as a stream, and the effects of commands. Edge.
 
 mod checkpoints;
+mod iceberg_procedures;
+mod iceberg_statements;
 mod scripts;
 mod sending;
 mod views;
@@ -38,7 +40,7 @@ use super::rows::Rows;
 use super::shown::{self, rows, texts};
 use super::statement::{Statement, begins_query, read, temporary_view};
 use super::words::name;
-use super::{catalog, iceberg, pipelines, writing};
+use super::{catalog, pipelines, writing};
 use lake_engine_connectors::export::printed::Printed;
 
 /// Rows that are on their way.
@@ -327,7 +329,7 @@ async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
 }
 
 async fn plain_statement(client: &Client, text: &str) -> Result<Rows, Fault> {
-    if let Some(rows) = Box::pin(iceberg::run_statement(client, text)).await? {
+    if let Some(rows) = Box::pin(iceberg_statements::run_statement(client, text)).await? {
         return Ok(rows);
     }
     match read(text) {

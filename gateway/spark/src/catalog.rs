@@ -57,7 +57,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         CatType::TableExists(asked) => {
             let parts = named(&asked.table_name, asked.db_name.as_deref());
             let is_view = matches!(parts.as_slice(), [view] if client.views().contains(&view.to_lowercase()));
-            match Box::pin(crate::iceberg::IcebergRead::exists(client, &parts)).await? {
+            match Box::pin(crate::iceberg_reads::IcebergRead::exists(client, &parts)).await? {
                 Some(exists) => one_flag(exists),
                 None => one_flag(is_view || entry(client, &parts).await?.is_some()),
             }

@@ -12,7 +12,8 @@
 //! programs send along, `pipelines` makes jobs of pipelines, and `streams` runs the streams of a private gateway.
 //! `record` is what is written down of a session, `records` keeps that
 //! in the warehouse, and `restore` makes a session of it again. `program` is the one client of a private gateway.
-//! `iceberg` has the catalogues and procedures of that format. `check` judges a project that does not run, and `buckets` the `bucketBy` of a writer.
+//! `iceberg` has the catalogues of that format, and `iceberg_reads` lends their tables to queries.
+//! `check` judges a project that does not run, and `buckets` the `bucketBy` of a writer.
 //!
 //! Never here: how a query is planned and run, which is the engine's (`lake_engine_warehouse`).
 
@@ -32,6 +33,7 @@ mod databases;
 mod delta;
 mod files;
 mod iceberg;
+mod iceberg_reads;
 mod known;
 mod lending;
 mod merges;

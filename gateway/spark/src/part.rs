@@ -11,7 +11,7 @@ use ring::digest::{SHA256, digest};
 use super::client::CachedFrame;
 use super::databases::Database;
 use super::files::Reading;
-use super::iceberg::IcebergRead;
+use super::iceberg_reads::IcebergRead;
 use super::python::{Function, Mapped};
 use super::rows::Rows;
 use super::stream_sources::StreamRead;

@@ -10,7 +10,7 @@ use lake_engine_base::EngineError;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
 use lake_engine_iceberg::partition::HiddenField;
-use lake_engine_iceberg::properties::has_metadata;
+use lake_engine_iceberg::properties::{COMPATIBILITY, has_metadata};
 use lake_engine_tables::catalog::{Objects, Outside};
 use lake_engine_warehouse::{Entry, EntryKind, string_type};
 use lake_gateway_base::apart;
@@ -57,14 +57,17 @@ pub(super) async fn answer(client: &Client, shown: &Shown) -> Result<Rows, Fault
         }
         Shown::TablesAtLength(within) => {
             let (found, catalog) = (listed(client, within).await?, catalog(client).await?);
+            let mut details = Vec::with_capacity(found.len());
+            for entry in found.iter().map(|table| table.entry.as_ref()) {
+                // A table that cannot be opened is listed all the same.
+                let table = opened(client, entry.filter(|entry| entry.kind == EntryKind::Table)).await.ok().flatten();
+                details.push(entry.map(|entry| information(entry, &catalog, table.as_ref())));
+            }
             rows([
                 ("namespace", texts(found.iter().map(|table| Some(table.namespace.clone())))),
                 ("tableName", texts(found.iter().map(|table| Some(table.name.clone())))),
                 ("isTemporary", flags(found.iter().map(|_| false))),
-                (
-                    "information",
-                    texts(found.iter().map(|table| table.entry.as_ref().map(|entry| information(entry, &catalog)))),
-                ),
+                ("information", texts(details.iter().cloned())),
             ])
         }
         Shown::Columns(parts) => {
@@ -243,12 +246,13 @@ pub(super) fn comment(field: &Field) -> Option<String> {
 }
 
 /// What `SHOW TABLE EXTENDED` says of a table.
-fn information(entry: &Entry, catalog: &Objects) -> String {
-    let facts = facts(entry, catalog).into_iter().map(|(name, value)| format!("{name}: {value}\n")).collect::<String>();
+fn information(entry: &Entry, catalog: &Objects, table: Option<&Snapshot>) -> String {
+    let facts =
+        facts(entry, catalog, table).into_iter().map(|(name, value)| format!("{name}: {value}\n")).collect::<String>();
     format!("{facts}Schema: {}", tree(&entry.columns))
 }
 
-fn facts(entry: &Entry, catalog: &Objects) -> Vec<(&'static str, String)> {
+fn facts(entry: &Entry, catalog: &Objects, table: Option<&Snapshot>) -> Vec<(&'static str, String)> {
     let mut facts = vec![
         ("Catalog", CATALOG.to_owned()),
         ("Database", spark_schema(&entry.name)),
@@ -257,7 +261,11 @@ fn facts(entry: &Entry, catalog: &Objects) -> Vec<(&'static str, String)> {
         ("Type", table_type(entry, catalog).to_owned()),
     ];
     if entry.kind == EntryKind::Table {
-        facts.push(("Provider", "delta".to_owned()));
+        // dbt drops a table whose provider is not the format of its model. Those who ask Delta Lake for UniForm set both keys.
+        let is_iceberg = table
+            .map(Snapshot::properties)
+            .is_some_and(|properties| has_metadata(properties) && !properties.contains_key(COMPATIBILITY));
+        facts.push(("Provider", if is_iceberg { "iceberg" } else { "delta" }.to_owned()));
         // These facts are for every user, and the files have all rows and values.
         facts.extend(catalog.grants.rules(&entry.name).is_none().then(|| ("Location", entry.location.clone())));
     }
@@ -291,11 +299,8 @@ async fn described(
         found.push(row("", "", none()));
         found.push(row("# Detailed Table Information", "", none()));
         let catalog = catalog(client).await?;
-        let is_iceberg = table.is_some_and(|table| has_metadata(table.properties()));
-        let fact = |(name, value): (&str, String)| {
-            row(name, if is_iceberg && name == "Provider" { "iceberg" } else { &value }, none())
-        };
-        found.extend(facts(&entry, &catalog).into_iter().map(fact));
+        found
+            .extend(facts(&entry, &catalog, table.as_ref()).into_iter().map(|(name, value)| row(name, &value, none())));
     }
     rows([
         ("col_name", texts(found.iter().map(|(name, ..)| Some(name.clone())))),
@@ -403,12 +408,12 @@ mod tests {
             comment: Some("two\nlines".to_owned()),
             location: "file:///w/gold/t".to_owned(),
         };
-        let text = information(&entry, &Objects::default());
+        let text = information(&entry, &Objects::default(), None);
         for line in ["Database: gold", "Owner: unknown", "Type: MANAGED", "Provider: delta", "Comment: two lines"] {
             assert!(text.lines().any(|found| found == line), "{line}: {text}");
         }
         assert!(text.ends_with("Schema: root\n |-- id: long (nullable = true)\n"), "{text}");
         entry.kind = EntryKind::View;
-        assert!(information(&entry, &Objects::default()).contains("\nType: VIEW\n"));
+        assert!(information(&entry, &Objects::default(), None).contains("\nType: VIEW\n"));
     }
 }

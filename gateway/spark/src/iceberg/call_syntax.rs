@@ -9,15 +9,15 @@ use crate::reader::Reader;
 use crate::words::{Word, unquoted, words};
 
 #[derive(Debug)]
-pub(super) struct Call {
-    pub(super) catalog: Option<String>,
-    pub(super) procedure: String,
+pub(crate) struct Call {
+    pub(crate) catalog: Option<String>,
+    pub(crate) procedure: String,
     /// Each with its name, if it has one, and its expression.
     arguments: Vec<(Option<String>, String)>,
 }
 
 impl Call {
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut reader = Reader::of(text);
         reader.take("call").then_some(())?;
         let mut name = reader.name()?;
@@ -40,7 +40,7 @@ impl Call {
     }
 
     /// The expressions by `parameters`, which stand between spaces.
-    pub(super) fn bind(&self, parameters: &str) -> Result<BTreeMap<String, String>, Fault> {
+    pub(crate) fn bind(&self, parameters: &str) -> Result<BTreeMap<String, String>, Fault> {
         let mut values = BTreeMap::new();
         for (position, (name, expression)) in self.arguments.iter().enumerate() {
             let mut known = parameters.split(' ');
@@ -62,7 +62,7 @@ impl Call {
 }
 
 /// The columns of `a DESC NULLS LAST, b` or of `zorder(a, b)`.
-pub(super) fn sort_columns(order: &str) -> Vec<String> {
+pub(crate) fn sort_columns(order: &str) -> Vec<String> {
     let all = words(order);
     let listed = match all.as_slice() {
         [function, _, inside @ .., _] if function.is("zorder") => inside,

@@ -26,7 +26,7 @@ pub(crate) struct Catalogs {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Catalog {
+pub(crate) enum Catalog {
     /// Another name of the warehouse.
     Warehouse,
     /// A Hadoop catalogue at this URL: the table `a.b` is in its folder `a/b`.
@@ -39,7 +39,7 @@ pub(super) enum Catalog {
 
 /// They have secrets.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct RestOptions(pub(super) BTreeMap<String, String>);
+pub(crate) struct RestOptions(pub(crate) BTreeMap<String, String>);
 
 impl fmt::Debug for RestOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -81,11 +81,11 @@ impl Catalogs {
         Self { known, default, foreign, has_session_folder }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.known.is_empty()
     }
 
-    pub(super) fn get(&self, name: &str) -> Option<&Catalog> {
+    pub(crate) fn get(&self, name: &str) -> Option<&Catalog> {
         self.known.get(&name.to_lowercase())
     }
 
@@ -123,7 +123,7 @@ impl Catalogs {
     ///
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for a part that is no name of a folder.
-    pub(super) fn folder(&self, name: &[String]) -> Result<Option<String>, Fault> {
+    pub(crate) fn folder(&self, name: &[String]) -> Result<Option<String>, Fault> {
         let Some((Some(Catalog::Folder(root)), parts)) =
             name.split_first().map(|(first, rest)| (self.get(first), rest))
         else {
@@ -171,7 +171,7 @@ fn catalog(options: BTreeMap<String, String>, is_root: impl Fn(&str) -> bool) ->
 }
 
 /// The refusal of a name in a catalogue of another type.
-pub(super) fn refused(catalog: &str) -> Fault {
+pub(crate) fn refused(catalog: &str) -> Fault {
     unsupported(
         &format!("the catalogue of {PREFIX}{catalog}"),
         "use one of the type hadoop, or rest to read, without default-namespace",
@@ -179,7 +179,7 @@ pub(super) fn refused(catalog: &str) -> Fault {
 }
 
 /// The refusal of anything but a read of a REST catalogue's table.
-pub(super) fn only_read(catalog: &str) -> Fault {
+pub(crate) fn only_read(catalog: &str) -> Fault {
     unsupported(
         &format!("this statement about the REST catalogue {catalog}, whose tables Lake reads and does not change,"),
         "write into a catalogue of the type hadoop, or into spark_catalog with USING iceberg; Lake's gateway serves such tables as \

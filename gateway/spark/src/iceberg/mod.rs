@@ -1,21 +1,15 @@
-//! What programs that were written for Iceberg send: its catalogues, readers, metadata tables and procedures.
+//! What programs that were written for Iceberg send: its catalogues, names, options and procedures.
 //!
-//! `catalogs` reads the settings, `names` finds what a text means of them, and `options` has those of readers and writers (all
-//! pure). `reads` lends tables to queries, `provider` opens them, `statements` runs what is about catalogues, and
-//! `procedures` runs the CALL that `call_syntax` has read.
+//! `catalogs` reads the settings, `names` finds what a text means of them, `options` has those of readers and writers, and
+//! `call_syntax` reads CALL (all pure). `provider` opens tables.
 //!
-//! Never here: the format, and how a table of ours gets its metadata.
+//! Never here: the format, and what needs a session (`iceberg_reads`, and the statements in `answers`).
 
-mod call_syntax;
-mod catalogs;
-mod names;
-mod options;
-mod procedures;
-mod provider;
-mod reads;
-mod statements;
+pub(crate) mod call_syntax;
+pub(crate) mod catalogs;
+pub(crate) mod names;
+pub(crate) mod options;
+pub(crate) mod provider;
 
 pub(crate) use self::catalogs::Catalogs;
 pub(crate) use self::options::{FORMAT, prepare_write, selects, table_in_sql};
-pub(crate) use self::reads::IcebergRead;
-pub(crate) use self::statements::run_statement;

@@ -64,17 +64,17 @@ const MORE_KEYWORDS: [&str; 6] = ["natural", "semi", "anti", "pivot", "unpivot",
 
 /// A name of several parts.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct DottedName {
-    pub(super) parts: Vec<String>,
-    pub(super) place: Range<usize>,
-    pub(super) role: Role,
+pub(crate) struct DottedName {
+    pub(crate) parts: Vec<String>,
+    pub(crate) place: Range<usize>,
+    pub(crate) role: Role,
     /// `VERSION AS OF …` or `TIMESTAMP AS OF …` behind it, and where that ends.
-    pub(super) as_of: Option<(AsOf, usize)>,
-    pub(super) has_alias: bool,
+    pub(crate) as_of: Option<(AsOf, usize)>,
+    pub(crate) has_alias: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub(crate) enum Role {
     Source,
     /// A table that is changed or described.
     Table,
@@ -83,13 +83,13 @@ pub(super) enum Role {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum AsOf {
+pub(crate) enum AsOf {
     Version(String),
     Timestamp(String),
 }
 
 /// All of a text, in their order.
-pub(super) fn dotted_names(text: &str) -> Vec<DottedName> {
+pub(crate) fn dotted_names(text: &str) -> Vec<DottedName> {
     let (mut reader, mut found) = (Reader::of(text), Vec::new());
     // For each open parenthesis, whether a comma comes before a table there.
     let mut in_from = vec![false];

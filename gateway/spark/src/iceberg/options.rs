@@ -15,7 +15,7 @@ pub(crate) const FORMAT: &str = "iceberg";
 
 /// What options of Iceberg ask for. Its tables also take those of Delta Lake's time travel.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(crate) enum Wanted {
     Selected(Selection),
     AsOf(AsOf),
 }
@@ -30,7 +30,7 @@ pub(crate) fn selects(options: &HashMap<String, String>) -> bool {
 
 /// # Errors
 /// `invalid-job` (code `delta-option`) for values that are none or contradict each other.
-pub(super) fn wanted(options: &HashMap<String, String>) -> Result<Wanted, Fault> {
+pub(crate) fn wanted(options: &HashMap<String, String>) -> Result<Wanted, Fault> {
     let options: BTreeMap<String, &String> = options.iter().map(|(key, value)| (key.to_lowercase(), value)).collect();
     let invalid = |message: String| Fault::new(ErrorClass::InvalidJob, "delta-option", message);
     let number = |key: &str| {

@@ -31,7 +31,7 @@ use super::catalogs::RestOptions;
 
 /// Where the metadata comes from.
 #[derive(Clone)]
-pub(super) enum Source {
+pub(crate) enum Source {
     Own(Held<Arc<Warehouse>>, TableName, User),
     Path(Arc<Stores>, Url),
     /// With the namespace and the name.
@@ -39,7 +39,7 @@ pub(super) enum Source {
 }
 
 impl Source {
-    pub(super) fn open(&self) -> BoxFuture<'static, Result<IcebergTable>> {
+    pub(crate) fn open(&self) -> BoxFuture<'static, Result<IcebergTable>> {
         let source = self.clone();
         Box::pin(apart(move || async move {
             match source {
@@ -58,7 +58,7 @@ impl Source {
 }
 
 /// A table of ours with Iceberg metadata, for a user who may read all of it.
-pub(super) async fn own_table(warehouse: &Held<Arc<Warehouse>>, name: TableName, user: User) -> Result<Snapshot> {
+pub(crate) async fn own_table(warehouse: &Held<Arc<Warehouse>>, name: TableName, user: User) -> Result<Snapshot> {
     let missing =
         unsupported(format!("{name} has no Iceberg metadata: set its property '{UNIVERSAL_FORMAT}' to 'iceberg'"));
     apart::table(warehouse, name, user).await?.filter(|table| has_metadata(table.properties())).ok_or(missing)
@@ -79,7 +79,7 @@ async fn open_own(table: Snapshot) -> Result<IcebergTable> {
     Ok(IcebergTable { stores: table.stores().clone(), metadata })
 }
 
-pub(super) struct IcebergProvider {
+pub(crate) struct IcebergProvider {
     source: Source,
     /// `None` for the rows of the table.
     metadata_table: Option<MetadataTable>,
@@ -88,7 +88,7 @@ pub(super) struct IcebergProvider {
 }
 
 impl IcebergProvider {
-    pub(super) async fn new(
+    pub(crate) async fn new(
         source: Source,
         metadata_table: Option<MetadataTable>,
         selection: Selection,

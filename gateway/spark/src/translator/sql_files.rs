@@ -6,7 +6,7 @@ use lake_proto::Fault;
 use lake_spark_proto::read::DataSource;
 
 use super::{Streams, Translator};
-use crate::iceberg::IcebergRead;
+use crate::iceberg_reads::IcebergRead;
 use crate::options::FILE_FORMATS;
 use crate::part::Lendable;
 use crate::problem::unsupported;

@@ -13,11 +13,11 @@ use lake_engine_tables::maintain::{self, VacuumOptions};
 use lake_gateway_base::apart::apart;
 use lake_proto::{ErrorClass, Fault};
 
-use super::call_syntax::Call;
-use super::provider::{Source, own_table};
-use super::reads::stored_name;
-use crate::answers::run;
+use super::run;
 use crate::client::Client;
+use crate::iceberg::call_syntax::Call;
+use crate::iceberg::provider::{Source, own_table};
+use crate::iceberg_reads::stored_name;
 use crate::problem::unsupported;
 use crate::rows::Rows;
 use crate::shown::rows;
@@ -127,9 +127,8 @@ impl Table<'_> {
         let strategy = arguments.optional("strategy", "STRING").await?.unwrap_or_default().to_lowercase();
         match (strategy.as_str(), arguments.optional("sort_order", "STRING").await?) {
             ("" | "binpack", None) => {}
-            ("" | "sort", Some(order)) => {
-                statement.push_str(&format!(" ZORDER BY ({})", joined(super::call_syntax::sort_columns(&order), ", ")))
-            }
+            ("" | "sort", Some(order)) => statement
+                .push_str(&format!(" ZORDER BY ({})", joined(crate::iceberg::call_syntax::sort_columns(&order), ", "))),
             _ => {
                 return Err(unsupported(
                     &format!("this strategy '{strategy}'"),

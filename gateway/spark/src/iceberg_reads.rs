@@ -12,11 +12,11 @@ use lake_gateway_base::apart::{self, apart};
 use lake_job::TableName;
 use lake_proto::{ErrorClass, Fault};
 
-use super::catalogs::{Catalog, Catalogs, RestOptions};
-use super::names::{AsOf, DottedName, Role, dotted_names};
-use super::options::{self, FORMAT, Wanted};
-use super::provider::{IcebergProvider, Source};
 use crate::client::Client;
+use crate::iceberg::catalogs::{Catalog, Catalogs, RestOptions};
+use crate::iceberg::names::{AsOf, DottedName, Role, dotted_names};
+use crate::iceberg::options::{self, FORMAT, Wanted};
+use crate::iceberg::provider::{IcebergProvider, Source};
 use crate::options::{Direction, check};
 use crate::problem::unsupported;
 use crate::shown::{CATALOG, entry};
@@ -185,7 +185,7 @@ impl IcebergRead {
 }
 
 /// The name that the warehouse has for a table.
-pub(super) async fn stored_name(client: &Client, name: &[String]) -> Result<TableName, Fault> {
+pub(crate) async fn stored_name(client: &Client, name: &[String]) -> Result<TableName, Fault> {
     let missing =
         || Fault::new(ErrorClass::NotFound, "table", format!("there is no table {}: check its name", name.join(".")));
     Ok(entry(client, name).await?.ok_or_else(missing)?.name)
@@ -198,7 +198,7 @@ async fn has_own_metadata(client: &Client, name: &[String]) -> Result<bool, Faul
 }
 
 /// Whether another program's table is there, and no Delta table. A shared gateway does not look.
-pub(super) async fn is_foreign(client: &Client, path: &str) -> Result<bool, Fault> {
+pub(crate) async fn is_foreign(client: &Client, path: &str) -> Result<bool, Fault> {
     if !client.warehouse.is_private() || Box::pin(client.files.has_delta_log(path)).await != Some(false) {
         return Ok(false);
     }
@@ -220,7 +220,7 @@ fn selection(client: &Client, as_of: &AsOf) -> Result<Selection, Fault> {
 }
 
 /// Without an offset it is in the time zone of the session.
-pub(super) fn timestamp_ms(client: &Client, timestamp: &str) -> Result<i64, Fault> {
+pub(crate) fn timestamp_ms(client: &Client, timestamp: &str) -> Result<i64, Fault> {
     let wanted = timestamp.parse().ok().map(|as_of| WantedVersion::of(as_of, Some(&client.time_zone()))).transpose()?;
     match wanted {
         Some(WantedVersion::At(timestamp_ms)) => Ok(timestamp_ms),

@@ -12,11 +12,11 @@ use object_store::ObjectStoreExt;
 use object_store::path::Path;
 use url::Url;
 
-use super::catalogs::{Catalog, Catalogs, RestOptions, only_read, refused};
-use super::options::FORMAT;
-use super::procedures;
-use crate::answers::run;
+use super::iceberg_procedures as procedures;
+use super::run;
 use crate::client::Client;
+use crate::iceberg::catalogs::{Catalog, Catalogs, RestOptions, only_read, refused};
+use crate::iceberg::options::FORMAT;
 use crate::problem::unsupported;
 use crate::reader::Reader;
 use crate::rows::Rows;
