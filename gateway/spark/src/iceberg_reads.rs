@@ -15,7 +15,7 @@ use lake_proto::{ErrorClass, Fault};
 use crate::client::Client;
 use crate::iceberg::catalogs::{Catalog, Catalogs, RestOptions};
 use crate::iceberg::names::{AsOf, DottedName, Role, dotted_names};
-use crate::iceberg::options::{self, FORMAT, Wanted};
+use crate::iceberg::options::{self, FORMAT, TimeTravel};
 use crate::iceberg::provider::{IcebergProvider, Source};
 use crate::options::{Direction, check};
 use crate::problem::unsupported;
@@ -112,8 +112,8 @@ impl IcebergRead {
             ));
         }
         let selection = match options::wanted(options)? {
-            Wanted::Selected(selection) => selection,
-            Wanted::AsOf(as_of) => selection(client, &as_of)?,
+            TimeTravel::Selected(selection) => selection,
+            TimeTravel::AsOf(as_of) => selection(client, &as_of)?,
         };
         Ok(Some(Self { selection, ..read }))
     }

@@ -15,7 +15,7 @@ pub(crate) const FORMAT: &str = "iceberg";
 
 /// What options of Iceberg ask for. Its tables also take those of Delta Lake's time travel.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Wanted {
+pub(crate) enum TimeTravel {
     Selected(Selection),
     AsOf(AsOf),
 }
@@ -30,7 +30,7 @@ pub(crate) fn selects(options: &HashMap<String, String>) -> bool {
 
 /// # Errors
 /// `invalid-job` (code `delta-option`) for values that are none or contradict each other.
-pub(crate) fn wanted(options: &HashMap<String, String>) -> Result<Wanted, Fault> {
+pub(crate) fn wanted(options: &HashMap<String, String>) -> Result<TimeTravel, Fault> {
     let options: BTreeMap<String, &String> = options.iter().map(|(key, value)| (key.to_lowercase(), value)).collect();
     let invalid = |message: String| Fault::new(ErrorClass::InvalidJob, "delta-option", message);
     let number = |key: &str| {
@@ -55,10 +55,13 @@ pub(crate) fn wanted(options: &HashMap<String, String>) -> Result<Wanted, Fault>
         appended,
     ];
     let clauses = [string("versionasof").map(AsOf::Version), string("timestampasof").map(AsOf::Timestamp)];
-    let mut all =
-        selections.into_iter().flatten().map(Wanted::Selected).chain(clauses.into_iter().flatten().map(Wanted::AsOf));
+    let mut all = selections
+        .into_iter()
+        .flatten()
+        .map(TimeTravel::Selected)
+        .chain(clauses.into_iter().flatten().map(TimeTravel::AsOf));
     match (all.next(), all.next()) {
-        (first, None) => Ok(first.unwrap_or(Wanted::Selected(Selection::Current))),
+        (first, None) => Ok(first.unwrap_or(TimeTravel::Selected(Selection::Current))),
         _ => Err(invalid("several options choose a snapshot: leave all but one out".to_owned())),
     }
 }
