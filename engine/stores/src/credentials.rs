@@ -31,10 +31,10 @@ pub(super) struct References {
 /// Keys by reference. The last ones read are kept for a while, and for as long as their files cannot be read.
 pub(super) struct Referenced<T> {
     read: Box<dyn Fn() -> Result<T> + Send + Sync>,
-    held: Mutex<Held<T>>,
+    held: Mutex<CachedCredential<T>>,
 }
 
-struct Held<T> {
+struct CachedCredential<T> {
     credential: Arc<T>,
     read_at: Instant,
 }
@@ -51,7 +51,7 @@ impl<T> Referenced<T> {
     /// # Errors
     /// `not-found` when a reference does not resolve, `denied` when jobs may not use it.
     pub(super) fn new(read: impl Fn() -> Result<T> + Send + Sync + 'static) -> Result<Self> {
-        let held = Held { credential: Arc::new(read()?), read_at: Instant::now() };
+        let held = CachedCredential { credential: Arc::new(read()?), read_at: Instant::now() };
         Ok(Self { read: Box::new(read), held: Mutex::new(held) })
     }
 
