@@ -417,6 +417,9 @@ async fn open_source(
         SourceInput::Delta(DeltaSource { path, as_of: Some(as_of) }) => {
             Box::pin(older::open(pipeline, path, *as_of, stores)).await
         }
+        SourceInput::Iceberg(iceberg) => {
+            Box::pin(source::iceberg::open_source(iceberg, pipeline.time_zone.as_deref(), stores)).await
+        }
         input => source::of(input).open(name, stores, filled.as_ref()).await,
     };
     let mut opened = opened.map_err(|error| error.within(&source.origin))?;

@@ -35,6 +35,7 @@ mod local;
 mod log;
 mod made_from;
 mod other_writers;
+mod preflight;
 mod program;
 mod progress;
 mod publish;

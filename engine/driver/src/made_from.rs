@@ -110,7 +110,7 @@ pub(crate) fn mode_marker(pipeline: &Pipeline) -> Option<&'static str> {
     (!pipeline.ansi).then_some("ansi = false")
 }
 
-/// The sources that the step reads, with their files. `None` when one is neither files nor a Delta table: others do not say
+/// The sources that the step reads, with their files. `None` when one is neither files nor a table: others do not say
 /// when their rows changed.
 fn sources(pipeline: &Pipeline, table: &Table, inputs: &Pinned) -> Option<Vec<String>> {
     let mut found = Vec::new();
@@ -118,7 +118,7 @@ fn sources(pipeline: &Pipeline, table: &Table, inputs: &Pinned) -> Option<Vec<St
         let Read::Source(name) = read else { continue };
         let source = pipeline.sources.iter().find(|source| source.name == *name)?;
         let position = match &source.input {
-            SourceInput::Files(_) => inputs.of_source(name)?,
+            SourceInput::Files(_) | SourceInput::Iceberg(_) => inputs.of_source(name)?,
             // Its last change is among those of tables.
             SourceInput::Delta(_) => "",
             _ => return None,

@@ -13,11 +13,9 @@ use lake_engine_base::{EngineError, Result, author, cancellation};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_postgres::wal;
 use lake_engine_session::runner::QueryRunner;
-use lake_engine_session::session::local_config;
-use lake_engine_stores::{Stores, parse_url};
+use lake_engine_stores::Stores;
 use lake_engine_tables::catalog;
-use lake_job::{Pipeline, Publish, Read, SourceInput, Start};
-use lake_proto::store_url;
+use lake_job::{Pipeline, Publish, Start};
 use lake_proto::v1::{StepProgress, StepRecord};
 use lake_proto::{ErrorClass, StepState, codes};
 use lake_telemetry::lineage::Catalogue;
@@ -31,12 +29,12 @@ use tracing::Instrument;
 use super::connection_limits::ConnectionLimits;
 use super::inputs::{Planned, Planning, UsageCache};
 use super::lineage::{RunLineage, UnderWay};
-use super::other_writers::{TableChecks, open_target};
+use super::other_writers::TableChecks;
 use super::progress::Progress;
 use super::publish::{self, Staging};
 use super::report::StepEvent;
 use super::upkeep::Beside;
-use super::{acknowledge, export, query, sensitive, spans, step, unchanged};
+use super::{acknowledge, spans, step, unchanged};
 
 /// What a run is called in the tables it writes, and when it takes place: the same for every attempt of it.
 #[derive(Debug, Clone)]
@@ -308,10 +306,7 @@ impl Run {
     pub(super) async fn begin(self: &Arc<Self>, recorded: &[StepRecord]) -> Result<Vec<StepRecord>> {
         let unchanged = Box::pin(unchanged::steps(self, recorded)).await;
         if !self.is_further {
-            self.probe_stores(&unchanged).await?;
-            if !plans_before_it_writes(&self.pipeline) {
-                self.clone().check_plans_on_thread(unchanged.clone()).await?;
-            }
+            self.preflight(&unchanged).await?;
         }
         let mut done = Vec::new();
         for (index, table) in self.pipeline.steps().enumerate() {
@@ -382,24 +377,6 @@ impl Run {
         self.pipeline.steps().position(|table| table.name.to_string() == step.table)
     }
 
-    /// Planning does not yield, and the caller's task must still notice a kill or a signal.
-    async fn check_plans_on_thread(self: Arc<Self>, unchanged: BTreeMap<usize, StepRecord>) -> Result<()> {
-        let (runtime, span, dropped) =
-            (tokio::runtime::Handle::current(), tracing::Span::current(), CancellationToken::new());
-        let _guard = dropped.clone().drop_guard();
-        let subscriber = tracing::dispatcher::get_default(tracing::Dispatch::clone);
-        let thread = tokio::task::spawn_blocking(move || {
-            let _logging = tracing::dispatcher::set_default(&subscriber);
-            let token = dropped.clone();
-            let check = cancellation::scope(move || token.is_cancelled(), self.check_plans(&unchanged));
-            runtime.block_on(dropped.run_until_cancelled(check).instrument(span))
-        });
-        match thread.await {
-            Ok(Some(outcome)) => outcome,
-            Ok(None) | Err(_) => Err(EngineError::internal("the check of the plans panicked")),
-        }
-    }
-
     /// A step that waits for its limit has started: the failure of another one does not keep it from its table.
     async fn execute_step(self: Arc<Self>, index: usize, limits: Arc<ConnectionLimits>) -> (usize, Result<StepRecord>) {
         let _permits = limits.acquire(&self.pipeline, index).await;
@@ -410,83 +387,6 @@ impl Run {
         spans::ended(&outcome, |record| Some(record.version));
         (index, outcome)
     }
-
-    /// Every store that is written must honour create-if-absent; asked once per store, before anything runs. `unchanged` steps
-    /// write nothing.
-    async fn probe_stores(&self, unchanged: &BTreeMap<usize, StepRecord>) -> Result<()> {
-        let mut probes = BTreeMap::new();
-        let tables = self.pipeline.tables.iter().enumerate().filter(|(index, _)| !unchanged.contains_key(index));
-        let locations = tables.flat_map(|(_, table)| {
-            let quarantine = table.quarantine.as_ref().map(|quarantine| &quarantine.location);
-            std::iter::once(&table.location).chain(quarantine)
-        });
-        for location in locations {
-            let url = parse_url(location)?;
-            let key = store_url::root(location);
-            // Where the credentials must allow writing: the warehouse, or the table's own folder outside of it.
-            let in_warehouse = location.starts_with(&self.pipeline.warehouse_root);
-            let probed = if in_warehouse { parse_url(&self.pipeline.warehouse_root)? } else { url };
-            probes.entry(key).or_insert(probed);
-        }
-        for url in probes.values() {
-            self.stores.probe(url).await?;
-        }
-        Ok(())
-    }
-
-    /// Plans every step but the `unchanged` ones, so that a mistake in the last one is found before the first one writes.
-    async fn check_plans(&self, unchanged: &BTreeMap<usize, StepRecord>) -> Result<()> {
-        let mut planned = Planned::new();
-        let mut refused = Vec::new();
-        for (index, table) in self.pipeline.tables.iter().enumerate() {
-            if unchanged.contains_key(&index) {
-                continue;
-            }
-            if table.reads.iter().any(|read| matches!(read, Read::Table(name) if refused.contains(&name))) {
-                // Its input may not exist, and that error would hide the cause.
-                refused.push(&table.name);
-                continue;
-            }
-            if !table.streams.reads.is_empty()
-                && let Err(error) = Box::pin(open_target(self, index, table)).await
-            {
-                // The plan or the step meets it again, and names its place.
-                tracing::debug!(table = %table.name, "positions were not checked before planning: {error}");
-            }
-            let planning = self.planning(&planned);
-            let session = planning.session(local_config(1))?;
-            let plan =
-                Box::pin(query::plan(planning, table, &session).instrument(spans::plan(&table.name.to_string())));
-            match sensitive::redaction(self).scope(plan).await {
-                Ok(step) => {
-                    planned.insert(table.name.clone(), step.columns);
-                }
-                // The job is right and the data of one step are not: the steps before it are to go on, and it says so itself.
-                Err(error) if error.class() == ErrorClass::DataQuality => {
-                    tracing::debug!(table = %table.name, "the step will be refused: {error}");
-                    refused.push(&table.name);
-                }
-                Err(error) => {
-                    self.report(index, StepEvent::Failed(&error));
-                    return Err(error.within(format!("table {} ({})", table.name, table.origin)));
-                }
-            }
-        }
-        if !refused.is_empty() {
-            return Ok(());
-        }
-        Box::pin(export::check_all(self, &planned)).await
-    }
-}
-
-/// Whether the run has one step, of which the plan is complete before any row is read: a look at it beforehand would
-/// open the same table and the same files twice. Databases, web servers and streams are read earlier.
-fn plans_before_it_writes(pipeline: &Pipeline) -> bool {
-    let [table] = pipeline.tables.as_slice() else { return false };
-    let is_planned_first = |input: &SourceInput| matches!(input, SourceInput::Files(_) | SourceInput::Delta(_));
-    pipeline.exports.is_empty()
-        && table.streams.reads.is_empty()
-        && pipeline.sources.iter().all(|source| is_planned_first(&source.input))
 }
 
 /// Application id and version of the transaction with which a run commits to a table.

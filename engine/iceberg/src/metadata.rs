@@ -79,6 +79,18 @@ impl Snapshot {
         self.summary.get("operation").map_or("overwrite", String::as_str)
     }
 
+    /// Whether it has the rows of its parent in other files.
+    pub fn is_compaction(&self) -> bool {
+        self.operation() == "replace"
+    }
+
+    /// Whether it keeps every row of its parent. A `MERGE` that only inserts is an overwrite, whose summary must prove that.
+    pub fn is_append(&self) -> bool {
+        let removals = ["deleted-data-files", "deleted-records", "added-delete-files", "removed-delete-files"];
+        let only_adds = self.count("added-data-files") > 0 && removals.iter().all(|key| self.count(key) == 0);
+        self.operation() == "append" || (self.operation() == "overwrite" && only_adds)
+    }
+
     /// A number of its summary; 0 when it has none.
     pub fn count(&self, key: &str) -> i64 {
         self.summary.get(key).and_then(|count| count.parse().ok()).unwrap_or(0)
@@ -155,6 +167,13 @@ impl TableMetadata {
         // Damaged metadata may have a circle.
         std::iter::successors(last, move |child| by_id.get(&child.parent_snapshot_id?).copied())
             .take(self.snapshots.len())
+    }
+
+    /// The snapshots from `last` back to the child of `after`; `None` when `after` is no ancestor, or one between has expired.
+    pub fn snapshots_between<'a>(&'a self, after: i64, last: Option<&'a Snapshot>) -> Option<Vec<&'a Snapshot>> {
+        let snapshots: Vec<_> = self.ancestors(last).take_while(|snapshot| snapshot.snapshot_id != after).collect();
+        let reached = snapshots.last().map_or(last.map(|last| last.snapshot_id), |oldest| oldest.parent_snapshot_id);
+        (reached == Some(after)).then_some(snapshots)
     }
 
     /// Its name mapping; empty without one.

@@ -59,6 +59,8 @@ pub(crate) struct Declared {
     pub(crate) brokers: BTreeSet<String>,
     /// Those of [`Self::connections`] that lead to ClickHouse.
     pub(crate) clickhouses: BTreeSet<String>,
+    /// Those of [`Self::connections`] that lead to a catalogue of Iceberg.
+    pub(crate) catalogs: BTreeSet<String>,
     /// Sources of which the changes are read; known when all sources are.
     pub(crate) followed: BTreeSet<String>,
     /// Whether the job says `ansi = false`, which stands for the SQL of Spark 3.
@@ -86,7 +88,7 @@ impl Declared {
             let found = connections.iter().filter(|entry| kind(entry).as_deref() == Some(wanted));
             found.map(|entry| entry.key.clone()).collect()
         };
-        let (brokers, clickhouses) = (of_kind("kafka"), of_kind("clickhouse"));
+        let (brokers, clickhouses, catalogs) = (of_kind("kafka"), of_kind("clickhouse"), of_kind("iceberg"));
         let connections = connections.iter().map(|entry| entry.key.clone()).collect();
         Self {
             tables,
@@ -94,6 +96,7 @@ impl Declared {
             connections,
             brokers,
             clickhouses,
+            catalogs,
             followed: BTreeSet::new(),
             is_spark_3: false,
             is_complete,
@@ -158,6 +161,8 @@ impl Lowering<'_> {
             spec::ConnectionKind::Kafka
         } else if self.declared.clickhouses.contains(name) {
             spec::ConnectionKind::Clickhouse
+        } else if self.declared.catalogs.contains(name) {
+            spec::ConnectionKind::Iceberg
         } else {
             spec::ConnectionKind::Postgres
         };
@@ -167,6 +172,14 @@ impl Lowering<'_> {
         let message = match (wanted, found) {
             (spec::ConnectionKind::Kafka, _) => {
                 format!("[connection.{name}] does not lead to Kafka: expected one with kind = \"kafka\"")
+            }
+            (spec::ConnectionKind::Iceberg, _) => {
+                format!("[connection.{name}] does not lead to a catalogue: expected one with kind = \"iceberg\"")
+            }
+            (_, spec::ConnectionKind::Iceberg) => {
+                format!(
+                    "[connection.{name}] leads to a catalogue of Iceberg, whose tables are only read, by sources of that kind"
+                )
             }
             (_, spec::ConnectionKind::Kafka) if section == "export" => {
                 format!("[connection.{name}] leads to Kafka, and rows are sent only to databases")

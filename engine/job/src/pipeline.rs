@@ -316,7 +316,7 @@ pub struct StorageProfile {
     pub options: BTreeMap<String, Setting>,
 }
 
-/// How to reach a database, or the brokers of Kafka.
+/// How to reach a database, a catalogue, or the brokers of Kafka.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum ConnectionProfile {
@@ -338,13 +338,20 @@ pub enum ConnectionProfile {
         /// Password of the user.
         password: Option<Setting>,
     },
+    /// A REST catalogue of Iceberg.
+    Iceberg {
+        /// Its address, without `/v1`.
+        url: Setting,
+        /// By the names that Iceberg's clients have for them.
+        options: BTreeMap<String, Setting>,
+    },
 }
 
 impl ConnectionProfile {
     /// The connection of the cluster that stands behind this one.
     pub fn of_cluster(&self) -> Option<&str> {
         let url = match self {
-            Self::Postgres { url, .. } | Self::Clickhouse { url, .. } => url,
+            Self::Postgres { url, .. } | Self::Clickhouse { url, .. } | Self::Iceberg { url, .. } => url,
             Self::Kafka(kafka) => &kafka.url,
         };
         match url {

@@ -254,7 +254,7 @@ pub struct Connection {
     /// What it leads to.
     pub kind: ConnectionKind,
     /// `postgres://user@host:port/database`. With a password in it, it is a secret: a reference. kafka:
-    /// `kafka://host:port,host:port`. clickhouse: `https://host:port`.
+    /// `kafka://host:port,host:port`. clickhouse, iceberg: `https://host:port`.
     pub url: Address,
     /// Password. A secret: a reference.
     pub password: Option<Value>,
@@ -268,6 +268,10 @@ pub struct Connection {
     /// kafka: `https://…` or `http://…` address of the registry that has the schemas of values. With a password in it, it is a
     /// secret: a reference.
     pub registry: Option<Value>,
+    /// iceberg: `warehouse`, `prefix`, `token`, `credential`, `scope`, `oauth2-server-uri` and `header.…`, as Iceberg's clients
+    /// take them. Secrets are references.
+    #[serde(default)]
+    pub options: BTreeMap<String, Value>,
 }
 
 /// What a connection leads to.
@@ -280,6 +284,8 @@ pub enum ConnectionKind {
     Kafka,
     /// ClickHouse, by its HTTP interface.
     Clickhouse,
+    /// A REST catalogue of Apache Iceberg.
+    Iceberg,
 }
 
 /// Text, a number or true or false.

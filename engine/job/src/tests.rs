@@ -10,6 +10,7 @@ mod endpoints;
 mod exports;
 mod first_release;
 mod http;
+mod iceberg;
 mod kafka;
 mod keyed;
 mod meaning;

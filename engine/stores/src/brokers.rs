@@ -72,7 +72,7 @@ impl Stores {
     fn kafka(&self, name: &str) -> Result<&KafkaProfile> {
         match self.declared(name)? {
             Some(ConnectionProfile::Kafka(profile)) => Ok(profile),
-            Some(ConnectionProfile::Postgres { .. } | ConnectionProfile::Clickhouse { .. }) | None => {
+            Some(_) | None => {
                 let message = format!("connection '{name}' to Kafka is not declared");
                 Err(EngineError::invalid("connection", message))
             }

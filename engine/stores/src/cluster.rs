@@ -109,6 +109,10 @@ fn connection(name: &str, profile: &ConnectionProfile) -> Result<ConnectionProfi
             user: optional(user)?,
             password: optional(password)?,
         },
+        ConnectionProfile::Iceberg { url, options } => {
+            let options = options.iter().map(|(key, setting)| Ok((key.clone(), resolved(setting, &what)?)));
+            ConnectionProfile::Iceberg { url: resolved(url, &what)?, options: options.collect::<Result<_>>()? }
+        }
         ConnectionProfile::Kafka(kafka) => ConnectionProfile::Kafka(Box::new(KafkaProfile {
             url: resolved(&kafka.url, &what)?,
             user: optional(&kafka.user)?,

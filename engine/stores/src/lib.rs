@@ -327,6 +327,20 @@ impl Stores {
         Ok(Clickhouse { url, user: user.as_ref(), password: password.as_ref() })
     }
 
+    /// The options of a connection to a catalogue of Iceberg, with its URL as `uri` and its secrets resolved.
+    ///
+    /// # Errors
+    /// As [`Self::connection`].
+    pub fn catalog_options(&self, name: &str) -> Result<BTreeMap<String, String>> {
+        let Some(ConnectionProfile::Iceberg { url, options }) = self.declared(name)? else {
+            let message = format!("connection '{name}' to a catalogue of Iceberg is not declared");
+            return Err(EngineError::invalid("connection", message));
+        };
+        let what = format!("connection '{name}'");
+        let settings = options.iter().map(|(key, setting)| (key.as_str(), setting)).chain([("uri", url)]);
+        settings.map(|(key, setting)| Ok((key.to_owned(), self.access.resolve(setting, &what)?))).collect()
+    }
+
     /// What jobs may use of this host.
     pub fn access(&self) -> &Access {
         &self.access

@@ -52,6 +52,16 @@ def spark(start: Callable[..., Any]) -> Any:
 
 
 @pytest.fixture
+def catalog(tmp_path: pathlib.Path) -> Any:
+    """A catalogue of pyiceberg, with the namespace `db`."""
+    from pyiceberg.catalog import load_catalog
+
+    made = load_catalog("test", type="sql", uri=f"sqlite:///{tmp_path}/catalog.db", warehouse=f"file://{tmp_path}/theirs")
+    made.create_namespace("db")
+    return made
+
+
+@pytest.fixture
 def gateway(tmp_path: pathlib.Path) -> Iterator[Any]:
     """A shared gateway over the same warehouse."""
     (tmp_path / "w").mkdir(exist_ok=True)

@@ -6,20 +6,12 @@ import pyarrow
 import pyarrow.parquet
 import pytest
 from delete_files import commit_deletes
-from pyiceberg.catalog import load_catalog
 from pyiceberg.transforms import BucketTransform, DayTransform, TruncateTransform
 from pyiceberg.types import LongType, StringType
 from readers import duck, of_arrow, ordered
 from rest_server import CREDENTIAL, serving
 
 PREFIX = "spark.sql.catalog.remote"
-
-
-@pytest.fixture
-def catalog(tmp_path):
-    made = load_catalog("test", type="sql", uri=f"sqlite:///{tmp_path}/catalog.db", warehouse=f"file://{tmp_path}/theirs")
-    made.create_namespace("db")
-    return made
 
 
 @pytest.fixture

@@ -59,6 +59,7 @@ pub fn of(input: &SourceInput) -> &dyn Source {
         SourceInput::Delta(delta) => delta,
         SourceInput::Http(http) => &**http,
         SourceInput::Kafka(kafka) => &**kafka,
+        SourceInput::Iceberg(iceberg) => iceberg,
     }
 }
 

@@ -8,11 +8,12 @@ use datafusion::common::TableReference;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{Result, new_rows};
 use lake_engine_connectors::source::Opened;
+use lake_engine_connectors::source::iceberg::{Selection, TableLoader};
 use lake_engine_connectors::source::stream::{self, NewRows, Reader, Whole};
 use lake_engine_delta::DeltaTable;
 use lake_engine_postgres::wal;
 use lake_engine_stores::{Stores, parse_url};
-use lake_job::{FilesSource, OnChange, Pipeline, Read, Source, SourceInput, Stream, Table, TableName};
+use lake_job::{FilesSource, IcebergSource, OnChange, Pipeline, Read, Source, SourceInput, Stream, Table, TableName};
 use lake_proto::v1::StepRead;
 
 use super::kept::as_taken;
@@ -58,6 +59,10 @@ impl Opening<'_> {
                 Box::pin(self.changes(source, postgres, pinned)).await
             }
             SourceInput::Kafka(topic) => Box::pin(self.records(source, topic, pinned)).await,
+            SourceInput::Iceberg(iceberg) => {
+                let registered = Box::pin(self.snapshots(source, iceberg, found, pinned)).await;
+                return registered.map_err(|error| error.within(&source.origin));
+            }
             _ => return self.rows(read, found, by_stream, pinned).await,
         };
         let mut opened = opened.map_err(|error| error.within(&source.origin))?;
@@ -76,6 +81,29 @@ impl Opening<'_> {
         let (opened, cursor) = stream::new_files(files, &source.name, self.stores, &self.reader, awaited).await?;
         pinned.cursors.push(cursor);
         Ok(as_taken(self.table, self.reader.table, opened))
+    }
+
+    async fn snapshots(
+        &self,
+        source: &Source,
+        iceberg: &IcebergSource,
+        found: &Stream,
+        pinned: &mut Pinned,
+    ) -> Result<()> {
+        let table = TableLoader::new(iceberg).load(self.stores).await?;
+        let (new, cursor) = stream::new_snapshots(&found.name, &table, &self.reader).await?;
+        pinned.cursors.push(cursor);
+        pinned.name(self.session, new_rows::reference(&found.name), new.provider.clone(), new.position.clone())?;
+        let by_name = TableReference::bare(source.name.to_lowercase());
+        let mut opened = if found.also_whole {
+            table.open_snapshot(&Selection::Current).await?
+        } else {
+            pinned.streams.insert(by_name.to_string());
+            new
+        };
+        opened.shown.read.name.clone_from(&source.name);
+        opened.shown.read.location = source.input.location();
+        pinned.add(self.session, by_name, opened)
     }
 
     async fn rows(&self, read: &Read, found: &Stream, by_stream: TableReference, pinned: &mut Pinned) -> Result<()> {
@@ -160,6 +188,10 @@ pub(crate) async fn has_news(
         }
         Some((source, SourceInput::Kafka(topic))) => {
             return Box::pin(stream::has_new_records(topic, &source.name, stores, reader)).await;
+        }
+        Some((_, SourceInput::Iceberg(iceberg))) => {
+            let table = Box::pin(TableLoader::new(iceberg).load(stores)).await?;
+            return stream::has_new_snapshots(&found.name, &table, reader).await;
         }
         // The log says it when it is read.
         Some((_, input)) if input.has_changes() => return Ok(true),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use lake_engine_base::Result;
+use lake_engine_connectors::source::iceberg::TableLoader;
 use lake_engine_delta::newest::{Mark, is_newest, mark};
 use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_files::fingerprint;
@@ -49,6 +50,10 @@ enum Input {
         /// `None` until it was looked at.
         watch: Option<Box<Watch>>,
     },
+    Iceberg {
+        loader: Box<TableLoader>,
+        position: Option<String>,
+    },
 }
 
 /// A Delta table, as it was at the last look.
@@ -87,6 +92,9 @@ impl News {
                             (format!("log of {connection}"), log)
                         }
                         SourceInput::Kafka(topic) => (name, Input::Topic { source: topic.clone(), watch: None }),
+                        SourceInput::Iceberg(iceberg) => {
+                            (name, Input::Iceberg { loader: Box::new(TableLoader::new(iceberg)), position: None })
+                        }
                         // What cannot be watched is read again from time to time.
                         _ => (name, Input::Database { read_at: None }),
                     }
@@ -157,6 +165,10 @@ impl Input {
             }
             Self::Log { connection, end: known, watch } => {
                 let found = Some(Box::pin(watch.end(stores, connection)).await?);
+                Ok(std::mem::replace(known, found.clone()) != found)
+            }
+            Self::Iceberg { loader, position: known } => {
+                let found = Some(Box::pin(loader.load(stores)).await?.current_position());
                 Ok(std::mem::replace(known, found.clone()) != found)
             }
             Self::Topic { source, watch } => {

@@ -20,6 +20,11 @@ pub(crate) fn resolve(draft: &mut Draft, sources: &[Source], lowering: &mut Lowe
             continue;
         }
         let source = sources.iter().find(|source| name.schema.is_empty() && source.source.name == name.table);
+        if source.is_some_and(|source| matches!(source.source.input, SourceInput::Iceberg(_))) {
+            let message = format!("source '{name}' is an Iceberg table: give the source a 'version' or a 'timestamp'");
+            lowering.error(&reference.place, Code::KeyCombination, reference.key, message);
+            continue;
+        }
         if source.is_some_and(|source| !matches!(source.source.input, SourceInput::Delta(_))) {
             let message = format!("source '{name}' has no versions: only Delta tables have");
             lowering.error(&reference.place, Code::KeyCombination, reference.key, message);

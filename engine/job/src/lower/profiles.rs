@@ -10,6 +10,8 @@ use crate::errors::Code;
 use crate::pipeline::{Authorities, ConnectionProfile, KafkaProfile, Mechanism, Setting, StorageProfile};
 use crate::{names, spec};
 
+mod iceberg;
+
 /// Keys that only connections to Kafka have.
 const KAFKA_KEYS: [&str; 4] = ["user", "mechanism", "ca", "registry"];
 
@@ -34,6 +36,9 @@ pub(crate) fn connections(
             let message = format!("'{}' is not a connection name: expected {}", entry.key, names::RULE);
             lowering.error(&entry.place, Code::InvalidName, &key, message);
         }
+        if connection.kind != spec::ConnectionKind::Iceberg {
+            lowering.refuse("options", &entry.node, &key, "'options' goes with kind = \"iceberg\"");
+        }
         let url = match &connection.url {
             spec::Address::Url(value) => setting(value, Literal::Plain, &entry.node, &key, "url", lowering),
             spec::Address::Cluster(reference) => {
@@ -42,6 +47,11 @@ pub(crate) fn connections(
                 continue;
             }
         };
+        if connection.kind == spec::ConnectionKind::Iceberg {
+            let profile = iceberg::catalog(connection, url, &entry.node, &key, lowering);
+            profiles.extend(profile.map(|found| (entry.key.clone(), found)));
+            continue;
+        }
         if connection.kind == spec::ConnectionKind::Clickhouse {
             let profile = clickhouse(connection, url, &entry.node, &key, lowering);
             profiles.extend(profile.map(|found| (entry.key.clone(), found)));
@@ -79,7 +89,9 @@ fn of_cluster(
         let message = format!("'{name}' is not the name of a connection of the cluster: expected {}", names::RULE);
         lowering.error(node.place_of("url"), Code::InvalidName, &format!("{key}.url"), message);
     }
-    for other in KAFKA_KEYS.into_iter().chain(["password"]) {
+    for other in
+        KAFKA_KEYS.into_iter().chain(["password"]).chain((kind == spec::ConnectionKind::Iceberg).then_some("options"))
+    {
         lowering.refuse(
             other,
             node,
@@ -91,6 +103,7 @@ fn of_cluster(
     match kind {
         spec::ConnectionKind::Postgres => ConnectionProfile::Postgres { url, password: None },
         spec::ConnectionKind::Clickhouse => ConnectionProfile::Clickhouse { url, user: None, password: None },
+        spec::ConnectionKind::Iceberg => ConnectionProfile::Iceberg { url, options: BTreeMap::new() },
         spec::ConnectionKind::Kafka => {
             let mechanism = Mechanism::default();
             let profile = KafkaProfile { url, user: None, password: None, mechanism, ca: None, registry: None };

@@ -13,6 +13,7 @@ use crate::pipeline::{
 use crate::{TimePattern, names, spec, sql, units};
 
 pub(super) mod http;
+mod iceberg;
 mod kafka;
 
 const DEFAULT_PARTITIONS: u32 = 8;
@@ -56,6 +57,7 @@ pub(crate) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
     }
     let kind = written.kind.unwrap_or(match (&written.topic, &written.connection, &written.url) {
         (Some(_), _, _) => spec::SourceKind::Kafka,
+        _ if iceberg::is_meant(written, lowering) => spec::SourceKind::Iceberg,
         (None, Some(_), _) => spec::SourceKind::Postgres,
         (None, None, Some(_)) => spec::SourceKind::Http,
         (None, None, None) => spec::SourceKind::Files,
@@ -88,12 +90,16 @@ pub(crate) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
             let found = kafka::source(written, node, lowering).map(|found| SourceInput::Kafka(Box::new(found)));
             (found, [&kafka::OTHER_KEYS[..], &http::KEYS[..], &[][..]], "kafka")
         }
+        spec::SourceKind::Iceberg => {
+            let found = iceberg::source(written, node, lowering).map(SourceInput::Iceberg);
+            (found, [&iceberg::OTHER_KEYS[..], &http::KEYS[..], &kafka::KEYS[..]], "iceberg")
+        }
     };
     for key in other_keys.into_iter().flatten() {
         lowering.refuse(key, node, "source", format!("'{key}' does not go with kind = \"{kind_name}\""));
     }
     let fresh_within = tables::freshness(written.fresh_within.as_ref(), node, "source", lowering);
-    if kind_name != "files" && fresh_within.as_ref().is_some_and(|limit| limit.column.is_none()) {
+    if !["files", "iceberg"].contains(&kind_name) && fresh_within.as_ref().is_some_and(|limit| limit.column.is_none()) {
         let message = format!(
             "a source of kind {kind_name} does not say when its rows changed: name a column with times, as in fresh_within = \
              {{ within = \"2h\", column = \"updated_at\" }}"
@@ -199,6 +205,11 @@ fn files(written: &spec::Source, node: &Node, lowering: &mut Lowering<'_>) -> Op
         spec::FileFormat::Xlsx => FileFormat::Xlsx,
         // A source of its own kind.
         spec::FileFormat::Delta => return None,
+        spec::FileFormat::Iceberg => {
+            let message = "this format goes with kind = \"iceberg\": leave 'kind' out";
+            lowering.error(node.place_of("format"), Code::KeyCombination, "source.format", message);
+            return None;
+        }
         spec::FileFormat::Lines => {
             let message =
                 "'lines' goes with kind = \"http\": of files, format = \"json\" reads an object in each line, too";

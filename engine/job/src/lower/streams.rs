@@ -8,8 +8,8 @@ use super::{Lowering, origin};
 use crate::document::Node;
 use crate::errors::Code;
 use crate::pipeline::{
-    Follower, Missing, OnChange, PostgresSource, Read, Replaced, SourceInput, Start, Stream, Streams, Table, TableName,
-    WriteMode,
+    DeltaSource, Follower, IcebergSource, Missing, OnChange, PostgresSource, Read, Replaced, SourceInput, Start,
+    Stream, Streams, Table, TableName, WriteMode,
 };
 use crate::{names, spec};
 
@@ -79,6 +79,13 @@ pub(crate) fn resolve(draft: &mut Draft, sources: &[Source], lowering: &mut Lowe
         }
         if !is_read_once {
             refuse_source(source, &name, reference, lowering);
+            if draft.table.streams.on_change == OnChange::Apply && matches!(source, Some(SourceInput::Iceberg(_))) {
+                let message = format!(
+                    "the changes of Iceberg table '{name}' cannot be applied, only its new rows can be read: use stream(…) \
+                     with on_change = \"fail\" or \"skip\", or read all its rows"
+                );
+                lowering.error(&reference.place, Code::KeyCombination, reference.key, message);
+            }
         } else if draft.table.streams.on_change == OnChange::Apply && !has_changes {
             let found = if matches!(source, Some(SourceInput::Kafka(_))) { "records" } else { "files" };
             let message =
@@ -127,7 +134,7 @@ pub(super) fn named(reference: &Reference) -> Option<TableName> {
     names::table_name(&reference.parts.join("."))
 }
 
-/// Only Delta tables, and sources that say so, give their new rows.
+/// Only Delta and Iceberg tables, and sources that say so, give their new rows.
 fn refuse_source(source: Option<&SourceInput>, name: &TableName, reference: &Reference, lowering: &mut Lowering<'_>) {
     match source {
         Some(SourceInput::Files(_)) => {
@@ -139,7 +146,10 @@ fn refuse_source(source: Option<&SourceInput>, name: &TableName, reference: &Ref
             let executed = ": ask for the new rows in the address, with a parameter of the job";
             lowering.not_supported(&reference.place, reference.key, "stream(…) of a web server", executed);
         }
-        Some(SourceInput::Delta(delta)) if delta.as_of.is_some() => {
+        Some(
+            SourceInput::Delta(DeltaSource { as_of: Some(_), .. })
+            | SourceInput::Iceberg(IcebergSource { as_of: Some(_), .. }),
+        ) => {
             let message = format!(
                 "source '{name}' is read at one version, of which nothing is new: leave out 'version' and 'timestamp', or \
                  stream(…)"
@@ -147,7 +157,7 @@ fn refuse_source(source: Option<&SourceInput>, name: &TableName, reference: &Ref
             lowering.error(&reference.place, Code::KeyCombination, reference.key, message);
         }
         // Of a topic only what is new is read in any case.
-        Some(SourceInput::Delta(_) | SourceInput::Kafka(_)) | None => {}
+        Some(SourceInput::Delta(_) | SourceInput::Iceberg(_) | SourceInput::Kafka(_)) | None => {}
         Some(other) => {
             let what = format!("stream(…) of a {}", other.noun());
             lowering.not_supported(&reference.place, reference.key, &what, "");

@@ -8,9 +8,11 @@ use crate::as_of::AsOf;
 use crate::location::split_wildcards;
 
 mod http;
+mod iceberg;
 mod kafka;
 
 pub use http::{HttpFormat, HttpSource, PageSize, Paging, RateLimit};
+pub use iceberg::{IcebergAddress, IcebergSource};
 pub use kafka::{
     Authorities, BinariesIn, DecimalsIn, KafkaFormat, KafkaProfile, KafkaSource, Mechanism, TimesIn, TopicStart,
 };
@@ -46,6 +48,8 @@ pub enum SourceInput {
     Http(Box<HttpSource>),
     /// A topic of Kafka.
     Kafka(Box<KafkaSource>),
+    /// An Iceberg table of another program.
+    Iceberg(IcebergSource),
 }
 
 // What others ask of a source. A new kind gives its answers here.
@@ -58,6 +62,7 @@ impl SourceInput {
             Self::Delta(_) => "delta table",
             Self::Http(_) => "web server",
             Self::Kafka(_) => "topic",
+            Self::Iceberg(_) => "table of Iceberg",
         }
     }
 
@@ -67,7 +72,7 @@ impl SourceInput {
             Self::Postgres(_) => Some("has only the newest rows"),
             Self::Http(_) => Some("may have only the newest rows"),
             Self::Kafka(_) => Some("may have only the newest records"),
-            Self::Files(_) | Self::Delta(_) => None,
+            Self::Files(_) | Self::Delta(_) | Self::Iceberg(_) => None,
         }
     }
 
@@ -75,7 +80,7 @@ impl SourceInput {
     pub fn hides_changes(&self) -> bool {
         match self {
             Self::Postgres(_) | Self::Http(_) => !self.has_changes(),
-            Self::Files(_) | Self::Delta(_) | Self::Kafka(_) => false,
+            Self::Files(_) | Self::Delta(_) | Self::Kafka(_) | Self::Iceberg(_) => false,
         }
     }
 
@@ -93,6 +98,7 @@ impl SourceInput {
             Self::Delta(delta) => delta.path.clone(),
             Self::Http(http) => http.address().to_owned(),
             Self::Kafka(kafka) => format!("{}/{}", kafka.connection, kafka.topic),
+            Self::Iceberg(iceberg) => iceberg.address.location(),
         }
     }
 
@@ -106,6 +112,11 @@ impl SourceInput {
             Self::Delta(delta) => Some(delta.path.clone()),
             Self::Postgres(postgres) => of_connection(&postgres.connection),
             Self::Kafka(kafka) => of_connection(&kafka.connection),
+            // Only the metadata says where the files are. The stores of the run check those.
+            Self::Iceberg(iceberg) => match &iceberg.address {
+                IcebergAddress::Path(path) => Some(path.clone()),
+                IcebergAddress::Catalog { connection, .. } => of_connection(connection),
+            },
             Self::Http(_) => None,
         }
     }
@@ -115,7 +126,7 @@ impl SourceInput {
         match self {
             Self::Postgres(postgres) => postgres.changes.is_some(),
             Self::Kafka(kafka) => kafka.format == KafkaFormat::Debezium,
-            Self::Files(_) | Self::Delta(_) | Self::Http(_) => false,
+            Self::Files(_) | Self::Delta(_) | Self::Http(_) | Self::Iceberg(_) => false,
         }
     }
 
@@ -124,7 +135,7 @@ impl SourceInput {
         match self {
             Self::Files(files) => files.incremental,
             Self::Kafka(_) => true,
-            Self::Postgres(_) | Self::Delta(_) | Self::Http(_) => self.has_changes(),
+            Self::Postgres(_) | Self::Delta(_) | Self::Http(_) | Self::Iceberg(_) => self.has_changes(),
         }
     }
 }

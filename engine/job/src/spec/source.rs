@@ -8,13 +8,13 @@ use serde::Deserialize;
 use super::Value;
 use crate::pipeline::{BinariesIn, DecimalsIn, ParseMode, TimesIn};
 
-/// A named input: files, a table or query of a database, the answers of a web server, or a topic of Kafka.
+/// A named input: files, a table or query of a database, the answers of a web server, a topic of Kafka, or an Iceberg table.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Source {
     /// The name that SQL and `from` use; no schema.
     pub name: String,
-    /// What it is. Default: `kafka` with `topic`, `postgres` with `connection`, `http` with `url`, otherwise `files`.
+    /// What it is. Default: `kafka` with `topic`, `postgres` or `iceberg` with such a `connection`, `http` with `url`, otherwise `files`.
     pub kind: Option<SourceKind>,
     /// files and http: the format. Required. kafka: what the values of the records are. Default: `binary`.
     pub format: Option<FileFormat>,
@@ -40,14 +40,14 @@ pub struct Source {
     pub incremental: Option<bool>,
     /// How old its rows may be when a step reads them: `"2h"` warns, `{ within = "2h", action = "fail" }` fails the step.
     pub fresh_within: Option<super::FreshWithin>,
-    /// files, delta: the version of the table that is read. Default: the newest one.
+    /// delta: the version of the table that is read. iceberg: the id of the snapshot. Default: the newest one.
     #[schemars(range(min = 0))]
     pub version: Option<i64>,
-    /// files, delta: the version of this day or time is read: `2026-12-01 08:00`, in the job's time zone.
+    /// delta and iceberg: the version of this day or time is read: `2026-12-01 08:00`, in the job's time zone.
     pub timestamp: Option<String>,
-    /// postgres and kafka: name of the connection. Required.
+    /// postgres, kafka and iceberg: name of the connection. Required.
     pub connection: Option<String>,
-    /// postgres: the table to read, `schema.table` or `table`. This or `query`.
+    /// postgres: the table to read, `schema.table` or `table`. This or `query`. iceberg: `namespace.table`.
     /// Without `connection`: a table of the warehouse, as of `version` or `timestamp`, in place of `format` and `path`.
     pub table: Option<String>,
     /// postgres: the SELECT to run there. This or `table`.
@@ -109,6 +109,8 @@ pub enum SourceKind {
     Http,
     /// A topic of Kafka.
     Kafka,
+    /// A table of Apache Iceberg.
+    Iceberg,
 }
 
 /// How the next answer of a web server is found.
@@ -163,6 +165,8 @@ pub enum FileFormat {
     Xlsx,
     /// A Delta table, wherever it is.
     Delta,
+    /// An Iceberg table, by its folder or a metadata file.
+    Iceberg,
     /// http: a JSON object in each line.
     Lines,
     /// kafka: text in UTF-8.

@@ -127,6 +127,10 @@ impl Properties {
                 ConnectionProfile::Clickhouse { url, user, password } => {
                     vec![("url", Some(url)), ("user", user.as_ref()), ("password", password.as_ref())]
                 }
+                ConnectionProfile::Iceberg { url, options } => {
+                    let options = options.iter().map(|(key, setting)| (key.as_str(), Some(setting)));
+                    std::iter::once(("url", Some(url))).chain(options).collect()
+                }
                 ConnectionProfile::Kafka(kafka) => vec![
                     ("url", Some(&kafka.url)),
                     ("user", kafka.user.as_ref()),
@@ -166,6 +170,10 @@ fn shown(pipeline: &Pipeline) -> Value {
         let (url, password) = match profile {
             ConnectionProfile::Postgres { url, password } | ConnectionProfile::Clickhouse { url, password, .. } => {
                 (url, password)
+            }
+            ConnectionProfile::Iceberg { url, options } => {
+                options.iter_mut().for_each(|(key, option)| hide(key, option));
+                (url, &mut None)
             }
             ConnectionProfile::Kafka(kafka) => {
                 let KafkaProfile { url, password, registry, .. } = kafka.as_mut();

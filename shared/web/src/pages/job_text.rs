@@ -2,6 +2,7 @@
 
 mod export;
 mod http;
+mod iceberg;
 mod kafka;
 mod model;
 mod table;
@@ -111,6 +112,7 @@ fn connection(text: &mut String, name: &str, profile: &ConnectionProfile) {
                 pair(text, "password", &setting("password", password));
             }
         }
+        ConnectionProfile::Iceberg { url, options } => iceberg::connection(text, url, options),
         ConnectionProfile::Kafka(profile) => kafka::connection(text, profile),
         ConnectionProfile::Clickhouse { url, user, password } => {
             pair(text, "kind", "\"clickhouse\"");
@@ -133,14 +135,19 @@ fn write_source(text: &mut String, source: &Source) {
         SourceInput::Delta(delta) => {
             pair(text, "format", "\"delta\"");
             pair(text, "path", &quoted(&without_password(&delta.path)));
-            match delta.as_of {
-                Some(lake_job::AsOf::Version(version)) => pair(text, "version", &version.to_string()),
-                Some(time) => pair(text, "timestamp", &quoted(&time.to_string())),
-                None => {}
-            }
+            write_as_of(text, delta.as_of);
         }
+        SourceInput::Iceberg(table) => iceberg::write(text, table),
         SourceInput::Http(http) => http::write(text, http),
         SourceInput::Kafka(topic) => kafka::write(text, topic),
+    }
+}
+
+fn write_as_of(text: &mut String, as_of: Option<lake_job::AsOf>) {
+    match as_of {
+        Some(lake_job::AsOf::Version(version)) => pair(text, "version", &version.to_string()),
+        Some(time) => pair(text, "timestamp", &quoted(&time.to_string())),
+        None => {}
     }
 }
 

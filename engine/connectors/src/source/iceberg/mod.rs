@@ -1,22 +1,24 @@
 //! Iceberg tables of other programs as sources. Their files go through the scan of Delta tables, by field ids. Edge.
 //!
 //! `rest` asks a catalogue, `selection` finds the snapshots that are meant, `columns` converts the schema, and `deletes` takes
-//! deleted rows out. `metadata_tables` has `t.snapshots` and its like.
+//! deleted rows out. `metadata_tables` has `t.snapshots` and its like, and `source` the sources of job.toml.
 
 mod columns;
 mod deletes;
 mod metadata_tables;
 mod rest;
 mod selection;
+mod source;
 
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
+use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaTableProvider, LiveFile};
 use lake_engine_iceberg::manifest::Content;
-use lake_engine_iceberg::metadata::TableMetadata;
+use lake_engine_iceberg::metadata::{Snapshot, TableMetadata};
 use lake_engine_iceberg::scan::{self, LiveEntry, file_url};
 use lake_engine_iceberg::schema::Schema;
 use lake_engine_iceberg::{statistics, unsupported};
@@ -29,6 +31,10 @@ use self::columns::{IdentityColumn, scan_columns};
 pub use self::metadata_tables::{MetadataTable, without_empty_snapshots};
 pub use self::rest::RestCatalog;
 pub use self::selection::Selection;
+pub use self::source::{TableLoader, open_source};
+
+/// Snapshots whose manifests are read at once.
+const MAX_OPEN_SNAPSHOTS: usize = 8;
 
 /// A table as one file of metadata has it.
 pub struct IcebergTable {
@@ -93,13 +99,25 @@ impl IcebergTable {
     /// read here; else the store's class.
     pub async fn provider(&self, selection: &Selection) -> Result<Arc<dyn TableProvider>> {
         let (schema, snapshots) = selection.resolve(&self.metadata)?;
-        let mut entries = Vec::new();
-        for snapshot in snapshots {
-            entries.extend(match selection {
-                Selection::Appended { .. } => scan::added_entries(&self.stores, snapshot).await?,
-                _ => scan::live_entries(&self.stores, snapshot).await?,
-            });
-        }
+        let entries = match (selection, snapshots.first()) {
+            (Selection::Appended { .. }, _) | (_, None) => self.added_files(&snapshots).await?,
+            (_, Some(snapshot)) => scan::live_entries(&self.stores, snapshot).await?,
+        };
+        self.provider_over(schema, entries).await
+    }
+
+    /// The files that these snapshots have added.
+    pub(super) async fn added_files(&self, snapshots: &[&Snapshot]) -> Result<Vec<LiveEntry>> {
+        let reads: Vec<_> = snapshots.iter().map(|snapshot| scan::added_entries(&self.stores, snapshot)).collect();
+        stream::iter(reads).buffered(MAX_OPEN_SNAPSHOTS).try_concat().await
+    }
+
+    /// The rows of some data files, without those that the delete files among `entries` take out.
+    pub(super) async fn provider_over(
+        &self,
+        schema: &Schema,
+        entries: Vec<LiveEntry>,
+    ) -> Result<Arc<dyn TableProvider>> {
         if let Some(other) = entries.iter().find(|live| !live.entry.file.format.eq_ignore_ascii_case("parquet")) {
             let (path, format) = (&other.entry.file.path, &other.entry.file.format);
             return Err(unsupported(format!(

@@ -47,13 +47,9 @@ impl Selection {
             }
             Self::Appended { after, until } => {
                 let last = until.map(by_id).transpose()?.or(metadata.current_snapshot()?);
-                let mut snapshots: Vec<&Snapshot> =
-                    metadata.ancestors(last).take_while(|snapshot| snapshot.snapshot_id != *after).collect();
-                let reached =
-                    snapshots.last().map_or(last.map(|last| last.snapshot_id), |oldest| oldest.parent_snapshot_id);
-                if reached != Some(*after) {
-                    return Err(missing(format!("line of snapshots from {after} to the last one that is read")));
-                }
+                let mut snapshots = metadata
+                    .snapshots_between(*after, last)
+                    .ok_or_else(|| missing(format!("line of snapshots from {after} to the last one that is read")))?;
                 snapshots.retain(|snapshot| snapshot.operation() == "append");
                 return Ok((current, snapshots));
             }

@@ -4,7 +4,7 @@
 //! What was read and what came of it are one commit: it has a transaction for each input, so a step that is cut anywhere
 //! reads the same rows again, or goes on behind them. Rooms: `tables` and `files` (what is new, and how that is remembered)
 //! with `known` and `digests` (files that were read) and `folders` (whether any has arrived), `database` (changes of a table there),
-//! `log_position` (what is remembered of its log), `topics`, `query` (which queries can have them).
+//! `log_position` (what is remembered of its log), `topics`, `snapshots` (Iceberg tables), `query` (which queries can have them).
 
 mod database;
 mod digests;
@@ -13,6 +13,7 @@ mod folders;
 mod known;
 mod log_position;
 mod query;
+mod snapshots;
 mod tables;
 mod topics;
 
@@ -30,6 +31,7 @@ pub use self::files::{has_new_files, new_files};
 use self::log_position::LogRead;
 pub use self::log_position::{LogPosition, position_id, started_id};
 pub use self::query::{Whole, check, completed};
+pub use self::snapshots::{has_new_snapshots, new_snapshots};
 pub use self::tables::{NewRows, has_new_rows, new_rows, no_rows};
 pub use self::topics::{NewRecords, has_new_records, new_records, no_records};
 

@@ -230,7 +230,7 @@ fn gone(name: &TableName, after: i64) -> EngineError {
     EngineError::not_found("history-gone", message)
 }
 
-fn replaced(name: &TableName) -> EngineError {
+pub(super) fn replaced(name: &TableName) -> EngineError {
     let message = format!(
         "table {name} is not the one that was read before: it was made anew since; run the job with --full-refresh, or with \
          --start-at beginning to add its rows to those that are there"

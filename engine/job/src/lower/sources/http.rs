@@ -78,6 +78,7 @@ fn format(written: spec::FileFormat, node: &Node, lowering: &mut Lowering<'_>) -
         | spec::FileFormat::Avro
         | spec::FileFormat::Xlsx
         | spec::FileFormat::Delta
+        | spec::FileFormat::Iceberg
         | spec::FileFormat::Text
         | spec::FileFormat::Binary
         | spec::FileFormat::Debezium => {

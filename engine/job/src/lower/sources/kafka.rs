@@ -82,6 +82,7 @@ fn format(written: Option<spec::FileFormat>, node: &Node, lowering: &mut Lowerin
             | spec::FileFormat::Parquet
             | spec::FileFormat::Xlsx
             | spec::FileFormat::Delta
+            | spec::FileFormat::Iceberg
             | spec::FileFormat::Lines,
         ) => {
             let message = "with kind = \"kafka\" the format is binary, text, json, avro or debezium";

@@ -144,6 +144,7 @@ fn kind_of(source: &Source) -> String {
         SourceInput::Files(files) => format!("{} files", word(&files.format)),
         SourceInput::Postgres(postgres) => format!("postgres · {}", postgres.connection),
         SourceInput::Kafka(kafka) => format!("kafka · {}", kafka.connection),
+        SourceInput::Iceberg(_) => "iceberg table".to_owned(),
         other => other.noun().to_owned(),
     }
 }
