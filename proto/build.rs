@@ -32,6 +32,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let derived = "#[derive(serde::Serialize, serde::Deserialize, schemars::JsonSchema)] #[serde(default)]";
         builder = builder.type_attribute(message, format!("{derived} #[schemars(!default, rename = \"{name}\")]"));
     }
+    // Parts of history files alone.
+    for message in ["ProgramActivity", "ProgramAction", "StreamProgress", "SourceBacklog"] {
+        builder = builder.type_attribute(message, "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]");
+    }
+    // Pages have them as the progress of a stream.
+    for field in ["busy_ms", "last_error", "last_error_at_ms"] {
+        builder = builder.field_attribute(format!("StepRounds.{field}"), "#[serde(skip)]");
+    }
     builder
         .field_attribute("StepRecord.commit_ms", "#[serde(skip)]")
         .field_attribute("StepRecord.changes", "#[serde(skip_serializing_if = \"Option::is_none\")]")

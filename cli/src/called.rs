@@ -21,6 +21,8 @@ pub(crate) enum Program {
     Table,
     /// What looks after branches.
     Branch,
+    /// What starts the three daemons for one person.
+    Up,
     /// What signs on.
     Login,
     /// What runs the jobs that are objects of Kubernetes.
@@ -84,6 +86,7 @@ fn by_command(word: &str) -> Option<(Program, &'static str)> {
         "sql" => Some((Program::Sql, "lake sql")),
         "table" => Some((Program::Table, "lake table")),
         "branch" => Some((Program::Branch, "lake branch")),
+        "up" => Some((Program::Up, "lake up")),
         "login" => Some((Program::Login, "lake login")),
         "controller" => Some((Program::Controller, "lake controller")),
         "completions" => Some((Program::Completions, "lake completions")),

@@ -8,7 +8,7 @@ use clap::{Command, CommandFactory, Parser};
 use clap_complete::{Shell, generate};
 use lake_client::options::Options;
 use lake_client::{
-    BranchOptions, CheckOptions, ControllerOptions, InitOptions, LoginOptions, SqlOptions, TableOptions,
+    BranchOptions, CheckOptions, ControllerOptions, InitOptions, LoginOptions, SqlOptions, TableOptions, UpOptions,
 };
 use lake_worker::drain_command;
 
@@ -80,6 +80,7 @@ pub(crate) fn command(name: &str) -> Command {
             SqlOptions::command().name("sql"),
             TableOptions::command().name("table"),
             BranchOptions::command().name("branch"),
+            UpOptions::command().name("up"),
             command("lake-master").name("master"),
             command("lake-worker").name("worker"),
             command("lake-gateway").name("gateway"),

@@ -35,6 +35,7 @@ Commands:
   table          show the tables of a warehouse and keep them in order
   branch         compare, publish and drop what was tried beside production
   login          sign on with a browser, for a master or a gateway
+  up             start a master, a worker and a gateway on this host, with their pages
   master         start the daemon that accepts jobs and plans their work
   worker         start the daemon that does the work on a host
   gateway        start the daemon that lets clients of PostgreSQL read the tables
@@ -63,6 +64,7 @@ fn main() -> ExitCode {
         Called::As(Program::Sql, arguments) => lake_client::program::sql(arguments),
         Called::As(Program::Table, arguments) => lake_client::program::table(arguments),
         Called::As(Program::Branch, arguments) => lake_client::program::branch(arguments),
+        Called::As(Program::Up, arguments) => lake_client::program::up(arguments),
         Called::As(Program::Login, arguments) => lake_client::program::login(arguments),
         Called::As(Program::Controller, arguments) => lake_client::program::controller(arguments),
         Called::As(Program::Completions, arguments) => completions::print(arguments),

@@ -23,10 +23,10 @@ pub mod spark;
 mod view;
 
 pub use client::Client;
-pub use command::LoginOptions;
 pub use command::run;
 #[cfg(feature = "local")]
 pub use command::{BranchOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
+pub use command::{LoginOptions, UpOptions};
 pub use lake_proto::remedy;
 pub use python::Package;
 pub use python::check::{CheckOptions, Judge};

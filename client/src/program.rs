@@ -125,6 +125,17 @@ pub fn branch(arguments: Vec<OsString>) -> ExitCode {
     run(ERROR_LOG_FILTER, async move || crate::command::branch(&options).await)
 }
 
+/// Starts the daemons for one person: `lake up`. The first of the arguments is its name.
+pub fn up(arguments: Vec<OsString>) -> ExitCode {
+    if let [_, first, rest @ ..] = arguments.as_slice()
+        && first == crate::command::AS_DAEMON
+    {
+        return refused(crate::command::become_daemon(rest));
+    }
+    let options = crate::command::UpOptions::parse_from(arguments);
+    run_on(Some(CONNECTION_THREADS), ERROR_LOG_FILTER, async move || crate::command::up(&options).await)
+}
+
 /// Signs on: `lake login`. The first of the arguments is its name.
 pub fn login(arguments: Vec<OsString>) -> ExitCode {
     let options = crate::command::LoginOptions::parse_from(arguments);

@@ -50,6 +50,8 @@ pub struct Config {
     pub history_max_age: Duration,
     /// Records that are kept, those of the applications that ended last. 1 to 1,000,000. Default 10,000.
     pub history_max_count: u64,
+    /// The pages of the gateway that this master shows as its own. Default none.
+    pub gateway: Option<url::Url>,
     /// File with the address of the chat that gets alerts. Default none.
     pub alert_url_file: Option<PathBuf>,
     /// File with the stores and connections of the cluster. Default none.
@@ -100,6 +102,7 @@ impl Default for Config {
             history_dir: None,
             history_max_age: Duration::from_secs(30 * 86_400),
             history_max_count: 10_000,
+            gateway: None,
             alert_url_file: None,
             profiles_file: None,
             oidc: None,

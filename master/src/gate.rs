@@ -134,7 +134,7 @@ fn claimed(headers: &HeaderMap) -> String {
     match shown(headers) {
         Ok(Shown::Token(token)) => format!("token {}", token.id()),
         Ok(Shown::Session(_)) => "a session".to_owned(),
-        Ok(Shown::Nothing) | Err(_) => "nobody".to_owned(),
+        Ok(Shown::Nothing | Shown::Ticket(_)) | Err(_) => "nobody".to_owned(),
     }
 }
 
@@ -193,7 +193,7 @@ mod tests {
         headers.insert(name, HeaderValue::from_str(value).unwrap());
         match shown(&headers) {
             Ok(Shown::Nothing) => Ok("nothing".to_owned()),
-            Ok(Shown::Session(session)) => Ok(session),
+            Ok(Shown::Session(session) | Shown::Ticket(session)) => Ok(session),
             Ok(Shown::Token(token)) => Ok(token.id().to_owned()),
             Err(fault) => Err(fault.code),
         }

@@ -15,6 +15,7 @@ mod confirmation;
 mod effects;
 mod fresh;
 mod gate;
+mod gateway;
 mod history;
 mod keeper;
 mod leader;

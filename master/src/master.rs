@@ -24,6 +24,7 @@ use self::joined::JoinedWarehouse;
 use crate::config::Config;
 use crate::confirmation::Confirmation;
 use crate::fresh::Fresh;
+use crate::gateway::Gateway;
 use crate::history::History;
 use crate::leadership::Leadership;
 use crate::samples::Samples;
@@ -75,6 +76,7 @@ pub(crate) struct Master {
     joined: JoinedWarehouse,
     pub(crate) provider: Option<Arc<Provider>>,
     pub(crate) bearer_logins: BearerLogins,
+    pub(crate) gateway: Option<Gateway>,
     /// What it runs with.
     pub(crate) settings: Vec<EffectiveSetting>,
     /// Permits for pages that listen for changes.
@@ -131,6 +133,7 @@ impl Master {
             joined: JoinedWarehouse::default(),
             provider: config.oidc.clone().map(|settings| Arc::new(Provider::new(settings))),
             bearer_logins: BearerLogins::default(),
+            gateway: config.gateway.as_ref().map(Gateway::new),
             listeners: Arc::new(Semaphore::new(MOST_LISTENERS)),
             tally,
             started: Instant::now(),

@@ -3,11 +3,15 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use lake_proto::{AppId, v1};
+use lake_record::Pipeline;
+use lake_record::stream::{StreamRecord, job_progress};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 /// Applications that have ended and whose last picture is kept after newer ones have ended.
 const KEPT: usize = 100;
+/// Of one application.
+const MAX_STREAMS: usize = 100;
 
 #[derive(Default)]
 struct Pictures {
@@ -24,6 +28,9 @@ struct Picture {
     is_complete: bool,
     /// In the order of the first reports, which is that of the pipeline.
     steps: Vec<Step>,
+    /// Without its streams.
+    program: Option<v1::ProgramActivity>,
+    streams: Vec<StreamRecord>,
 }
 
 struct Step {
@@ -61,6 +68,30 @@ impl Progress {
             self.version.send_replace(version);
         }
         wants_all
+    }
+
+    /// Takes what a PySpark program has done.
+    pub(crate) fn report_program(&self, app: &AppId, mut program: v1::ProgramActivity, now_ms: u64) {
+        let mut pictures = self.pictures.lock();
+        let picture = pictures.of.entry(app.clone()).or_default();
+        picture.take_streams(std::mem::take(&mut program.streams), now_ms);
+        picture.program = Some(program);
+    }
+
+    /// Adds the last report of a job that keeps running to its series.
+    pub(crate) fn sample_job(&self, app: &AppId, pipeline: &Pipeline, started_at_ms: u64, now_ms: u64) {
+        let mut pictures = self.pictures.lock();
+        let Some(picture) = pictures.of.get_mut(app).filter(|picture| picture.is_complete) else { return };
+        let steps: Vec<&v1::StepProgress> = picture.steps.iter().map(|step| &step.reported).collect();
+        if let Some(stream) = job_progress(pipeline, started_at_ms, &steps) {
+            picture.take_streams(vec![stream], now_ms);
+        }
+    }
+
+    /// What a program has done, and the streams of a program or a job.
+    pub(crate) fn activity(&self, app: &AppId) -> (Option<v1::ProgramActivity>, Vec<StreamRecord>) {
+        let pictures = self.pictures.lock();
+        pictures.of.get(app).map(|picture| (picture.program.clone(), picture.streams.clone())).unwrap_or_default()
     }
 
     /// The steps that changed after `version`, and the version to ask with next. Without what is only for records.
@@ -115,6 +146,21 @@ impl Progress {
 }
 
 impl Picture {
+    /// A stream that is started again under its name goes on with its series.
+    fn take_streams(&mut self, reported: Vec<v1::StreamProgress>, now_ms: u64) {
+        let mut before = std::mem::take(&mut self.streams);
+        for progress in reported.into_iter().take(MAX_STREAMS) {
+            let known = before.iter().position(|stream| stream.progress.name == progress.name);
+            self.streams.push(match known.map(|index| before.remove(index)) {
+                Some(mut stream) => {
+                    stream.add_report(progress, now_ms);
+                    stream
+                }
+                None => StreamRecord::new(progress, now_ms),
+            });
+        }
+    }
+
     /// Whether the step looks otherwise than before.
     fn take(&mut self, mut reported: v1::StepProgress, version: u64) -> bool {
         let Some(step) = self.steps.iter_mut().find(|step| step.reported.table == reported.table) else {

@@ -233,6 +233,7 @@ fn assembled(
         sources.steps()
     };
     let violating = sources.violating();
+    let (program, streams) = leadership.progress.activity(app);
     let mut record = ApplicationRecord {
         summary,
         origin: Origin::Live,
@@ -244,6 +245,8 @@ fn assembled(
         queries: queries.into_iter().map(Arc::unwrap_or_clone).collect(),
         violating,
         written,
+        program,
+        streams,
     };
     record.time_steps(now_ms());
     Some(record)

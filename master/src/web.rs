@@ -3,6 +3,7 @@
 
 mod again;
 mod api;
+mod console;
 mod environment;
 mod events;
 mod health;
@@ -14,6 +15,7 @@ mod pages;
 mod pause;
 mod relay;
 mod schedules;
+mod search;
 mod sign_in;
 mod sign_on;
 mod tables;
@@ -54,7 +56,8 @@ pub(crate) fn router(master: Arc<Master>, hosts: Hosts) -> Router {
     };
     let gate = Gate { master: Arc::clone(&master), refusal: refusal_with_form };
     let pages = pages
-        .layer(from_fn_with_state(master, relay::relay))
+        .layer(from_fn_with_state(Arc::clone(&master), relay::relay))
+        .merge(console::router(master))
         .merge(sign_on.unwrap_or_else(lake_oidc::web::router_without_provider));
     let router = pages.layer(from_fn_with_state(gate, admit));
     harden(router, Guard { hosts, any_host: &PROBES, limits: Limits::default(), refusal }).layer(from_fn(in_span))
@@ -77,7 +80,10 @@ pub(crate) fn own_router(master: Arc<Master>) -> Router {
         assets = assets.route(path, get(move || async move { ([(header::CONTENT_TYPE, content_type)], content) }));
     }
     assets
+        .route(route::OVERVIEW, get(pages::overview))
         .route(route::CLUSTER, get(pages::cluster))
+        .route(route::JOBS, get(jobs::all))
+        .route(route::SEARCH, get(search::page))
         .route(route::APPLICATION, get(pages::application))
         .route(route::KILL, post(kill::by_form))
         .route(route::PAUSE, post(pause::by_pause_form))

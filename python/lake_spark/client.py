@@ -19,6 +19,7 @@ from pyspark.sql.connect.client import SparkConnectClient
 
 from lake_spark import wire
 from lake_spark.errors import add_classic_class
+from lake_spark.frames import site_tag
 from lake_spark.gateway import Gateway
 from lake_spark.settings import is_for_store
 
@@ -68,7 +69,9 @@ class Client(SparkConnectClient):
 
     def _execute_plan_request_with_metadata(self, *arguments: Any, **options: Any) -> Any:
         self._send_folders()
-        return super()._execute_plan_request_with_metadata(*arguments, **options)
+        request = super()._execute_plan_request_with_metadata(*arguments, **options)
+        request.tags.append(site_tag())
+        return request
 
     def _analyze_plan_request_with_metadata(self) -> Any:
         self._send_folders()

@@ -1,6 +1,7 @@
 """What classic Spark knows about a step of a data frame, and Connect does not send. Edge: reads the stack."""
 from __future__ import annotations
 
+import linecache
 import os
 import re
 import sys
@@ -19,6 +20,7 @@ LIBRARIES = tuple(os.path.dirname(file) + os.sep for file in (pyspark.__file__, 
 # A source that may have the columns of any other, as a checkpoint does.
 UNKNOWN = "?"
 NEW_ROWS = {"CachedLocalRelation", "ChunkedCachedLocalRelation", "DataSource", "LocalRelation", "Range"}
+MAY_HAVE_SECRET = re.compile(r"secret|passw|pwd|token|credential|(access|account|api|private).?key|://\S*@", re.IGNORECASE)
 TABLE_NAME = re.compile(r"\b(?:FROM|JOIN|TABLE)\s+(?!VALUES\b|range\s*\()([\w.`]+)", re.IGNORECASE)
 
 
@@ -45,6 +47,16 @@ def call_site() -> str:
     while caller.f_back and caller.f_code.co_filename.startswith(LIBRARIES):
         caller = caller.f_back
     return f"{caller.f_code.co_filename}:{caller.f_lineno}".encode(errors="replace").decode()
+
+
+def site_tag() -> str:
+    """By this tag the pages of a run name the line of an action. All who may see runs see them, so a line that may have a secret is left out."""
+    site = call_site()
+    file, _, number = site.rpartition(":")
+    code = linecache.getline(file, int(number) if number.isdigit() else 0).strip()
+    shown = "" if MAY_HAVE_SECRET.search(code) else code.encode(errors="replace").decode()
+    is_beside_program = os.path.dirname(os.path.abspath(file)) == os.path.dirname(os.path.abspath(sys.argv[0] if sys.argv else ""))
+    return f"lake.site={os.sep.join(site.split(os.sep)[-1 if is_beside_program else -2:])}\n{shown}"
 
 
 def fillna(frame: Any, original: Callable[..., Any], value: Any, subset: Any = None) -> Any:

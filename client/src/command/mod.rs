@@ -26,6 +26,7 @@ mod test;
 #[cfg(feature = "local")]
 mod timestamp;
 mod token;
+mod up;
 
 use std::io::Write;
 
@@ -54,6 +55,8 @@ pub use table::TableOptions;
 #[cfg(feature = "local")]
 pub(crate) use table::run as table;
 pub(crate) use token::{TokenOptions, run as token};
+pub use up::UpOptions;
+pub(crate) use up::{AS_DAEMON, become_daemon, run as up};
 
 use crate::client::Client;
 use crate::options::{Options, Output};

@@ -30,6 +30,7 @@ pub mod origins;
 pub mod parquet_file;
 pub mod places;
 pub mod priority;
+pub mod program_activity;
 pub mod query_share;
 pub mod read_set;
 pub mod redaction;

@@ -440,7 +440,7 @@ async fn report_progress(
 
 /// Steps of a run, for the master; all of them when it `is_complete`.
 fn report(driver: &DriverIdentity, steps: Vec<StepProgress>, is_complete: bool) -> v1::DriverProgressRequest {
-    v1::DriverProgressRequest { driver: Some(driver.clone()), steps, is_complete }
+    v1::DriverProgressRequest { driver: Some(driver.clone()), steps, is_complete, program: None }
 }
 
 async fn send_progress(masters: &Masters, report: v1::DriverProgressRequest) -> Result<v1::DriverProgressResponse> {

@@ -98,6 +98,15 @@ impl Progress {
         });
     }
 
+    /// Shows why a round of a job that keeps running has failed, which is done again.
+    pub(super) fn show_round_error(&self, at_ms: u64, message: &str) {
+        self.steps.send_modify(|steps| {
+            for rounds in steps.iter_mut().filter_map(|step| step.rounds.as_mut()) {
+                (rounds.last_error_at_ms, rounds.last_error) = (at_ms, message.to_owned());
+            }
+        });
+    }
+
     /// Waits for what is still being found out, not for long.
     pub(super) async fn settled(&self) {
         self.questions.answered(TIME_LIMIT).await;

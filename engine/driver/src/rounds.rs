@@ -127,6 +127,10 @@ struct Rounds {
     /// What there was at this moment counts as read after the next round.
     looked_at_ms: u64,
     shown: Instant,
+    /// Of the rounds that have ended.
+    busy_ms: u64,
+    /// When a round had to be done again last, and why.
+    last_error: (u64, String),
 }
 
 impl Rounds {
@@ -162,6 +166,8 @@ impl Rounds {
             empty_rounds: Cost::default(),
             looked_at_ms: now_ms(),
             shown: Instant::now(),
+            busy_ms: 0,
+            last_error: Default::default(),
         };
         rounds.has_news().await;
         Ok(rounds)
@@ -180,6 +186,7 @@ impl Rounds {
             Ok(steps) => steps,
             Err(error) if self.is_lost_race(&error) => {
                 self.lost_races += 1;
+                self.show_error(&error);
                 tracing::info!(
                     error.code = error.code(),
                     "others have written a table: the round is done again: {error}"
@@ -190,6 +197,7 @@ impl Rounds {
             Err(error) if self.is_short_outage(&error, started) => {
                 tracing::warn!(error.code = error.code(), "a source is away: the round is done again: {error}");
                 self.away_since.get_or_insert(started);
+                self.show_error(&error);
                 // A server that shuts down waits for those who read its log.
                 Box::pin(self.close_logs()).await;
                 // Other steps may have committed.
@@ -202,6 +210,7 @@ impl Rounds {
         self.away_since = None;
         self.number += 1;
         self.ended += 1;
+        self.busy_ms += elapsed_ms(started);
         // Of a step that an earlier driver has committed it is not known whether that has read all that there is.
         self.lost_races = u32::from(steps.iter().any(|step| step.outcome == StepState::Skipped.name()));
         let committed: Vec<&StepRecord> =
@@ -330,8 +339,22 @@ impl Rounds {
     /// Shows how the steps have gone on: the tables have all that there was at the last look.
     fn show(&mut self) {
         self.shown = Instant::now();
-        let (rounds, caught_up_at_ms) = (self.ended, self.looked_at_ms);
-        self.run.progress.show_rounds(|table| StepRounds { rounds, caught_up_at_ms, ..self.ledger.shown(table) });
+        let (rounds, caught_up_at_ms, busy_ms) = (self.ended, self.looked_at_ms, self.busy_ms);
+        let (last_error_at_ms, last_error) = self.last_error.clone();
+        self.run.progress.show_rounds(|table| StepRounds {
+            rounds,
+            caught_up_at_ms,
+            busy_ms,
+            last_error: last_error.clone(),
+            last_error_at_ms,
+            ..self.ledger.shown(table)
+        });
+    }
+
+    /// Shows why a round is done again. The tables are no more up to date than they were.
+    fn show_error(&mut self, error: &EngineError) {
+        self.last_error = (now_ms(), error.to_string());
+        self.run.progress.show_round_error(self.last_error.0, &self.last_error.1);
     }
 }
 

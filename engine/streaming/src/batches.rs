@@ -12,6 +12,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_warehouse::{PinnedQuery, Session};
+use lake_proto::v1::SourceBacklog;
 use serde_json::Value;
 
 use crate::checkpoint::{BatchMetadata, Checkpoint, Commit, Offsets, SourceLog, mismatch};
@@ -242,6 +243,14 @@ impl MicroBatches {
         progress.watermark_ms = (!event_times.is_empty()).then_some(watermark_ms);
         (progress.event_times, progress.operators) = (event_times.into_iter().flatten().next(), operators);
         Ok(progress.to_json())
+    }
+
+    /// What each source had at the last look, and no batch has committed.
+    pub fn backlog(&self) -> Vec<SourceBacklog> {
+        let sources = self.sources.iter().zip(&self.committed.ends);
+        sources
+            .map(|(source, end)| SourceBacklog { source: source.description(), ..source.backlog(end.as_ref()) })
+            .collect()
     }
 
     /// The progress of a query that has found nothing to do.

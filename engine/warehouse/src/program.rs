@@ -5,6 +5,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, OnceLock};
 
 use datafusion::physical_plan::ExecutionPlan;
+use lake_engine_base::program_activity::ProgramActivity;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaFilesScanExec, Written};
 use lake_engine_session::program_lineage::{ProgramLineage, Reads};
@@ -31,6 +32,7 @@ const MAX_RECENT_QUERIES: usize = 64;
 pub(super) struct ProgramState {
     temporary: OnceLock<Url>,
     lineage: Mutex<ProgramLineage>,
+    activity: ProgramActivity,
     /// The newest first.
     recent_queries: Mutex<VecDeque<(u64, Reads)>>,
     pub(super) fallback: Fallback,
@@ -67,7 +69,10 @@ impl Warehouse {
     pub async fn register_program(&self, cluster: ClusterOptions, program: ProgramOptions) -> Result<(String, String)> {
         let mut cluster = Cluster::new(cluster, self.root().to_owned(), self.stores.clone());
         let (state, root) = (self.program.clone(), self.root().to_owned());
-        cluster.application = cluster.application.for_program(program, move || state.lineage.lock().steps(&root));
+        cluster.application = cluster.application.for_program(program, move || {
+            let lineage = state.lineage.lock();
+            (lineage.steps(&root), Some(state.activity.report(lineage.inputs.iter().cloned().collect())))
+        });
         Box::pin(self.cluster.get_or_init(|| cluster).application.register()).await
     }
 
@@ -89,6 +94,11 @@ impl Warehouse {
     /// What the program has read and written so far.
     pub fn program_lineage(&self) -> ProgramLineage {
         self.program.lineage.lock().clone()
+    }
+
+    /// Its actions and streams. That of a shared warehouse is never reported.
+    pub fn program_activity(&self) -> &ProgramActivity {
+        &self.program.activity
     }
 
     /// Notes that a program has written so many rows into plain files at this URL.

@@ -11,6 +11,7 @@ use datafusion::common::ScalarValue;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::StreamExt as _;
 use lake_engine_base::commit_gate::CommitGate;
+use lake_engine_base::program_activity::Action;
 use lake_engine_base::{EngineError, Result, author, cancellation};
 use lake_engine_delta::{LiveFile, Snapshot};
 use lake_engine_warehouse::{
@@ -155,11 +156,12 @@ where
     let (runtime, dropped) = (compute::handle(), CancellationToken::new());
     let _guard = dropped.clone().drop_guard();
     let (locals, gate, budget) = (LocalVariables::current(), CommitGate::current(), compute::new_budget());
-    let user = author::current();
+    let (user, action) = (author::current(), Action::current());
     let working = compute::handle().spawn_blocking(move || {
         runtime.block_on(async move {
             let token = dropped.clone();
-            let scoped = budget.scope(gate.scope(locals.scope(Box::pin(author::scope(user, work())))));
+            let scoped =
+                budget.scope(gate.scope(locals.scope(Box::pin(author::scope(user, Action::scope(action, work()))))));
             tokio::select! {
                 biased;
                 () = dropped.cancelled() => None,

@@ -335,7 +335,10 @@ async fn answer(
     }
     match is_pipeline {
         true => Box::pin(answers::note(&client, &operation, plan)).await,
-        false => Box::pin(answers::answer(&client, &operation, plan)).await,
+        false => {
+            let answering = Box::pin(answers::answer(&client, &operation, plan));
+            client.warehouse.program_activity().record(&operation.tags, answering).await
+        }
     }
 }
 

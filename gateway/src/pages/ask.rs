@@ -7,10 +7,11 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use bytes::BytesMut;
 use futures::{FutureExt as _, StreamExt as _};
-use lake_engine_warehouse::{Caller, Right, Scope};
-use lake_gateway_base::compute;
+use lake_engine_base::EngineError;
+use lake_engine_warehouse::{Answer as EngineAnswer, Caller, Right, Scope};
 use lake_gateway_base::interrupts::{deadline, interruptible, timed_out};
 use lake_gateway_base::problem::Problem;
+use lake_gateway_base::{apart, compute};
 use lake_gateway_postgres::catalog::Listing;
 use lake_gateway_postgres::connection::Connection;
 use lake_gateway_postgres::connection::answer::{Answer, Batches};
@@ -18,9 +19,11 @@ use lake_gateway_postgres::statement::pieces::pieces;
 use lake_gateway_postgres::types::cells::Cells;
 use lake_gateway_postgres::types::{Zone, is_number, type_name};
 use lake_gateway_postgres::wire::Shared;
-use lake_job::TableName;
-use lake_web::pages::gateway::{Column, Failure, Grid};
+use lake_job::{Language, TableName};
+use lake_web::pages::gateway::{Column, Dialect, Failure, Grid};
 use tokio::sync::OwnedSemaphorePermit;
+
+use super::spark;
 
 /// Text that a page has of an answer, whatever the number of its rows.
 const MOST_BYTES: usize = 8 << 20;
@@ -40,17 +43,18 @@ pub(super) enum Reply {
 pub(super) struct Reading {
     pub(super) columns: Vec<Column>,
     schema: SchemaRef,
+    dialect: Dialect,
     session: Session,
     /// They end at the time limit, also while nobody reads them.
     batches: Batches,
 }
 
 impl Session {
-    pub(super) async fn open(shared: &Shared, client: Caller) -> Result<Self, Problem> {
-        Ok(Self(Arc::new(Box::pin(shared.connect(client)).await?)))
+    pub(super) async fn open(shared: &Shared, client: Caller, branch: Option<&str>) -> Result<Self, Problem> {
+        Ok(Self(Arc::new(Box::pin(shared.connect(client, branch)).await?)))
     }
 
-    fn connection(&self) -> &Connection {
+    pub(super) fn connection(&self) -> &Connection {
         &self.0.0
     }
 
@@ -91,7 +95,13 @@ impl Session {
             Some(Answer::Rows(rows) | Answer::Copy { rows, .. }) => {
                 let columns = columns(&rows.columns);
                 let batches = interruptible(rows.batches, move || timed_out(end).boxed());
-                Ok(Reply::Rows(Reading { columns, schema: rows.columns, session: self.clone(), batches }))
+                Ok(Reply::Rows(Reading {
+                    columns,
+                    schema: rows.columns,
+                    dialect: Dialect::Postgres,
+                    session: self.clone(),
+                    batches,
+                }))
             }
             // The session ends with this answer, and the transaction with it.
             Some(Answer::Done { .. }) if connection.is_in_block() => {
@@ -101,6 +111,36 @@ impl Session {
             Some(Answer::Done { command, rows: Some(rows), .. }) => Ok(Reply::Done(format!("{command} {rows}"))),
             Some(Answer::Done { command, rows: None, .. }) => Ok(Reply::Done(command)),
             None => Err(Problem::new("42601", "there is no statement").with_hint("write one such as SELECT 1")),
+        }
+    }
+
+    /// Runs one statement in Spark's SQL, under the limits of this session.
+    ///
+    /// # Errors
+    /// As [`Self::ask`].
+    pub(super) async fn ask_spark(&self, text: &str) -> Result<Reply, Problem> {
+        let connection = self.connection();
+        let limit = connection.facts.variables().statement_timeout();
+        let (end, _running) = (limit.and_then(deadline), connection.interrupts.begin(limit));
+        let session = connection.sibling_session(Language::Spark)?;
+        let answering = async {
+            let prepared = apart::prepare(&session, text.trim_end().trim_end_matches(';')).await?;
+            apart::run(&session, &prepared, Vec::new()).await
+        };
+        match connection.interrupts.unless(answering).await?.map_err(|error| spark::located(error.into(), text))? {
+            EngineAnswer::Rows(rows) => {
+                let schema = rows.schema();
+                // The rows may need the temporary tables of their session.
+                let batches = rows.map(move |batch| {
+                    let _held = &session;
+                    batch.map_err(|error| Problem::from(EngineError::from(error)))
+                });
+                let batches = interruptible(batches.boxed(), move || timed_out(end).boxed());
+                let columns = spark::columns(&schema);
+                Ok(Reply::Rows(Reading { columns, schema, dialect: Dialect::Spark, session: self.clone(), batches }))
+            }
+            EngineAnswer::Done { command, rows: Some(rows), .. } => Ok(Reply::Done(format!("{command} {rows}"))),
+            EngineAnswer::Done { command, rows: None, .. } => Ok(Reply::Done(command.to_string())),
         }
     }
 
@@ -122,8 +162,14 @@ impl Reading {
         drop(running);
         let Some(batch) = next?.transpose()? else { return Ok(None) };
         let (_, zone) = connection.facts.variables().time_zone()?;
-        let schema = Arc::clone(&self.schema);
-        compute::run(Box::pin(async move { lines(&batch, &schema, &zone).map(Some) })).await
+        let (schema, dialect) = (Arc::clone(&self.schema), self.dialect);
+        compute::run(Box::pin(async move {
+            match dialect {
+                Dialect::Postgres => lines(&batch, &schema, &zone).map(Some),
+                Dialect::Spark => spark::lines(&batch).map(Some),
+            }
+        }))
+        .await
     }
 
     /// So many rows at most, and whether there are more.

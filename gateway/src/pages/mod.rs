@@ -1,43 +1,44 @@
 //! Pages for people who ask in a browser: SQL with its rows, tables, what runs. Edge; `lake_web::pages::gateway` draws them.
 //!
-//! Rooms: [`ask`] (statements, in sessions like those of other clients), [`csv`] (rows for spreadsheets), [`profile`] (what is in
+//! Rooms: [`ask`] (statements, in sessions like those of other clients), [`editor`] with [`spark`] and [`catalog`], [`rights`], [`csv`] (rows for spreadsheets), [`profile`] (what is in
 //! the columns of a table), [`hidden`] (values that no page shows), [`tables`] (their pages), [`versions`] (all versions of a
 //! table, and what its owner has done with it), [`older`] (one of them), [`branches`], [`visits`] (who has signed in).
 
 mod ask;
 mod branches;
+mod catalog;
 mod csv;
+mod editor;
 mod hidden;
 mod older;
 mod profile;
+mod rights;
 mod sign_in;
+mod spark;
 mod tables;
 mod versions;
 mod visits;
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Instant;
 
-use axum::body::Body;
-use axum::extract::{Path, Query, Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::extract::{Path, Request, State};
+use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Form, Router};
-use futures::{StreamExt as _, stream};
 use lake_engine_warehouse::{Caller, Recorded, User};
 use lake_gateway_base::login::Users;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::wire::Shared;
-use lake_http::{CSRF_HEADER, Remote, caller, opened_page, refusal_in_text, status_of};
+use lake_http::{CSRF_HEADER, Remote, caller, opened_page, refusal_in_text, relayed, status_of};
 use lake_proto::{ErrorClass, Fault};
-use lake_web::pages::assets;
-use lake_web::pages::gateway::{self as page, Editor, LIMITS, Outcome, Statement, Visitor, route};
+use lake_web::pages::gateway::{self as page, Statement, Visitor, route};
+use lake_web::pages::{Site, assets};
 use serde::Deserialize;
 
-use self::ask::{Reading, Reply, Session, failure};
+use self::ask::Session;
 use self::visits::Visits;
 
 /// As the audit names it.
@@ -50,19 +51,6 @@ pub(crate) struct Pages {
     /// Without them the pages are for this host alone.
     users: Option<Users>,
     visits: Visits,
-}
-
-/// The form of the editor.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Asked {
-    sql: String,
-    limit: String,
-    /// There when a chart is wanted, of the columns at the next two places.
-    chart: Option<String>,
-    names: String,
-    figures: String,
-    csrf: String,
 }
 
 /// A form with nothing but its token.
@@ -95,12 +83,33 @@ impl Pages {
         users.holds(&proof).await.ok()?.then(|| (visitor, users.caller(&proof, address)))
     }
 
-    async fn session(&self, client: Caller) -> Result<Session, Problem> {
-        Session::open(&self.shared, client).await
+    /// The same for a request that a master passes on. Only this host reaches the pages of a gateway without users, so that believes
+    /// what the master says.
+    async fn relayed_visitor(&self, headers: &HeaderMap, address: Option<IpAddr>) -> Result<(Visitor, Caller), Fault> {
+        let value = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
+        let address = value(relayed::ADDRESS).and_then(|given| given.parse().ok()).or(address);
+        let denied = |message: &str| Err(Fault::new(ErrorClass::Denied, "login", message));
+        match (&self.users, value(relayed::TICKET)) {
+            (Some(users), Some(ticket)) => {
+                let client = Box::pin(users.ticket_holder(ticket, address)).await?;
+                Ok((self.visits.relayed(Some(&client.name)), client))
+            }
+            (Some(_), None) => denied(
+                "the gateway has users, and the masters ask nobody who they are: start them with --security required, or open \
+                 the gateway's own address",
+            ),
+            (None, _) if value(relayed::VISITOR) == Some(relayed::TRUSTED) => {
+                Ok((self.visits.relayed(None), Caller::new(User::Unknown, NOBODY, address, PROTOCOL)))
+            }
+            (None, _) => denied(
+                "the gateway has no users, so it is only for administrators of the cluster and, where that has no tokens, for \
+                 its own host: start it with --users or --oidc-file",
+            ),
+        }
     }
 
-    async fn ask(&self, client: Caller, sql: &str) -> Result<Reply, Problem> {
-        Box::pin(self.session(client).await?.ask(sql, None)).await
+    async fn session(&self, client: Caller) -> Result<Session, Problem> {
+        Session::open(&self.shared, client, None).await
     }
 
     /// A statement that the user may read and end.
@@ -113,8 +122,12 @@ impl Pages {
 pub(crate) fn router(pages: Pages) -> Router {
     let pages = Arc::new(pages);
     let mut router = Router::new()
-        .route(route::EDITOR, get(show_editor).post(run))
-        .route(route::DOWNLOAD, post(download))
+        .route(route::EDITOR, get(editor::show).post(editor::run_form))
+        .route(route::FRONT, get(editor::show).post(editor::run_form))
+        .route(route::RUN, post(editor::run))
+        .route(route::DOWNLOAD, post(editor::download))
+        .route(route::CATALOG, get(catalog::names))
+        .route(route::SEARCH, get(catalog::search))
         .route(route::TABLES, get(tables::list))
         .route(route::TABLE, get(tables::one))
         .route(route::VERSIONS, get(versions::list).post(versions::change))
@@ -144,7 +157,14 @@ async fn admit(State(pages): State<Arc<Pages>>, mut request: Request, next: Next
     let is_for_anyone = path == route::SIGN_IN || assets().any(|asset| asset.path == path);
     let headers = request.headers().clone();
     let address = request.extensions().get::<Remote>().map(|remote| remote.address);
-    match pages.visitor(&headers, address).await {
+    let found = match headers.contains_key(relayed::VISITOR) {
+        true => match Box::pin(pages.relayed_visitor(&headers, address)).await {
+            Ok(found) => Some(found),
+            Err(fault) => return refused(&Visitor { user: None, token: String::new(), site: Site::Master }, &fault),
+        },
+        false => pages.visitor(&headers, address).await,
+    };
+    match found {
         Some((visitor, client)) => {
             request.extensions_mut().insert(visitor);
             request.extensions_mut().insert(client);
@@ -192,81 +212,6 @@ fn refused(visitor: &Visitor, fault: &Fault) -> Response {
 
 fn missing(visitor: &Visitor, message: &str) -> Response {
     (StatusCode::NOT_FOUND, Html(visitor.trouble("Not found", message))).into_response()
-}
-
-/// With the statement that a link has. It is not run before the visitor sends it.
-async fn show_editor(Extension(visitor): Extension<Visitor>, Query(asked): Query<Asked>) -> Html<String> {
-    Html(page::editor(&visitor, &editor(asked)))
-}
-
-async fn run(
-    State(pages): State<Arc<Pages>>,
-    Extension(visitor): Extension<Visitor>,
-    Extension(client): Extension<Caller>,
-    headers: HeaderMap,
-    Form(asked): Form<Asked>,
-) -> Response {
-    if let Err(fault) = check(&visitor, &headers, &asked.csrf) {
-        return refused(&visitor, &fault);
-    }
-    let (editor, began) = (editor(asked), Instant::now());
-    let reply = Box::pin(pages.ask(client, &editor.sql)).await;
-    Box::pin(answered(&visitor, editor, began, reply)).await
-}
-
-async fn download(
-    State(pages): State<Arc<Pages>>,
-    Extension(visitor): Extension<Visitor>,
-    Extension(client): Extension<Caller>,
-    headers: HeaderMap,
-    Form(asked): Form<Asked>,
-) -> Response {
-    if let Err(fault) = check(&visitor, &headers, &asked.csrf) {
-        return refused(&visitor, &fault);
-    }
-    let (editor, began) = (editor(asked), Instant::now());
-    match Box::pin(pages.ask(client, &editor.sql)).await {
-        Ok(Reply::Rows(reading)) => file(reading),
-        other => Box::pin(answered(&visitor, editor, began, other)).await,
-    }
-}
-
-fn editor(asked: Asked) -> Editor {
-    let chart = asked.chart.and_then(|_| Some((asked.names.parse().ok()?, asked.figures.parse().ok()?)));
-    let [usual, ..] = LIMITS;
-    let limit = LIMITS.into_iter().find(|limit| asked.limit == limit.to_string()).unwrap_or(usual);
-    // Browsers send other line ends than they show.
-    let sql = asked.sql.replace("\r\n", "\n");
-    Editor { sql, limit, chart, ..Editor::default() }
-}
-
-async fn answered(visitor: &Visitor, editor: Editor, began: Instant, reply: Result<Reply, Problem>) -> Response {
-    let outcome = match reply {
-        Ok(Reply::Rows(reading)) => reading.first(editor.limit).await.map(Outcome::Rows),
-        Ok(Reply::Done(words)) => Ok(Outcome::Done(words)),
-        Err(problem) => Err(problem),
-    };
-    let outcome = outcome.unwrap_or_else(|problem| Outcome::Failed(failure(problem)));
-    let duration_ms = began.elapsed().as_millis().try_into().unwrap_or(u64::MAX);
-    Html(page::editor(visitor, &Editor { outcome: Some(outcome), duration_ms, ..editor })).into_response()
-}
-
-/// All rows as they are read. Where the query fails, the file breaks off, and browsers say so.
-fn file(reading: Reading) -> Response {
-    let head = csv::head(&reading.columns);
-    let rows = stream::unfold(Some(reading), |reading| async move {
-        let mut reading = reading?;
-        match reading.next().await.transpose()? {
-            Ok(lines) => Some((Ok(csv::lines(&reading.columns, &lines)), Some(reading))),
-            Err(problem) => Some((Err(problem), None)),
-        }
-    });
-    let all = stream::iter([Ok::<_, Problem>(head)]).chain(rows);
-    let headers = [
-        (header::CONTENT_TYPE, "text/csv; charset=utf-8"),
-        (header::CONTENT_DISPOSITION, "attachment; filename=\"rows.csv\""),
-    ];
-    (headers, Body::from_stream(all)).into_response()
 }
 
 async fn show_queries(

@@ -5,22 +5,26 @@ use std::time::Duration;
 
 use arrow::datatypes::Schema;
 use axum::Extension;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_warehouse::{Caller, EntryKind};
+use lake_engine_tables::maintain::Commit;
+use lake_engine_warehouse::{Caller, Entry, EntryKind, User};
 use lake_gateway_base::apart;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::catalog::Relation;
 use lake_job::Language;
-use lake_web::pages::gateway::{self as page, Failure, Listed, Table, TableColumn, Visitor};
+use lake_proto::store_url;
+use lake_web::pages::gateway::{self as page, Failure, Listed, Table, TableColumn, Version, Visitor};
+use serde::Deserialize;
 
 use super::ask::{Session, failure};
 use super::hidden::Hidden;
-use super::{Pages, missing, profile};
+use super::{Pages, missing, profile, rights};
 
 pub(super) const FIRST_ROWS: usize = 50;
+const LAST_VERSIONS: usize = 5;
 /// Columns that quarantines have: which expectations a row violates, and when it came.
 const RULES: &str = "_rules";
 const QUARANTINED_AT: &str = "_quarantined_at";
@@ -54,10 +58,21 @@ fn listed(relation: &Relation<'_>) -> Listed {
     Listed {
         schema: relation.schema.to_owned(),
         name: entry.name.table.clone(),
-        kind: if entry.kind == EntryKind::View { "view" } else { "table" },
+        kind: kind(entry),
         columns: entry.columns.fields().len(),
         comment: entry.comment.clone().unwrap_or_default(),
     }
+}
+
+pub(super) fn kind(entry: &Entry) -> &'static str {
+    if entry.kind == EntryKind::View { "view" } else { "table" }
+}
+
+/// Masters know a table by its place: that of another warehouse may have the same name.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Asked {
+    location: String,
 }
 
 pub(super) async fn one(
@@ -65,7 +80,9 @@ pub(super) async fn one(
     Extension(visitor): Extension<Visitor>,
     Extension(client): Extension<Caller>,
     Path((schema, name)): Path<(String, String)>,
+    Query(Asked { location }): Query<Asked>,
 ) -> Response {
+    let user = client.user.clone();
     let found = match Box::pin(pages.session(client)).await {
         Ok(session) => session.listing().await.map(|listing| (session, listing)),
         Err(problem) => Err(problem),
@@ -77,6 +94,13 @@ pub(super) async fn one(
     let Some(relation) = listing.by_name(Some(&schema), &name, &[]) else {
         return missing(&visitor, &format!("There is no table {schema}.{name}."));
     };
+    let folder = |url: &str| store_url::canonical(url.trim_end_matches('/'));
+    if !location.is_empty() && folder(&location) != folder(&relation.entry.location) {
+        let message = format!("The gateway has another table {schema}.{name}, so the rows of this one are not shown.");
+        return missing(&visitor, &message);
+    }
+    let rights = rights::of_table(&session.connection().facts.grants(), &user, &relation.entry.name);
+    let versions = last_versions(&pages, relation.entry, user).await;
     let (listed, schema) = (listed(&relation), relation.entry.columns.clone());
     let table = format!("{}.{}", profile::quoted(&listed.schema), profile::quoted(&listed.name));
     let is_quarantine = is_quarantine(&schema);
@@ -94,7 +118,24 @@ pub(super) async fn one(
     };
     let (rows, columns) = Box::pin(described(&session, &table, &schema, &hidden)).await;
     let first = first.map(|grid| hidden.rows(grid)).map_err(failure);
-    Html(page::table(&visitor, &Table { listed, columns, rows, rules, first })).into_response()
+    Html(page::table(&visitor, &Table { listed, columns, rows, rules, first, versions, rights })).into_response()
+}
+
+/// None where the user may not see them, or they cannot be read: their own page says why.
+async fn last_versions(pages: &Pages, entry: &Entry, user: User) -> Vec<Version> {
+    let (warehouse, name) = (pages.shared.warehouse.clone(), entry.name.clone());
+    let history = apart::apart(move || async move { warehouse.history(&name, &user, LAST_VERSIONS).await }).await;
+    history.into_iter().flat_map(|history| history.commits).map(version).collect()
+}
+
+pub(super) fn version(commit: Commit) -> Version {
+    Version {
+        number: commit.version,
+        committed_ms: commit.committed_at_ms.try_into().unwrap_or_default(),
+        operation: commit.operation.unwrap_or_default(),
+        run: commit.run.unwrap_or_default(),
+        rows: commit.rows,
+    }
 }
 
 /// How many rows a table has, or why that is not known, and its columns, of which the first ones then have a profile.

@@ -6,7 +6,7 @@ use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::{Html, IntoResponse, Response};
 use axum::{Extension, Form};
-use lake_engine_tables::maintain::{Commit, PinnedVersion};
+use lake_engine_tables::maintain::PinnedVersion;
 use lake_engine_warehouse::{Caller, EntryKind, Upkeep, Work};
 use lake_gateway_base::apart;
 use lake_gateway_base::problem::Problem;
@@ -15,7 +15,7 @@ use lake_proto::{ErrorClass, Fault};
 use lake_web::pages::gateway::{self as page, Pinned, Proposal, Version, Visitor};
 use serde::Deserialize;
 
-use super::tables::troubled;
+use super::tables::{troubled, version};
 use super::{Pages, check, missing, refused};
 
 const MOST_VERSIONS: usize = 50;
@@ -157,16 +157,6 @@ async fn found(
 
 fn pinned(pin: &PinnedVersion) -> Pinned {
     Pinned { name: pin.name.to_string(), version: pin.version }
-}
-
-fn version(commit: Commit) -> Version {
-    Version {
-        number: commit.version,
-        committed_ms: commit.committed_at_ms.try_into().unwrap_or_default(),
-        operation: commit.operation.unwrap_or_default(),
-        run: commit.run.unwrap_or_default(),
-        rows: commit.rows,
-    }
 }
 
 #[cfg(test)]

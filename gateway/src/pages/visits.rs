@@ -4,11 +4,15 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use axum::http::HeaderMap;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use lake_gateway_base::login::Proof;
 use lake_http::{cookie_name, cookie_values};
 use lake_security::session::LENGTH;
+use lake_web::pages::Site;
 use lake_web::pages::gateway::Visitor;
 use parking_lot::Mutex;
+use ring::hmac;
 use uuid::Uuid;
 
 /// Another one than that of masters: browsers send cookies to all ports of a host.
@@ -38,12 +42,20 @@ impl Default for Visits {
 impl Visits {
     /// A visitor of a gateway without users.
     pub(super) fn anyone(&self) -> Visitor {
-        Visitor { user: None, token: self.token.clone() }
+        Visitor { user: None, token: self.token.clone(), site: Site::Gateway }
+    }
+
+    /// A visitor of a master, which has the session. The token of their forms follows from their name.
+    pub(super) fn relayed(&self, user: Option<&str>) -> Visitor {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.token.as_bytes());
+        let token = URL_SAFE_NO_PAD.encode(hmac::sign(&key, user.unwrap_or_default().as_bytes()));
+        Visitor { user: user.map(str::to_owned), token, site: Site::Master }
     }
 
     /// Begins a visit of this user; the cookie for it. Other sites cannot have it sent, and scripts cannot read it.
     pub(super) fn begin(&self, proof: Proof, request: &HeaderMap) -> String {
-        let (session, visitor) = (secret(), Visitor { user: Some(proof.name.clone()), token: secret() });
+        let (session, visitor) =
+            (secret(), Visitor { user: Some(proof.name.clone()), token: secret(), site: Site::Gateway });
         let mut open = self.open.lock();
         open.retain(|_, visit| visit.began.elapsed() < LENGTH);
         if open.len() >= MOST_VISITS {

@@ -3,12 +3,14 @@
 use lake_job::Pipeline;
 use lake_master_core::Launch;
 use lake_master_core::view::ApplicationSummary;
+use lake_proto::v1::ProgramActivity;
 use lake_proto::written::Written;
 use lake_proto::{Fault, StepState};
 use serde::{Deserialize, Serialize};
 
 use crate::query::QueryRecord;
 use crate::step::StepRecord;
+use crate::stream::StreamRecord;
 use crate::time::StepTime;
 
 /// One launch of the driver.
@@ -72,6 +74,12 @@ pub struct ApplicationRecord {
     /// The job before its parameters were filled in, where its client has sent that. Only history files have it, no answer.
     #[serde(skip)]
     pub written: Option<Written>,
+    /// What a PySpark program has done, without its streams. Only history files and pages have it.
+    #[serde(skip)]
+    pub program: Option<ProgramActivity>,
+    /// The one of a job that keeps running, or the streaming queries of a program. Only history files and pages have them.
+    #[serde(skip)]
+    pub streams: Vec<StreamRecord>,
 }
 
 /// The job as it is written, from the JSON of a submitted pipeline.

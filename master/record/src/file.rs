@@ -7,6 +7,7 @@
 use std::io::{BufRead, BufReader, Read, Write};
 
 use lake_job::Pipeline;
+use lake_proto::v1::ProgramActivity;
 use lake_proto::written::Written;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -15,6 +16,7 @@ use crate::ApplicationSummary;
 use crate::application::{ApplicationRecord, DriverAttempt, Origin, ViolatingRows};
 use crate::query::{QueryRecord, StageRecord};
 use crate::step::StepRecord;
+use crate::stream::StreamRecord;
 
 /// The version that is written. Files of older versions are read, newer ones are not.
 pub const VERSION: u32 = 1;
@@ -77,6 +79,8 @@ enum Line<'a> {
     Stage(&'a StageRecord),
     Violating(&'a ViolatingRows),
     Written(&'a Written),
+    Program(&'a ProgramActivity),
+    Stream(&'a StreamRecord),
     End(u64),
 }
 
@@ -109,6 +113,8 @@ pub fn encode(record: &ApplicationRecord) -> std::io::Result<Vec<u8>> {
     }
     record.violating.iter().try_for_each(|rows| put(Line::Violating(rows)))?;
     record.written.iter().try_for_each(|written| put(Line::Written(written)))?;
+    record.program.iter().try_for_each(|program| put(Line::Program(program)))?;
+    record.streams.iter().try_for_each(|stream| put(Line::Stream(stream)))?;
     put(Line::End(0))?;
     out.finish()
 }
@@ -185,6 +191,8 @@ fn take(record: &mut ApplicationRecord, kind: &str, content: &str) -> serde_json
         "query" => record.queries.push(serde_json::from_str(content)?),
         "violating" => record.violating.push(serde_json::from_str(content)?),
         "written" => record.written = Some(serde_json::from_str(content)?),
+        "program" => record.program = Some(serde_json::from_str(content)?),
+        "stream" => record.streams.push(serde_json::from_str(content)?),
         "stage" => {
             let stage = serde_json::from_str(content)?;
             if let Some(query) = record.queries.last_mut() {

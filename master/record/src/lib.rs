@@ -2,7 +2,7 @@
 //!
 //! Rooms: `application` (one submission and its driver's attempts), `step` (one table of the pipeline), `table` (what a
 //! Delta table was after a step), `query` (stages, operators and task attempts of one physical plan), `quantile` (many
-//! attempts in five numbers), `time` (where the time of a step went), `file` (the bytes of a history file); how records
+//! attempts in five numbers), [`stream`] (what keeps running, over time), `time` (where the time of a step went), `file` (the bytes of a history file); how records
 //! come about: [`account`] (queries, from the events of a scheduler), `steps` (steps, from three sources), `wire` (reports
 //! of workers and drivers); [`history`] (the index of many files), [`table_history`] (one table, as the steps of many
 //! applications read and wrote it).
@@ -21,6 +21,7 @@ mod quantile;
 mod query;
 mod step;
 mod steps;
+pub mod stream;
 mod table;
 pub mod table_history;
 mod time;
@@ -34,7 +35,7 @@ pub use lake_master_core::alert::Alert;
 pub use lake_master_core::step::{Expectation, Step};
 pub use lake_master_core::view::{ApplicationSummary, ApplicationView, WorkerView};
 /// What drivers report, as records have it.
-pub use lake_proto::v1::{ExpectationResult, RowChanges, StepRounds, TableColumn};
+pub use lake_proto::v1::{ExpectationResult, ProgramAction, ProgramActivity, RowChanges, StepRounds, TableColumn};
 pub use lake_proto::{ApplicationState, AttemptState, QueryState, StepState};
 
 pub use application::{ApplicationRecord, DriverAttempt, Origin, ViolatingRows, written_in};

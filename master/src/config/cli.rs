@@ -57,6 +57,10 @@ struct Flags {
     /// Take tokens for the page, /api/v1 and the REST port from other hosts without TLS, where another layer encrypts
     #[arg(long, env = "LAKE_MASTER_WEBUI_PLAIN", action = ArgAction::SetTrue)]
     webui_plain: Option<bool>,
+    /// URL of the pages of a gateway, such as `http://127.0.0.1:8082`: its SQL editor and its tables are then shown here, under the
+    /// same login [default: none]
+    #[arg(long, env = "LAKE_MASTER_GATEWAY", value_name = "URL")]
+    gateway: Option<String>,
     /// Port of Spark's submission REST API; 0 takes a free one [default: 6066]
     #[arg(long, env = "LAKE_MASTER_REST_PORT")]
     rest_port: Option<u16>,
@@ -245,6 +249,7 @@ fn picked(settings: &mut Settings<Flags>, usual: Protection) -> Result<Config, F
         )),
         webui_certificate: certified("--webui", certificate, key)?,
         webui_plain: settings.pick("webui_plain", |keys| &keys.webui_plain, default.webui_plain),
+        gateway: gateway_url(&settings.pick("gateway", |keys| &keys.gateway, String::new()))?,
         rest_port: (!no_rest).then_some(rest_port),
         data_dir,
         history_dir: Some(history_dir),
@@ -284,6 +289,18 @@ fn picked(settings: &mut Settings<Flags>, usual: Protection) -> Result<Config, F
     Ok(Config { peers: group(config.id, &list, join)?, ..config })
 }
 
+fn gateway_url(written: &str) -> Result<Option<url::Url>, Fault> {
+    let is_origin = |url: &url::Url| {
+        matches!(url.scheme(), "http" | "https") && url.as_str() == format!("{}/", url.origin().ascii_serialization())
+    };
+    match url::Url::parse(written).ok().filter(is_origin) {
+        None if !written.is_empty() => {
+            Err(invalid("--gateway: expected http://host:port or https://host:port, without a path"))
+        }
+        url => Ok(url),
+    }
+}
+
 /// Whether these values can be, each alone and together.
 fn check(config: &Config) -> Result<(), Fault> {
     if config.profiles_file.is_some() && config.security != Protection::Required {
@@ -292,6 +309,16 @@ fn check(config: &Config) -> Result<(), Fault> {
     }
     if config.oidc.is_some() && config.security != Protection::Required {
         return Err(invalid("--oidc-file goes with --security required: otherwise nobody has to sign in".to_owned()));
+    }
+    let is_in_clear =
+        |url: &url::Url| url.scheme() == "http" && !matches!(url.host_str(), Some("127.0.0.1" | "[::1]" | "localhost"));
+    if config.gateway.as_ref().is_some_and(is_in_clear)
+        && config.security == Protection::Required
+        && !config.webui_plain
+    {
+        let message = "--gateway: logins and rows would cross the network in clear; give an https:// URL, or --webui-plain where \
+                       another layer encrypts";
+        return Err(invalid(message.to_owned()));
     }
     if config.host.is_empty() {
         return Err(invalid("--host is empty: expected a name or an address".to_owned()));

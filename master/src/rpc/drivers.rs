@@ -180,6 +180,7 @@ impl Drivers for Service {
                 .iter_mut()
                 .filter_map(|step| step.details.as_mut())
                 .for_each(|details| details.violating.clear());
+            request.program.iter_mut().for_each(hide_messages);
         }
         let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
         self.master.confirm().await?;
@@ -197,6 +198,13 @@ impl Drivers for Service {
         })?;
         let leadership = self.master.leadership();
         let wants_all = leadership.progress.report(&app, request.steps, request.is_complete);
+        if let Some(program) = request.program {
+            leadership.progress.report_program(&app, program, now_ms());
+        } else if let Some(pipeline) = leadership.pipelines.get(&app).filter(|job| job.trigger.keeps_running()) {
+            let launched_at_ms =
+                crate::records::attempts(&self.master, &app).last().map_or(0, |launch| launch.launched_at_ms);
+            leadership.progress.sample_job(&app, &pipeline, launched_at_ms, now_ms());
+        }
         let is_draining = worker.is_some_and(|worker| leadership.fleet.is_draining(&worker));
         let wants_program = program.is_some_and(|id| !leadership.programs.contains(&id));
         // The workers come to a new leader one by one.
@@ -414,6 +422,16 @@ fn check_release(application: &Application, query: &v1::RunQueryRequest) -> Resu
 
 fn unknown(driver: &DriverId) -> Fault {
     Fault::new(ErrorClass::NotFound, "no-such-driver", format!("{driver} is not known to this cluster"))
+}
+
+/// Errors of a program's own functions may quote rows.
+fn hide_messages(program: &mut v1::ProgramActivity) {
+    let of_streams = program.streams.iter_mut().map(|stream| &mut stream.last_error);
+    for message in program.actions.iter_mut().map(|action| &mut action.failure).chain(of_streams) {
+        if !message.is_empty() {
+            "the output of the program has the reason".clone_into(message);
+        }
+    }
 }
 
 #[cfg(test)]

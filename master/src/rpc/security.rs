@@ -170,7 +170,9 @@ impl Security for Service {
         if !self.master.has_joined() {
             return Err(refused("the cluster has joined no warehouse").into());
         }
-        let caller = self.master.security.visitor(&Shown::Token(request.get_ref().token.parse()?))?;
+        let v1::IdentifyRequest { token, ticket } = request.into_inner();
+        let shown = if ticket.is_empty() { Shown::Token(token.parse()?) } else { Shown::Ticket(ticket) };
+        let caller = self.master.security.visitor(&shown)?;
         let Caller::Token { id, role } = caller else { return Err(refused("it does not count").into()) };
         let name = self.master.raft.read(|state| state.security().owner(Some(&id)).name);
         if name.is_empty() || !role.includes(Role::View) {

@@ -30,6 +30,11 @@ impl Admitted {
         Self { name, caller, object: Arc::default() }
     }
 
+    /// Whether it came with a token of the role admin.
+    pub(crate) const fn is_administrator(&self) -> bool {
+        matches!(self.caller, Access::Checked(Caller::Token { role: lake_security::token::Role::Admin, .. }))
+    }
+
     /// Id of the token that the call came with.
     pub(crate) fn token_id(&self) -> Option<&str> {
         match &self.caller {

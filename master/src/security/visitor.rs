@@ -14,6 +14,8 @@ pub(crate) enum Shown {
     Token(Token),
     /// As [`Security::begin_session`] has made it, or not.
     Session(String),
+    /// As [`Security::ticket`] has made it, or not. Only gateways show one.
+    Ticket(String),
 }
 
 impl Security {
@@ -22,13 +24,13 @@ impl Security {
     /// # Errors
     /// `denied` for a token that does not count, `unavailable` when only the leader can know it.
     pub(crate) fn visitor(&self, shown: &Shown) -> Result<Caller, Fault> {
-        let session = match shown {
+        let sessions = self.keys.sessions();
+        let id = match shown {
             Shown::Nothing => return Ok(Caller::Unknown),
             Shown::Token(token) => return self.holder(token),
-            Shown::Session(session) => session,
+            Shown::Session(session) => sessions.and_then(|sessions| sessions.token_id(session, now_s())),
+            Shown::Ticket(ticket) => sessions.and_then(|sessions| sessions.ticket_holder(ticket, now_s())),
         };
-        let sessions = self.keys.sessions();
-        let id = sessions.as_ref().and_then(|sessions| sessions.token_id(session, now_s()));
         let Some(id) = id else { return Ok(Caller::Unknown) };
         let record = self.raft.read(|state| state.security().token(id).map(record)).transpose()?;
         // The token was revoked, and its sessions with it.
@@ -51,6 +53,11 @@ impl Security {
         });
         checked.map_err(over_http)?;
         Ok(admitted)
+    }
+
+    /// What tells a gateway who this visitor is; `None` for one without a token.
+    pub(crate) fn ticket(&self, visitor: &Admitted) -> Option<String> {
+        Some(self.keys.sessions()?.ticket(visitor.token_id()?, now_s()))
     }
 
     /// A session for the holder of this token.

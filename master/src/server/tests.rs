@@ -41,8 +41,12 @@ async fn a_job_goes_from_submission_to_its_end() {
     assert!(started.cores >= 1);
 
     let progress = v1::StepProgress { table: "a.b".to_owned(), state: "RUNNING".to_owned(), ..Default::default() };
-    let report =
-        v1::DriverProgressRequest { driver: identity.clone(), steps: vec![progress.clone()], is_complete: true };
+    let report = v1::DriverProgressRequest {
+        driver: identity.clone(),
+        steps: vec![progress.clone()],
+        is_complete: true,
+        program: None,
+    };
     drivers.report_progress(report).await.unwrap();
     let seen = support::until(&mut watch, |update| !update.steps.is_empty()).await;
     assert_eq!(seen.steps, [progress]);
@@ -188,7 +192,7 @@ async fn a_draining_worker_gets_no_driver_and_is_released_when_its_own_has_ended
     let kept = v1::RunningDriver { driver_id: launch.driver_id.clone(), epoch: launch.epoch };
     first.beat_until(vec![kept], async || cluster.list().await.workers[0].state == "DRAINING").await;
     let driver = Some(v1::DriverIdentity { driver_id: launch.driver_id.clone(), epoch: launch.epoch });
-    let report = v1::DriverProgressRequest { driver, steps: vec![], is_complete: true };
+    let report = v1::DriverProgressRequest { driver, steps: vec![], is_complete: true, program: None };
     let answer = cluster.drivers().await.report_progress(report).await.unwrap().into_inner();
     assert!(answer.is_draining, "a driver that would go on for ever has to know");
 
@@ -242,7 +246,7 @@ async fn a_client_driver_runs_at_once_and_hears_that_it_was_killed() {
     let identity = Some(v1::DriverIdentity { driver_id: submitted.driver_id.clone(), epoch: submitted.epoch });
     let mut drivers = cluster.drivers().await;
     drivers.start(v1::DriverStartRequest { driver: identity.clone() }).await.unwrap();
-    let report = v1::DriverProgressRequest { driver: identity, steps: vec![], is_complete: true };
+    let report = v1::DriverProgressRequest { driver: identity, steps: vec![], is_complete: true, program: None };
     let (_, refused) = tokio::join!(cluster.kill(&submitted.app_id), async {
         loop {
             if let Err(status) = drivers.report_progress(report.clone()).await {
@@ -365,7 +369,7 @@ async fn no_path_of_the_pages_is_a_dead_end_and_every_answer_forbids_what_it_doe
     assert_eq!((status, body.as_str()), (200, ""), "{head}");
     let (status, head, page) = ask("GET", "/no/such/page").await;
     assert_eq!(status, 404);
-    assert!(head.contains("text/html") && page.contains("<a href=\"/\">Workers and applications</a>"), "{page}");
+    assert!(head.contains("text/html") && page.contains("<a href=\"/\">Go to the overview</a>"), "{page}");
     let (status, head, _) = ask("GET", "/api/v1/nothing").await;
     assert!(status == 404 && head.contains("application/json") && !head.contains("script-src"), "{head}");
     assert_eq!(ask("POST", "/").await.0, 405);

@@ -61,7 +61,7 @@ impl Seen {
         findings::alerts(&self.observed(), open)
     }
 
-    fn observed(&self) -> Observed<'_> {
+    pub(super) fn observed(&self) -> Observed<'_> {
         let Self { ended, open, open_jobs, deadlines, now_ms } = self;
         Observed { ended, open, open_jobs, deadlines, now_ms: *now_ms }
     }

@@ -1,14 +1,29 @@
-//! The page of a job. Edge.
+//! The pages of all jobs and of one. Edge.
 
 use std::sync::Arc;
 
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
-use lake_web::pages::{self, Asked, WantedJob};
+use lake_web::pages::{self, Asked, WantedJob, WantedTables};
 
-use super::kill_token;
+use super::health::Seen;
 use super::pages::{Pairs, Relay, bad, drawn, page_header, unknown_application};
+use super::{kill_token, schedules};
 use crate::master::Master;
+
+pub(super) async fn all(State(master): State<Arc<Master>>, relayed: Relay, Query(pairs): Pairs) -> Response {
+    let page_header = page_header(&master, relayed);
+    let wanted = match WantedTables::of(&Asked::new(pairs)) {
+        Ok(wanted) => wanted,
+        Err(why) => return bad(&page_header, &why),
+    };
+    let (seen, schedules) = (Seen::by(&master), schedules::all(&master));
+    drawn(page_header, move |_| {
+        let (observed, health) = (seen.observed(), seen.health());
+        Ok(pages::jobs(&pages::Jobs { observed, health: &health, schedules: &schedules, wanted: &wanted }))
+    })
+    .await
+}
 
 pub(super) async fn page(
     State(master): State<Arc<Master>>,

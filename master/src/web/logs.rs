@@ -20,6 +20,8 @@ use crate::worker_logs::{self, Chunks};
 
 /// A worker that does not answer for longer is not waited for.
 const TIME_LIMIT: Duration = Duration::from_secs(3);
+/// The page of a run has more to show than the output.
+const OUTPUT_LIMIT: Duration = Duration::from_millis(500);
 /// Bytes of one answer to who follows a log.
 const MOST_BYTES: usize = 1 << 20;
 const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -36,7 +38,7 @@ pub(super) async fn page(
         Err(why) => return bad(&page_header, &why),
     };
     let Some(record) = master.record(&id).await else { return unknown_application(&page_header, &id) };
-    let tail = tail(&master, &record.summary, stream).await;
+    let tail = tail(&master, &record.summary, stream, TAIL_BYTES).await;
     drawn(page_header, move |_| Ok(pages::logs(&pages::Logs { summary: &record.summary, stream, tail: tail.as_ref() })))
         .await
 }
@@ -75,9 +77,18 @@ fn download(summary: &ApplicationSummary, stream: &str, chunks: Chunks) -> Respo
     response
 }
 
-/// The end of a log.
-async fn tail(master: &Master, summary: &ApplicationSummary, stream: &str) -> Result<Tail, Fault> {
-    let mut chunks = open(master, summary, stream, 0, TAIL_BYTES).await?;
+/// The end of what a program in cluster mode has printed, if its worker answers quickly.
+pub(super) async fn program_output(master: &Master, summary: &ApplicationSummary) -> Option<String> {
+    if !summary.is_program() || summary.deploy_mode != "cluster" {
+        return None;
+    }
+    let tail = tokio::time::timeout(OUTPUT_LIMIT, tail(master, summary, "stdout", pages::OUTPUT_BYTES)).await;
+    Some(tail.ok()?.ok()?.content)
+}
+
+/// The last `length` bytes of a log.
+async fn tail(master: &Master, summary: &ApplicationSummary, stream: &str, length: u64) -> Result<Tail, Fault> {
+    let mut chunks = open(master, summary, stream, 0, length).await?;
     let mut bytes = Vec::new();
     let mut begins = None;
     while let Some(chunk) = next(&mut chunks).await? {

@@ -12,10 +12,10 @@ use lake_proto::{AppId, ApplicationState, v1};
 use lake_raft::Group;
 use lake_record::ApplicationSummary;
 use lake_web::findings::EARLIER;
-use lake_web::pages::{self, Active, Asked, Bad, MasterLine, Page, PageHeader, RunningAttempt};
+use lake_web::pages::{self, Active, Asked, Bad, GatewayPart, MasterLine, Page, PageHeader, RunningAttempt};
 
 use super::health::Seen;
-use super::kill_token;
+use super::{kill_token, logs};
 use crate::master::Master;
 use crate::records::SummaryFilter;
 use crate::rpc::Relayed;
@@ -29,7 +29,15 @@ pub(super) type Pairs = Query<Vec<(String, String)>>;
 /// Set when another master asks for its visitor.
 pub(super) type Relay = Option<Extension<Relayed>>;
 
+pub(super) async fn overview(State(master): State<Arc<Master>>, relayed: Relay) -> Response {
+    of_cluster(master, relayed, pages::overview).await
+}
+
 pub(super) async fn cluster(State(master): State<Arc<Master>>, relayed: Relay) -> Response {
+    of_cluster(master, relayed, pages::cluster).await
+}
+
+async fn of_cluster(master: Arc<Master>, relayed: Relay, draw: fn(&pages::Cluster<'_>) -> Page) -> Response {
     let page_header = page_header(&master, relayed);
     let (live, queries) = master.live().await;
     let (alerts, workers, in_states, active, completed) = master.raft.read(|state| {
@@ -71,7 +79,7 @@ pub(super) async fn cluster(State(master): State<Arc<Master>>, relayed: Relay) -
             open_callers: open_callers.as_deref(),
             now_ms: page_header.now_ms,
         };
-        Ok(pages::cluster(&shown))
+        Ok(draw(&shown))
     })
     .await
 }
@@ -106,9 +114,11 @@ pub(super) async fn application(
     let summary = &record.summary;
     let earlier = master.runs_of(&summary.job_name, summary.submitted_at_ms, EARLIER).await;
     let token = kill_token(&master, &summary.app_id);
+    let output = logs::program_output(&master, summary).await;
     drawn(page_header, move |page_header| {
-        let (kill_token, now_ms) = (token.as_deref(), page_header.now_ms);
-        let shown = pages::Application { record: &record, earlier: &earlier, wanted: &wanted, kill_token, now_ms };
+        let (kill_token, output, now_ms) = (token.as_deref(), output.as_deref(), page_header.now_ms);
+        let shown =
+            pages::Application { record: &record, earlier: &earlier, wanted: &wanted, output, kill_token, now_ms };
         Ok(pages::application(&shown))
     })
     .await
@@ -193,6 +203,10 @@ pub(super) async fn missing(State(master): State<Arc<Master>>, relayed: Relay, u
     not_found(&page_header(&master, relayed), &format!("There is no page at '{path}'."))
 }
 
+pub(super) const fn gateway_part(master: &Master) -> GatewayPart {
+    if master.gateway.is_some() { GatewayPart::Embedded } else { GatewayPart::Absent }
+}
+
 pub(super) fn page_header(master: &Master, relayed: Relay) -> PageHeader {
     let status = master.raft.status();
     PageHeader {
@@ -230,7 +244,7 @@ pub(super) fn bad(page_header: &PageHeader, why: &Bad) -> Response {
 
 pub(super) fn unknown_application(page_header: &PageHeader, id: &str) -> Response {
     let id: String = id.chars().take(200).collect();
-    not_found(page_header, &format!("'{id}' is not a known application, driver or submission id."))
+    not_found(page_header, &format!("'{id}' is not the id of a known run, driver or submission."))
 }
 
 fn not_found(page_header: &PageHeader, message: &str) -> Response {

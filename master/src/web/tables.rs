@@ -6,7 +6,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use lake_web::pages::{self, Asked, WantedLineage, WantedTable, WantedTables};
 
-use super::pages::{Pairs, Relay, bad, drawn, page_header};
+use super::pages::{Pairs, Relay, bad, drawn, gateway_part, page_header};
 use crate::master::Master;
 
 pub(super) async fn all(State(master): State<Arc<Master>>, relayed: Relay, Query(pairs): Pairs) -> Response {
@@ -15,8 +15,8 @@ pub(super) async fn all(State(master): State<Arc<Master>>, relayed: Relay, Query
         Ok(wanted) => wanted,
         Err(why) => return bad(&page_header, &why),
     };
-    let runs = master.steps().await;
-    drawn(page_header, move |_| Ok(pages::tables(&runs, &wanted))).await
+    let (runs, gateway) = (master.steps().await, gateway_part(&master));
+    drawn(page_header, move |_| Ok(pages::tables(&runs, &wanted, gateway))).await
 }
 
 pub(super) async fn one(
@@ -30,9 +30,9 @@ pub(super) async fn one(
         Ok(wanted) => wanted,
         Err(why) => return bad(&page_header, &why),
     };
-    let runs = master.steps().await;
+    let (runs, gateway) = (master.steps().await, gateway_part(&master));
     drawn(page_header, move |_| {
-        pages::table(&runs, &name, &wanted).ok_or_else(|| no_such_table(&name, wanted.location()))
+        pages::table(&runs, &name, &wanted, gateway).ok_or_else(|| no_such_table(&name, wanted.location()))
     })
     .await
 }

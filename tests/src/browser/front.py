@@ -21,10 +21,11 @@ def front(visitor, master, name):
     expect(job).to_contain_text("RECOVERED")
     expect(page.locator("#freshness")).to_contain_text("gold.picked")
     expect(page.locator("#running ~ #freshness")).to_have_count(1)
+    soundness.assert_sound(page, "when all is well")
+    window.go(page, f"{master}/cluster")
     workers = page.locator("#workers")
     expect(workers).to_contain_text("STOPPED")
     expect(workers.locator(".bad")).to_have_count(0)
-    soundness.assert_sound(page, "when all is well")
     in_every_look(visitor, master, "All is well")
     window.close()
 

@@ -5,7 +5,10 @@ from urllib.parse import urljoin
 def of(page, master, app_id):
     """Every page by its name. The application must have run queries, and its worker must be there."""
     places = {name: f"{master}/{path}" for name, path in {
-        "cluster": "",
+        "overview": "",
+        "jobs": "jobs",
+        "search": "search?text=e",
+        "cluster": "cluster",
         "application": f"applications/{app_id}",
         "stdout": f"applications/{app_id}/logs?stream=stdout",
         "stderr": f"applications/{app_id}/logs?stream=stderr",

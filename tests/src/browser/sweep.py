@@ -51,10 +51,10 @@ def without_scripts(visitor, found, headings):
     window.go(page, found["application"])
     page.locator("#job summary").click()
     expect(page.locator("#job pre")).to_be_visible()
-    page.get_by_role("navigation", name="Pages").get_by_role("link", name="Applications").click()
+    page.get_by_role("navigation", name="Pages", exact=True).get_by_role("link", name="Runs").click()
     page.get_by_role("searchbox", name="Name or id").fill("no such application")
     page.get_by_role("button", name="Search").click()
-    expect(page.locator("#list")).to_contain_text("No application matches.")
+    expect(page.locator("#list")).to_contain_text("No run matches.")
     page.get_by_role("link", name="Show all").click()
     expect(page.locator("#list tbody tr")).not_to_have_count(0)
     window.close()
@@ -86,7 +86,7 @@ def hostile_text(visitor, found, hostile):
     """It is shown as it is. And if it had become markup, it would do nothing."""
     window = visitor.window()
     page = window.context.new_page()
-    for name in ("cluster", "history", "application", "query", "stderr", "failed application"):
+    for name in ("overview", "jobs", "history", "application", "query", "stderr", "failed application"):
         window.go(page, found[name])
         expect(page.locator("main")).to_contain_text(hostile)
         expect(page.locator("main img")).to_have_count(0)
@@ -115,7 +115,7 @@ def long_names(visitor, found):
     for look in ({"viewport": WIDE}, PHONE):
         window = visitor.window(**look)
         page = window.context.new_page()
-        for name in ("cluster", "history", "tables", "application"):
+        for name in ("overview", "history", "tables", "application"):
             window.go(page, found[name])
             shown = page.evaluate(LENGTHENED)
             assert shown["over"] <= 0 and shown["width"] < 40, f"{name} with {look['viewport']}: {shown}"
@@ -129,6 +129,6 @@ def unknown(visitor, master):
         window.go(page, f"{master}{path}", status)
         soundness.assert_sound(page, "phone")
         window.refused(status)
-    page.get_by_role("link", name="Workers and applications").click()
-    expect(page.locator("main h1")).to_have_text("Cluster")
+    page.locator("main").get_by_role("link", name="Go to the overview").click()
+    expect(page.locator("main h1")).to_have_text("Overview")
     window.close()

@@ -24,6 +24,10 @@ QUERY = "SELECT * FROM hr.{table}"
 # Each route: its path and body, and what it gives of a table. `files` are those of all rows, so only for those who may see all.
 ROUTES = {
     "/": ("/", {"sql": QUERY}, ROWS),
+    "/sql": ("/sql", {"sql": QUERY, "dialect": "spark"}, ROWS),
+    "/sql/run": ("/sql/run", {"sql": QUERY}, ROWS),
+    "/sql/catalog": ("/sql/catalog?table=hr.{table}", None, NOTHING),
+    "/search": ("/search?text=word", None, NOTHING),
     "/download": ("/download", {"sql": QUERY}, ROWS),
     "/tables": ("/tables", None, NOTHING),
     "/tables/{schema}/{table}": ("/tables/hr/{table}", None, ROWS),

@@ -22,11 +22,12 @@ impl Opening<'_> {
         }
         let time_zone = self.pipeline.time_zone.as_deref();
         let found = stream::new_records(topic, &source.name, self.stores, &self.reader, time_zone);
-        let NewRecords { rows, position, cursor } = Box::pin(found).await?;
+        let NewRecords { rows, position, cursor, offsets } = Box::pin(found).await?;
         pinned.idle += usize::from(cursor.is_none());
         pinned.cursors.extend(cursor);
         let rows = if is_ordered_by_position(self.table, topic) { rows.ordered_by_position() } else { rows };
         let mut opened = self.fitted(rows, position);
+        opened.shown.read.records = Some(offsets);
         opened.shown.warnings.extend(binaries_warning(topic));
         Ok(opened)
     }

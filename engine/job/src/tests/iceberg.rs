@@ -24,8 +24,8 @@ fn the_connection_or_the_format_makes_a_source_an_iceberg_table() {
     let ConnectionProfile::Iceberg { options, .. } = &pipeline.connections["remote"] else { panic!("no catalogue") };
     assert_eq!(options["token"], Setting::Env("TOKEN".to_owned()));
 
-    let pipeline = read(&job("", "format = \"iceberg\"\npath = \"s3://b/t/\"", NEW_ROWS)).unwrap();
-    assert_eq!(pipeline.places()[0], ("s3://b/t".to_owned(), lake_proto::places::Right::Read));
+    let pipeline = read(&job("", "format = \"iceberg\"\npath = \"s3://lake/t/\"", NEW_ROWS)).unwrap();
+    assert_eq!(pipeline.places()[0], ("s3://lake/t".to_owned(), lake_proto::places::Right::Read));
 }
 
 #[test]

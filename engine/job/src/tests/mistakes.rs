@@ -118,7 +118,7 @@ fn keys_and_types() {
         (
             job("[connection.x]\nkind = \"mysql\"\nurl = \"mysql://x\"\n"),
             "job.toml:6:8: error[invalid-value]: connection.x.kind",
-            "expected one of postgres, kafka, clickhouse, found 'mysql'",
+            "expected one of postgres, kafka, clickhouse, iceberg, found 'mysql'",
         ),
         (
             job("[connection.x]\nkind = \"postgres\"\nurl = 5\n"),

@@ -70,8 +70,9 @@ pub struct Application {
 /// Makes the way to workers of what the masters send to a process without a certificate of its own.
 pub(crate) type Certified = fn(&[u8]) -> Result<Way, Fault>;
 
-/// Gives the tables that a program has written so far.
-type Steps = Arc<dyn Fn() -> Vec<v1::StepProgress> + Send + Sync>;
+/// The tables that a program has written so far, and what else it has done.
+type Report = (Vec<v1::StepProgress>, Option<v1::ProgramActivity>);
+type Steps = Arc<dyn Fn() -> Report + Send + Sync>;
 
 struct Registered {
     driver: DriverIdentity,
@@ -83,7 +84,7 @@ impl Application {
     /// Nothing is sent yet.
     pub fn new(masters: Masters, name: String, warehouse: String, stores: Arc<Stores>, certified: Certified) -> Self {
         let (masters, is_killed, registered) = (masters.for_heartbeats(), Arc::default(), Mutex::new(None));
-        let steps: Steps = Arc::new(Vec::<v1::StepProgress>::new);
+        let steps: Steps = Arc::new(Report::default);
         Self { masters, name, warehouse, stores, certified, most_cores: 0, program: None, steps, is_killed, registered }
     }
 
@@ -99,7 +100,7 @@ impl Application {
     pub fn for_program(
         self,
         program: ProgramOptions,
-        steps: impl Fn() -> Vec<v1::StepProgress> + Send + Sync + 'static,
+        steps: impl Fn() -> (Vec<v1::StepProgress>, Option<v1::ProgramActivity>) + Send + Sync + 'static,
     ) -> Self {
         Self { most_cores: program.max_cores, program: Some(program), steps: Arc::new(steps), ..self }
     }
@@ -252,10 +253,9 @@ impl Application {
     pub async fn finish(&self, failure: Option<EngineError>) {
         let registered = self.registered.lock().await.take();
         let Some(Registered { driver, .. }) = &registered else { return };
-        let steps = (self.steps)();
-        if !steps.is_empty() {
+        if self.program.is_some() {
             // Without this report only the pages lack something.
-            let _ = timeout(LAST_WORD, report(&self.masters, driver, steps)).await;
+            let _ = timeout(LAST_WORD, report(&self.masters, driver, (self.steps)())).await;
         }
         if self.cluster_driver().is_none() {
             end(&self.masters, driver, failure).await;
@@ -291,8 +291,8 @@ async fn start(masters: &Masters, driver: &DriverIdentity) -> Result<v1::DriverS
     Ok(started)
 }
 
-async fn report(masters: &Masters, driver: &DriverIdentity, steps: Vec<v1::StepProgress>) -> Result<()> {
-    let request = v1::DriverProgressRequest { driver: Some(driver.clone()), steps, is_complete: true };
+async fn report(masters: &Masters, driver: &DriverIdentity, (steps, program): Report) -> Result<()> {
+    let request = v1::DriverProgressRequest { driver: Some(driver.clone()), steps, is_complete: true, program };
     let said = masters.call(|channel| {
         let request = request.clone();
         async move { DriversClient::new(channel).report_progress(request).await }

@@ -13,6 +13,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionConfig;
 use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::program_activity::Action;
 use lake_engine_base::redaction::{self, Redaction};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
@@ -198,6 +199,9 @@ impl ClusterRunner {
         progress: &watch::Sender<Vec<StageProgress>>,
     ) -> Result<Answered> {
         let request = self.request(query, unreachable)?;
+        if let Some(action) = Action::current() {
+            action.add_query(&query.id.to_string());
+        }
         let mut course = Course::new(query.id.clone());
         let mut give_up = Instant::now() + self.masters.time_limit();
         loop {

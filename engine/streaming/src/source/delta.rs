@@ -20,6 +20,7 @@ use lake_engine_delta::{
 use lake_engine_warehouse::{User, Warehouse};
 use lake_job::TableName;
 use lake_proto::ErrorClass;
+use lake_proto::v1::SourceBacklog;
 use serde_json::{Value, json};
 
 use self::columns::{column_changes, has_same_partitions};
@@ -52,6 +53,8 @@ pub struct DeltaSource {
     is_checked: bool,
     /// The sorted files of the version that the stream begins with.
     snapshot: Option<(Snapshot, Arc<[LiveFile]>)>,
+    /// Versions that the last look has not read to their end.
+    versions_behind: u64,
 }
 
 impl DeltaSource {
@@ -72,7 +75,19 @@ impl DeltaSource {
             _ => Arc::new(DeltaTableProvider::over(first.clone(), Vec::new())),
         };
         let (origin, last_version, snapshot) = (None, None, None);
-        Ok(Self { warehouse, name, user, first, empty, settings, origin, last_version, is_checked: false, snapshot })
+        Ok(Self {
+            warehouse,
+            name,
+            user,
+            first,
+            empty,
+            settings,
+            origin,
+            last_version,
+            is_checked: false,
+            snapshot,
+            versions_behind: 0,
+        })
     }
 
     /// The table as it is now, if the query can still read it.
@@ -256,6 +271,14 @@ impl Source for DeltaSource {
         format!("DeltaSource[{}]", self.first.location())
     }
 
+    fn backlog(&self, _end: Option<&Value>) -> SourceBacklog {
+        SourceBacklog {
+            is_pending: self.versions_behind > 0,
+            versions: self.versions_behind,
+            ..SourceBacklog::default()
+        }
+    }
+
     fn empty(&self) -> Arc<dyn TableProvider> {
         self.empty.clone()
     }
@@ -283,6 +306,7 @@ impl Source for DeltaSource {
         if start.reservoir_version > table.version() + 1 {
             return Err(mismatch(&format!("has read versions that '{}' has lost", table.location())));
         }
+        let behind = |end: &Offset| u64::try_from(table.version() + 1 - end.reservoir_version).unwrap_or(0);
         let mut budget = match limit {
             ReadLimit::Options => ReadBudget { files: self.settings.max_files, bytes: self.settings.max_bytes },
             ReadLimit::AllAvailable => ReadBudget { files: usize::MAX, bytes: u64::MAX },
@@ -292,6 +316,7 @@ impl Source for DeltaSource {
             let (_, files) = self.snapshot(&table, start.reservoir_version).await?;
             let end = start.after(budget.take(&files, start.files_read()), files.len());
             if limit == ReadLimit::Options {
+                self.versions_behind = behind(&end);
                 return Ok(Some(json!(end)));
             }
         }
@@ -320,6 +345,7 @@ impl Source for DeltaSource {
                 }
             }
         }
+        self.versions_behind = behind(&end);
         // Commits without rows, such as compactions, start no batch until there are many to look at.
         let is_far = end.reservoir_version - start.reservoir_version >= VERSIONS_AT_ONCE;
         Ok((has_rows || is_far).then(|| json!(end)))

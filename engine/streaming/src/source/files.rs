@@ -12,6 +12,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_files::spark::file_log::{FileLog, damaged};
 use lake_engine_files::spark::{Format, Listing, ReadRequest, open_listed};
 use lake_proto::store_url;
+use lake_proto::v1::SourceBacklog;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -43,6 +44,8 @@ pub struct FileSource {
     available: Option<HashSet<String>>,
     /// The last one, which the next read uses.
     listing: Option<Listing>,
+    /// The new files of the last listing that no batch has taken.
+    backlog: SourceBacklog,
 }
 
 /// Which files a batch takes.
@@ -119,7 +122,20 @@ impl FileSource {
         let empty = Box::pin(table(&request, FileGroup::whole(Listing::default()), schemas.is_some())).await?;
         let (log, last_entry, seen, available, listing) = (None, None, HashMap::new(), None, None);
         let (pending, newest_ms) = (BTreeMap::new(), 0);
-        Ok(Self { request, empty, selection, schemas, log, last_entry, seen, pending, newest_ms, available, listing })
+        Ok(Self {
+            request,
+            empty,
+            selection,
+            schemas,
+            log,
+            last_entry,
+            seen,
+            pending,
+            newest_ms,
+            available,
+            listing,
+            backlog: SourceBacklog::default(),
+        })
     }
 
     fn url(&self) -> &str {
@@ -140,7 +156,7 @@ impl FileSource {
     }
 
     /// The files of the next entry.
-    fn choose(&self, listing: &Listing, limit: ReadLimit) -> Vec<Entry> {
+    fn choose(&mut self, listing: &Listing, limit: ReadLimit) -> Vec<Entry> {
         let FileSelection { max_files, max_bytes, is_latest_first, .. } = self.selection;
         let oldest_ms = self.oldest_ms();
         let (mut new, mut keys) = (Vec::new(), HashSet::new());
@@ -155,13 +171,16 @@ impl FileSource {
         if is_latest_first {
             new.reverse();
         }
+        self.backlog = SourceBacklog::default();
         if limit == ReadLimit::Options {
             let sums = new.iter().scan(0_u64, |sum, (.., size)| {
                 *sum += size;
                 Some(*sum)
             });
             let fitting = sums.take_while(|sum| max_bytes.is_none_or(|max| *sum <= max)).count();
-            new.truncate(fitting.max(1).min(max_files.unwrap_or(usize::MAX)));
+            let rest = new.split_off(fitting.max(1).min(max_files.unwrap_or(usize::MAX)).min(new.len()));
+            let (files, bytes) = (rest.len() as u64, rest.iter().map(|(.., size)| size).sum());
+            self.backlog = SourceBacklog { is_pending: files > 0, files, bytes, ..SourceBacklog::default() };
         }
         let batch_id = self.last_entry.map_or(0, |last| last + 1);
         let entry = |(timestamp, url, _): (i64, String, u64)| Entry { path: hadoop_url(&url), timestamp, batch_id };
@@ -193,6 +212,10 @@ impl FileSource {
 impl Source for FileSource {
     fn description(&self) -> String {
         format!("FileStreamSource[{}]", self.url())
+    }
+
+    fn backlog(&self, _end: Option<&Value>) -> SourceBacklog {
+        self.backlog.clone()
     }
 
     fn empty(&self) -> Arc<dyn TableProvider> {

@@ -16,6 +16,7 @@ use lake_engine_kafka::Range;
 use lake_engine_kafka::spark::{Connection, RecordTable, columns};
 use lake_engine_stores::Brokers;
 use lake_proto::ErrorClass;
+use lake_proto::v1::SourceBacklog;
 use serde_json::{Value, json};
 
 pub use self::settings::brokers;
@@ -332,6 +333,11 @@ impl Source for KafkaSource {
 
     fn latest(&self) -> Option<Value> {
         Some(json!(self.latest))
+    }
+
+    fn backlog(&self, end: Option<&Value>) -> SourceBacklog {
+        let records = backlog(&self.positions(end).unwrap_or_default(), &self.latest);
+        SourceBacklog { is_pending: records > 0, records, ..SourceBacklog::default() }
     }
 
     fn metrics(&self, end: Option<&Value>) -> Value {

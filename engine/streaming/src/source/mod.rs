@@ -16,6 +16,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
 use lake_engine_kafka::spark::RecordTable;
+use lake_proto::v1::SourceBacklog;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -61,6 +62,11 @@ pub trait Source: Send {
     /// How far it could be read at the last look, where that is known.
     fn latest(&self) -> Option<Value> {
         None
+    }
+
+    /// What it had at the last look behind `end`, which [`Self::next`] has chosen then. Without its name.
+    fn backlog(&self, _end: Option<&Value>) -> SourceBacklog {
+        SourceBacklog::default()
     }
 
     /// Spark's metrics of it, after a batch that ends at `end`.

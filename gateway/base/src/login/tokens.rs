@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lake_engine_warehouse::{Groups, Masters, User};
+use lake_engine_warehouse::{Caller, Groups, Masters, User};
 use lake_oidc::Subject;
 use lake_proto::v1::security_client::SecurityClient;
 use lake_proto::v1::{IdentifyRequest, IdentifyResponse};
@@ -36,7 +36,7 @@ impl Eq for ClusterToken {}
 
 pub(super) struct ClusterTokens {
     masters: Masters,
-    /// By the ids and digests of tokens that were right.
+    /// By the ids and digests of tokens that were right, and by tickets without an id.
     identified: Mutex<BTreeMap<(String, String), (Instant, IdentifyResponse)>>,
 }
 
@@ -80,15 +80,33 @@ impl Users {
         })
     }
 
+    /// The visitor of the masters' pages for whom a master has made this ticket.
+    ///
+    /// # Errors
+    /// `denied` (code `login`) for a ticket that does not count, or a cluster that has not joined the warehouse; `unavailable`.
+    pub async fn ticket_holder(&self, ticket: &str, address: Option<IpAddr>) -> Result<Caller, Fault> {
+        if !self.is_joined().await {
+            return Err(no_cluster());
+        }
+        let request = IdentifyRequest { ticket: ticket.to_owned(), ..IdentifyRequest::default() };
+        let IdentifyResponse { name, is_administrator } = self.ask((String::new(), ticket.to_owned()), request).await?;
+        Ok(Caller::new(user(&name, is_administrator), &name, address, self.protocol))
+    }
+
     pub(super) async fn identify(&self, ClusterToken(token): &ClusterToken) -> Result<IdentifyResponse, Fault> {
+        let request = IdentifyRequest { token: token.reveal(), ..IdentifyRequest::default() };
+        self.ask((token.id().to_owned(), token.digest()), request).await
+    }
+
+    async fn ask(&self, key: (String, String), request: IdentifyRequest) -> Result<IdentifyResponse, Fault> {
         let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
-        let key = (token.id().to_owned(), token.digest());
         let known = cluster.identified.lock().get(&key).cloned();
         if let Some((_, holder)) = known.filter(|(since, _)| since.elapsed() < VALID_FOR) {
             return Ok(holder);
         }
-        let ask = |channel: Channel| async move {
-            SecurityClient::new(channel).identify(IdentifyRequest { token: token.reveal() }).await
+        let ask = |channel: Channel| {
+            let request = request.clone();
+            async move { SecurityClient::new(channel).identify(request).await }
         };
         let (asked, holder) = (Instant::now(), cluster.masters.call(ask).await?);
         let mut identified = cluster.identified.lock();
@@ -119,8 +137,11 @@ impl Users {
 }
 
 fn proof(name: String, is_administrator: bool, basis: Basis) -> Proof {
-    let user = if is_administrator { User::Administrator } else { User::Named(name.clone()) };
-    Proof { name, account: Account { user, salt: Vec::new() }, basis }
+    Proof { account: Account { user: user(&name, is_administrator), salt: Vec::new() }, name, basis }
+}
+
+fn user(name: &str, is_administrator: bool) -> User {
+    if is_administrator { User::Administrator } else { User::Named(name.to_owned()) }
 }
 
 fn no_cluster() -> Fault {

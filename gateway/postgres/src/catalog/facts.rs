@@ -93,7 +93,7 @@ impl Facts {
     }
 
     /// Who may do what, as of the same time.
-    pub(crate) fn grants(&self) -> Arc<Grants> {
+    pub fn grants(&self) -> Arc<Grants> {
         self.grants.lock().clone()
     }
 
@@ -117,6 +117,10 @@ impl Facts {
 
     pub fn variables(&self) -> Variables {
         self.variables.lock().clone()
+    }
+
+    pub(crate) const fn warehouse(&self) -> &Held<Arc<Warehouse>> {
+        &self.warehouse
     }
 
     pub(crate) fn set_variables(&self, variables: Variables) {

@@ -78,6 +78,33 @@ impl Connection {
         Ok(connection)
     }
 
+    /// A session of the same user on the same branch, in another language. It knows nothing of this one's transaction.
+    ///
+    /// # Errors
+    /// `internal` when it cannot be made.
+    pub fn sibling_session(&self, language: Language) -> Result<Held<Session>, Problem> {
+        Ok(Held::new(self.facts.warehouse().session_of(Caller::clone(self.session.caller()), language)?))
+    }
+
+    /// The names of the built-in functions of a language, in order.
+    ///
+    /// # Errors
+    /// As [`Self::sibling_session`].
+    pub fn function_names(&self, language: Language) -> Result<Vec<String>, Problem> {
+        let state = self.sibling_session(language)?.context().state();
+        let mut names = match language {
+            Language::Postgres => {
+                let scalar = lake_pg_values::all_functions().map(|function| function.signature.name.to_owned());
+                scalar
+                    .chain(state.aggregate_functions().keys().chain(state.window_functions().keys()).cloned())
+                    .collect()
+            }
+            Language::Spark | Language::DataFusion => lake_engine_sql::resolver::builtin_functions(&state),
+        };
+        names.retain(|name: &String| name.starts_with(|first: char| first.is_ascii_lowercase()));
+        Ok(names.into_iter().collect())
+    }
+
     /// Understands one statement. `types` are those that the client has declared for its parameters.
     ///
     /// # Errors

@@ -63,10 +63,15 @@ impl Shared {
     /// A connection without a socket, for a user who is known by other means than this protocol, with its place among the clients.
     ///
     /// # Errors
-    /// When too many are connected, and `internal` when the session cannot be made.
-    pub async fn connect(&self, caller: Caller) -> Result<(Connection, OwnedSemaphorePermit), Problem> {
+    /// When too many are connected, as [`Connection::open`], and `internal` when the session cannot be made.
+    pub async fn connect(
+        &self,
+        caller: Caller,
+        branch: Option<&str>,
+    ) -> Result<(Connection, OwnedSemaphorePermit), Problem> {
         let place = self.place()?;
-        let parameters = HashMap::from([("user".to_owned(), caller.name.clone())]);
+        let mut parameters = HashMap::from([("user".to_owned(), caller.name.clone())]);
+        parameters.extend(branch.map(|branch| ("lake.branch".to_owned(), branch.to_owned())));
         let (identity, variables) = greeting::read(&parameters, &self.variables, 0)?;
         let variables = variables.with_max_timeout(self.max_statement_timeout);
         let interrupts = Arc::new(Interrupts::new(&self.stopping));

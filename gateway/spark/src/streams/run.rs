@@ -50,6 +50,9 @@ impl Run {
     /// Runs it to its end, and reports that.
     pub(super) async fn run(mut self) {
         let (client, handle) = (self.client.clone(), self.handle.clone());
+        let (activity, name) = (client.warehouse.program_activity(), handle.name.as_ref().unwrap_or(&handle.id));
+        let interval = if let Trigger::Every(interval) = self.trigger { interval } else { Duration::ZERO };
+        activity.start_stream(&handle.id, name, interval.as_millis().try_into().unwrap_or(u64::MAX));
         let triggers = AssertUnwindSafe(Box::pin(self.triggers())).catch_unwind();
         let outcome = handle.aborted.run_until_cancelled(triggers).await.unwrap_or(Ok(Ok(())));
         let folder =
@@ -57,11 +60,13 @@ impl Run {
         drop(self);
         // What stays is removed with the gateway's folder.
         let _ = folder.map(std::fs::remove_dir_all);
-        client.queries.finish(&handle, outcome.unwrap_or_else(|_| Err(Fault::internal("a stream has panicked"))));
+        let outcome = outcome.unwrap_or_else(|_| Err(Fault::internal("a stream has panicked")));
+        activity.stop_stream(&handle.id, outcome.as_ref().err());
+        client.queries.finish(&handle, outcome);
     }
 
     async fn triggers(&mut self) -> Result<(), Fault> {
-        let handle = self.handle.clone();
+        let (handle, activity) = (self.handle.clone(), self.client.warehouse.program_activity().clone());
         let start = self.batches.start_sources(self.trigger == Trigger::AvailableNow);
         handle.stopping.run_until_cancelled(start).await.transpose()?;
         let (mut away_since, mut last_report) = (None::<Instant>, None::<Instant>);
@@ -69,12 +74,13 @@ impl Run {
             let (began, began_ms) = (Instant::now(), Utc::now().timestamp_millis());
             let outcome = Box::pin(self.next_batch()).await;
             handle.status.send_modify(|status| status.is_trigger_active = false);
-            let has_run = match outcome {
+            let rows = match outcome {
                 Err(fault)
                     if fault.class == ErrorClass::Unavailable
                         && away_since.get_or_insert_with(Instant::now).elapsed() < MAX_OUTAGE =>
                 {
                     tracing::warn!(query = handle.id, "a stream tries again: {}", fault.message);
+                    activity.record_stream_error(&handle.id, &fault);
                     handle.set_message(&format!("Trying again: {}", fault.message));
                     handle.stopping.run_until_cancelled(tokio::time::sleep(RETRY_PAUSE)).await;
                     continue;
@@ -82,6 +88,8 @@ impl Run {
                 outcome => outcome?,
             };
             away_since = None;
+            activity.record_poll(&handle.id, began_ms, rows, self.batches.backlog());
+            let has_run = rows.is_some();
             if has_run || last_report.is_none_or(|last| last.elapsed() >= IDLE_REPORT_INTERVAL) {
                 last_report = Some(Instant::now());
                 if !has_run {
@@ -105,8 +113,8 @@ impl Run {
         Ok(())
     }
 
-    /// Runs and commits a batch, and says whether there was one.
-    async fn next_batch(&mut self) -> Result<bool, Fault> {
+    /// Runs and commits a batch, if there is one, and gives the number of its input rows.
+    async fn next_batch(&mut self) -> Result<Option<u64>, Fault> {
         let (client, handle) = (self.client.as_ref(), self.handle.as_ref());
         client.warehouse.check_not_killed()?;
         handle.status.send_modify(|status| {
@@ -119,7 +127,7 @@ impl Run {
             handle
                 .status
                 .send_modify(|status| (status.last_idle_poll, status.is_data_available) = (status.polls, false));
-            return Ok(false);
+            return Ok(None);
         };
         handle.status.send_modify(|status| {
             status.is_data_available = true;
@@ -135,7 +143,7 @@ impl Run {
         let progress = Box::pin(self.batches.commit(batch, output)).await?;
         let progress = handle.add_progress(progress, self.sink.progress(rows));
         client.queries.post("QueryProgressEvent", json!({"progress": progress}));
-        Ok(true)
+        Ok(Some(progress["numInputRows"].as_u64().unwrap_or(0)))
     }
 
     fn report_idle(&self) {

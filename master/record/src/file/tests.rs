@@ -43,6 +43,8 @@ fn record(attempts: u32) -> ApplicationRecord {
         queries: vec![query("q1"), query("q2")],
         violating: Vec::new(),
         written: None,
+        program: None,
+        streams: Vec::new(),
         speculates_by_default: false,
     }
 }

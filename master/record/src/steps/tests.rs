@@ -55,6 +55,7 @@ fn recorded(table: &str, outcome: &str) -> v1::StepRecord {
 
 fn running(table: &str) -> v1::StepProgress {
     let reads = vec![v1::StepRead {
+        records: None,
         name: "silver.customers".to_owned(),
         is_table: true,
         location: "s3://lake/silver/customers".to_owned(),

@@ -40,10 +40,14 @@ async fn every_page_of_the_navigation_is_there_and_none_takes_what_it_cannot_mea
     let cluster = Cluster::start().await;
     let get = async |path: &str| http_get(cluster.http_address(), path).await;
     for (path, expected) in [
-        ("/", "No worker is registered."),
+        ("/", "<h1>Overview</h1>"),
+        ("/jobs", "<h1>Jobs</h1>"),
+        ("/cluster", "No worker is registered."),
+        ("/sql", "--gateway"),
+        ("/search?text=x", "<h1>Search</h1>"),
         ("/tables", "No table matches."),
         ("/lineage", "No table matches."),
-        ("/history", "No application matches."),
+        ("/history", "No run matches."),
         ("/environment", "master 1"),
     ] {
         let (status, page) = get(path).await;

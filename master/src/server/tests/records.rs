@@ -50,7 +50,7 @@ fn step(table: &str, state: &str) -> v1::StepProgress {
 }
 
 async fn report(cluster: &Cluster, launch: &v1::LaunchDriver, steps: Vec<v1::StepProgress>, is_complete: bool) -> bool {
-    let report = v1::DriverProgressRequest { driver: identity(launch), steps, is_complete };
+    let report = v1::DriverProgressRequest { driver: identity(launch), steps, is_complete, program: None };
     cluster.drivers().await.report_progress(report).await.unwrap().into_inner().wants_all
 }
 

@@ -35,7 +35,18 @@ fn each_kind_of_caller_may_make_its_calls_and_no_others() {
     };
     let view = |name: &&str| {
         let reads = ["Status", "Watch", "Logs"].map(|call| format!("/lake.v1.Submissions/{call}"));
-        open(name) || name.starts_with("GET ") || reads.iter().any(|read| read == name) || *name == LIST
+        let by_grants = [
+            "POST /sql",
+            "POST /sql/run",
+            "POST /download",
+            "POST /tables/{schema}/{table}/versions",
+            "POST /queries/{id}/cancel",
+        ];
+        open(name)
+            || name.starts_with("GET ")
+            || reads.iter().any(|read| read == name)
+            || *name == LIST
+            || by_grants.contains(name)
     };
     let submit = |name: &&str| {
         let others = [

@@ -46,7 +46,9 @@ fn every_http_route_has_a_rule_and_every_rule_a_route() {
             }
         }
         // Files of pages: their routers take them from a list.
-        for behind in text.split("path: \"/").skip(1) {
+        for behind in
+            ["path: \"/", "script(\"/", "style(\"/"].into_iter().flat_map(|opening| text.split(opening).skip(1))
+        {
             routes.extend(behind.split_once('"').map(|(path, _)| format!("GET /{path}")));
         }
     }
@@ -76,6 +78,10 @@ fn route(arguments: &str, prefix: &str, texts: &[String]) -> Option<String> {
     let path = path.trim();
     let path = match path.strip_prefix('"') {
         Some(text) => text.trim_end_matches('"').to_owned(),
+        None if path.starts_with("gateway::") => {
+            let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../web/src/pages/gateway.rs");
+            constant(path.rsplit("::").next()?, &[fs::read_to_string(file).unwrap()])?
+        }
         None => constant(path.rsplit("::").next()?, texts)?,
     };
     let verb = if is_endpoint { verb } else { rest.trim_start().split('(').next()? };

@@ -163,7 +163,36 @@ function known(selector, root = document) {
   return found;
 }
 
+// The sections that were fetched for each embedded page, by its address. They are fetched once: each may be a query.
+const embedded = new Map();
+
+function embed(root) {
+  for (const place of all(".embedded", root)) {
+    const sections = embedded.get(place.dataset.source);
+    if (!sections) continue;
+    const copy = document.createElement("div");
+    copy.append(...sections.map(section => section.cloneNode(true)));
+    for (const section of all("[id]", copy)) root.getElementById(section.id)?.remove();
+    // A page that was fetched again is prepared as a whole.
+    if (root === document) [localise, arrange].forEach(prepare => prepare(copy));
+    place.replaceChildren(...copy.children);
+  }
+}
+
+async function fetchEmbedded({ dataset: { source } }) {
+  try {
+    const page = new DOMParser().parseFromString(await (await fetch(source)).text(), "text/html");
+    if (page.querySelector("main") === null) return;
+    embedded.set(source, all("main > section", page));
+    embed(document);
+    document.getElementById(location.hash.slice(1))?.scrollIntoView();
+  } catch {
+    // Its link stays.
+  }
+}
+
 function show(fresh) {
+  embed(fresh);
   localise(fresh);
   arrange(fresh);
   offerZoom(fresh);
@@ -236,6 +265,7 @@ function look() {
 localise(document);
 arrange(document);
 offerZoom(document);
+all(".embedded").forEach(fetchEmbedded);
 if (live !== "off") {
   listen();
   setTimeout(look, POLL_MS);
@@ -255,6 +285,13 @@ document.addEventListener("click", ({ target }) => {
   const isDescending = order === null ? head.classList.contains("n") : order === "ascending";
   orders.set(nameOf(table), [head.cellIndex, isDescending]);
   sort(table, head.cellIndex, isDescending);
+});
+
+document.addEventListener("keydown", event => {
+  const field = document.querySelector(".find input");
+  if (event.key !== "/" || !field || event.ctrlKey || event.metaKey || event.target.matches("input, select, textarea")) return;
+  event.preventDefault();
+  field.focus();
 });
 
 // Days are those of the reader. Clocks may have been changed between the beginning of the first and the end of the last one.

@@ -12,7 +12,8 @@ const SQL: &str = "select country, sum(amount) as amount\nfrom gold.sales\ngroup
 
 /// Names of files with whole documents.
 pub(crate) fn documents() -> Vec<(&'static str, String)> {
-    let visitor = Visitor { user: Some("ann".to_owned()), token: "token".to_owned() };
+    let visitor =
+        Visitor { user: Some("ann".to_owned()), token: "token".to_owned(), site: lake_web::pages::Site::Gateway };
     let column = |name: &str, is_number| Column { name: name.to_owned(), data_type: "string".to_owned(), is_number };
     let rows = [("Austria", "120.50"), ("Chile", "-60.00"), ("France", "333.25")];
     let grid = Grid {
@@ -21,7 +22,8 @@ pub(crate) fn documents() -> Vec<(&'static str, String)> {
         is_cut: true,
     };
     let answered = |outcome| {
-        let shown = Editor { sql: SQL.to_owned(), limit: 100, outcome: Some(outcome), duration_ms: 35, chart: None };
+        let shown =
+            Editor { sql: SQL.to_owned(), limit: 100, outcome: Some(outcome), duration_ms: 35, ..Editor::default() };
         editor(&visitor, &shown)
     };
     let failure = Failure { message: "there is no table 'gold.sales'".to_owned(), hint: None, place: Some(44) };
@@ -69,7 +71,15 @@ pub(crate) fn documents() -> Vec<(&'static str, String)> {
         first: Ok(grid.clone()),
         changes: Some([Ok(grid.clone()), Ok(Grid::default())]),
     };
-    let one = Table { listed: listed.clone(), columns, rows: Ok(12_345), rules: None, first: Ok(grid.clone()) };
+    let one = Table {
+        listed: listed.clone(),
+        columns,
+        rows: Ok(12_345),
+        rules: None,
+        first: Ok(grid.clone()),
+        versions: Vec::new(),
+        rights: Default::default(),
+    };
     let version = |number, run: &str, rows| Version {
         number,
         committed_ms: NOW_MS - 3_600_000,

@@ -7,8 +7,8 @@ use lake_record::{
     ApplicationRecord, ApplicationSummary, DriverAttempt, Origin, QueryState, StepRecord, ViolatingRows,
 };
 use lake_web::pages::{
-    Application, History, Logs, Query, RunningAttempt, Tail, WantedAttempts, WantedHistory, WantedLineage, WantedSteps,
-    WantedTable, WantedTables, Worker,
+    Application, GatewayPart, History, Logs, Query, RunningAttempt, Tail, WantedAttempts, WantedHistory, WantedLineage,
+    WantedSteps, WantedTable, WantedTables, Worker,
 };
 
 use super::queries::{Chance, JOIN, Made, SCAN, SMALL_SCAN, WRITE, query, worker_id};
@@ -151,6 +151,8 @@ fn running(chance: &mut Chance) -> ApplicationRecord {
         queries,
         violating: Vec::new(),
         written: None,
+        program: None,
+        streams: Vec::new(),
         speculates_by_default: true,
     }
 }
@@ -191,6 +193,8 @@ fn failed() -> ApplicationRecord {
         queries: Vec::new(),
         violating: vec![without_category()],
         written: None,
+        program: None,
+        streams: Vec::new(),
         speculates_by_default: true,
     }
 }
@@ -261,7 +265,14 @@ pub(crate) fn pages() -> Vec<Shown> {
     let mut pages = Vec::new();
     let (earlier, large) = (unusual::retail(), unusual::large());
     let all = WantedSteps::default();
-    let of = |record, kill_token| Application { record, earlier: &earlier, wanted: &all, kill_token, now_ms: NOW_MS };
+    let of = |record, kill_token| Application {
+        record,
+        earlier: &earlier,
+        wanted: &all,
+        kill_token,
+        output: None,
+        now_ms: NOW_MS,
+    };
     for (record, file, token) in [
         (&running, "application-running", Some("made-up")),
         (&failed, "application-failed", None),
@@ -348,11 +359,11 @@ fn tables() -> Vec<Shown> {
     let nothing = asked(&[]);
     let mut pages = Vec::new();
     if let Ok(wanted) = WantedTables::of(&nothing) {
-        pages.push(shown("/tables", "tables", lake_web::pages::tables(&runs, &wanted)));
+        pages.push(shown("/tables", "tables", lake_web::pages::tables(&runs, &wanted, GatewayPart::Absent)));
     }
     if let Ok(wanted) = WantedTable::of(&nothing) {
         for name in ["silver.orders", "gold.daily_revenue", "reference.calendar"] {
-            if let Some(page) = lake_web::pages::table(&runs, name, &wanted) {
+            if let Some(page) = lake_web::pages::table(&runs, name, &wanted, GatewayPart::Absent) {
                 pages.push(shown(format!("/tables/{name}"), &format!("table-{name}"), page));
             }
         }

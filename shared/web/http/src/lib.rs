@@ -13,6 +13,7 @@ mod guard;
 mod headers;
 mod hosts;
 mod prefix;
+pub mod relayed;
 mod serve;
 mod stall;
 mod tls;

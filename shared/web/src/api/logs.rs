@@ -100,6 +100,8 @@ pub fn archive(record: &ApplicationRecord, logs: Vec<Log>) -> Vec<u8> {
         speculates_by_default: record.speculates_by_default,
         attempts: record.attempts.clone(),
         steps: record.steps.clone(),
+        program: record.program.clone(),
+        streams: Vec::new(),
         queries: Vec::new(),
         // Rows stay here, because the file may go to others.
         violating: Vec::new(),

@@ -7,8 +7,10 @@ mod failed;
 mod job;
 mod layers;
 mod pipeline;
+mod program;
 mod quality;
 mod steps;
+mod stream;
 mod time;
 mod waiting;
 
@@ -28,8 +30,11 @@ use crate::pages::state::{Marked, WARN};
 
 pub(crate) use self::again::{form as again_form, quoted};
 pub(crate) use self::course::short;
+pub(crate) use self::program::source_line;
 pub(crate) use self::steps::{figures, holding, state as state_of_step, versions};
 
+/// Of the output of a program on its page.
+pub const OUTPUT_BYTES: u64 = 8 << 10;
 /// Name of the hidden field of forms that change something.
 pub const TOKEN_FIELD: &str = "csrf";
 
@@ -59,6 +64,8 @@ pub struct Application<'a> {
     pub earlier: &'a Runs,
     /// Which steps are looked for.
     pub wanted: &'a Wanted,
+    /// The last [`OUTPUT_BYTES`] that a program has printed, where a worker has them.
+    pub output: Option<&'a str>,
     /// What the forms that kill it or run it again must carry; `None` = neither can be done from here.
     pub kill_token: Option<&'a str>,
     /// Now.
@@ -71,12 +78,15 @@ pub fn application(application: &Application<'_>) -> Page {
     if record.summary.is_session() || record.summary.is_program() {
         return session(application);
     }
+    if !record.streams.is_empty() {
+        return page(record, stream::job(application));
+    }
     let body = [
         application.head(),
         application.figures(),
-        time::section_of(application),
         pipeline::graph_of_steps(application),
         steps::steps(application),
+        time::section_of(application),
         course::timeline(application),
         quality::expectations(record),
         quality::reads(record),
@@ -102,15 +112,19 @@ fn page(record: &ApplicationRecord, body: impl IntoIterator<Item = Html>) -> Pag
 fn session(application: &Application<'_>) -> Page {
     let record = application.record;
     let summary = &record.summary;
-    let name = element("h1", &[], &[text(shown_name(summary)), text(" "), state(summary)]);
-    let head = element("div", &[("class", "title")], &[name, application.kill_form()]);
-    let mut body: Vec<Html> = vec![head];
+    let mut body: Vec<Html> = vec![application.title()];
     if !summary.is_session() {
-        body.push(failed::notice(summary));
+        body.push(failed::notice(record));
     }
     body.extend(remarks(record));
+    body.push(stream::of_program(application));
+    body.extend(record.program.iter().map(|activity| program::actions(record, activity)));
+    if summary.is_program() {
+        body.extend([program::output(application), program::tables(record)]);
+    }
     if !record.steps.is_empty() {
-        body.extend([steps::steps(application), quality::reads(record)]);
+        body.push(steps::steps(application));
+        body.extend((!summary.is_program()).then(|| quality::reads(record)));
     }
     body.push(course::queries(application));
     if !summary.is_session() && summary.deploy_mode == "cluster" {
@@ -173,14 +187,23 @@ pub(crate) fn step_id(index: usize) -> String {
 }
 
 impl Application<'_> {
-    fn head(&self) -> Html {
+    /// Its name and state, and what can be done with it.
+    fn title(&self) -> Html {
         let summary = &self.record.summary;
         let name = element("h1", &[], &[text(shown_name(summary)), text(" "), state(summary)]);
+        let is_job = !summary.is_session() && !summary.is_program();
+        let again = if is_job { again::form(self.record, self.kill_token) } else { Html::default() };
+        let actions = element("div", &[("class", "actions")], &[self.pause_form(), self.kill_form(), again]);
+        element("div", &[("class", "title")], &[name, actions])
+    }
+
+    fn head(&self) -> Html {
+        let summary = &self.record.summary;
         let mut links = Html::default();
         for (label, id) in [
-            ("Time", "#time"),
             ("Pipeline", "#pipeline"),
             ("Steps", "#steps"),
+            ("Time", "#time"),
             ("Timeline", "#timeline"),
             ("Data quality", "#quality"),
             ("Inputs", "#reads"),
@@ -191,20 +214,14 @@ impl Application<'_> {
         ] {
             links.push(&link(id, label));
         }
-        let mut parts = vec![
-            element(
-                "div",
-                &[("class", "title")],
-                &[name, self.pause_form(), self.kill_form(), again::form(self.record, self.kill_token)],
-            ),
-            element("nav", &[("class", "within"), ("aria-label", "On this page")], &[links]),
-        ];
+        let mut parts =
+            vec![self.title(), element("nav", &[("class", "within"), ("aria-label", "On this page")], &[links])];
         let Comparison { verdict: found, sentence } = compare(summary, &self.record.steps, self.earlier, self.now_ms);
         // Below, a failure has its whole message.
         if !matches!(found, Verdict::Failed | Verdict::Killed) {
             parts.push(verdict(found.mark(), text(sentence)));
         }
-        parts.push(failed::notice(summary));
+        parts.push(failed::notice(self.record));
         parts.extend(remarks(self.record));
         parts.into_iter().collect()
     }
@@ -274,7 +291,7 @@ impl Application<'_> {
             }
         };
         let mut list = vec![
-            ("Application", text(&summary.app_id)),
+            ("Run", text(&summary.app_id)),
             ("Driver", text(&summary.driver_id)),
             ("Submission", text(&summary.submission_id)),
             ("Job", linked_job(&summary.job_name)),

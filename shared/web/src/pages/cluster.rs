@@ -28,7 +28,7 @@ pub const ENDED_SHOWN: usize = 20;
 /// Alerts on the page.
 pub const ALERTS_SHOWN: usize = 10;
 
-/// What the page of the cluster shows.
+/// What the overview and the page of the cluster show.
 #[derive(Debug, Clone)]
 pub struct Cluster<'a> {
     /// How jobs and tables are.
@@ -136,21 +136,29 @@ fn memory_used(worker: &WorkerView) -> u64 {
     worker.driver_memory_bytes.saturating_add(worker.task_memory_bytes)
 }
 
-/// The page.
-pub fn cluster(cluster: &Cluster<'_>) -> Page {
+/// The front page: is all well?
+pub fn overview(cluster: &Cluster<'_>) -> Page {
     let body = [
-        element("h1", &[], &[text("Cluster")]),
+        element("h1", &[], &[text("Overview")]),
         cluster.verdict(),
         cluster.attention(),
         cluster.alerts(),
-        cluster.figures(),
         cluster.running(),
         cluster.freshness(),
+        cluster.ended(),
+    ];
+    Page::top("Overview".to_owned(), Place::Overview, body.into_iter().collect())
+}
+
+/// The page of workers and masters.
+pub fn cluster(cluster: &Cluster<'_>) -> Page {
+    let body = [
+        element("h1", &[], &[text("Cluster")]),
+        cluster.figures(),
         usage::section(cluster.samples, Sample::of(cluster.workers, cluster.now_ms)),
         cluster.workers(),
         cluster.masters(),
         cluster.openness(),
-        cluster.ended(),
     ];
     Page::top("Cluster".to_owned(), Place::Cluster, body.into_iter().collect())
 }
@@ -169,8 +177,8 @@ impl Cluster<'_> {
             (count(alive), "workers alive".to_owned()),
             (format!("{} / {}", now.cores_used, now.cores_total), "cores in use".to_owned()),
             (bytes(now.memory_used_bytes), format!("of {} memory in use", bytes(now.memory_total_bytes))),
-            (count(self.count(|state| *state == ApplicationState::Running)), "applications running".to_owned()),
-            (count(self.count(ApplicationState::is_waiting)), "applications waiting".to_owned()),
+            (count(self.count(|state| *state == ApplicationState::Running)), "runs under way".to_owned()),
+            (count(self.count(ApplicationState::is_waiting)), "runs waiting".to_owned()),
             (count(self.running_queries), "queries running".to_owned()),
             (count(tasks), "tasks running".to_owned()),
         ])

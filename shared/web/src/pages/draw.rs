@@ -6,6 +6,7 @@ pub(crate) mod bars;
 pub(crate) mod charts;
 pub(crate) mod graph;
 pub(crate) mod runs;
+pub(crate) mod series;
 pub(crate) mod strip;
 pub(crate) mod tracks;
 

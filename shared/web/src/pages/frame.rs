@@ -5,29 +5,12 @@ use lake_assets::{HEAD, MARK, SILENT};
 use crate::pages::asked::Bad;
 use crate::pages::html::{Html, element, link, text};
 use crate::pages::link::route;
+pub(crate) use crate::pages::navigation::Place;
+use crate::pages::navigation::Site;
 use crate::pages::page_header::PageHeader;
 
-const NAVIGATION: [(Place, &str, &str); 6] = [
-    (Place::Cluster, "Cluster", route::CLUSTER),
-    (Place::Tables, "Tables", route::TABLES),
-    (Place::Lineage, "Lineage", route::LINEAGE),
-    (Place::History, "Applications", route::HISTORY),
-    (Place::Schedules, "Schedules", route::SCHEDULES),
-    (Place::Environment, "Environment", route::ENVIRONMENT),
-];
 const DRAWINGS: &str = "<link rel=\"stylesheet\" href=\"/drawing.css\">";
 const FOLLOW: &str = "<script src=\"/follow.js\" defer></script>";
-
-/// The part of the navigation that a page belongs to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
-    Cluster,
-    Tables,
-    Lineage,
-    History,
-    Schedules,
-    Environment,
-}
 
 /// How a page stays fresh.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,11 +42,7 @@ impl Page {
 
     /// A page below one of them.
     pub(crate) fn below(place: Place, title: &str, freshness: Freshness, body: impl IntoIterator<Item = Html>) -> Self {
-        let (label, href) = match place {
-            Place::History => ("Applications", route::HISTORY),
-            Place::Tables => ("Tables", route::TABLES),
-            Place::Cluster | Place::Lineage | Place::Schedules | Place::Environment => ("Cluster", route::CLUSTER),
-        };
+        let (label, href) = place.label_and_path();
         let above = vec![(label.to_owned(), href.to_owned())];
         Self { title: title.to_owned(), place, above, body: body.into_iter().collect(), freshness }
     }
@@ -75,16 +54,14 @@ impl Page {
             Freshness::Live => route::EVENTS.trim_start_matches('/'),
             Freshness::Log | Freshness::Still => "off",
         };
-        let content = [page_header.notice(), self.way_back(), self.body.clone()];
-        let places = NAVIGATION.map(|(place, label, href)| (label, href, place == self.place));
-        let header = [navigation(&places, self.above.is_empty()), page_header.line()];
+        let is_itself = self.above.is_empty();
+        let around = if is_itself { Site::Master.tabs(self.place) } else { self.way_back() };
+        let content = [page_header.notice(), around, self.body.clone()];
+        let header = [Site::Master.navigation(self.place, is_itself), page_header.line()];
         document(&self.title, &script, &header, live, &content)
     }
 
     fn way_back(&self) -> Html {
-        if self.above.is_empty() {
-            return Html::default();
-        }
         let mut list: Html = self.above.iter().map(|(label, href)| element("li", &[], &[link(href, label)])).collect();
         list.push(&element("li", &[("aria-current", "page")], &[text(&self.title)]));
         element("nav", &[("class", "crumbs"), ("aria-label", "Breadcrumbs")], &[element("ol", &[], &[list])])
@@ -100,26 +77,13 @@ pub(crate) fn document(title: &str, script: &Html, header: &[Html], live: &str, 
     markup.push(&element("title", &[], &[text(format!("{title} · lake"))]));
     markup.push(&Html::raw("</head><body>"));
     markup.push(&Html::raw("<a class=\"skip\" href=\"#main\">Skip to the content</a>"));
-    let name = element("a", &[("class", "brand"), ("href", route::CLUSTER)], &[Html::raw(MARK), text("lake")]);
+    let name = element("a", &[("class", "brand"), ("href", route::OVERVIEW)], &[Html::raw(MARK), text("lake")]);
     let header: Html = std::iter::once(name).chain(header.iter().cloned()).collect();
     markup.push(&element("header", &[], &[header]));
     markup.push(&Html::raw(SILENT));
     markup.push(&element("main", &[("id", "main"), ("data-live", live)], content));
     markup.push(&Html::raw("</body></html>"));
     markup.into_string()
-}
-
-/// Links to the main pages, by label, address and whether the visitor is there: at the page itself, or else at one below it.
-pub(crate) fn navigation(places: &[(&str, &str, bool)], is_itself: bool) -> Html {
-    let mut list = Html::default();
-    for (label, href, is_here) in places {
-        let mut attributes = vec![("href", *href)];
-        if *is_here {
-            attributes.push(("aria-current", if is_itself { "page" } else { "true" }));
-        }
-        list.push(&element("li", &[], &[element("a", &attributes, &[text(label)])]));
-    }
-    element("nav", &[("class", "pages"), ("aria-label", "Pages")], &[element("ul", &[], &[list])])
 }
 
 /// The answer to a path that is none of ours, or an id that nobody knows.
@@ -137,8 +101,13 @@ pub fn refused(message: &str) -> Page {
     trouble("Refused", message)
 }
 
+/// The answer to a page of the gateway, where the master has none or cannot reach it.
+pub fn without_gateway(message: &str) -> Page {
+    trouble("No gateway", message)
+}
+
 fn trouble(title: &str, message: &str) -> Page {
-    let back = element("p", &[], &[link(route::CLUSTER, "Workers and applications")]);
+    let back = element("p", &[], &[link(route::OVERVIEW, "Go to the overview")]);
     let said = element("section", &[], &[element("p", &[], &[text(message)]), back]);
-    Page::below(Place::Cluster, title, Freshness::Still, [element("h1", &[], &[text(title)]), said])
+    Page::below(Place::Overview, title, Freshness::Still, [element("h1", &[], &[text(title)]), said])
 }

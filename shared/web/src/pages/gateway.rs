@@ -3,6 +3,7 @@
 //! Never here: who may see what, and where rows come from.
 
 mod branches;
+mod catalog;
 mod chart;
 mod editor;
 mod older;
@@ -10,23 +11,35 @@ mod queries;
 mod tables;
 mod versions;
 
+use serde::Serialize;
+
 pub use self::branches::{BranchTable, ListedBranch, branch, branches};
-pub use self::editor::{Editor, LIMITS, Outcome, editor};
+pub use self::catalog::{Catalog, CatalogColumn, CatalogTable, search};
+pub use self::editor::{Dialect, Editor, LIMITS, Outcome, editor};
 pub use self::older::{Older, older};
 pub use self::queries::{Statement, queries, query};
-pub use self::tables::{Listed, Profile, Table, TableColumn, table, tables};
+pub use self::tables::{Listed, Profile, Rights, Table, TableColumn, table, tables};
 pub use self::versions::{Pinned, Proposal, Version, done, proposal, versions};
 use crate::pages::TOKEN_FIELD;
 use crate::pages::draw::cut;
-use crate::pages::frame::{document, navigation};
+use crate::pages::frame::document;
 use crate::pages::html::{Html, element, scroll, span, text, void};
 use crate::pages::link::{asked, segment};
+use crate::pages::navigation::{Place, Site};
 use crate::pages::sign_in::{sign_on_link, way_back};
 
 /// Where these pages are, in the words of the router.
 pub mod route {
     /// A statement and its rows.
-    pub const EDITOR: &str = "/";
+    pub const EDITOR: &str = "/sql";
+    /// The same, at a gateway's own address.
+    pub const FRONT: &str = "/";
+    /// Runs a statement for the script of the editor: lines of JSON.
+    pub const RUN: &str = "/sql/run";
+    /// Names of tables, columns and functions, as JSON.
+    pub const CATALOG: &str = "/sql/catalog";
+    /// Tables and columns by a part of their names.
+    pub const SEARCH: &str = "/search";
     /// The rows of a statement as a file; the form of the editor is sent here.
     pub const DOWNLOAD: &str = "/download";
     /// Every table and view.
@@ -55,9 +68,6 @@ pub mod route {
 
 /// Letters of a value on a page. Downloads have all of them.
 const MOST_LETTERS: usize = 500;
-const PLACES: [(&str, &str); 4] =
-    [("SQL", route::EDITOR), ("Tables", route::TABLES), ("Branches", route::BRANCHES), ("Queries", route::QUERIES)];
-
 /// Who looks at a page.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Visitor {
@@ -65,6 +75,8 @@ pub struct Visitor {
     pub user: Option<String>,
     /// What the forms of this visitor have in the field [`TOKEN_FIELD`].
     pub token: String,
+    /// Where the visitor has come in.
+    pub site: Site,
 }
 
 /// Rows of an answer as text.
@@ -79,7 +91,7 @@ pub struct Grid {
 }
 
 /// A column of an answer.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Column {
     /// Its name.
     pub name: String,
@@ -90,7 +102,7 @@ pub struct Column {
 }
 
 /// Why a statement failed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Failure {
     /// What is wrong.
     pub message: String,
@@ -106,23 +118,40 @@ impl Visitor {
         void("input", &[("type", "hidden"), ("name", TOKEN_FIELD), ("value", &self.token)])
     }
 
-    /// The whole document of a page at one of [`PLACES`], or below it.
-    fn document(&self, title: &str, place: &str, live: &str, body: &[Html]) -> String {
-        let places = PLACES.map(|(label, href)| (label, href, href == place));
-        let is_itself = PLACES.iter().any(|(label, _)| *label == title);
-        let mut header = vec![navigation(&places, is_itself)];
-        if let Some(user) = &self.user {
-            let button = element("button", &[], &[text("Sign out")]);
-            let form = [("method", "post"), ("action", route::SIGN_OUT), ("class", "at")];
-            header.push(element("form", &form, &[text(user), text(" "), self.seal(), button]));
+    /// The whole document of a page of the navigation, or of one below it.
+    fn document(&self, title: &str, place: Place, live: &str, body: &[Html]) -> String {
+        self.document_with(&Html::default(), title, place, live, body)
+    }
+
+    /// The same with further scripts and styles.
+    fn document_with(&self, head: &Html, title: &str, place: Place, live: &str, body: &[Html]) -> String {
+        let is_itself = place.label_and_path().0 == title;
+        let mut header = vec![self.site.navigation(place, is_itself)];
+        match (&self.user, self.site) {
+            (Some(user), Site::Gateway) => {
+                let button = element("button", &[], &[text("Sign out")]);
+                let form = [("method", "post"), ("action", route::SIGN_OUT), ("class", "at")];
+                header.push(element("form", &form, &[text(user), text(" "), self.seal(), button]));
+            }
+            (Some(user), Site::Master) => header.push(span("at", user)),
+            (None, _) => {}
         }
-        document(title, &Html::default(), &header, live, body)
+        let tabs = if is_itself { self.site.tabs(place) } else { Html::default() };
+        document(title, head, &header, live, &[tabs, body.iter().cloned().collect()])
+    }
+
+    /// The path of the page of a table: at a master, the one that also has its runs.
+    fn table_page(&self, schema: &str, name: &str) -> String {
+        match self.site {
+            Site::Master => crate::pages::link::table(&format!("{schema}.{name}")),
+            Site::Gateway => table_place(schema, name),
+        }
     }
 
     /// The answer to a request that is refused, or to a path that is none of ours.
     pub fn trouble(&self, title: &str, message: &str) -> String {
         let body = [element("h1", &[], &[text(title)]), element("section", &[], &[text(message)])];
-        self.document(title, "", "off", &body)
+        self.document(title, Place::Search, "off", &body)
     }
 }
 
@@ -150,7 +179,7 @@ pub fn sign_in(problem: &str, back: &str, sign_on: Option<&str>) -> String {
 }
 
 /// The path of the page of one table.
-fn table_place(schema: &str, name: &str) -> String {
+pub(super) fn table_place(schema: &str, name: &str) -> String {
     format!("{}/{}/{}", route::TABLES, segment(schema), segment(name))
 }
 

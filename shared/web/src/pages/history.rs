@@ -128,8 +128,8 @@ pub struct History<'a> {
 
 /// The page.
 pub fn history(history: &History<'_>) -> Page {
-    let body = [element("h1", &[], &[text("Applications")]), history.form(), history.list(), history.unreadable()];
-    Page::top("Applications".to_owned(), Place::History, body.into_iter().collect())
+    let body = [element("h1", &[], &[text("Runs")]), history.form(), history.list(), history.unreadable()];
+    Page::top("Runs".to_owned(), Place::History, body.into_iter().collect())
 }
 
 impl History<'_> {
@@ -159,10 +159,10 @@ impl History<'_> {
     fn list(&self) -> Html {
         let rows: Vec<Vec<Cell>> = self.applications.iter().map(|summary| row(summary, self.now_ms)).collect();
         let remark = self.wanted.window.remark(rows.len(), self.total);
-        let body = table("Applications", rows, "No application matches.");
+        let body = table("Runs", rows, "No run matches.");
         let turns = self.wanted.window.turns("Pages of the list", route::HISTORY, &self.wanted.kept(), self.total);
         let is_all = self.wanted.filter == SummaryFilter::default();
-        let title = if is_all { "All applications" } else { "Matching applications" };
+        let title = if is_all { "All runs" } else { "Matching runs" };
         element("section", &[("id", "list")], &[heading(title, remark), body, turns])
     }
 
@@ -183,7 +183,7 @@ fn row(summary: &ApplicationSummary, now_ms: u64) -> Vec<Cell> {
         (None, waits_for) => span("soft", format!("waits for {waits_for}")),
     };
     vec![
-        (Text("Application"), named(summary)),
+        (Text("Run"), named(summary)),
         (Text("Job"), linked_job(&summary.job_name)),
         (Text("State"), state(summary)),
         (Instant("Submitted"), instant(summary.submitted_at_ms)),

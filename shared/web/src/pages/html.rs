@@ -161,6 +161,12 @@ pub(crate) fn folded(summary: impl AsRef<str>, content: Html) -> Html {
     element("details", &[], &[element("summary", &[], &[text(summary)]), content])
 }
 
+/// A place into which the script puts the sections of another page, in the place of those with the same ids. Until then, and without
+/// scripts, it is a link. So a page waits for no gateway.
+pub(crate) fn embedded(href: &str, label: &str) -> Html {
+    element("div", &[("class", "embedded"), ("data-source", href)], &[element("section", &[], &[link(href, label)])])
+}
+
 /// A sentence where there is nothing to show.
 pub(crate) fn empty(sentence: &'static str) -> Html {
     element("p", &[("class", "empty")], &[text(sentence)])

@@ -72,7 +72,7 @@ pub fn job(shown: &Job<'_>) -> Page {
     let mut body = vec![shown.head(), shown.figures()];
     body.extend(shown.compared.map(|[before, after]| changes::section_of(before, after)));
     body.extend([shown.chart(), shown.list(), changes::form(shown)]);
-    Page::below(Place::History, shown.name, Freshness::Live, body)
+    Page::below(Place::Jobs, shown.name, Freshness::Live, body)
 }
 
 impl Job<'_> {

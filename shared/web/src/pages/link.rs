@@ -5,8 +5,16 @@ use crate::pages::html::{Html, dash, link};
 /// The paths that masters serve pages and what belongs to them at, in the words of the router: a part in braces stands for
 /// one segment.
 pub mod route {
-    /// The cluster.
-    pub const CLUSTER: &str = "/";
+    /// Whether all is well.
+    pub const OVERVIEW: &str = "/";
+    /// Workers and masters.
+    pub const CLUSTER: &str = "/cluster";
+    /// Every job.
+    pub const JOBS: &str = "/jobs";
+    /// Jobs, runs, tables and columns by a part of their names.
+    pub const SEARCH: &str = "/search";
+    /// What the gateway has, and no run knows.
+    pub const WAREHOUSE: &str = "/warehouse";
     /// One application.
     pub const APPLICATION: &str = "/applications/{id}";
     /// Ends one; a form is sent here.
@@ -46,7 +54,11 @@ pub mod route {
     /// The form for a token, and where it goes.
     pub const SIGN_IN: &str = "/sign-in";
     /// All of them.
-    pub const ALL: [&str; 20] = [
+    pub const ALL: [&str; 24] = [
+        OVERVIEW,
+        JOBS,
+        SEARCH,
+        WAREHOUSE,
         CLUSTER,
         APPLICATION,
         KILL,

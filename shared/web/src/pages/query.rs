@@ -1,7 +1,6 @@
 //! One query: its stages as a graph, their operators, how evenly the work lies, what ran where, and every attempt. Pure.
 
 mod attempts;
-mod detail;
 mod graph;
 mod skew;
 mod stage;
@@ -11,11 +10,11 @@ use lake_proto::quantity::bytes;
 use lake_record::{ApplicationRecord, AttemptRecord, AttemptTotals, QueryRecord, QueryState, StageRecord};
 
 pub use self::attempts::Wanted;
-use crate::pages::application::{anchor, below_application, remarks, short};
+use crate::pages::application::{anchor, below_application, remarks, short, source_line};
 use crate::pages::frame::{Freshness, Page};
-use crate::pages::html::{Html, badge, cause, count, duration, element, facts, link, moment, text, tiles};
-use crate::pages::link as to;
+use crate::pages::html::{Html, badge, cause, count, duration, element, facts, link, moment, section, text, tiles};
 use crate::pages::state::{Mark, Marked, WAITS};
+use crate::pages::{link as to, plan, sql_text};
 
 /// What the page of a query shows.
 #[derive(Debug, Clone, Copy)]
@@ -33,7 +32,8 @@ pub struct Query<'a> {
 /// The page.
 pub fn query(shown: &Query<'_>) -> Page {
     let query = shown.query;
-    let mut body = vec![shown.head(), shown.figures(), shown.facts(), graph::section(shown)];
+    let plan = plan::section_of(&plan::joined(query));
+    let mut body = vec![shown.head(), shown.figures(), shown.cause(), plan, shown.facts(), graph::section(shown)];
     body.extend(query.stages.iter().map(|stage| stage::section_of(shown, stage)));
     body.push(timeline::section_of(shown));
     body.push(attempts::section_of(shown));
@@ -100,6 +100,16 @@ impl Query<'_> {
         }
         parts.extend(remarks(self.record));
         parts.into_iter().collect()
+    }
+
+    /// Its SQL, or the line of its program. The statements of a session are its users' own, and the masters have only their start.
+    fn cause(&self) -> Html {
+        let mut actions = self.record.program.iter().flat_map(|activity| &activity.actions);
+        if let Some(action) = actions.find(|action| action.query_ids.contains(&self.query.query_id)) {
+            return section("cause", "Line of the program", "", &[source_line(action)]);
+        }
+        let sql = sql_text::of_step(self.record, &self.query.step, self.query.failure.as_ref());
+        sql.map(|sql| section("cause", "SQL", "", &[sql])).unwrap_or_default()
     }
 
     fn step(&self) -> Html {

@@ -33,7 +33,7 @@ pub fn schedules(all: &[Scheduled]) -> Page {
     Page::top("Schedules".to_owned(), Place::Schedules, body.into_iter().collect())
 }
 
-fn when(schedule: &ScheduleStatus) -> Html {
+pub(super) fn when(schedule: &ScheduleStatus) -> Html {
     let mut cell = match in_words(schedule) {
         Some(words) if schedule.fresh_by.is_empty() => return text(words),
         Some(words) => text(words),

@@ -54,7 +54,7 @@ pub fn sign_in(problem: &str, back: &str, sign_on: Option<&str>) -> String {
 pub fn after_sign_in(back: &str) -> &str {
     // Browsers read a backslash as a slash, and two slashes as the beginning of another site.
     let is_plain = back.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
-    if is_plain && back.starts_with('/') && !back.starts_with("//") { back } else { route::CLUSTER }
+    if is_plain && back.starts_with('/') && !back.starts_with("//") { back } else { route::OVERVIEW }
 }
 
 /// A link, because a form may not lead to another site.

@@ -1,5 +1,6 @@
 //! What holds for every page, whatever is in it. For tests.
 
+use crate::pages::gateway::route as gateway;
 use crate::pages::link::route;
 
 pub(crate) const HOSTILE: &str = "<img src=x onerror=alert(1)>\"'&/../";
@@ -63,7 +64,9 @@ fn is_known(href: &str, page: &str) -> bool {
     }
     let path = href.split(['?', '#']).next().unwrap();
     let is_asset = crate::pages::assets().any(|asset| asset.path == path);
-    is_asset || route::ALL.iter().any(|route| fits(route, path))
+    let of_gateway =
+        [gateway::EDITOR, gateway::TABLE, gateway::VERSIONS, gateway::OLDER, gateway::BRANCHES, gateway::QUERIES];
+    is_asset || route::ALL.iter().chain(&of_gateway).any(|route| fits(route, path))
 }
 
 fn fits(route: &str, path: &str) -> bool {

@@ -16,8 +16,8 @@ use crate::pages::draw::graph::Shape;
 use crate::pages::frame::{Page, Place};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Cell, Html, count, dash, element, heading, instant, link, number, optional, quantity_of_bytes, search, span,
-    table as table_of, text, tiles, under,
+    Cell, Html, count, dash, element, embedded, heading, instant, link, number, optional, quantity_of_bytes, search,
+    span, table as table_of, text, tiles, under,
 };
 use crate::pages::link::{self as to, linked_job, route};
 use crate::{Part, Window};
@@ -25,11 +25,11 @@ use crate::{Part, Window};
 const LIMIT: usize = 50;
 const MOST: usize = 1_000;
 
-/// Which tables are listed.
+/// Which tables or jobs are listed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Wanted {
-    text: String,
-    window: Window,
+    pub(super) text: String,
+    pub(super) window: Window,
 }
 
 impl Wanted {
@@ -43,8 +43,17 @@ impl Wanted {
     }
 }
 
+/// Whether a page has what the gateway knows, too.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum GatewayPart {
+    /// The script fetches it.
+    Embedded,
+    /// The master has no gateway.
+    Absent,
+}
+
 /// The page of all tables.
-pub fn tables(runs: &Runs, wanted: &Wanted) -> Page {
+pub fn tables(runs: &Runs, wanted: &Wanted, gateway: GatewayPart) -> Page {
     let all = table_histories(runs);
     let words = wanted.text.to_lowercase();
     let found = all.iter().filter(|table_history| exists(table_history) && table_history.contains(&words));
@@ -58,6 +67,10 @@ pub fn tables(runs: &Runs, wanted: &Wanted) -> Page {
         figures(&all),
         search(route::TABLES, "Name or location", &wanted.text),
         element("section", &[("id", "list")], &[heading("Tables", remark), list, turns]),
+        match gateway {
+            GatewayPart::Embedded => embedded(&to::asked(route::WAREHOUSE, &kept), "Other tables of the warehouse"),
+            GatewayPart::Absent => Html::default(),
+        },
     ];
     Page::top("Tables".to_owned(), Place::Tables, body.into_iter().collect())
 }
@@ -74,10 +87,15 @@ fn figures(all: &[TableHistory<'_>]) -> Html {
     ])
 }
 
-/// Whether a step has found its table, has left one, or is making it now.
+/// The name as SQL has it. Programs report a table of their warehouse by its path there.
+pub(super) fn dotted(name: &str) -> String {
+    if name.contains("://") { name.to_owned() } else { name.replace(".db/", "/").replace('/', ".") }
+}
+
+/// Whether a step has found its table, has left one, or is making it now. An export leaves no version.
 const fn has_table(step: &StepRecord) -> bool {
     let is_at_work = matches!(step.state, StepState::Running | StepState::Committing);
-    is_at_work || matches!(step.state, StepState::Committed) || step.version.is_some() || step.version_before.is_some()
+    is_at_work || step.version.is_some() || step.version_before.is_some()
 }
 
 fn is_written(table_history: &TableHistory<'_>) -> bool {
@@ -85,13 +103,14 @@ fn is_written(table_history: &TableHistory<'_>) -> bool {
 }
 
 /// Failed attempts to write or read a table do not make one.
-fn exists(table_history: &TableHistory<'_>) -> bool {
+pub(super) fn exists(table_history: &TableHistory<'_>) -> bool {
     is_written(table_history) || table_history.reads.iter().any(|reading| reading.read.version.is_some())
 }
 
-/// Where the page of this table is. A name alone may stand for tables of several warehouses.
-fn href(table_history: &TableHistory<'_>, all: &[TableHistory<'_>]) -> String {
-    let same_name = all.iter().filter(|other| other.name == table_history.name).count();
+/// Where the page of this table is. A name alone may stand for tables of several warehouses. `all` is in the order of names.
+pub(super) fn href(table_history: &TableHistory<'_>, all: &[TableHistory<'_>]) -> String {
+    let first = all.partition_point(|other| other.name < table_history.name);
+    let same_name = all.iter().skip(first).take_while(|other| other.name == table_history.name).count();
     let location = if same_name > 1 { table_history.location.to_owned() } else { String::new() };
     to::asked(&to::table(table_history.name), &[("location", location)])
 }
@@ -101,7 +120,10 @@ fn row(table_history: &TableHistory<'_>, all: &[TableHistory<'_>]) -> Vec<Cell> 
     name.push(&under("mono soft small wrap", text(table_history.location)));
     let last = table_history.last();
     let newest = table_history.begun().next();
-    let committed = table_history.begun().find(|write| write.step.state == StepState::Committed);
+    // Between its rounds, a step that keeps running is unchanged.
+    let has_rounds = |step: &StepRecord| step.rounds.as_ref().is_some_and(|rounds| rounds.commits > 0);
+    let committed =
+        table_history.begun().find(|write| write.step.state == StepState::Committed || has_rounds(write.step));
     let [files, size] = extent(table_history);
     let outside = || if table_history.writes.is_empty() { span("soft", "written outside Lake") } else { dash() };
     vec![

@@ -119,11 +119,11 @@ impl Worker<'_> {
                 name.push(&under("soft small", text("copy of a slow task")));
             }
             if running.is_left_over {
-                name.push(&under("soft small", text("stopping: its application has ended")));
+                name.push(&under("soft small", text("stopping: its run has ended")));
             }
             rows.push(vec![
                 (Text("Task"), name),
-                (Text("Application"), link(&to::application(&running.app_id), &running.app_name)),
+                (Text("Run"), link(&to::application(&running.app_id), &running.app_name)),
                 (Text("Step"), text(&running.step)),
                 (Text("Query"), link(&format!("{query}#stage-{}", running.stage_id), short(&running.query_id))),
                 (Number("Cores"), number(running.cores)),
@@ -146,7 +146,7 @@ impl Worker<'_> {
             let mut name = linked(summary);
             name.push(&under("mono soft nowrap", text(&summary.driver_id)));
             rows.push(vec![
-                (Text("Application"), name),
+                (Text("Run"), name),
                 (Text("State"), state(summary)),
                 (Text("Attempt"), text(summary.attempt_label())),
                 (Number("Memory"), quantity_of_bytes(summary.driver_memory_bytes)),

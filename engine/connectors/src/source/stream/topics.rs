@@ -27,6 +27,8 @@ pub struct NewRecords {
     pub position: String,
     /// `None` when there is nothing new, and nothing to remember either.
     pub cursor: Option<Cursor>,
+    /// How many offsets they have, which compaction and transactions make more than records.
+    pub offsets: u64,
 }
 
 /// The records that the reader has not read. `time_zone` is that of the job.
@@ -108,10 +110,11 @@ async fn find(
     let position = format!("kafka {} {} {}", source.connection, opened.topic.id, pinned.join(" "));
     opened.has_base64 =
         infers_binaries(source) && start == Start::Last && reader.position(&base64_id).await? == Some(1);
+    let offsets = ranges.iter().map(|range| u64::try_from(range.until - range.from).unwrap_or(0)).sum();
     let rows = Box::pin(opened.rows(ranges, reader.streams.on_change == OnChange::Apply)).await?;
     transactions.extend(infers_binaries(source).then_some((base64_id, i64::from(rows.has_base64))));
     let cursor = has_news.then_some(Cursor::Table(transactions));
-    Ok(NewRecords { rows, position, cursor })
+    Ok(NewRecords { rows, position, cursor, offsets })
 }
 
 /// Whether samples have to say how bytes are written.

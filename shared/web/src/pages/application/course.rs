@@ -15,6 +15,9 @@ use crate::pages::state::Marked;
 
 /// More steps are not read: the longest ones are shown.
 const MOST_STEPS: usize = 20;
+const MAX_QUERIES: usize = 200;
+/// Each round has its own, and they are all alike.
+const MAX_QUERIES_OF_STREAMS: usize = 10;
 const MOST_LANES: usize = 150;
 /// Of the width of the drawing, the part that a wait must fill to be seen.
 const LEAST_PART: u64 = 300;
@@ -144,8 +147,11 @@ fn stage_lane(table: &str, stage: &StageRecord, href: &str, now_ms: u64) -> Opti
 pub(super) fn queries(application: &Application<'_>) -> Html {
     let record = application.record;
     let is_urgent = |query: &QueryRecord| matches!(query.state, QueryState::Running | QueryState::Failed);
-    let rows: Vec<_> = record.queries.iter().map(|query| (is_urgent(query), row(application, query))).collect();
-    let remark = rows.len().to_string();
+    let most = if record.streams.is_empty() { MAX_QUERIES } else { MAX_QUERIES_OF_STREAMS };
+    let older = record.queries.len().saturating_sub(most);
+    let shown = record.queries.iter().skip(older);
+    let rows: Vec<_> = shown.map(|query| (is_urgent(query), row(application, query))).collect();
+    let remark = if older > 0 { format!("the last {most}") } else { rows.len().to_string() };
     section("queries", "Queries", remark, &[long_table("Queries", rows, "No queries.")])
 }
 

@@ -1,12 +1,17 @@
 //! Why a run failed, said once, and what to do next. Pure.
 
 use lake_proto::{ErrorClass, Fault, remedy};
-use lake_record::ApplicationSummary;
+use lake_record::{ApplicationRecord, ApplicationSummary, StepState};
 
 use crate::pages::html::{Html, cause, class_and_code, element, failure, is_on_request, link, text, under};
+use crate::pages::sql_text;
+
+/// Failed steps whose SQL is shown.
+const MAX_STEPS: usize = 3;
 
 /// The failure of the run with what to do next; nothing for a run without one.
-pub(super) fn notice(summary: &ApplicationSummary) -> Html {
+pub(super) fn notice(record: &ApplicationRecord) -> Html {
+    let summary = &record.summary;
     let Some(fault) = &summary.failure else { return Html::default() };
     let mut parts = Vec::new();
     if !summary.is_over() {
@@ -17,6 +22,10 @@ pub(super) fn notice(summary: &ApplicationSummary) -> Html {
         return parts.into_iter().collect();
     }
     parts.push(failure(fault));
+    let failed = record.steps.iter().filter(|step| step.state == StepState::Failed).take(MAX_STEPS);
+    parts.extend(
+        failed.filter_map(|step| sql_text::of_step(record, &step.table, step.failure.as_ref().or(Some(fault)))),
+    );
     if summary.is_over() {
         let label = element("strong", &[], &[text("What to do: ")]);
         parts.push(element("p", &[("class", "next")], &[label, text(advice(fault))]));

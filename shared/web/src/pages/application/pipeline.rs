@@ -186,7 +186,10 @@ fn step_node(application: &Application<'_>, name: &str) -> Node {
     let state = step.map_or(StepState::Pending, |step| step.state.clone());
     if let Some(step) = step {
         if let Some(version) = step.version {
-            lines.push(format!("{} → v{version}", counted(step.rows_out, "row")));
+            lines.push(format!(
+                "{} → v{version}",
+                counted(step.rounds.as_ref().map_or(step.rows_out, |rounds| rounds.rows_out), "row")
+            ));
         }
         let running = record.queries_of(name).filter(|query| query.state == QueryState::Running);
         let tasks = running.map(QueryRecord::tasks).fold((0, 0), |sum, more| (sum.0 + more.0, sum.1 + more.1));

@@ -92,7 +92,10 @@ fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Ce
     }
     let mut took = elapsed(step.elapsed_ms(application.now_ms));
     took.push(&spent::of_step(step, application.now_ms));
-    let [checked, written, size, files] = figures(step);
+    let [checked, mut written, size, files] = figures(step);
+    if let Some(rounds) = step.rounds.as_ref().filter(|_| !application.record.summary.is_over()) {
+        written = number(rounds.rows_out);
+    }
     vec![
         (Text("Table"), cell.into_iter().collect()),
         (Text("State"), state(step)),

@@ -13,14 +13,22 @@ fn drawn(record: &ApplicationRecord, kill_token: Option<&str>) -> String {
 
 fn searched(record: &ApplicationRecord, kill_token: Option<&str>, words: &str) -> String {
     let wanted = Wanted { text: words.to_owned() };
-    let page = application(&Application { record, earlier: &[], wanted: &wanted, kill_token, now_ms: 66_000 });
+    let page =
+        application(&Application { record, earlier: &[], wanted: &wanted, kill_token, output: None, now_ms: 66_000 });
     let page = page.body.into_string();
     assert_sound(&page);
     page
 }
 
 fn shown(record: &ApplicationRecord) -> Page {
-    application(&Application { record, earlier: &[], wanted: &Wanted::default(), kill_token: None, now_ms: 6_000 })
+    application(&Application {
+        record,
+        earlier: &[],
+        wanted: &Wanted::default(),
+        kill_token: None,
+        output: None,
+        now_ms: 6_000,
+    })
 }
 
 #[test]
@@ -189,7 +197,7 @@ fn a_document_has_a_name_a_way_home_and_nothing_inline() {
         "<title>&lt;img",
         "<a class=\"brand\" href=\"/\">",
         "<a href=\"/history\" aria-current=\"true\">",
-        "<nav class=\"crumbs\" aria-label=\"Breadcrumbs\"><ol><li><a href=\"/history\">Applications</a></li>",
+        "<nav class=\"crumbs\" aria-label=\"Breadcrumbs\"><ol><li><a href=\"/history\">Runs</a></li>",
         "<main id=\"main\" data-live=\"events\">",
         "role=\"alert\" hidden",
         "href=\"#main\"",

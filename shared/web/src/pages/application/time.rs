@@ -15,6 +15,8 @@ pub(super) fn section_of(application: &Application<'_>) -> Html {
         why(record, earlier, now_ms).into_iter().map(|reason| element("li", &[], &[text(reason)])).collect();
     let words = if keeps_running(&record.steps) {
         empty("The run keeps running: between its rounds it waits for new rows.")
+    } else if reasons.is_empty() && record.summary.failure.is_some() {
+        Html::default()
     } else if reasons.is_empty() {
         empty(without_reason(&time))
     } else {

@@ -21,9 +21,9 @@ impl Cluster<'_> {
             let application = &active.application.summary;
             let since_ms = self.now_ms.saturating_sub(application.submitted_at_ms);
             rows.push(vec![
-                (Text("Application"), named(application)),
+                (Text("Run"), named(application)),
                 (Text("State"), state(application)),
-                (Text("Progress"), active.progress()),
+                (Text("Progress"), active.progress(self.now_ms)),
                 (Text("Attempt"), text(application.attempt_label())),
                 (Number("Since submission"), self.timed(application, since_ms)),
                 (Text("Driver"), place(&active.application)),
@@ -34,8 +34,8 @@ impl Cluster<'_> {
         if all > SHOWN {
             remark.push_str(&format!(" · the first {SHOWN} are shown"));
         }
-        let title = "Active applications";
-        let body = table(title, rows, "No application is running. Submit one with lake submit.");
+        let title = "Active runs";
+        let body = table(title, rows, "Nothing is running. Submit a job with lake submit.");
         section("running", title, remark, &[body])
     }
 
@@ -45,7 +45,7 @@ impl Cluster<'_> {
             let rows_out = steps.iter().map(|step| step.rows_out).fold(0, u64::saturating_add);
             let why = application.failure.as_ref().map(reason).unwrap_or_default();
             rows.push(vec![
-                (Text("Application"), named(application)),
+                (Text("Run"), named(application)),
                 (Text("State"), state(application)),
                 (Number("Steps"), number(steps.len())),
                 (Number("Rows written"), number(rows_out)),
@@ -58,9 +58,9 @@ impl Cluster<'_> {
             few if few <= ENDED_SHOWN => few.to_string(),
             many => format!("the last {ENDED_SHOWN} of {}", count(many)),
         };
-        let body = table("Completed applications", rows, "None yet.");
-        let all = under("more", link(to::route::HISTORY, "All applications, with search"));
-        section("ended", "Completed applications", remark, &[body, all])
+        let body = table("Completed runs", rows, "None yet.");
+        let all = under("more", link(to::route::HISTORY, "All runs, with search"));
+        section("ended", "Completed runs", remark, &[body, all])
     }
 
     /// A duration, and how much of it the run had waited to start.
@@ -71,7 +71,11 @@ impl Cluster<'_> {
 
 impl Active {
     /// How many of the known steps are done, failed and running, and the tasks of the open ones.
-    fn progress(&self) -> Html {
+    fn progress(&self, now_ms: u64) -> Html {
+        let rounds = self.steps.iter().filter_map(|step| step.rounds.as_ref());
+        if let Some(caught_up_at_ms) = rounds.map(|rounds| rounds.caught_up_at_ms).min() {
+            return nowrap(format!("keeps running · lag {}", duration(now_ms.saturating_sub(caught_up_at_ms))));
+        }
         let done = self.application.steps.len();
         let is_open = |table: &str| !self.application.steps.iter().any(|step| step.table == table);
         let open: Vec<_> = self.steps.iter().filter(|step| is_open(&step.table)).collect();
@@ -81,6 +85,9 @@ impl Active {
         let whole = done + open.len();
         if self.application.summary.is_session() {
             return span("soft", "interactive queries");
+        }
+        if self.application.summary.is_program() {
+            return span("soft", "a PySpark program");
         }
         if whole == 0 {
             return span("soft", "no step yet");

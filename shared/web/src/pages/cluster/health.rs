@@ -35,7 +35,7 @@ impl Cluster<'_> {
         }
         let mut parts = Vec::new();
         if is_stuck {
-            parts.push(format!("No worker is alive, so {} cannot start", counted(waiting, "application")));
+            parts.push(format!("No worker is alive, so {} cannot start", counted(waiting, "run")));
         }
         if failed > 0 {
             parts.push(format!("{} failed", counted(failed, "job")));

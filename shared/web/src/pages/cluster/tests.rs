@@ -77,9 +77,9 @@ fn with_health(health: &Health, workers: &[WorkerView], active: &[Active], sampl
         open_callers: Some(&open_callers),
         now_ms: 6_000,
     };
-    let page = cluster(&shown).body.into_string();
-    assert_sound(&page);
-    page
+    let pages = [overview(&shown), cluster(&shown)].map(|page| page.body.into_string());
+    pages.iter().for_each(|page| assert_sound(page));
+    pages.concat()
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn what_needs_attention_stands_above_everything_else() {
 fn all_is_not_well_while_applications_wait_and_no_worker_is_alive() {
     let page = drawn(&[lost_worker()], &[], &[]);
     assert!(page.contains("<p class=\"verdict warn\">"), "{page}");
-    assert!(page.contains("No worker is alive, so 200 applications cannot start."), "{page}");
+    assert!(page.contains("No worker is alive, so 200 runs cannot start."), "{page}");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use super::{Grid, Visitor, route, shown};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{Html, count, element, empty, facts, instant, link, moment, number, section, table, text};
 use crate::pages::link::segment;
+use crate::pages::navigation::Place;
 
 /// A branch in the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,7 +49,7 @@ pub fn branches(visitor: &Visitor, all: &[ListedBranch]) -> String {
     });
     let list = table("Branches", rows.collect(), "There is no branch. lake submit --branch NAME makes one.");
     let body = [element("h1", &[], &[text("Branches")]), section("list", "Branches", count(all.len()), &[list])];
-    visitor.document("Branches", route::BRANCHES, "off", &body)
+    visitor.document("Branches", Place::Branches, "off", &body)
 }
 
 /// The page of one. `objects` are the views, names and comments that it has changed.
@@ -63,7 +64,7 @@ pub fn branch(visitor: &Visitor, name: &str, tables: &[BranchTable], objects: &[
     } else if tables.is_empty() {
         body.push(empty("It has changed no table that you may read."));
     }
-    visitor.document(&title, route::BRANCHES, "off", &body)
+    visitor.document(&title, Place::Branches, "off", &body)
 }
 
 fn difference(table: &BranchTable) -> Vec<Html> {

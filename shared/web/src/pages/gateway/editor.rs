@@ -1,10 +1,14 @@
-//! A form for a statement, and its answer. Pure. It works without a script.
+//! A form for a statement, and its answer. Pure. It works without a script; `assets/editor` makes an editor of it.
+
+use serde::Deserialize;
 
 use super::chart::chart;
 use super::{Column, Failure, Grid, Visitor, failed, route, shown};
 use crate::pages::html::{Html, count, duration, element, heading, section, text};
+use crate::pages::navigation::Place;
 
 const FORM: &str = "ask";
+const HEAD: &str = "<link rel=\"stylesheet\" href=\"/editor.css\"><script type=\"module\" src=\"/editor.js\"></script>";
 
 /// How many rows a page can show.
 pub const LIMITS: [usize; 3] = [100, 1_000, 10_000];
@@ -14,6 +18,12 @@ pub const LIMITS: [usize; 3] = [100, 1_000, 10_000];
 pub struct Editor {
     /// The text in the form.
     pub sql: String,
+    /// In which it is written.
+    pub dialect: Dialect,
+    /// The branch that it runs on; empty for production.
+    pub branch: String,
+    /// Those that can be chosen.
+    pub branches: Vec<String>,
     /// One of [`LIMITS`].
     pub limit: usize,
     /// Places of the columns with the names and with the figures of the chart that is wanted.
@@ -22,6 +32,17 @@ pub struct Editor {
     pub outcome: Option<Outcome>,
     /// How long it took.
     pub duration_ms: u64,
+}
+
+/// A dialect of SQL.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Dialect {
+    /// That of the gateway's port for PostgreSQL.
+    #[default]
+    Postgres,
+    /// That of jobs and of `lake sql`.
+    Spark,
 }
 
 /// What a statement has given.
@@ -39,11 +60,18 @@ pub enum Outcome {
 pub fn editor(visitor: &Visitor, editor: &Editor) -> String {
     let statement = [("id", "sql"), ("name", "sql"), ("rows", "8"), ("required", ""), ("spellcheck", "false")];
     let limits: Html = LIMITS.iter().map(|limit| option(*limit, &count(*limit), *limit == editor.limit)).collect();
+    let dialects = [("postgres", "PostgreSQL", Dialect::Postgres), ("spark", "Spark", Dialect::Spark)];
+    let dialects = dialects.map(|(value, label, dialect)| named_option(value, label, dialect == editor.dialect));
+    // One that is not there stays chosen: the statement must not reach production in its place.
+    let unknown = Some(&editor.branch).filter(|branch| !branch.is_empty() && !editor.branches.contains(branch));
+    let branches = editor.branches.iter().chain(unknown).map(|name| named_option(name, name, *name == editor.branch));
+    let branches: Html = std::iter::once(named_option("", "production", false)).chain(branches).collect();
     let tools = [
-        element("button", &[], &[text("Run")]),
-        element("label", &[], &[text("Rows "), element("select", &[("name", "limit")], &[limits])]),
+        element("button", &[("id", "run"), ("class", "primary")], &[text("Run")]),
+        element("label", &[], &[text("Dialect "), element("select", &[("name", "dialect")], &dialects)]),
+        element("label", &[], &[text("Branch "), element("select", &[("name", "branch")], &[branches])]),
+        element("label", &[("id", "limit")], &[text("Rows "), element("select", &[("name", "limit")], &[limits])]),
         element("button", &[("formaction", route::DOWNLOAD)], &[text("Download all as CSV")]),
-        element("span", &[], &[text("Dialect: PostgreSQL 15")]),
     ];
     let parts = [
         visitor.seal(),
@@ -65,12 +93,10 @@ pub fn editor(visitor: &Visitor, editor: &Editor) -> String {
             element("section", &[("id", "answer")], &[head, drawn(editor, grid), shown("Rows", grid)])
         }
     };
-    visitor.document(
-        "SQL",
-        route::EDITOR,
-        "off",
-        &[element("h1", &[], &[text("SQL")]), element("section", &[("id", "statement")], &[form]), answer],
-    )
+    let user = visitor.user.as_deref().unwrap_or_default();
+    let work = element("div", &[("class", "work")], &[element("section", &[("id", "statement")], &[form]), answer]);
+    let body = [element("h1", &[], &[text("SQL")]), element("div", &[("id", "editor"), ("data-user", user)], &[work])];
+    visitor.document_with(&Html::raw(HEAD), "SQL", Place::Sql, "off", &body)
 }
 
 /// The chart, with the choice of its columns. A name beside a figure needs no choice.
@@ -96,8 +122,11 @@ fn drawn(editor: &Editor, grid: &Grid) -> Html {
 }
 
 fn option(value: usize, label: &str, is_chosen: bool) -> Html {
-    let value = value.to_string();
-    let mut attributes = vec![("value", value.as_str())];
+    named_option(&value.to_string(), label, is_chosen)
+}
+
+fn named_option(value: &str, label: &str, is_chosen: bool) -> Html {
+    let mut attributes = vec![("value", value)];
     if is_chosen {
         attributes.push(("selected", ""));
     }

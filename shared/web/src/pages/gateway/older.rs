@@ -2,10 +2,9 @@
 
 use lake_proto::quantity::counted;
 
-use super::{
-    Column, Failure, Grid, TableColumn, Visitor, failed, route, shown, table_place, version_place, versions_place,
-};
+use super::{Column, Failure, Grid, TableColumn, Visitor, failed, shown, table_place, version_place, versions_place};
 use crate::pages::html::{Html, count, element, link, section, text, void};
+use crate::pages::navigation::Place;
 
 /// What the page shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +32,7 @@ pub fn older(visitor: &Visitor, older: &Older) -> String {
     let Older { schema, name, version, .. } = older;
     let title = format!("{schema}.{name}, version {version}");
     let remark = older.rows.map(|rows| format!("of a table with {}", counted(rows, "row"))).unwrap_or_default();
-    let mut body = vec![element("h1", &[], &[text(&title)]), ways(older), choice(older)];
+    let mut body = vec![element("h1", &[], &[text(&title)]), ways(visitor, older), choice(older)];
     if let Some([added, removed]) = &older.changes {
         body.push(rows("added", &format!("Rows that version {version} added"), added));
         body.push(rows("removed", &format!("Rows that version {version} removed"), removed));
@@ -43,7 +42,7 @@ pub fn older(visitor: &Visitor, older: &Older) -> String {
         columns => shown("Columns", &profiles(columns)),
     };
     body.extend([section("columns", "Columns", remark, &[profiles]), rows("rows", "First rows", &older.first)]);
-    visitor.document(&title, route::TABLES, "off", &body)
+    visitor.document(&title, Place::Tables, "off", &body)
 }
 
 /// A form that leads to any version.
@@ -58,11 +57,11 @@ fn choice(older: &Older) -> Html {
 }
 
 /// Links to the table as it is, to all versions, and to those beside this one.
-fn ways(older: &Older) -> Html {
+fn ways(visitor: &Visitor, older: &Older) -> Html {
     let Older { schema, name, version, newest, .. } = older;
     let to = |version: i64, words: &str| link(&version_place(schema, name, version), words);
     let mut ways = vec![
-        link(&table_place(schema, name), "Current table"),
+        link(&visitor.table_page(schema, name), "Current table"),
         text(" · "),
         link(&versions_place(schema, name), "All versions"),
     ];
@@ -119,7 +118,7 @@ mod tests {
 
     #[test]
     fn a_version_stands_beside_the_one_before_and_leads_to_others() {
-        let visitor = Visitor { user: None, token: String::new() };
+        let visitor = Visitor { user: None, token: String::new(), site: crate::pages::Site::Gateway };
         let grid = Grid {
             columns: vec![Column { name: "id".to_owned(), data_type: "int".to_owned(), is_number: true }],
             rows: vec![vec![Some(HOSTILE.to_owned())]],

@@ -6,8 +6,11 @@ use super::{Visitor, route};
 use crate::pages::draw::cut;
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Html, badge, cause, count, elapsed, element, facts, instant, link, moment, number, section, span, table, text,
+    Html, badge, cause, count, elapsed, element, facts, folded, instant, link, moment, number, section, span, table,
+    text,
 };
+use crate::pages::navigation::Place;
+use crate::pages::plan;
 use crate::pages::state::Marked as _;
 
 /// Letters of a statement in the list.
@@ -62,7 +65,7 @@ pub fn queries(visitor: &Visitor, all: &[Statement]) -> String {
     });
     let list = table("Queries", rows.collect(), "No queries since the gateway started.");
     let body = [element("h1", &[], &[text("Queries")]), section("list", "Queries", count(all.len()), &[list])];
-    visitor.document("Queries", route::QUERIES, "", &body)
+    visitor.document("Queries", Place::Queries, "", &body)
 }
 
 /// The page of one of them.
@@ -86,10 +89,11 @@ pub fn query(visitor: &Visitor, statement: &Statement) -> String {
     ];
     body.extend(statement.fault.as_ref().map(cause));
     if !statement.plan.is_empty() {
-        body.push(section("plan", "Plan", "", &[code(&statement.plan)]));
+        body.push(plan::section_of(&plan::parse(&statement.plan)));
+        body.push(element("section", &[], &[folded("The plan as the engine has it", code(&statement.plan))]));
     }
     let live = if statement.state == QueryState::Running { "" } else { "off" };
-    visitor.document(&title, route::QUERIES, live, &body)
+    visitor.document(&title, Place::Queries, live, &body)
 }
 
 fn state(statement: &Statement) -> Html {

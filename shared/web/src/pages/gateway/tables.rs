@@ -2,10 +2,13 @@
 
 use lake_proto::quantity::counted;
 
-use super::{Failure, Grid, Visitor, cell, failed, route, shown, table_place, versions_place};
-use crate::pages::html::Column::{Number, Text};
-use crate::pages::html::{Html, count, element, link, number, section, span, table as table_of, text};
+use super::{Failure, Grid, Version, Visitor, cell, failed, route, shown, version_place, versions_place};
+use crate::pages::html::Column::{Instant, Number, Text};
+use crate::pages::html::{
+    Html, count, element, instant, link, number, optional, section, span, table as table_of, text,
+};
 use crate::pages::link::asked;
+use crate::pages::navigation::Place;
 
 /// A table or view in the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +38,19 @@ pub struct Table {
     pub rules: Option<Result<Grid, Failure>>,
     /// The first rows, of a quarantine the newest, or why there are none.
     pub first: Result<Grid, Failure>,
+    /// Its last versions, the newest first; none of a view, and for a visitor who may not see them.
+    pub versions: Vec<Version>,
+    /// Who may use it.
+    pub rights: Rights,
+}
+
+/// Who may use a table.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Rights {
+    /// Users and roles, each with the names of its rights.
+    pub grants: Vec<(String, String)>,
+    /// What else there is to know, in sentences.
+    pub notes: Vec<String>,
 }
 
 /// A column of a table.
@@ -66,7 +82,7 @@ pub struct Profile {
 /// The page of all tables.
 pub fn tables(visitor: &Visitor, all: &[Listed]) -> String {
     let rows = all.iter().map(|table| {
-        let href = table_place(&table.schema, &table.name);
+        let href = visitor.table_page(&table.schema, &table.name);
         vec![
             (Text("Table"), link(&href, format!("{}.{}", table.schema, table.name))),
             (Text("Kind"), text(table.kind)),
@@ -76,7 +92,7 @@ pub fn tables(visitor: &Visitor, all: &[Listed]) -> String {
     });
     let list = table_of("Tables", rows.collect(), "There are no tables yet. Run a job to fill the warehouse.");
     let body = [element("h1", &[], &[text("Tables")]), section("list", "Tables", count(all.len()), &[list])];
-    visitor.document("Tables", route::TABLES, "off", &body)
+    visitor.document("Tables", Place::Tables, "off", &body)
 }
 
 /// The page of one table.
@@ -123,11 +139,37 @@ pub fn table(visitor: &Visitor, table: &Table) -> String {
     let comment = if comment.is_empty() { Html::default() } else { element("p", &[], &[text(comment)]) };
     let body = [
         element("h1", &[], &[text(&title)]),
-        comment,
-        element("p", &[], &links),
+        element("section", &[("id", "about")], &[comment, element("p", &[("class", "empty")], &links)]),
         rules,
         section("columns", "Columns", remark, &columns),
         first,
+        last_versions(table),
+        rights(&table.rights),
     ];
-    visitor.document(&title, route::TABLES, "off", &body)
+    visitor.document(&title, Place::Tables, "off", &body)
+}
+
+fn last_versions(Table { listed, versions, .. }: &Table) -> Html {
+    let rows = versions.iter().map(|version| {
+        let href = version_place(&listed.schema, &listed.name, version.number);
+        vec![
+            (Text("Version"), link(&href, version.number.to_string())),
+            (Instant("Committed"), instant(version.committed_ms)),
+            (Text("Operation"), text(&version.operation)),
+            (Number("Rows"), optional(version.rows, number)),
+        ]
+    });
+    if versions.is_empty() {
+        return Html::default();
+    }
+    section("log", "Last commits", "of all writers", &[table_of("Last commits", rows.collect(), "")])
+}
+
+fn rights(Rights { grants, notes }: &Rights) -> Html {
+    let row = |(grantee, rights): &(String, String)| {
+        vec![(Text("User or role"), text(grantee)), (Text("Rights"), text(rights))]
+    };
+    let mut body: Vec<Html> = notes.iter().map(|note| element("p", &[("class", "empty")], &[text(note)])).collect();
+    body.extend((!grants.is_empty()).then(|| table_of("Rights", grants.iter().map(row).collect(), "")));
+    section("rights", "Rights", "", &body)
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::pages::sound::HOSTILE;
 
 fn visitor() -> Visitor {
-    Visitor { user: Some(HOSTILE.to_owned()), token: "abc".to_owned() }
+    Visitor { user: Some(HOSTILE.to_owned()), token: "abc".to_owned(), site: Site::Gateway }
 }
 
 fn grid(rows: &[(&str, Option<&str>)]) -> Grid {
@@ -102,7 +102,15 @@ fn a_table_leads_to_its_rows_in_sql() {
         profile: Some(profile),
     };
     let first = Ok(grid(&[("a", Some("1"))]));
-    let shown = Table { listed, columns: vec![column], rows: Ok(3), rules: None, first };
+    let shown = Table {
+        listed,
+        columns: vec![column],
+        rows: Ok(3),
+        rules: None,
+        first,
+        versions: Vec::new(),
+        rights: Rights::default(),
+    };
     let page = table(&visitor(), &shown);
     assert!(page.contains("First rows") && !page.contains("Violated expectations"), "{page}");
     let quarantine = Table { rules: Some(Ok(grid(&[("positive", Some("7"))]))), ..shown };
@@ -115,7 +123,7 @@ fn a_table_leads_to_its_rows_in_sql() {
     ] {
         assert!(quarantine.contains(words), "{words}: {quarantine}");
     }
-    assert!(page.contains("href=\"/?sql=SELECT%20%2A%20FROM%20%22gold%22.%22a%22%22b%2Fc%22\""), "{page}");
+    assert!(page.contains("href=\"/sql?sql=SELECT%20%2A%20FROM%20%22gold%22.%22a%22%22b%2Fc%22\""), "{page}");
     assert!(page.contains("of a table with 3 rows") && !page.contains("<img"), "{page}");
 }
 

@@ -2,9 +2,10 @@
 //!
 //! A button leads to a page that says what would change. Only the button on that page changes it.
 
-use super::{Visitor, route, table_place, version_place, versions_place};
+use super::{Visitor, version_place, versions_place};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{Html, count, element, instant, link, number, optional, section, table, text, void};
+use crate::pages::navigation::Place;
 
 /// A version of a table, by the commit that made it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -100,7 +101,7 @@ pub fn versions(
     let search = element("form", &[("method", "post"), ("action", &action), ("class", "tools")], &search);
     let mut body = vec![
         element("h1", &[], &[text(&title)]),
-        element("p", &[], &[link(&table_place(schema, name), "Current table")]),
+        element("p", &[], &[link(&visitor.table_page(schema, name), "Current table")]),
         section("list", "Versions", count(all.len()), &[list]),
     ];
     let mut kept = vec![match pins {
@@ -112,7 +113,7 @@ pub fn versions(
     if is_own {
         body.push(section("upkeep", "Upkeep", "", &[element("div", &[("class", "tools")], &upkeep), search]));
     }
-    visitor.document(&title, route::TABLES, "off", &body)
+    visitor.document(&title, Place::Tables, "off", &body)
 }
 
 /// The pins, each with a button for its `owner`.
@@ -170,7 +171,7 @@ pub fn done(visitor: &Visitor, schema: &str, name: &str, label: &str, words: &st
 fn answer(visitor: &Visitor, title: &str, words: &str, rest: &[Html]) -> String {
     let words = element("pre", &[("class", "code")], &[text(words)]);
     let body = [element("h1", &[], &[text(title)]), element("section", &[], &[&[words][..], rest].concat())];
-    visitor.document(title, route::TABLES, "off", &body)
+    visitor.document(title, Place::Tables, "off", &body)
 }
 
 fn hidden(name: &str, value: &str) -> Html {

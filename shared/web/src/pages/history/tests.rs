@@ -37,7 +37,7 @@ fn an_empty_list_says_so() {
     let page = history(&History { wanted: &wanted, applications: &[], total: 0, unreadable: &[], now_ms: 1 });
     let page = page.body.into_string();
     assert_sound(&page);
-    assert!(page.contains("No application matches.") && !page.contains("cannot be read"), "{page}");
+    assert!(page.contains("No run matches.") && !page.contains("cannot be read"), "{page}");
 }
 
 #[test]

@@ -6,15 +6,15 @@ use lake_proto::Fault;
 use lake_proto::quantity::{bytes, count, counted, noun};
 use lake_record::{OperatorRecord, StageRecord};
 
-use super::{Query, detail, skew, stage_state};
+use super::{Query, skew, stage_state};
 use crate::findings::work;
 use crate::pages::html::Column::{Number, Text};
 use crate::pages::html::{
-    Cell, Html, badge, duration, element, failure, heading, link, meter, number, quantity_of_bytes, share, span, table,
-    text, under,
+    Cell, Html, badge, duration, element, failure, folded, heading, link, meter, number, quantity_of_bytes, share,
+    span, table, text, under,
 };
 use crate::pages::link as to;
-use crate::pages::spent;
+use crate::pages::{plan, spent};
 
 /// Kinds of failures that are shown with their message.
 const FAILURES_SHOWN: usize = 3;
@@ -49,7 +49,7 @@ pub(super) fn section_of(shown: &Query<'_>, stage: &StageRecord) -> Html {
         ),
     ];
     parts.extend(failures(stage));
-    parts.push(operators(stage));
+    parts.push(folded("Operators as the engine has them", operators(stage)));
     parts.extend(spilled_by_shuffle(stage));
     parts.push(skew::of(stage));
     element("section", &[("id", &id)], &parts)
@@ -129,7 +129,7 @@ fn row(operator: &OperatorRecord, all: u64, most: u64) -> Vec<Cell> {
         title.extend([text(" "), span("soft", &operator.name)]);
     }
     let mut name = element("span", &[("class", "tree")], &title);
-    let plain = detail::plain(&operator.name, &operator.detail);
+    let plain = plan::plain(&operator.name, &operator.detail);
     if !plain.is_empty() {
         name.push(&under("detail mono soft", text(plain)));
     }

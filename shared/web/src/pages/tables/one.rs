@@ -7,7 +7,7 @@ use lake_proto::quantity::{FILE_SIZE_BOUNDS, bytes, count, counted};
 use lake_record::table_history::{Runs, TableHistory, Write, table_histories, without_slash};
 use lake_record::{ApplicationSummary, TableRecord};
 
-use super::{href, lineage, rows};
+use super::{GatewayPart, dotted, href, lineage, rows};
 use crate::pages::application::{figures, linked, state_of_step, versions};
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::draw::charts::histogram;
@@ -50,10 +50,11 @@ impl Wanted {
     }
 }
 
-/// The page of a table; `None` when no step wrote or read one of that name.
-pub fn table(runs: &Runs, name: &str, wanted: &Wanted) -> Option<Page> {
+/// The page of a table; `None` when no step wrote or read one of that name, and there is no gateway to ask.
+pub fn table(runs: &Runs, name: &str, wanted: &Wanted, gateway: GatewayPart) -> Option<Page> {
     let all = table_histories(runs);
-    let same_name: Vec<&TableHistory<'_>> = all.iter().filter(|table_history| table_history.name == name).collect();
+    let same_name: Vec<&TableHistory<'_>> =
+        all.iter().filter(|table_history| table_history.name == name || dotted(table_history.name) == name).collect();
     let is_asked = |table_history: &&&TableHistory<'_>| table_history.location == without_slash(&wanted.location);
     let table_history = if wanted.location.is_empty() {
         // The one that was written last.
@@ -61,20 +62,44 @@ pub fn table(runs: &Runs, name: &str, wanted: &Wanted) -> Option<Page> {
     } else {
         same_name.iter().find(is_asked)
     };
-    let table_history = *table_history?;
+    let Some(&table_history) = table_history else {
+        let body = [element("h1", &[], &[text(name)]), rows::from_gateway(name, "")];
+        let is_asked = gateway == GatewayPart::Embedded && wanted.location.is_empty();
+        return is_asked.then(|| Page::below(Place::Tables, name, Freshness::Still, body));
+    };
+    let rows = match gateway {
+        GatewayPart::Embedded => rows::from_gateway(table_history.name, table_history.location),
+        GatewayPart::Absent => rows::section_of(table_history),
+    };
     let body = [
         head(table_history, &same_name, &all),
+        contents(gateway),
         summary(table_history),
         model(table_history),
         columns(table_history),
-        rows::section_of(table_history),
-        history(table_history, wanted, &all),
-        sizes(table_history),
+        rows,
         expectations(table_history),
         users(table_history),
         lineage::around(runs, table_history),
+        history(table_history, wanted, &all),
+        sizes(table_history),
     ];
     Some(Page::below(Place::Tables, name, Freshness::Live, body))
+}
+
+fn contents(gateway: GatewayPart) -> Html {
+    let mut parts = vec![("Columns", "#columns")];
+    if gateway == GatewayPart::Embedded {
+        parts.extend([("Rows", "#rows"), ("Rights", "#rights")]);
+    }
+    parts.extend([
+        ("Data quality", "#quality"),
+        ("Jobs", "#users"),
+        ("Lineage", "#lineage"),
+        ("Versions", "#versions"),
+    ]);
+    let links: Html = parts.into_iter().map(|(label, id)| link(id, label)).collect();
+    element("nav", &[("class", "within"), ("aria-label", "On this page")], &[links])
 }
 
 fn head(table_history: &TableHistory<'_>, same_name: &[&TableHistory<'_>], all: &[TableHistory<'_>]) -> Html {
@@ -177,7 +202,7 @@ fn history(table_history: &TableHistory<'_>, wanted: &Wanted, all: &[TableHistor
     let remark = window.remark(rows.len(), total);
     let body = table_of("Versions", rows, "No job has written this table.");
     let turns = window.turns("Pages of the list of versions", &href(table_history, all), &[], total);
-    element("section", &[("id", "versions")], &[heading("Versions", remark), body, turns])
+    element("section", &[("id", "versions")], &[heading("Versions that runs have written", remark), body, turns])
 }
 
 fn written(write: &Write<'_>) -> Vec<Cell> {

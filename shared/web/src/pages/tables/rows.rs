@@ -2,8 +2,19 @@
 
 use lake_record::table_history::TableHistory;
 
+use super::dotted;
 use crate::pages::application::quoted;
-use crate::pages::html::{Html, element, section, span, text};
+use crate::pages::gateway::table_place;
+use crate::pages::html::{Html, element, embedded, section, text};
+use crate::pages::link::asked;
+
+/// The gateway's sections about a table. With a `location` it shows no other table of that name.
+pub(super) fn from_gateway(name: &str, location: &str) -> Html {
+    let name = dotted(name);
+    let (schema, table) = name.split_once('.').unwrap_or(("public", &name));
+    let path = asked(&table_place(schema, table), &[("location", location.to_owned())]);
+    embedded(&path, "Rows, columns, versions and rights")
+}
 
 /// Nothing for a table that is not at its usual place in a warehouse.
 pub(super) fn section_of(table_history: &TableHistory<'_>) -> Html {
@@ -11,13 +22,12 @@ pub(super) fn section_of(table_history: &TableHistory<'_>) -> Html {
     let below = format!("/{}", name.replace('.', "/"));
     let Some(root) = table_history.location.strip_suffix(&below) else { return Html::default() };
     let root = quoted(root);
-    let words = [
-        text("A gateway shows the first rows and a profile of each column, at any version, on its page "),
-        span("mono wrap", format!("/tables{below}")),
-        text(". Start one, or ask in a terminal:"),
-    ];
+    let words = [text(
+        "This page has the rows, their profile and the rights when the master is started with --gateway, as by lake up. Or ask \
+         in a terminal:",
+    )];
     let statement = quoted(&format!("SELECT * FROM {name} LIMIT 50"));
-    let commands = format!("lake gateway --warehouse {root}\nlake sql --warehouse {root} {statement}");
+    let commands = format!("lake sql --warehouse {root} {statement}");
     let code = element("pre", &[("class", "code"), ("tabindex", "0")], &[text(commands)]);
     section("rows", "Rows", "", &[element("p", &[("class", "empty")], &words), code])
 }

@@ -56,13 +56,13 @@ fn hostile() -> Vec<(Arc<ApplicationSummary>, Arc<[StepRecord]>)> {
 }
 
 fn list(runs: &Runs, pairs: &[(&str, &str)]) -> String {
-    let page = tables(runs, &Wanted::of(&asked(pairs)).unwrap()).body.into_string();
+    let page = tables(runs, &Wanted::of(&asked(pairs)).unwrap(), GatewayPart::Absent).body.into_string();
     assert_sound(&page);
     page
 }
 
 fn one(runs: &Runs, name: &str, pairs: &[(&str, &str)]) -> Option<String> {
-    let page = table(runs, name, &WantedTable::of(&asked(pairs)).unwrap())?.body.into_string();
+    let page = table(runs, name, &WantedTable::of(&asked(pairs)).unwrap(), GatewayPart::Absent)?.body.into_string();
     assert_sound(&page);
     Some(page)
 }
@@ -178,10 +178,7 @@ fn a_failed_attempt_makes_no_table_and_is_not_the_last_write_of_one() {
 fn a_table_in_a_warehouse_says_how_to_see_its_rows() {
     let step = StepRecord { location: "s3://lake/gold/days/".to_owned(), ..step("gold.days") };
     let page = one(&[(Arc::new(summary("FINISHED")), Arc::from([step]))], "gold.days", &[]).unwrap();
-    assert!(
-        page.contains("lake gateway --warehouse &#39;s3://lake&#39;") && page.contains(">/tables/gold/days<"),
-        "{page}"
-    );
+    assert!(page.contains("lake sql --warehouse &#39;s3://lake&#39;") && page.contains("--gateway"), "{page}");
 }
 
 #[test]

@@ -56,7 +56,7 @@ fn what_still_runs_of_an_application_that_has_ended_is_said_to_stop() {
                 .body
                 .into_string();
         assert_sound(&page);
-        assert_eq!(page.contains("stopping: its application has ended"), is_said, "{page}");
+        assert_eq!(page.contains("stopping: its run has ended"), is_said, "{page}");
     }
 }
 

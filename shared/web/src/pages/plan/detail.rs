@@ -4,11 +4,64 @@
 const TYPES: [&str; 11] =
     ["Int8", "Int16", "Int32", "Int64", "UInt32", "UInt64", "Float32", "Float64", "Boolean", "Utf8", "Utf8View"];
 
+/// What people want to know of an operator, by the engine's keys.
+const LABELS: [(&str, &str); 11] = [
+    ("", ""),
+    ("aggr", ""),
+    ("expr", ""),
+    ("fetch", "first "),
+    ("filter", "where "),
+    ("gby", "by "),
+    ("join_type", ""),
+    ("on", "on "),
+    ("predicate", "where "),
+    ("source", ""),
+    ("table", ""),
+];
+
 /// The line without the operator's name, places of columns, types of constants, and aliases that rename nothing.
-pub(super) fn plain(operator: &str, detail: &str) -> String {
+pub(crate) fn plain(operator: &str, detail: &str) -> String {
     let rest = detail.strip_prefix(operator).map_or(detail, |rest| rest.trim_start_matches([':', ' ']));
-    let line = TYPES.iter().fold(without_places(rest), |line, name| without_type(&line, name));
+    let line = TYPES.iter().fold(without_marked_numbers(rest, '@'), |line, name| without_type(&line, name));
     without_same_aliases(&line)
+}
+
+/// The same without settings and types of the engine, and with its abbreviations spelt out.
+pub(super) fn brief(operator: &str, detail: &str) -> String {
+    let line = plain(operator, detail);
+    let mut parts = Vec::new();
+    for part in top_level_parts(&line) {
+        let (key, value) = part.split_once('=').filter(|(key, _)| key.chars().all(is_word)).unwrap_or(("", part));
+        let value = value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(value);
+        let label = LABELS.iter().find(|(known, _)| *known == key).map(|(_, label)| label);
+        if let Some(label) = label.filter(|_| !value.is_empty() && !value.contains("Field {")) {
+            parts.push(format!(
+                "{label}{}",
+                if matches!(key, "source" | "table") { last_folders(value) } else { value }
+            ));
+        }
+    }
+    without_marked_numbers(&parts.join(" · "), '#')
+}
+
+/// `silver/orders` of `s3://lake/warehouse/silver/orders`.
+fn last_folders(location: &str) -> &str {
+    let Some((_, path)) = location.split_once("://") else { return location };
+    path.trim_end_matches('/').rmatch_indices('/').nth(1).and_then(|(at, _)| path.get(at + 1..)).unwrap_or(path)
+}
+
+/// The pieces between those commas that are in no brackets.
+fn top_level_parts(line: &str) -> impl Iterator<Item = &str> {
+    let mut depth = 0_usize;
+    let pieces = line.split(move |letter| {
+        depth = match letter {
+            '(' | '[' | '{' => depth + 1,
+            ')' | ']' | '}' => depth.saturating_sub(1),
+            _ => depth,
+        };
+        letter == ',' && depth == 0
+    });
+    pieces.map(str::trim)
 }
 
 fn is_word(letter: char) -> bool {
@@ -16,15 +69,15 @@ fn is_word(letter: char) -> bool {
 }
 
 /// `price@3` becomes `price`.
-fn without_places(line: &str) -> String {
-    let mut parts = line.split('@');
+fn without_marked_numbers(line: &str, mark: char) -> String {
+    let mut parts = line.split(mark);
     let mut plain = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let rest = part.trim_start_matches(|letter: char| letter.is_ascii_digit());
         if rest.len() < part.len() && !rest.starts_with(|letter| is_word(letter) || letter == '.') {
             plain.push_str(rest);
         } else {
-            plain.push('@');
+            plain.push(mark);
             plain.push_str(part);
         }
     }

@@ -1,0 +1,75 @@
+//! The gateway whose pages this master shows as its own, and how it is asked in the name of a visitor. Edge
+//! (docs/adr/0107-one-console.md).
+
+use std::time::Duration;
+
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method, header};
+use lake_http::{Remote, relayed};
+use lake_proto::{ErrorClass, Fault};
+use reqwest::redirect::Policy;
+use reqwest::{Client, RequestBuilder};
+use tokio::sync::OnceCell;
+use url::Url;
+
+use crate::security::{Admitted, Security};
+
+const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+
+pub(crate) struct Gateway {
+    /// Scheme, host and port.
+    origin: String,
+    /// Made at the first request: it reads the authorities of the system.
+    client: OnceCell<Client>,
+}
+
+impl Gateway {
+    pub(crate) fn new(url: &Url) -> Self {
+        Self { origin: url.origin().ascii_serialization(), client: OnceCell::new() }
+    }
+
+    pub(crate) fn origin(&self) -> &str {
+        &self.origin
+    }
+
+    /// A request that says who the visitor is. Neither their token nor their session goes with it.
+    ///
+    /// # Errors
+    /// `unavailable` when no client can be made.
+    pub(crate) async fn request(
+        &self,
+        security: &Security,
+        visitor: &Parts,
+        method: Method,
+        path_and_query: &str,
+    ) -> Result<RequestBuilder, Fault> {
+        let build =
+            async || Client::builder().no_proxy().redirect(Policy::none()).connect_timeout(CONNECT_LIMIT).build();
+        let client = self.client.get_or_try_init(build).await.map_err(|error| self.unreachable(&error))?;
+        Ok(client.request(method, format!("{}{path_and_query}", self.origin)).headers(identity(security, visitor)))
+    }
+
+    /// Why it has given no answer.
+    pub(crate) fn unreachable(&self, error: &reqwest::Error) -> Fault {
+        let causes = std::iter::successors(std::error::Error::source(error), |cause| cause.source());
+        let cause = causes.last().map(|cause| format!(" ({cause})")).unwrap_or_default();
+        let message = format!("the gateway at {} does not answer{cause}: start it, or correct --gateway", self.origin);
+        Fault::new(ErrorClass::Unavailable, "gateway", message)
+    }
+}
+
+fn identity(security: &Security, visitor: &Parts) -> HeaderMap {
+    let (admitted, remote) = (visitor.extensions.get::<Admitted>(), visitor.extensions.get::<Remote>());
+    // Behind a proxy on this host, everybody comes from this host.
+    let is_proxied = visitor.headers.contains_key(header::FORWARDED) || visitor.headers.contains_key("x-forwarded-for");
+    let is_trusted = match security.is_required {
+        true => admitted.is_some_and(Admitted::is_administrator),
+        false => !is_proxied && remote.is_some_and(|remote| remote.address.is_loopback()),
+    };
+    let values = [
+        (relayed::VISITOR, Some(if is_trusted { relayed::TRUSTED } else { "other" }.to_owned())),
+        (relayed::TICKET, admitted.and_then(|admitted| security.ticket(admitted))),
+        (relayed::ADDRESS, remote.map(|remote| remote.address.to_string())),
+    ];
+    values.into_iter().filter_map(|(name, value)| Some((name, HeaderValue::from_str(&value?).ok()?))).collect()
+}

@@ -1,0 +1,100 @@
+//! What a PySpark program has done: its actions by their lines, its output, and the tables that it has used. Pure.
+
+use std::collections::BTreeMap;
+
+use lake_record::table_history::without_slash;
+use lake_record::{ApplicationRecord, ProgramAction, ProgramActivity, ReadKind};
+
+use super::{Application, logs_of};
+use crate::pages::html::Column::{Instant, Number, Text};
+use crate::pages::html::{
+    Cell, Html, badge, count, duration, element, empty, instant, link, long_table, meter, number, section, span, table,
+    text, under,
+};
+use crate::pages::link as to;
+use crate::pages::state::{BAD, GOOD, RUNS};
+use crate::pages::tables::dotted;
+
+/// Queries of a line that are linked.
+const MAX_QUERIES: usize = 3;
+const MAX_TABLES: usize = 200;
+
+pub(super) fn actions(record: &ApplicationRecord, activity: &ProgramActivity) -> Html {
+    let longest_ms = activity.actions.iter().map(|action| action.busy_ms).max().unwrap_or(0);
+    let rows = activity.actions.iter().map(|action| action_row(record, action, longest_ms)).collect();
+    let remark = match activity.calls_left_out {
+        0 => "the lines that have run something".to_owned(),
+        calls => format!("without {} calls from further lines", count(calls)),
+    };
+    section("actions", "Actions", remark, &[table("Actions", rows, "The program has run nothing yet.")])
+}
+
+/// The line of an action, and where it stands.
+pub(crate) fn source_line(action: &ProgramAction) -> Html {
+    [span("mono wrap", &action.code), under("mono soft small wrap", text(&action.site))].into_iter().collect()
+}
+
+fn action_row(record: &ApplicationRecord, action: &ProgramAction, longest_ms: u64) -> Vec<Cell> {
+    let state = match (action.running > 0 && !record.summary.is_over(), action.failure.as_str()) {
+        (true, _) => badge("RUNNING", RUNS),
+        (false, "") if action.running > 0 => span("soft", "not ended"),
+        (false, "") => badge("FINISHED", GOOD),
+        (false, failure) => [badge("FAILED", BAD), under("small wrap", text(failure))].into_iter().collect(),
+    };
+    let known = action.query_ids.iter().rev().filter(|id| record.query(id).is_some()).take(MAX_QUERIES);
+    let plan = |id: &String| under("", link(&to::query(&record.summary.app_id, id), "Plan"));
+    let queries: Html = known.map(plan).collect();
+    vec![
+        (Text("Line"), source_line(action)),
+        (Text("State"), state),
+        (Number("Calls"), number(action.calls)),
+        (Text("Time"), meter(action.busy_ms, longest_ms, &duration(action.busy_ms))),
+        (Instant("First call"), instant(action.started_at_ms)),
+        (Text("Queries on workers"), queries),
+    ]
+}
+
+pub(super) fn output(application: &Application<'_>) -> Html {
+    let summary = &application.record.summary;
+    if summary.deploy_mode != "cluster" {
+        return section(
+            "output",
+            "Output",
+            "",
+            &[empty("In client mode it is in the terminal that has started the program.")],
+        );
+    }
+    let end = match application.output {
+        Some("") => empty("It has printed nothing."),
+        Some(output) => element("pre", &[("class", "code output"), ("tabindex", "0")], &[text(output)]),
+        None => empty("Its worker has not answered."),
+    };
+    let all = under("more", [text("All of it: "), logs_of(summary)].into_iter().collect());
+    section("output", "Output", "the end of stdout", &[end, all])
+}
+
+pub(super) fn tables(record: &ApplicationRecord) -> Html {
+    // By location: whether it was read and written, and the name of its page.
+    let mut used: BTreeMap<&str, (bool, bool, Option<&str>)> = BTreeMap::new();
+    for url in record.program.iter().flat_map(|activity| &activity.inputs) {
+        used.entry(without_slash(url)).or_default().0 = true;
+    }
+    for step in &record.steps {
+        let written = used.entry(without_slash(&step.location)).or_default();
+        (written.1, written.2) = (true, step.version.map(|_| step.table.as_str()));
+        for read in step.reads.iter().filter(|read| read.kind == ReadKind::Table) {
+            used.entry(without_slash(&read.location)).or_default().2 = Some(&read.name);
+        }
+    }
+    let (total, mut rows) = (used.len(), Vec::new());
+    for (location, (is_read, is_written, name)) in used.into_iter().take(MAX_TABLES) {
+        let access = match (is_read, is_written) {
+            (true, true) => "read and written",
+            (false, true) => "written",
+            (_, false) => "read",
+        };
+        let place = name.map_or_else(|| span("mono wrap", location), |name| link(&to::table(name), dotted(name)));
+        rows.push((is_written, vec![(Text("Table or files"), place), (Text("Access"), text(access))]));
+    }
+    section("used", "Tables and files", count(total), &[long_table("Tables and files", rows, "None yet.")])
+}

@@ -1,0 +1,142 @@
+"""Each question of a user is answered within one page."""
+import os
+import pathlib
+import re
+
+import pytest
+import soundness
+import workload
+from playwright.sync_api import expect
+from visitor import LOOKS
+from workload import HOSTILE
+
+PLACES = ["Overview", "Jobs", "Runs", "Tables", "SQL", "Cluster"]
+
+
+def row(page, section, name):
+    return page.locator(f"{section} tbody tr").filter(has=page.get_by_role("link", name=name, exact=True))
+
+
+def query_of(window, run):
+    page = window.open(run)
+    page.locator("#queries tbody th a").first.click()
+    return page
+
+
+def test_one_navigation_leads_to_all_parts_at_one_address(lake, open_window):
+    page = open_window().open(lake.url)
+    for place in PLACES:
+        links = page.get_by_role("navigation", name="Pages", exact=True).get_by_role("link")
+        expect(links).to_have_text(PLACES)
+        links.filter(has_text=place).click()
+        expect(page.locator("h1")).to_have_text(place)
+        assert page.url.startswith(lake.url)
+        assert not re.search("application", page.locator("body").inner_text(), re.IGNORECASE), place
+
+
+def test_jobs_has_runs_schedule_duration_and_freshness_with_failures_first(lake, open_window):
+    page = open_window().open(f"{lake.url}/jobs")
+    expect(page.locator("#list tbody tr").first).to_contain_text(re.compile("invoices.*FAILED.*custmer_id.*no recent success", re.DOTALL))
+    expect(row(page, "#list", "customer_report")).to_contain_text(re.compile(r"0 5 \* \* \*.*next in.*up to date", re.DOTALL))
+    expect(row(page, "#list", "clicks")).to_contain_text("keeps running")
+    strip = row(page, "#list", "retail").locator(".strip a")
+    expect(strip).to_have_count(2)
+    strip.last.click()
+    expect(page.locator("h1")).to_have_text("retail FINISHED")
+
+
+def test_a_failed_step_shows_its_sql_with_the_place(runs, open_window):
+    page = open_window().open(runs.failed)
+    expect(page.locator("main mark")).to_have_text("custmer_id")
+    expect(page.locator("main mark")).to_be_in_viewport()
+    expect(page.locator("pre:has(mark)")).to_contain_text(HOSTILE)
+
+
+def test_a_query_shows_its_sql_and_its_plan_in_words(runs, open_window):
+    page = query_of(open_window(), runs.report)
+    expect(page.locator("main")).to_contain_text("FROM silver.orders o JOIN silver.stores s")
+    operators = page.locator("#plan .operator")
+    expect(operators.first).to_contain_text(re.compile("writing files.*gold/customer_value.*4 rows"))
+    expect(operators.filter(has_text="silver/stores")).to_contain_text("5 rows")
+    expect(operators.filter(has_text="joining")).to_have_count(1)
+    expect(operators.filter(has_text="COSTLIEST")).to_have_count(1)
+    assert not re.search(r"Exec|@\d|#\d|Some\(", page.locator("#plan").inner_text())
+
+
+def test_a_job_and_a_stream_show_their_totals_as_rows_arrive(lake, runs, open_window):
+    window = open_window()
+    job, program = window.open(runs.continuous), window.open(runs.program)
+    workload.add_clicks(lake.folder, 34)
+    # The job writes each row into two tables.
+    for page, total in ((job, "2,468rows written in all"), (program, "1,234rows read in all")):
+        page.bring_to_front()
+        expect(page.locator("main")).to_contain_text(total)
+        expect(page.locator(".verdict")).to_contain_text("It is keeping up")
+        for chart in ("Lag", "Rows a second", "Time of a round"):
+            expect(page.locator("main figure").filter(has_text=chart)).to_have_count(2)
+    expect(job.locator("#backlog tbody tr")).to_have_text([re.compile("landing.*none")])
+
+
+def test_a_program_lists_its_lines_its_output_and_its_tables(runs, open_window):
+    page = open_window().open(runs.program)
+    actions = page.locator("#actions tbody tr")
+    expect(actions.filter(has_text="orders.count()")).to_contain_text(re.compile(r"\)status\.py:5.*FINISHED"))
+    expect(actions.filter(has_text="by_status")).to_contain_text("status.py:6")
+    expect(page.locator("#output pre")).to_have_text(f"orders: 778 {HOSTILE}")
+    expect(page.locator("#used tbody tr").filter(has_text="silver/orders")).to_contain_text("read")
+    expect(page.locator("#used tbody tr").filter(has_text="gold/by_status")).to_contain_text("written")
+
+
+def test_a_table_has_one_page(lake, open_window):
+    page = open_window().open(f"{lake.url}/tables/silver.orders")
+    expect(page.locator("#rows tbody tr")).to_have_count(50)
+    for section, words in {"columns": "decimal(12,2)", "log": "CREATE TABLE", "rights": "GRANT", "quality": "has_customer",
+                           "users": "customer_report", "lineage": "bronze.orders", "versions": "1 → 2"}.items():
+        expect(page.locator(f"#{section}")).to_contain_text(words)
+    for link in page.get_by_role("navigation", name="On this page").get_by_role("link").all():
+        expect(page.locator(link.get_attribute("href"))).to_have_count(1)
+    page.get_by_role("link", name="Query it in SQL").click()
+    expect(page.locator("#sql")).to_have_value(re.compile("silver.*orders"))
+
+
+def test_the_search_finds_jobs_runs_tables_and_columns_by_keys(lake, runs, open_window):
+    page = open_window().open(f"{lake.url}/sql")
+    page.locator("#sql").fill('CREATE TABLE gold.by_hand AS SELECT 1 AS "customer <b>"')
+    page.keyboard.press("Control+Enter")
+    expect(page.locator("#tables")).to_contain_text("by_hand")
+    page.locator("header").get_by_role("searchbox").focus()
+    page.keyboard.type("CUSTOMER\n")
+    for name in ("customer_report", "gold.customer_value", "customer_id", "customer <b>"):
+        expect(page.locator("main").get_by_role("link", name=name, exact=True).first).to_be_visible()
+    expect(page.locator("main")).to_contain_text(runs.report.rpartition("/")[2])
+    page.get_by_role("link", name="customer <b>").click()
+    expect(page.locator("h1")).to_have_text("gold.by_hand")
+    expect(page.locator("#rows tbody td")).to_have_text(["1"])
+
+
+@pytest.mark.parametrize("look", LOOKS)
+def test_each_page_is_sound_in_each_look(lake, runs, open_window, look):
+    window = open_window(**LOOKS[look])
+    page = query_of(window, runs.report)
+    paths = {"overview": "/", "jobs": "/jobs", "table": "/tables/silver.orders", "search": "/search?text=order", "sql": "/sql", "cluster": "/cluster"}
+    urls = {"query": page.url, "failed": runs.failed, "stream": runs.continuous, "program": runs.program}
+    for name, url in (urls | {name: lake.url + path for name, path in paths.items()}).items():
+        window.go(page, url)
+        if name in ("table", "sql"):
+            expect(page.locator("#rights" if name == "table" else "#tables details").first).to_be_visible()
+        assert soundness.assert_sound(page, look)["isBright"] == ("dark" not in look)
+        soundness.assert_readable_aloud(page, look)
+        expect(page.locator("main img")).to_have_count(0)
+        if "LAKE_SCREENSHOTS" in os.environ:
+            page.screenshot(path=pathlib.Path(os.environ["LAKE_SCREENSHOTS"]) / f"{name}.{look}.png", full_page=True)
+
+
+def test_all_is_reached_by_keys(lake, runs, open_window):
+    window = open_window()
+    # Pages that change meanwhile would have other elements.
+    window.context.route("**/refresh.js", lambda route: route.fulfill(body="", content_type="text/javascript"))
+    for url in (f"{lake.url}/jobs", f"{lake.url}/search?text=order", runs.continuous, runs.program):
+        soundness.assert_reachable_by_keys(window.open(url))
+    editor = window.open(f"{lake.url}/sql")
+    expect(editor.locator("#tables")).to_contain_text("orders")
+    soundness.assert_reachable_by_keys(editor)
