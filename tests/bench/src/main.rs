@@ -91,6 +91,9 @@ enum Command {
     /// Records of ended applications in a folder for `lake-master --history-dir`. Prints the ids of the one with the most tasks
     /// and of the one with the most tables.
     Records {
+        /// URL of a warehouse: the runs are then those of 100 jobs with 1,000 tables there
+        #[arg(long)]
+        warehouse: Option<String>,
         /// Where the files go.
         #[arg(long)]
         folder: PathBuf,
@@ -172,7 +175,7 @@ fn main() -> anyhow::Result<()> {
             Command::WriteParquet { from, to, partition_by, cores } => {
                 local::write_parquet(&from, &to, partition_by.as_deref(), cores).await
             }
-            Command::Records { folder, applications, tasks } => records::write(&folder, applications, tasks),
+            Command::Records { folder, applications, tasks, warehouse } => records::write(&folder, applications, tasks, warehouse.as_deref()),
             Command::Scale { workers, cores, tasks, maps } => Box::pin(scale::run(workers, cores, &tasks, &maps)).await,
             Command::Statements { sql, cores } => local::statements(&sql, cores).await,
             Command::Swarm { folder, job, workers, submissions, submitters, seconds, core } => {

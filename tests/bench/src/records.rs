@@ -16,20 +16,27 @@ const OPERATORS: [&str; 4] = ["ShuffleWriterExec", "FilterExec", "DeltaFilesScan
 const WORKERS: u32 = 16;
 /// Of the job that has many.
 const TABLES: u32 = 200;
+const JOBS: u32 = 100;
+const TABLES_OF_A_JOB: u32 = 10;
 
 /// Writes the files of `applications` applications with two tasks each into a folder, one of a query with `tasks` tasks, and
-/// one of a job with many tables. The ids of the last two are printed.
+/// one of a job with many tables. The ids of the last two are printed. With a `warehouse`, the small ones are of 100 jobs with ten
+/// tables each there.
 ///
 /// # Errors
 /// When the folder cannot be written.
-pub(crate) fn write(folder: &Path, applications: u32, tasks: u32) -> anyhow::Result<()> {
+pub(crate) fn write(folder: &Path, applications: u32, tasks: u32, warehouse: Option<&str>) -> anyhow::Result<()> {
     fs::create_dir_all(folder)?;
     // One a minute up to now: older ones would be deleted.
     let now_ms = u64::try_from(chrono::Utc::now().timestamp_millis())?;
     let first_ms = now_ms.saturating_sub(u64::from(applications + 2) * MINUTE_MS);
     let submitted = |number: u32| first_ms + u64::from(number) * MINUTE_MS;
     for number in 0..applications {
-        keep(folder, &record(number, submitted(number), 2))?;
+        let mut record = record(number, submitted(number), 2);
+        if let Some(warehouse) = warehouse {
+            assign_to_job(&mut record, number % JOBS, warehouse);
+        }
+        keep(folder, &record)?;
     }
     let large = record(applications, submitted(applications), tasks);
     keep(folder, &large)?;
@@ -37,6 +44,25 @@ pub(crate) fn write(folder: &Path, applications: u32, tasks: u32) -> anyhow::Res
     keep(folder, &wide)?;
     println!("{} {}", large.summary.app_id, wide.summary.app_id);
     Ok(())
+}
+
+/// Each of its tables is made of the one before.
+fn assign_to_job(record: &mut ApplicationRecord, job: u32, warehouse: &str) {
+    record.summary.job_name = format!("job_{job}");
+    let template = record.steps.pop().unwrap_or_default();
+    record.steps.clear();
+    for number in 0..TABLES_OF_A_JOB {
+        let read = |step: &StepRecord| ReadRecord {
+            name: step.table.clone(),
+            kind: ReadKind::Table,
+            location: step.location.clone(),
+            version: step.version,
+            ..ReadRecord::default()
+        };
+        let reads = record.steps.last().map(read).into_iter().collect();
+        let (table, location) = (format!("job_{job}.table_{number}"), format!("{warehouse}/job_{job}/table_{number}"));
+        record.steps.push(StepRecord { table, location, reads, ..template.clone() });
+    }
 }
 
 /// The record with many tables, each with an input, an expectation and a query.
