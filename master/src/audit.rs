@@ -14,9 +14,6 @@ use lake_proto::{ErrorClass, Fault};
 use lake_security::audit::{Entry, digest_of, first_changed};
 use parking_lot::Mutex;
 
-/// Forms that change nothing at the masters. Statements are in the audit of the gateway.
-const UNRECORDED: [&str; 4] = ["POST /sign-in", "POST /sql", "POST /sql/run", "POST /download"];
-
 /// gRPC calls that change something for people; of HTTP it is every POST but the sign-in.
 const CHANGES: [&str; 18] = [
     "/lake.v1.Submissions/Submit",
@@ -62,7 +59,7 @@ struct Last {
 
 /// Whether a call has a line.
 pub(crate) fn is_change(call: &str) -> bool {
-    CHANGES.contains(&call) || (call.starts_with("POST ") && !UNRECORDED.contains(&call))
+    CHANGES.contains(&call) || (call.starts_with("POST ") && call != "POST /sign-in")
 }
 
 impl Audit {

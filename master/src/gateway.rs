@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, header};
+use axum::http::{HeaderMap, HeaderValue, Method};
 use lake_http::{Remote, relayed};
 use lake_proto::{ErrorClass, Fault};
 use reqwest::redirect::Policy;
@@ -15,6 +15,7 @@ use url::Url;
 use crate::security::{Admitted, Security};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+const PROXY_HEADERS: [&str; 4] = ["forwarded", "via", "x-forwarded-", "x-real-ip"];
 
 pub(crate) struct Gateway {
     /// Scheme, host and port.
@@ -35,7 +36,7 @@ impl Gateway {
     /// A request that says who the visitor is. Neither their token nor their session goes with it.
     ///
     /// # Errors
-    /// `unavailable` when no client can be made.
+    /// `unavailable` when no client can be made; `invalid-job` (code `path`) for a path that a URL would change.
     pub(crate) async fn request(
         &self,
         security: &Security,
@@ -46,7 +47,17 @@ impl Gateway {
         let build =
             async || Client::builder().no_proxy().redirect(Policy::none()).connect_timeout(CONNECT_LIMIT).build();
         let client = self.client.get_or_try_init(build).await.map_err(|error| self.unreachable(&error))?;
-        Ok(client.request(method, format!("{}{path_and_query}", self.origin)).headers(identity(security, visitor)))
+        Ok(client.request(method, self.url(path_and_query)?).headers(identity(security, visitor)))
+    }
+
+    /// A URL resolves `..` and takes `\` for `/`, which would lead a name in the path to routes that do not ask who the visitor is.
+    fn url(&self, path_and_query: &str) -> Result<Url, Fault> {
+        let asked = format!("{}{path_and_query}", relayed::PREFIX);
+        let path = asked.split('?').next().unwrap_or_default();
+        let url = Url::parse(&format!("{}{asked}", self.origin)).ok().filter(|url| url.path() == path);
+        url.ok_or_else(|| {
+            Fault::new(ErrorClass::InvalidJob, "path", "the path has a name that must be written with % escapes")
+        })
     }
 
     /// Why it has given no answer.
@@ -61,7 +72,8 @@ impl Gateway {
 fn identity(security: &Security, visitor: &Parts) -> HeaderMap {
     let (admitted, remote) = (visitor.extensions.get::<Admitted>(), visitor.extensions.get::<Remote>());
     // Behind a proxy on this host, everybody comes from this host.
-    let is_proxied = visitor.headers.contains_key(header::FORWARDED) || visitor.headers.contains_key("x-forwarded-for");
+    let is_proxied =
+        visitor.headers.keys().any(|name| PROXY_HEADERS.iter().any(|start| name.as_str().starts_with(start)));
     let is_trusted = match security.is_required {
         true => admitted.is_some_and(Admitted::is_administrator),
         false => !is_proxied && remote.is_some_and(|remote| remote.address.is_loopback()),
@@ -72,4 +84,18 @@ fn identity(security: &Security, visitor: &Parts) -> HeaderMap {
         (relayed::ADDRESS, remote.map(|remote| remote.address.to_string())),
     ];
     values.into_iter().filter_map(|(name, value)| Some((name, HeaderValue::from_str(&value?).ok()?))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_in_a_path_leads_to_no_other_route() {
+        let gateway = Gateway::new(&"http://g1:8082".parse().unwrap());
+        assert_eq!(gateway.url("/tables/a/b%2Fc?x=..").unwrap().as_str(), "http://g1:8082/relayed/tables/a/b%2Fc?x=..");
+        for path in [r"/branches/..\..\data\orders", "/tables/../../metrics", "/tables/%2e%2e/%2E%2E/version"] {
+            assert_eq!(gateway.url(path).unwrap_err().code, "path", "{path}");
+        }
+    }
 }

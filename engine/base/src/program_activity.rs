@@ -54,8 +54,14 @@ impl ProgramActivity {
         let call = tags.iter().find_map(|tag| tag.strip_prefix(SITE_TAG)).and_then(|site| self.begin(site));
         let outcome = Action::scope(call.as_ref().map(|call| call.action.clone()), work).await;
         if let Some(call) = &call {
-            let failure = outcome.as_ref().err().map(|fault| cut(&fault.message));
-            call.action.update(|action| action.failure = failure.unwrap_or_default());
+            call.action.update(|action| {
+                action.failure = match &outcome {
+                    Ok(()) => String::new(),
+                    // The line was left out because it may have a secret, and the message may quote it.
+                    Err(fault) if action.code.is_empty() => fault.code.clone(),
+                    Err(fault) => cut(&fault.message),
+                };
+            });
         }
         outcome
     }

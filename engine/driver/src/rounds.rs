@@ -126,6 +126,8 @@ struct Rounds {
     empty_rounds: Cost,
     /// What there was at this moment counts as read after the next round.
     looked_at_ms: u64,
+    /// As it was shown last.
+    caught_up_at_ms: u64,
     shown: Instant,
     /// Of the rounds that have ended.
     busy_ms: u64,
@@ -165,6 +167,7 @@ impl Rounds {
             looks: Cost::default(),
             empty_rounds: Cost::default(),
             looked_at_ms: now_ms(),
+            caught_up_at_ms: 0,
             shown: Instant::now(),
             busy_ms: 0,
             last_error: Default::default(),
@@ -205,7 +208,13 @@ impl Rounds {
                 self.owes_acknowledgement |= self.news.has_logs();
                 return Ok(());
             }
-            Err(error) => return Err(error),
+            Err(error) => {
+                // Other steps may have committed.
+                if self.ended > 0 {
+                    self.show_totals();
+                }
+                return Err(error);
+            }
         };
         self.away_since = None;
         self.number += 1;
@@ -338,8 +347,12 @@ impl Rounds {
 
     /// Shows how the steps have gone on: the tables have all that there was at the last look.
     fn show(&mut self) {
-        self.shown = Instant::now();
-        let (rounds, caught_up_at_ms, busy_ms) = (self.ended, self.looked_at_ms, self.busy_ms);
+        (self.shown, self.caught_up_at_ms) = (Instant::now(), self.looked_at_ms);
+        self.show_totals();
+    }
+
+    fn show_totals(&self) {
+        let (rounds, caught_up_at_ms, busy_ms) = (self.ended, self.caught_up_at_ms, self.busy_ms);
         let (last_error_at_ms, last_error) = self.last_error.clone();
         self.run.progress.show_rounds(|table| StepRounds {
             rounds,

@@ -39,6 +39,7 @@ mod pin_name;
 pub mod pipeline;
 mod replay;
 mod schema;
+pub mod script;
 mod select;
 pub mod spec;
 mod sql;

@@ -81,13 +81,19 @@ impl ProgramLineage {
     pub fn steps(&self, root: &str) -> Vec<v1::StepProgress> {
         let root = format!("{}/", normalize(root));
         // Names of steps must differ, and the last parts of paths may not.
-        let name = |url: &str| url.strip_prefix(root.as_str()).unwrap_or(url).to_owned();
+        let name = |url: &str, is_table: bool| {
+            let Some(path) = url.strip_prefix(root.as_str()) else { return url.to_owned() };
+            let has_twin = || self.outputs.contains_key(&format!("{root}{}", path.replace(".db/", "/")));
+            table_name(path)
+                .filter(|_| is_table && !(path.contains(".db/") && has_twin()))
+                .unwrap_or_else(|| path.to_owned())
+        };
         let mut outputs: Vec<(&String, &Output)> = self.outputs.iter().collect();
         outputs.sort_by_key(|(_, output)| output.first_at_ms);
         let mut steps = Vec::new();
         for (url, output) in outputs {
             let reads = self.reads.get(url).into_iter().flatten().map(|(url, is_table)| v1::StepRead {
-                name: name(url),
+                name: name(url, *is_table),
                 is_table: *is_table,
                 location: url.clone(),
                 ..v1::StepRead::default()
@@ -98,7 +104,7 @@ impl ProgramLineage {
                 reads: reads.collect(),
                 ..v1::StepDetails::default()
             };
-            let (table, state) = (name(url), StepState::Committed.to_string());
+            let (table, state) = (name(url, output.record.version >= 0), StepState::Committed.to_string());
             let record = v1::StepRecord { table: table.clone(), outcome: state.clone(), ..output.record.clone() };
             steps.push(v1::StepProgress {
                 table,
@@ -110,6 +116,14 @@ impl ProgramLineage {
         }
         steps
     }
+}
+
+/// `gold.days` for `gold/days` and `gold.db/days`, as jobs and SQL name it.
+fn table_name(path: &str) -> Option<String> {
+    let (schema, table) = path.split_once('/')?;
+    let schema = schema.strip_suffix(".db").unwrap_or(schema);
+    let is_name = |part: &str| part.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
+    (is_name(schema) && is_name(table)).then(|| format!("{schema}.{table}"))
 }
 
 fn normalize(url: &str) -> String {

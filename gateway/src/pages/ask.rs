@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use arrow::array::RecordBatch;
-use arrow::datatypes::{FieldRef, Schema, SchemaRef};
-use bytes::BytesMut;
+use arrow::datatypes::SchemaRef;
 use futures::{FutureExt as _, StreamExt as _};
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer as EngineAnswer, Caller, Right, Scope};
@@ -16,17 +14,18 @@ use lake_gateway_postgres::catalog::Listing;
 use lake_gateway_postgres::connection::Connection;
 use lake_gateway_postgres::connection::answer::{Answer, Batches};
 use lake_gateway_postgres::statement::pieces::pieces;
-use lake_gateway_postgres::types::cells::Cells;
-use lake_gateway_postgres::types::{Zone, is_number, type_name};
 use lake_gateway_postgres::wire::Shared;
+use lake_job::script::Script;
 use lake_job::{Language, TableName};
 use lake_web::pages::gateway::{Column, Dialect, Failure, Grid};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::spark;
+use super::{postgres, spark};
 
 /// Text that a page has of an answer, whatever the number of its rows.
 const MOST_BYTES: usize = 8 << 20;
+/// The SQLSTATE of a change where only queries may run.
+const READ_ONLY: &str = "25006";
 
 /// The session of one request, with its place among the clients.
 #[derive(Clone)]
@@ -93,7 +92,7 @@ impl Session {
         Box::pin(connection.commit_implicit()).await?;
         match last {
             Some(Answer::Rows(rows) | Answer::Copy { rows, .. }) => {
-                let columns = columns(&rows.columns);
+                let columns = postgres::columns(&rows.columns);
                 let batches = interruptible(rows.batches, move || timed_out(end).boxed());
                 Ok(Reply::Rows(Reading {
                     columns,
@@ -110,24 +109,33 @@ impl Session {
             }
             Some(Answer::Done { command, rows: Some(rows), .. }) => Ok(Reply::Done(format!("{command} {rows}"))),
             Some(Answer::Done { command, rows: None, .. }) => Ok(Reply::Done(command)),
-            None => Err(Problem::new("42601", "there is no statement").with_hint("write one such as SELECT 1")),
+            None => Err(no_statement()),
         }
     }
 
-    /// Runs one statement in Spark's SQL, under the limits of this session.
+    /// The same in Spark's SQL, in which each statement commits by itself. With `is_read_only`, a change is refused.
     ///
     /// # Errors
     /// As [`Self::ask`].
-    pub(super) async fn ask_spark(&self, text: &str) -> Result<Reply, Problem> {
+    pub(super) async fn ask_spark(&self, text: &str, is_read_only: bool) -> Result<Reply, Problem> {
         let connection = self.connection();
         let limit = connection.facts.variables().statement_timeout();
         let (end, _running) = (limit.and_then(deadline), connection.interrupts.begin(limit));
         let session = connection.sibling_session(Language::Spark)?;
-        let answering = async {
-            let prepared = apart::prepare(&session, text.trim_end().trim_end_matches(';')).await?;
-            apart::run(&session, &prepared, Vec::new()).await
-        };
-        match connection.interrupts.unless(answering).await?.map_err(|error| spark::located(error.into(), text))? {
+        let mut last = None;
+        for statement in Script::read(text, Language::Spark).all() {
+            let before = text.get(..statement.offset).unwrap_or_default().chars().count();
+            let located = |error: EngineError| spark::located(error.into(), statement.text, before);
+            let prepared =
+                connection.interrupts.unless(apart::prepare(&session, statement.text)).await?.map_err(located)?;
+            if is_read_only && !prepared.is_query() {
+                return Err(Problem::new(READ_ONLY, "only a query can be downloaded"));
+            }
+            last = Some(
+                connection.interrupts.unless(apart::run(&session, &prepared, Vec::new())).await?.map_err(located)?,
+            );
+        }
+        match last.ok_or_else(no_statement)? {
             EngineAnswer::Rows(rows) => {
                 let schema = rows.schema();
                 // The rows may need the temporary tables of their session.
@@ -165,7 +173,7 @@ impl Reading {
         let (schema, dialect) = (Arc::clone(&self.schema), self.dialect);
         compute::run(Box::pin(async move {
             match dialect {
-                Dialect::Postgres => lines(&batch, &schema, &zone).map(Some),
+                Dialect::Postgres => postgres::lines(&batch, &schema, &zone).map(Some),
                 Dialect::Spark => spark::lines(&batch).map(Some),
             }
         }))
@@ -190,32 +198,8 @@ impl Reading {
     }
 }
 
-fn columns(schema: &Schema) -> Vec<Column> {
-    let column = |field: &FieldRef| Column {
-        name: field.name().clone(),
-        data_type: type_name(field),
-        is_number: is_number(field),
-    };
-    schema.fields().iter().map(column).collect()
-}
-
-fn lines(batch: &RecordBatch, schema: &Schema, zone: &Zone) -> Result<Vec<Vec<Option<String>>>, Problem> {
-    let columns = Cells::from_batch(batch, schema)?;
-    let mut buffer = BytesMut::new();
-    let mut lines = Vec::with_capacity(batch.num_rows());
-    for row in 0..batch.num_rows() {
-        let mut line = Vec::with_capacity(columns.len());
-        for cells in &columns {
-            if cells.is_null(row) {
-                line.push(None);
-                continue;
-            }
-            cells.text(row, zone, &mut buffer)?;
-            line.push(Some(String::from_utf8_lossy(&buffer.split()).into_owned()));
-        }
-        lines.push(line);
-    }
-    Ok(lines)
+fn no_statement() -> Problem {
+    Problem::new("42601", "there is no statement").with_hint("write one such as SELECT 1")
 }
 
 /// The problem as pages show it.

@@ -18,7 +18,7 @@ use super::tables::{kind, troubled};
 /// Without any of these, all tables are listed without their columns.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct CatalogFilter {
     branch: String,
     /// Only the tables that have it in their name or in a column's, with those columns.
     text: String,
@@ -32,7 +32,7 @@ pub(super) async fn names(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
     Extension(client): Extension<Caller>,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<CatalogFilter>,
 ) -> Response {
     match Box::pin(catalog(&pages, client, &asked)).await {
         Ok(catalog) => Json(catalog).into_response(),
@@ -44,16 +44,16 @@ pub(super) async fn search(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
     Extension(client): Extension<Caller>,
-    Query(Asked { text, .. }): Query<Asked>,
+    Query(CatalogFilter { text, .. }): Query<CatalogFilter>,
 ) -> Response {
-    let asked = Asked { text, ..Asked::default() };
+    let asked = CatalogFilter { text, ..CatalogFilter::default() };
     match Box::pin(catalog(&pages, client, &asked)).await {
         Ok(catalog) => Html(page::search(&visitor, &catalog.tables, asked.text.trim())).into_response(),
         Err(problem) => troubled(&visitor, &problem),
     }
 }
 
-async fn catalog(pages: &Pages, client: Caller, asked: &Asked) -> Result<Catalog, Problem> {
+async fn catalog(pages: &Pages, client: Caller, asked: &CatalogFilter) -> Result<Catalog, Problem> {
     let session = pages.session_on(client, &asked.branch).await?;
     let (listing, words) = (session.listing().await?, asked.text.trim().to_lowercase());
     let mut tables = Vec::new();

@@ -28,7 +28,7 @@ const MAX_BYTES: usize = 64 << 20;
 /// The form of the editor.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct EditorForm {
     sql: String,
     dialect: Dialect,
     /// Empty for production.
@@ -38,6 +38,8 @@ pub(super) struct Asked {
     chart: Option<String>,
     names: String,
     figures: String,
+    /// There when a download must change nothing: its button would run a change a second time.
+    read_only: Option<String>,
     csrf: String,
 }
 
@@ -45,7 +47,7 @@ pub(super) struct Asked {
 pub(super) async fn show(
     State(pages): State<Arc<Pages>>,
     Extension(visitor): Extension<Visitor>,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<EditorForm>,
 ) -> Html<String> {
     let branches = pages.branch_names().await.unwrap_or_default();
     Html(page::editor(&visitor, &Editor { branches, ..editor(asked) }))
@@ -57,13 +59,13 @@ pub(super) async fn run_form(
     Extension(visitor): Extension<Visitor>,
     Extension(client): Extension<Caller>,
     headers: HeaderMap,
-    Form(asked): Form<Asked>,
+    Form(asked): Form<EditorForm>,
 ) -> Response {
     if let Err(fault) = check(&visitor, &headers, &asked.csrf) {
         return refused(&visitor, &fault);
     }
     let (editor, began) = (editor(asked), Instant::now());
-    let reply = Box::pin(pages.ask(client, &editor)).await;
+    let reply = Box::pin(pages.ask(client, &editor, false)).await;
     Box::pin(answered(&pages, &visitor, editor, began, reply)).await
 }
 
@@ -74,12 +76,12 @@ pub(super) async fn run(
     Extension(visitor): Extension<Visitor>,
     Extension(client): Extension<Caller>,
     headers: HeaderMap,
-    Form(asked): Form<Asked>,
+    Form(asked): Form<EditorForm>,
 ) -> Response {
     if let Err(fault) = check(&visitor, &headers, &asked.csrf) {
         return refused(&visitor, &fault);
     }
-    let (first, reading) = match Box::pin(pages.ask(client, &editor(asked))).await {
+    let (first, reading) = match Box::pin(pages.ask(client, &editor(asked), false)).await {
         Ok(Reply::Rows(reading)) => (json!({ "columns": reading.columns }), Some(reading)),
         Ok(Reply::Done(words)) => (json!({ "done": words }), None),
         Err(problem) => (json!({ "failure": failure(problem) }), None),
@@ -96,13 +98,14 @@ pub(super) async fn download(
     Extension(visitor): Extension<Visitor>,
     Extension(client): Extension<Caller>,
     headers: HeaderMap,
-    Form(asked): Form<Asked>,
+    Form(asked): Form<EditorForm>,
 ) -> Response {
     if let Err(fault) = check(&visitor, &headers, &asked.csrf) {
         return refused(&visitor, &fault);
     }
+    let is_read_only = asked.read_only.is_some();
     let (editor, began) = (editor(asked), Instant::now());
-    match Box::pin(pages.ask(client, &editor)).await {
+    match Box::pin(pages.ask(client, &editor, is_read_only)).await {
         Ok(Reply::Rows(reading)) => file(reading),
         other => Box::pin(answered(&pages, &visitor, editor, began, other)).await,
     }
@@ -120,11 +123,16 @@ impl Pages {
         Session::open(&self.shared, client, branch).await
     }
 
-    async fn ask(&self, client: Caller, editor: &Editor) -> Result<Reply, Problem> {
+    async fn ask(&self, client: Caller, editor: &Editor, is_read_only: bool) -> Result<Reply, Problem> {
         let session = self.session_on(client, &editor.branch).await?;
         match editor.dialect {
-            Dialect::Postgres => Box::pin(session.ask(&editor.sql, None)).await,
-            Dialect::Spark => Box::pin(session.ask_spark(&editor.sql)).await,
+            Dialect::Postgres => {
+                if is_read_only {
+                    Box::pin(session.ask("SET default_transaction_read_only = on", None)).await?;
+                }
+                Box::pin(session.ask(&editor.sql, None)).await
+            }
+            Dialect::Spark => Box::pin(session.ask_spark(&editor.sql, is_read_only)).await,
         }
     }
 
@@ -135,7 +143,7 @@ impl Pages {
     }
 }
 
-fn editor(asked: Asked) -> Editor {
+fn editor(asked: EditorForm) -> Editor {
     let chart = asked.chart.and_then(|_| Some((asked.names.parse().ok()?, asked.figures.parse().ok()?)));
     let [usual, ..] = LIMITS;
     let limit = LIMITS.into_iter().find(|limit| asked.limit == limit.to_string()).unwrap_or(usual);

@@ -1,6 +1,7 @@
 //! Pages for people who ask in a browser: SQL with its rows, tables, what runs. Edge; `lake_web::pages::gateway` draws them.
 //!
-//! Rooms: [`ask`] (statements, in sessions like those of other clients), [`editor`] with [`spark`] and [`catalog`], [`rights`], [`csv`] (rows for spreadsheets), [`profile`] (what is in
+//! Rooms: [`ask`] (statements, in sessions like those of other clients), [`editor`] with [`postgres`], [`spark`]
+//! and [`catalog`], [`rights`], [`csv`] (rows for spreadsheets), [`profile`] (what is in
 //! the columns of a table), [`hidden`] (values that no page shows), [`tables`] (their pages), [`versions`] (all versions of a
 //! table, and what its owner has done with it), [`older`] (one of them), [`branches`], [`visits`] (who has signed in).
 
@@ -11,6 +12,7 @@ mod csv;
 mod editor;
 mod hidden;
 mod older;
+mod postgres;
 mod profile;
 mod rights;
 mod sign_in;
@@ -145,7 +147,8 @@ pub(crate) fn router(pages: Pages) -> Router {
     }
     let provider = pages.users.as_ref().and_then(Users::provider).cloned();
     let sign_on = provider.map(|provider| lake_oidc::web::router(provider, pages.clone())).unwrap_or_default();
-    router.route_layer(from_fn_with_state(pages.clone(), admit)).with_state(pages).merge(sign_on)
+    let router = router.route_layer(from_fn_with_state(pages.clone(), admit)).with_state(pages);
+    router.clone().nest(relayed::PREFIX, router).merge(sign_on)
 }
 
 /// Lets through who may see the pages. Others get the form to sign in, which everybody may see.

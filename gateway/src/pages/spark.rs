@@ -35,11 +35,11 @@ pub(super) fn lines(batch: &RecordBatch) -> Result<Vec<Vec<Option<String>>>, Pro
     Ok(lines)
 }
 
-/// The failure of `text`, with the place at the start of its message as the number of a character.
-pub(super) fn located(fault: Fault, text: &str) -> Problem {
+/// The failure of `text`, with the place at the start of its message as the number of a character. So many stand `before` it.
+pub(super) fn located(fault: Fault, text: &str, before: usize) -> Problem {
     let Some(((line, column), rest)) = lake_engine_warehouse::place(&fault.message) else { return fault.into() };
     let (line, column) = (line as usize, column as usize);
     let above: usize = text.split_inclusive('\n').take(line.saturating_sub(1)).map(|line| line.chars().count()).sum();
     let message = rest.to_owned();
-    Problem { place: Some(above + column), ..Fault { message, ..fault }.into() }
+    Problem { place: Some(before + above + column), ..Fault { message, ..fault }.into() }
 }

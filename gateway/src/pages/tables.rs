@@ -71,7 +71,7 @@ pub(super) fn kind(entry: &Entry) -> &'static str {
 /// Masters know a table by its place: that of another warehouse may have the same name.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct TableParameters {
     location: String,
 }
 
@@ -80,7 +80,7 @@ pub(super) async fn one(
     Extension(visitor): Extension<Visitor>,
     Extension(client): Extension<Caller>,
     Path((schema, name)): Path<(String, String)>,
-    Query(Asked { location }): Query<Asked>,
+    Query(TableParameters { location }): Query<TableParameters>,
 ) -> Response {
     let user = client.user.clone();
     let found = match Box::pin(pages.session(client)).await {

@@ -42,6 +42,12 @@ impl StepSources<'_> {
             if let Some(recorded) = recorded.get(step.table.as_str()) {
                 take_recorded(step, recorded);
             }
+            // Of a job that keeps running, the record has the rounds before the one that failed.
+            if let Some(last) =
+                progress.get(step.table.as_str()).filter(|last| last.rounds.is_some() && last.failure.is_some())
+            {
+                (step.state, step.failure) = (StepState::named(&last.state), last.failure.clone().map(Fault::from));
+            }
         }
         steps
     }

@@ -50,13 +50,14 @@ impl StreamRecord {
         Self { progress, reported_at_ms: now_ms, ..Self::default() }
     }
 
-    /// Takes a later report. Totals that have fallen are those of another launch.
+    /// Takes a later report. The totals of another launch count from zero.
     pub fn add_report(&mut self, progress: StreamProgress, now_ms: u64) {
         let (before, since_ms) = (std::mem::replace(&mut self.progress, progress), self.reported_at_ms);
-        if before.is_stopped && self.progress.is_stopped {
+        let now = &self.progress;
+        let is_relaunched = now.started_at_ms != before.started_at_ms || now.rounds < before.rounds;
+        if before.is_stopped && now.is_stopped && !is_relaunched {
             return;
         }
-        let (now, is_relaunched) = (&self.progress, self.progress.rounds < before.rounds);
         let before = if is_relaunched { StreamProgress::default() } else { before };
         let change = Bucket {
             start_ms: now_ms,
@@ -178,5 +179,9 @@ mod tests {
         let mut stream = StreamRecord::new(after(9, 1), 1_000);
         stream.add_report(after(2, 1), 2_000);
         assert_eq!((stream.hour[0].rows, stream.hour[0].rounds, stream.hour[0].covered_ms), (100, 2, 1_000));
+        for started_at_ms in [2_500, 3_500] {
+            stream.add_report(StreamProgress { started_at_ms, is_stopped: true, ..after(2, 1) }, started_at_ms + 500);
+        }
+        assert_eq!((stream.hour[0].rows, stream.reported_at_ms), (300, 4_000));
     }
 }

@@ -1,5 +1,6 @@
 //! What the steps of all applications tell of each table: who wrote it and who read it, when, and what it became. Pure.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -55,12 +56,29 @@ pub fn table_histories(runs: &Runs) -> Vec<TableHistory<'_>> {
             }
         }
     }
+    merge_paths(&mut table_histories);
     let named = table_histories.into_iter().map(|((name, location), table_history)| TableHistory {
         name,
         location,
         ..table_history
     });
     named.collect()
+}
+
+/// Programs may know a table only by its path. It is the same one that others have a name for.
+fn merge_paths<'a>(all: &mut BTreeMap<(&'a str, &'a str), TableHistory<'a>>) {
+    let (paths, named): (Vec<(&str, &str)>, Vec<_>) =
+        all.keys().partition(|(name, location)| name.contains('/') && location.contains("://"));
+    let names: BTreeMap<&str, &str> = named.into_iter().map(|(name, location)| (location, name)).collect();
+    for (path, location) in paths {
+        let Some(name) = names.get(location) else { continue };
+        let TableHistory { writes, reads, .. } = all.remove(&(path, location)).unwrap_or_default();
+        let table = all.entry((name, location)).or_default();
+        table.writes.extend(writes);
+        table.writes.sort_by_key(|write| Reverse(write.run.submitted_at_ms));
+        table.reads.extend(reads);
+        table.reads.sort_by_key(|reading| Reverse(reading.run.submitted_at_ms));
+    }
 }
 
 /// Every table that has a location, by that: it is one table, whatever it is called. Locations are without a slash at their

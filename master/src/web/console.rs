@@ -27,36 +27,36 @@ const CATALOG_LIMIT: Duration = Duration::from_secs(60);
 pub(super) fn router(master: Arc<Master>) -> Router {
     Router::new()
         .route(route::WAREHOUSE, get(warehouse))
-        .route(gateway::EDITOR, get(navigated))
-        .route(gateway::EDITOR, post(pass_on))
-        .route(gateway::RUN, post(pass_on))
-        .route(gateway::CATALOG, get(pass_on))
-        .route(gateway::DOWNLOAD, post(pass_on))
-        .route(gateway::TABLE, get(pass_on))
-        .route(gateway::VERSIONS, get(pass_on))
-        .route(gateway::VERSIONS, post(pass_on))
-        .route(gateway::OLDER, get(pass_on))
-        .route(gateway::BRANCHES, get(navigated))
-        .route(gateway::BRANCH, get(pass_on))
-        .route(gateway::QUERIES, get(navigated))
-        .route(gateway::QUERY, get(pass_on))
-        .route(gateway::CANCEL, post(pass_on))
+        .route(gateway::EDITOR, get(relay_or_explain))
+        .route(gateway::EDITOR, post(relay))
+        .route(gateway::RUN, post(relay))
+        .route(gateway::CATALOG, get(relay))
+        .route(gateway::DOWNLOAD, post(relay))
+        .route(gateway::TABLE, get(relay))
+        .route(gateway::VERSIONS, get(relay))
+        .route(gateway::VERSIONS, post(relay))
+        .route(gateway::OLDER, get(relay))
+        .route(gateway::BRANCHES, get(relay_or_explain))
+        .route(gateway::BRANCH, get(relay))
+        .route(gateway::QUERIES, get(relay_or_explain))
+        .route(gateway::QUERY, get(relay))
+        .route(gateway::CANCEL, post(relay))
         .with_state(master)
 }
 
 /// A page of the navigation is there without a gateway, too, and says how to get one.
-async fn navigated(State(master): State<Arc<Master>>, visitor: Parts) -> Response {
+async fn relay_or_explain(State(master): State<Arc<Master>>, visitor: Parts) -> Response {
     match gateway_of(&master) {
-        Ok(_) => pass_on(State(master), visitor, Bytes::new()).await,
-        Err(fault) => (StatusCode::OK, failed(&master, &fault)).into_response(),
+        Ok(_) => relay(State(master), visitor, Bytes::new()).await,
+        Err(fault) => (StatusCode::OK, error_page(&master, &fault)).into_response(),
     }
 }
 
 /// A visitor who leaves drops the request to the gateway, which ends its statement then.
-async fn pass_on(State(master): State<Arc<Master>>, visitor: Parts, body: Bytes) -> Response {
+async fn relay(State(master): State<Arc<Master>>, visitor: Parts, body: Bytes) -> Response {
     match send(&master, &visitor, body).await {
-        Ok(answer) => streamed(answer),
-        Err(fault) => failed(&master, &fault),
+        Ok(answer) => stream_response(answer),
+        Err(fault) => error_page(&master, &fault),
     }
 }
 
@@ -81,7 +81,7 @@ async fn send(master: &Master, visitor: &Parts, body: Bytes) -> Result<reqwest::
 }
 
 /// An answer that breaks off at the gateway breaks off here, too.
-fn streamed(answer: reqwest::Response) -> Response {
+fn stream_response(answer: reqwest::Response) -> Response {
     let (status, headers) = (answer.status(), answer.headers().clone());
     let chunks = stream::try_unfold(answer, |mut answer| async move {
         answer.chunk().await.map(|chunk| chunk.map(|chunk| (chunk, answer)))
@@ -102,8 +102,8 @@ async fn warehouse(State(master): State<Arc<Master>>, Query(pairs): Pairs, visit
     };
     let catalog = match catalog(&master, &visitor, &text).await {
         Ok(Ok(catalog)) => catalog,
-        Ok(Err(refusal)) => return streamed(refusal),
-        Err(fault) => return failed(&master, &fault),
+        Ok(Err(refusal)) => return stream_response(refusal),
+        Err(fault) => return error_page(&master, &fault),
     };
     let runs = master.steps().await;
     drawn(page_header, move |_| Ok(pages::warehouse(&runs, &catalog.tables, &text))).await
@@ -131,7 +131,7 @@ fn gateway_of(master: &Master) -> Result<&Gateway, Fault> {
     master.gateway.as_ref().ok_or_else(|| Fault::new(ErrorClass::NotFound, "gateway", message))
 }
 
-fn failed(master: &Master, fault: &Fault) -> Response {
+fn error_page(master: &Master, fault: &Fault) -> Response {
     let page = if fault.class == ErrorClass::Denied { pages::refused } else { pages::without_gateway };
     (status_of(fault.class), Html(page(&fault.message).document(&page_header(master, None)))).into_response()
 }

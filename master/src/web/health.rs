@@ -8,7 +8,7 @@ use lake_master_core::view::{self, ApplicationView};
 use lake_proto::AppId;
 use lake_proto::host::now_ms;
 use lake_record::Alert;
-use lake_web::findings::{self, EARLIER, Health, Observed};
+use lake_web::findings::{self, EARLIER, Health, Observed, StreamStatus};
 
 use crate::history::Ended;
 use crate::master::Master;
@@ -24,6 +24,7 @@ pub(crate) struct Seen {
     open: Vec<Ended>,
     open_jobs: BTreeSet<String>,
     deadlines: BTreeMap<String, u64>,
+    streams: Vec<StreamStatus>,
     now_ms: u64,
 }
 
@@ -40,16 +41,21 @@ impl Seen {
                 |schedule: &Schedule| Some((schedule.plan.job_name().to_owned(), schedule.pressing(now_ms)?));
             (view::active(state, MOST_OPEN), open_jobs, state.schedules().filter_map(deadline).collect())
         });
+        let mut streams = Vec::new();
         let with_steps = |ApplicationView { summary, .. }: ApplicationView| -> Ended {
             // One that waits has no steps yet: its job.toml is not read for them.
             let app = summary.app_id.parse::<AppId>().ok().filter(|_| summary.attempt > 0);
             match app.and_then(|app| of_state(master, &app)) {
-                Some(record) => (Arc::new(record.summary), record.steps.into()),
+                Some(record) => {
+                    streams
+                        .extend(record.streams.iter().map(|stream| StreamStatus::new(&record.summary, stream, now_ms)));
+                    (Arc::new(record.summary), record.steps.into())
+                }
                 None => (Arc::new(summary), Arc::default()),
             }
         };
         let open = open.into_iter().filter(|run| !run.summary.is_on_branch()).map(with_steps).collect();
-        Self { ended, open, open_jobs, deadlines, now_ms }
+        Self { ended, open, open_jobs, deadlines, streams, now_ms }
     }
 
     pub(super) fn health(&self) -> Health {
@@ -62,7 +68,7 @@ impl Seen {
     }
 
     pub(super) fn observed(&self) -> Observed<'_> {
-        let Self { ended, open, open_jobs, deadlines, now_ms } = self;
-        Observed { ended, open, open_jobs, deadlines, now_ms: *now_ms }
+        let Self { ended, open, open_jobs, deadlines, streams, now_ms } = self;
+        Observed { ended, open, open_jobs, deadlines, streams, now_ms: *now_ms }
     }
 }

@@ -78,11 +78,11 @@ fn download(summary: &ApplicationSummary, stream: &str, chunks: Chunks) -> Respo
 }
 
 /// The end of what a program in cluster mode has printed, if its worker answers quickly.
-pub(super) async fn program_output(master: &Master, summary: &ApplicationSummary) -> Option<String> {
+pub(super) async fn program_output(master: &Master, summary: &ApplicationSummary, stream: &str) -> Option<String> {
     if !summary.is_program() || summary.deploy_mode != "cluster" {
         return None;
     }
-    let tail = tokio::time::timeout(OUTPUT_LIMIT, tail(master, summary, "stdout", pages::OUTPUT_BYTES)).await;
+    let tail = tokio::time::timeout(OUTPUT_LIMIT, tail(master, summary, stream, pages::OUTPUT_BYTES)).await;
     Some(tail.ok()?.ok()?.content)
 }
 

@@ -30,14 +30,14 @@ pub(super) type Pairs = Query<Vec<(String, String)>>;
 pub(super) type Relay = Option<Extension<Relayed>>;
 
 pub(super) async fn overview(State(master): State<Arc<Master>>, relayed: Relay) -> Response {
-    of_cluster(master, relayed, pages::overview).await
+    render_cluster_page(master, relayed, pages::overview).await
 }
 
 pub(super) async fn cluster(State(master): State<Arc<Master>>, relayed: Relay) -> Response {
-    of_cluster(master, relayed, pages::cluster).await
+    render_cluster_page(master, relayed, pages::cluster).await
 }
 
-async fn of_cluster(master: Arc<Master>, relayed: Relay, draw: fn(&pages::Cluster<'_>) -> Page) -> Response {
+async fn render_cluster_page(master: Arc<Master>, relayed: Relay, draw: fn(&pages::Cluster<'_>) -> Page) -> Response {
     let page_header = page_header(&master, relayed);
     let (live, queries) = master.live().await;
     let (alerts, workers, in_states, active, completed) = master.raft.read(|state| {
@@ -114,11 +114,19 @@ pub(super) async fn application(
     let summary = &record.summary;
     let earlier = master.runs_of(&summary.job_name, summary.submitted_at_ms, EARLIER).await;
     let token = kill_token(&master, &summary.app_id);
-    let output = logs::program_output(&master, summary).await;
+    let output = logs::program_output(&master, summary, "stdout").await;
+    let stderr = if summary.failure.is_some() { logs::program_output(&master, summary, "stderr").await } else { None };
     drawn(page_header, move |page_header| {
         let (kill_token, output, now_ms) = (token.as_deref(), output.as_deref(), page_header.now_ms);
-        let shown =
-            pages::Application { record: &record, earlier: &earlier, wanted: &wanted, output, kill_token, now_ms };
+        let shown = pages::Application {
+            record: &record,
+            earlier: &earlier,
+            wanted: &wanted,
+            output,
+            stderr: stderr.as_deref(),
+            kill_token,
+            now_ms,
+        };
         Ok(pages::application(&shown))
     })
     .await

@@ -13,6 +13,7 @@ mod difference;
 mod health;
 mod left;
 mod rhythm;
+mod streams;
 mod time;
 mod why;
 
@@ -22,6 +23,7 @@ pub use self::comparison::{Comparison, EARLIER, Verdict, compare, usual_ms};
 pub(crate) use self::difference::{Line, lines};
 pub use self::health::{Failure, Health, Late, Observed, TableAge, health};
 pub(crate) use self::left::left_ms;
+pub use self::streams::{StreamState, StreamStatus};
 pub(crate) use self::time::duration;
 pub use self::time::{RunTime, keeps_running, took_ms};
 pub use self::why::why;

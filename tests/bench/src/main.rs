@@ -175,7 +175,9 @@ fn main() -> anyhow::Result<()> {
             Command::WriteParquet { from, to, partition_by, cores } => {
                 local::write_parquet(&from, &to, partition_by.as_deref(), cores).await
             }
-            Command::Records { folder, applications, tasks, warehouse } => records::write(&folder, applications, tasks, warehouse.as_deref()),
+            Command::Records { folder, applications, tasks, warehouse } => {
+                records::write(&folder, applications, tasks, warehouse.as_deref())
+            }
             Command::Scale { workers, cores, tasks, maps } => Box::pin(scale::run(workers, cores, &tasks, &maps)).await,
             Command::Statements { sql, cores } => local::statements(&sql, cores).await,
             Command::Swarm { folder, job, workers, submissions, submitters, seconds, core } => {

@@ -6,7 +6,7 @@ def invited(visitor, link):
     """Opens it, and is at the front page without typing anything. It counts once. The page says when the sign-in has ended."""
     window = visitor.window()
     page = window.open(link)
-    expect(page.locator("#workers")).to_be_visible()
+    expect(page.locator("#running")).to_be_visible()
     assert "#" not in page.url and "/sign-in" not in page.url, page.url
     window.context.clear_cookies()
     page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")

@@ -143,7 +143,7 @@ def layers(page: Page) -> None:
     assert float(graph.get_attribute("width") or 0) < before
     page.get_by_role("button", name="Fit to the width").click()
     assert graph.evaluate("graph => graph.parentElement.scrollWidth <= graph.parentElement.clientWidth")
-    page.get_by_role("searchbox").fill("t41")
+    page.locator("main").get_by_role("searchbox").fill("t41")
     page.get_by_role("button", name="Search").click()
     expect(boxes).to_have_text(["bronze.numbers", "gold.t41"])
 

@@ -21,7 +21,7 @@ def restart(visitor, master, app_id, operators):
     expect(silent).to_be_hidden()
     window.complaints = [complaint for complaint in window.complaints if "ERR_" not in complaint]
 
-    page.get_by_role("navigation", name="Pages").get_by_role("link", name="Applications").click()
+    page.get_by_role("navigation", name="Pages", exact=True).get_by_role("link", name="Runs").click()
     page.get_by_role("searchbox", name="Name or id").fill(app_id)
     page.get_by_label("finished").check()
     page.get_by_role("button", name="Search").click()
@@ -33,18 +33,23 @@ def restart(visitor, master, app_id, operators):
     expect(page.locator("#steps tbody .badge").first).to_have_text("COMMITTED")
     page.locator("#queries tbody th a").first.click()
     expect(page.locator("main h1")).to_contain_text("Query of")
+    for folded in page.get_by_text("Operators as the engine has them").all():
+        folded.click()
     for operator in operators:
         expect(page.locator("main section .tree").filter(has_text=operator).first).to_be_visible()
     times_on_a_phone(visitor, page.url)
-    page.get_by_role("navigation", name="Breadcrumbs").get_by_role("link", name="Applications").click()
-    expect(page.locator("main h1")).to_have_text("Applications")
+    page.get_by_role("navigation", name="Breadcrumbs").get_by_role("link", name="Runs", exact=True).click()
+    expect(page.locator("main h1")).to_have_text("Runs")
     window.close()
 
 
 def times_on_a_phone(visitor: Visitor, query: str) -> None:
     """The time of each operator is in sight without a swipe."""
     window = visitor.window(**PHONE)
-    times = window.open(query).locator("table:has(.tree) .meter")
+    page = window.open(query)
+    for folded in page.get_by_text("Operators as the engine has them").all():
+        folded.click()
+    times = page.locator("table:has(.tree) .meter")
     expect(times.first).to_be_visible()
     beyond = times.evaluate_all(BEYOND)
     assert max(beyond) <= 0, beyond

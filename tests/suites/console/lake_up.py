@@ -48,6 +48,10 @@ class LakeUp:
         answer = json.loads(self.submit("--output", "json", *arguments, exit_code=exit_code))
         return f"{self.url}/applications/{answer['app_id']}"
 
+    def detached(self, *arguments: object) -> str:
+        """The same without waiting."""
+        return self.run("--no-wait", *arguments)
+
 
 @contextlib.contextmanager
 def start(folder: pathlib.Path) -> Iterator[LakeUp]:

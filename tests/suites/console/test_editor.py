@@ -57,7 +57,7 @@ def test_the_tree_puts_names_into_the_statement(page):
 @pytest.mark.parametrize("dialect", ["PostgreSQL", "Spark"])
 def test_an_error_is_marked_at_its_place(page, dialect):
     page.get_by_label("Dialect").select_option(dialect)
-    run(page, "SELECT '😀', store_id,\n  contry FROM silver.stores", "Failed")
+    run(page, "SELECT 'ä'; SELECT '😀', store_id,\n  contry FROM silver.stores", "Failed")
     expect(page.locator(".field mark")).to_have_text("contry")
     expect(page.get_by_role("alert")).to_contain_text("Line 2, column 3")
 
@@ -65,7 +65,8 @@ def test_an_error_is_marked_at_its_place(page, dialect):
 def test_dialect_and_branch_change_the_answer(lake, page):
     expect(run(page, "SELECT 7 / 2")).to_have_text(["3"])
     page.get_by_label("Dialect").select_option("Spark")
-    expect(run(page, 'SELECT 7 / 2, "text"')).to_have_text(["3.5", "text"])
+    expect(run(page, 'SELECT 7 / 2, "text;"')).to_have_text(["3.5", "text;"])
+    expect(run(page, "USE silver; SELECT count(*) FROM stores")).to_have_text(["5"])
     step = '[[table]]\nname = "gold.on_trial"\nmode = "overwrite"\nsql = "SELECT \'Atlantis\' AS country"\n'
     (lake.folder / "trial.toml").write_text(HEAD.format("trial", "") + step)
     lake.submit("--branch", "trial", "trial.toml")
@@ -74,6 +75,19 @@ def test_dialect_and_branch_change_the_answer(lake, page):
     expect(run(page, "SELECT country FROM gold.on_trial")).to_have_text(["Atlantis"])
     page.get_by_label("Branch").select_option("production")
     run(page, "SELECT country FROM gold.on_trial", "Failed")
+
+
+@pytest.mark.parametrize("dialect", ["PostgreSQL", "Spark"])
+def test_a_download_has_the_rows_and_changes_nothing(page, dialect):
+    page.get_by_label("Dialect").select_option(dialect)
+    run(page, f"CREATE TABLE once_{dialect} (n int); INSERT INTO once_{dialect} VALUES (9)", "1 row inserted")
+    page.locator("#sql").fill(f"INSERT INTO once_{dialect} VALUES (9)")
+    page.get_by_role("button", name="Download").click()
+    expect(page.locator("#answer")).to_contain_text(re.compile("read-only|only a query"))
+    page.locator("#sql").fill(f"SELECT n FROM once_{dialect}")
+    with page.expect_download() as download:
+        page.get_by_role("button", name="Download").click()
+    assert download.value.path().read_text("utf-8-sig").split() == ['"n"', "9"]
 
 
 def test_the_grid_scrolls_through_100_000_rows_and_says_when_there_are_more(page):

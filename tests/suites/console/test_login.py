@@ -59,7 +59,7 @@ def test_a_token_of_the_masters_has_the_grants_of_its_name(visitor, cluster):
             assert "hidden" not in page.locator("main").inner_text()
         expect(page.locator("main")).to_contain_text("hr.open")
         page.goto(f"{cluster.pages}/sql")
-        cluster.tokens("revoke", next(line for line in cluster.tokens("list").splitlines() if " ann " in line).split()[0])
+        cluster.tokens("revoke", next(line for line in cluster.tokens("list").splitlines() if "ann" in line.split()).split()[0])
         expect(run(page, "SELECT word FROM hr.open")).to_contain_text("The sign-in has ended")
         # What only a master may say proves nothing.
         claimed = {"x-lake-visitor": "trusted", "x-lake-ticket": "root"}
@@ -76,5 +76,7 @@ def test_a_gateway_without_users_is_for_administrators_and_its_absence_is_named(
         viewer = signed_in(visitor, cluster, cluster.tokens("create", "--role", "view", "--name", "viewer"), "/sql")
         expect(viewer.locator("main")).to_contain_text("administrator")
         expect(viewer.locator("#sql")).to_have_count(0)
+        status, answer = doors.request(cluster.pages + r"/branches/..\..\v1\namespaces", {"Authorization": f"Bearer {cluster.admin}"})
+        assert status == 400 and "% escapes" in answer
         alone = visitor.window().open(f"http://{gateway.ports['http']}/")
         expect(alone.get_by_role("navigation", name="Pages", exact=True).get_by_role("link")).to_have_text(["Tables", "SQL"])

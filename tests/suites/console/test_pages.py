@@ -87,6 +87,54 @@ def test_a_program_lists_its_lines_its_output_and_its_tables(runs, open_window):
     expect(page.locator("#used tbody tr").filter(has_text="gold/by_status")).to_contain_text("written")
 
 
+def test_a_table_of_a_program_has_its_name_and_its_error_is_on_the_page(lake, open_window):
+    (lake.folder / "broken.py").write_text(f"""from pyspark.sql import SparkSession
+spark = SparkSession.builder.config("spark.sql.warehouse.dir", "{lake.folder}/warehouse").getOrCreate()
+spark.table("silver.stores").write.format("delta").saveAsTable("gold.of_program")
+{{}}["no such key"]
+""")
+    window = open_window()
+    page = window.open(lake.run("--deploy-mode", "cluster", "broken.py", exit_code=2))
+    expect(page.locator("#traceback")).to_contain_text(re.compile("KeyError: 'no such key'.*broken.py\", line 4", re.DOTALL))
+    page.locator("#used").get_by_role("link", name="gold.of_program").click()
+    expect(page.locator("#lineage")).to_contain_text("silver.stores")
+    expect(page.locator("#lineage")).not_to_contain_text("outside")
+    expect(page.locator("#rows tbody tr")).to_have_count(5)
+    window.go(page, f"{lake.url}/tables/silver.orders")
+    expect(page.locator("#users")).to_contain_text("status.py")
+
+
+def test_a_job_that_fails_in_a_later_round_shows_its_step(lake, open_window):
+    job = workload.CLICKS.replace("clicks", "counts").replace('from = "stream(bronze.counts)"', 'sql = "SELECT 6 DIV page AS n FROM stream(bronze.counts)"')
+    (lake.folder / "counts.toml").write_text(job)
+    (lake.folder / "counts").mkdir()
+    (lake.folder / "counts/1.json").write_text('{"page": 1}')
+    page = open_window().open(lake.detached("counts.toml"))
+    expect(page.locator("main")).to_contain_text("2rows written in all")
+    (lake.folder / "2.json").write_text('{"page": 0}')
+    (lake.folder / "2.json").rename(lake.folder / "counts/2.json")
+    expect(page.locator("#failure figure")).to_contain_text("6 DIV page")
+    expect(row(page, "#steps", "silver.counts")).to_contain_text("FAILED")
+    expect(page.locator("main")).to_contain_text("3rows written in all")
+
+
+def test_a_stream_that_fails_while_its_program_goes_on_is_on_the_overview(lake, open_window):
+    (lake.folder / "careless.py").write_text(f"""import time
+from pyspark.sql import SparkSession
+clicks = SparkSession.builder.getOrCreate().readStream.format("delta").load("{lake.folder}/warehouse/bronze/clicks")
+clicks.selectExpr("6 DIV page AS n").writeStream.queryName("ratios").format("memory").start()
+time.sleep(600)
+""")
+    window = open_window()
+    run = lake.detached("--deploy-mode", "cluster", "careless.py")
+    page = window.open(lake.url)
+    expect(page.locator(".verdict")).to_contain_text("1 stream failed")
+    expect(row(window.open(f"{lake.url}/jobs"), "#list", "careless.py (PySpark)")).to_contain_text("STREAM FAILED")
+    page.get_by_role("link", name="Stream ratios").click()
+    expect(page.locator("#stream-0")).to_contain_text(re.compile("It has failed.*Last error.*zero", re.DOTALL))
+    lake.submit("--kill", run.rpartition("/")[2].replace("app", "driver"))
+
+
 def test_a_table_has_one_page(lake, open_window):
     page = open_window().open(f"{lake.url}/tables/silver.orders")
     expect(page.locator("#rows tbody tr")).to_have_count(50)

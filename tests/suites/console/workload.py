@@ -1,6 +1,5 @@
 """What the pages of this suite show: jobs that succeed, fail and keep running, and a PySpark program with a stream."""
 import dataclasses
-import json
 import pathlib
 import shutil
 
@@ -82,16 +81,12 @@ def submit_all(lake: LakeUp) -> Runs:
     for name, text in {"report.toml": REPORT, "invoices.toml": MISSPELT, "clicks.toml": CLICKS, "status.py": PROGRAM}.items():
         (folder / name).write_text(text)
 
-    def detached(*arguments: object) -> str:
-        driver = json.loads(lake.submit("--output", "json", "--no-wait", *arguments))["driver_id"]
-        return f"{lake.url}/applications/{json.loads(lake.submit('--output', 'json', '--status', driver))['app_id']}"
-
     for _ in range(2):
         lake.submit("--full-refresh", "job.toml")
     report = lake.run("report.toml")
     lake.submit("--schedule", "report.toml")
     failed = lake.run("invoices.toml", exit_code=2)
     add_clicks(folder, 1200)
-    continuous = detached("clicks.toml")
+    continuous = lake.detached("clicks.toml")
     processes.wait_for("the first round", lambda: (folder / "warehouse/silver/clicks/_delta_log").exists())
-    return Runs(report, failed, continuous, detached("--deploy-mode", "cluster", "status.py", folder / "warehouse"))
+    return Runs(report, failed, continuous, lake.detached("--deploy-mode", "cluster", "status.py", folder / "warehouse"))

@@ -119,7 +119,7 @@ def test_a_browser_signs_on_and_gets_the_page_that_it_asked_for(provider, gatewa
         context = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-sandbox"]).new_context()
         context.request.post(f"{provider.root}/api/auth/", data={"username": "ann", "password": glewlwyd.PASSWORD})
         context.request.put(f"{provider.root}/api/auth/grant/lake", data={"scope": "openid"})
-        for daemon, path, words in ((gateway, "/tables/public/t", ANN), (cluster.masters[0], "/history", "All applications")):
+        for daemon, path, words in ((gateway, "/tables/public/t", ANN), (cluster.masters[0], "/history", "All runs")):
             page = context.new_page()
             page.goto(pages(daemon) + path)
             page.get_by_role("link", name="Sign in with single sign-on").click()

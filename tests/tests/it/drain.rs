@@ -76,7 +76,7 @@ fn a_worker_that_gets_sigterm_finishes_its_task_and_the_job_notices_nothing() ->
     let master = cluster.masters.http_address(0)?.to_owned();
     let figures = ["lake_master_workers{state=\"ALIVE\"} 1", "lake_master_workers{state=\"DRAINING\"} 1"];
     wait_for_words(&master, "/metrics", &figures)?;
-    wait_for_words(&master, "/", &["DRAINING"])?;
+    wait_for_words(&master, "/cluster", &["DRAINING"])?;
     wait_for_words(&cluster.worker_http_address(reader)?, "/", &["Draining", "Running tasks (1)"])?;
     assert_eq!(gate.wait_for_visitors(1)?, visitors, "the task was begun anew");
 

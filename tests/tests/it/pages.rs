@@ -18,7 +18,8 @@ fn a_running_query_is_on_the_pages_of_its_master_and_its_worker() -> Result<()> 
     let (app_id, driver_worker) = (text("app_id")?, text("worker_id")?);
 
     let master = cluster.masters.http_address(0)?.to_owned();
-    wait_for_words(&master, "/", &["watched", &app_id, "RUNNING", &driver_worker, "ALIVE"])?;
+    wait_for_words(&master, "/", &["watched", &app_id, "RUNNING", &driver_worker])?;
+    wait_for_words(&master, "/cluster", &[&driver_worker, "ALIVE"])?;
     let applications: Value = serde_json::from_str(&get(&master, "/api/v1/applications")?)?;
     let application = applications.get(0).context("no application")?;
     assert_eq!(application.get("app_id").and_then(Value::as_str), Some(app_id.as_str()), "{applications}");
@@ -62,7 +63,7 @@ fn a_running_query_is_on_the_pages_of_its_master_and_its_worker() -> Result<()> 
     wait_for_words(&master, "/lineage", &["bronze.numbers", "job watched"])?;
     wait_for_words(&master, "/history?state=finished&text=watched", &[&app_id])?;
     let (status, page) = answer(&master, "/tables/no.such")?;
-    assert!(status == 404 && page.contains("Workers and applications"), "{status}: {page}");
+    assert!(status == 404 && page.contains("Go to the overview"), "{status}: {page}");
     Ok(())
 }
 
@@ -76,7 +77,7 @@ fn a_follower_shows_the_leaders_page_and_says_whose_it_is() -> Result<()> {
         format!("You talk to master {}", follower + 1),
         format!("relayed from the leader, master {} at {}", leader + 1, cluster.masters.address(leader)?),
     );
-    wait_for_words(asked, "/", &[&talks_to, &comes_from, "ALIVE"])?;
+    wait_for_words(asked, "/cluster", &[&talks_to, &comes_from, "ALIVE"])?;
     let (status, page) = answer(asked, "/no-such-page")?;
     assert!(status == 404 && page.contains(&comes_from), "{status}: {page}");
     let version = get(asked, "/api/v1/version")?;

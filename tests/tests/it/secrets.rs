@@ -47,9 +47,18 @@ fn no_secret_is_in_a_log_a_page_the_replicated_log_the_history_or_an_argument() 
     let secrets = [login, of(&token)?, of(&worker_token)?, key.trim().to_owned()];
     let bearer = format!("Bearer {token}");
     let mut places = Vec::new();
-    for path in
-        ["/", "/environment", "/history", "/metrics", "/api/v1/applications", "/api/v1/records", "/api/v1/workers"]
-    {
+    for path in [
+        "/",
+        "/jobs",
+        "/cluster",
+        "/search?text=a",
+        "/environment",
+        "/history",
+        "/metrics",
+        "/api/v1/applications",
+        "/api/v1/records",
+        "/api/v1/workers",
+    ] {
         let answer = request(&pages, &format!("GET {path}"), &[("Authorization", bearer.as_str())], "")?;
         places.push((path.to_owned(), answer.text()?.as_bytes().to_vec()));
     }

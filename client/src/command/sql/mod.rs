@@ -9,7 +9,6 @@ mod options;
 mod out;
 mod progress;
 mod rows;
-mod script;
 mod shell;
 mod words;
 
@@ -41,7 +40,6 @@ use self::options::Format;
 pub use self::options::SqlOptions;
 use self::out::{Out, Target};
 use self::rows::{Sink, Written};
-use self::script::{Script, Statement};
 use super::place::{Named, Place};
 use super::submit::interrupted;
 use super::{note, report_failure, say};
@@ -50,6 +48,7 @@ use crate::engine::local_memory;
 use crate::options::Output;
 use crate::report::{Failed, headline};
 use crate::signals::Signals;
+use lake_job::script::{Script, Statement};
 
 /// Rows of a table on a terminal or in a pipe: all of them are held until they are drawn.
 const ROWS_OF_TABLES: u64 = 1000;
@@ -285,12 +284,12 @@ impl Client<'_> {
             ("\\?", None) => say(HELP),
             ("\\d", Some(name)) => {
                 let text = format!("DESCRIBE {name}");
-                self.answer(Statement { text: &text, line: statement.line }).await?;
+                self.answer(Statement { offset: 0, text: &text, line: statement.line }).await?;
             }
             ("\\d", None) => self.list(None).await?,
             ("\\dt", None) => self.list(Some(EntryKind::Table)).await?,
             ("\\dv", None) => self.list(Some(EntryKind::View)).await?,
-            ("\\dn", None) => self.answer(Statement { text: "SHOW SCHEMAS", line: statement.line }).await?,
+            ("\\dn", None) => self.answer(Statement { offset: 0, text: "SHOW SCHEMAS", line: statement.line }).await?,
             (other, _) => return Err(no_command(other)),
         }
         Ok(Next::Another)
@@ -373,7 +372,7 @@ mod tests {
 
     #[test]
     fn a_mistake_is_shown_at_its_place_in_the_script() {
-        let statement = Statement { text: "select *\nfrom gold.slaes", line: 4 };
+        let statement = Statement { offset: 0, text: "select *\nfrom gold.slaes", line: 4 };
         let fault = Fault::new(ErrorClass::NotFound, "table", "2:6: there is no table gold.slaes");
         let text = explained(&placed(fault, statement));
         let expected = "error[not-found/table]: there is no table gold.slaes\n  line 5: from gold.slaes\n               ^\n  \

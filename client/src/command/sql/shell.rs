@@ -17,9 +17,9 @@ use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use tokio::task::JoinSet;
 
-use super::script::Script;
 use super::words::Words;
 use super::{Client, Next, explained, note, say, until};
+use lake_job::script::Script;
 
 const PROMPT: &str = "lake> ";
 const HISTORY: &str = ".lake_sql_history";

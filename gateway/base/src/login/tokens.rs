@@ -89,16 +89,22 @@ impl Users {
             return Err(no_cluster());
         }
         let request = IdentifyRequest { ticket: ticket.to_owned(), ..IdentifyRequest::default() };
-        let IdentifyResponse { name, is_administrator } = self.ask((String::new(), ticket.to_owned()), request).await?;
+        let holder = self.identify_cached((String::new(), ticket.to_owned()), request).await;
+        let IdentifyResponse { name, is_administrator } =
+            holder.inspect_err(|fault| self.record_refusal("", address, fault))?;
         Ok(Caller::new(user(&name, is_administrator), &name, address, self.protocol))
     }
 
     pub(super) async fn identify(&self, ClusterToken(token): &ClusterToken) -> Result<IdentifyResponse, Fault> {
         let request = IdentifyRequest { token: token.reveal(), ..IdentifyRequest::default() };
-        self.ask((token.id().to_owned(), token.digest()), request).await
+        self.identify_cached((token.id().to_owned(), token.digest()), request).await
     }
 
-    async fn ask(&self, key: (String, String), request: IdentifyRequest) -> Result<IdentifyResponse, Fault> {
+    async fn identify_cached(
+        &self,
+        key: (String, String),
+        request: IdentifyRequest,
+    ) -> Result<IdentifyResponse, Fault> {
         let cluster = self.cluster.as_ref().ok_or_else(no_cluster)?;
         let known = cluster.identified.lock().get(&key).cloned();
         if let Some((_, holder)) = known.filter(|(since, _)| since.elapsed() < VALID_FOR) {

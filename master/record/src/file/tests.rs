@@ -58,6 +58,12 @@ fn what_was_written_is_read_whole() {
     let record = record(3);
     let bytes = encode(&record).unwrap();
     assert_eq!(decode(&bytes).unwrap(), record);
+    let mut stream = crate::stream::StreamRecord::default();
+    stream.add_report(lake_proto::v1::StreamProgress { rows: 7, rounds: 1, ..Default::default() }, 1_000);
+    let actions = vec![crate::ProgramAction { site: "a.py:1".to_owned(), calls: 2, ..Default::default() }];
+    let program = Some(crate::ProgramActivity { actions, ..Default::default() });
+    let of_program = ApplicationRecord { program, streams: vec![stream], ..record.clone() };
+    assert_eq!(decode(&encode(&of_program).unwrap()).unwrap(), of_program);
     let start = decode_start(&bytes).unwrap();
     assert_eq!(start, ApplicationRecord { queries: Vec::new(), ..record });
 }

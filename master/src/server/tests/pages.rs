@@ -85,7 +85,7 @@ async fn every_page_of_the_navigation_is_there_and_none_takes_what_it_cannot_mea
     ] {
         let (status, page) = get(path).await;
         assert_eq!(status, 404, "{path}: {page}");
-        assert!(page.contains("<a href=\"/\">Workers and applications</a>") && !page.contains("<b>"), "{path}: {page}");
+        assert!(page.contains("<a href=\"/\">Go to the overview</a>") && !page.contains("<b>"), "{path}: {page}");
     }
     cluster.stop().await;
 }

@@ -179,6 +179,7 @@ fn troubled() -> Health {
         failed: vec![failure("retail", 2, 3, false), failure("customers", 9, 1, true)],
         late: vec![late, slow],
         tables: tables(true),
+        streams: Vec::new(),
     }
 }
 

@@ -271,6 +271,7 @@ pub(crate) fn pages() -> Vec<Shown> {
         wanted: &all,
         kill_token,
         output: None,
+        stderr: None,
         now_ms: NOW_MS,
     };
     for (record, file, token) in [

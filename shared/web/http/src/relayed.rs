@@ -1,7 +1,9 @@
-//! The headers with which a master passes the request of a visitor on to its gateway. Pure.
+//! The path and the headers with which a master passes the request of a visitor on to its gateway. Pure.
 
 use http::HeaderName;
 
+/// What stands before their paths. A gateway that would ignore these headers has nothing there.
+pub const PREFIX: &str = "/relayed";
 /// Marks such a request. Its value is [`TRUSTED`] for a visitor who may use a gateway without users.
 pub const VISITOR: HeaderName = HeaderName::from_static("x-lake-visitor");
 /// An administrator of a cluster with tokens, or somebody on the master's host where there are none.

@@ -11,6 +11,7 @@ use serde::Serialize;
 
 use super::comparison::{EARLIER, usual_ms};
 use super::rhythm::overdue;
+use super::streams::StreamStatus;
 use super::time::{keeps_running, took_ms};
 
 /// A run with its steps.
@@ -33,6 +34,8 @@ pub struct Observed<'a> {
     pub open_jobs: &'a BTreeSet<String>,
     /// Jobs whose tables are to be fresh at this time, which is so near that their runs should be over.
     pub deadlines: &'a BTreeMap<String, u64>,
+    /// Those of the runs that have not ended.
+    pub streams: &'a [StreamStatus],
     /// Now.
     pub now_ms: u64,
 }
@@ -46,6 +49,8 @@ pub struct Health {
     pub late: Vec<Late>,
     /// Tables by their last commit: those that are too old come first, then gold tables.
     pub tables: Vec<TableAge>,
+    /// Streams of active runs that have failed or are behind.
+    pub streams: Vec<StreamStatus>,
 }
 
 /// A job that failed since yesterday.
@@ -113,7 +118,8 @@ pub(super) fn by_job(ended: &Runs) -> BTreeMap<&str, Vec<&Run>> {
 /// Looks at all jobs and tables.
 pub fn health(observed: &Observed<'_>) -> Health {
     let jobs = by_job(observed.ended);
-    let mut health = Health { tables: tables(observed), ..Health::default() };
+    let streams = observed.streams.iter().filter(|stream| stream.needs_attention()).cloned().collect();
+    let mut health = Health { tables: tables(observed), streams, ..Health::default() };
     for (job, runs) in &jobs {
         health.failed.extend(failure(job, runs.iter().map(|(run, _)| run.as_ref()), observed.now_ms));
         if !observed.open_jobs.contains(*job) {
@@ -132,7 +138,7 @@ impl Health {
     /// Whether nothing needs attention.
     pub fn is_good(&self) -> bool {
         let is_old = self.tables.iter().any(|table| table.is_too_old);
-        self.late.is_empty() && !is_old && self.failed.iter().all(|failure| failure.is_over)
+        self.late.is_empty() && self.streams.is_empty() && !is_old && self.failed.iter().all(|failure| failure.is_over)
     }
 }
 
@@ -190,7 +196,9 @@ fn tables(observed: &Observed<'_>) -> Vec<TableAge> {
             if read_at_ms > limit.0 {
                 *limit = (read_at_ms, step);
             }
-            let after_ms = step.table_after.as_ref().map_or(0, |after| after.committed_at_ms);
+            // A program reports only when it has written last.
+            let written_ms = if run.is_program() && step.version.is_some() { step.ended_at_ms } else { 0 };
+            let after_ms = step.table_after.as_ref().map_or(written_ms, |after| after.committed_at_ms);
             let committed_at_ms = step.rounds.as_ref().map_or(0, |rounds| rounds.committed_at_ms).max(after_ms);
             if committed_at_ms == 0 {
                 continue;
@@ -205,6 +213,9 @@ fn tables(observed: &Observed<'_>) -> Vec<TableAge> {
                 is_too_old: false,
                 too_old_for: Vec::new(),
             });
+            if table.name.contains('/') {
+                table.name.clone_from(&step.table);
+            }
             if committed_at_ms > table.committed_at_ms {
                 table.committed_at_ms = committed_at_ms;
                 table.job_name.clone_from(&run.job_name);

@@ -66,6 +66,8 @@ pub struct Application<'a> {
     pub wanted: &'a Wanted,
     /// The last [`OUTPUT_BYTES`] that a program has printed, where a worker has them.
     pub output: Option<&'a str>,
+    /// The same of its stderr, when it has failed.
+    pub stderr: Option<&'a str>,
     /// What the forms that kill it or run it again must carry; `None` = neither can be done from here.
     pub kill_token: Option<&'a str>,
     /// Now.
@@ -116,9 +118,12 @@ fn session(application: &Application<'_>) -> Page {
     if !summary.is_session() {
         body.push(failed::notice(record));
     }
+    body.extend(application.stderr.map(program::traceback));
     body.extend(remarks(record));
     body.push(stream::of_program(application));
-    body.extend(record.program.iter().map(|activity| program::actions(record, activity)));
+    let has_actions =
+        |activity: &&lake_record::ProgramActivity| !activity.actions.is_empty() || record.streams.is_empty();
+    body.extend(record.program.iter().filter(has_actions).map(|activity| program::actions(record, activity)));
     if summary.is_program() {
         body.extend([program::output(application), program::tables(record)]);
     }
@@ -326,7 +331,7 @@ pub(crate) fn remarks(record: &ApplicationRecord) -> Option<Html> {
     let words = match (record.origin, record.is_partial) {
         (Origin::Damaged, _) => "Read from a history file that is damaged: what could be read of it is shown.",
         (Origin::Live | Origin::History, true) => {
-            "Another master led while it ran: queries of that time are not shown."
+            "Another master led while it ran, or this one was restarted: queries of that time are not shown."
         }
         (Origin::Live | Origin::History, false) => return None,
     };

@@ -8,7 +8,9 @@ use lake_proto::v1::ScheduleStatus;
 use lake_record::{ApplicationSummary, StepRecord};
 
 use crate::Part;
-use crate::findings::{EARLIER, Health, Observed, TableAge, keeps_running, took_ms, usual_ms};
+use crate::findings::{
+    EARLIER, Health, Observed, StreamState, StreamStatus, TableAge, keeps_running, took_ms, usual_ms,
+};
 use crate::pages::application::state;
 use crate::pages::frame::{Page, Place};
 use crate::pages::html::Column::{Number, Text};
@@ -18,7 +20,7 @@ use crate::pages::html::{
 };
 use crate::pages::link::{self as to, linked_job, route};
 use crate::pages::schedules::when;
-use crate::pages::state::{Marked, WARN};
+use crate::pages::state::{BAD, Marked, WARN};
 use crate::pages::tables::Wanted;
 
 /// What the page shows.
@@ -42,6 +44,7 @@ struct Job<'a> {
     is_late: bool,
     /// The tables that it has written last.
     tables: Vec<&'a TableAge>,
+    streams: Vec<&'a StreamStatus>,
 }
 
 /// The page.
@@ -81,6 +84,9 @@ fn by_name<'a>(shown: &Jobs<'a>) -> BTreeMap<&'a str, Job<'a>> {
     for table in &shown.health.tables {
         all.entry(&table.job_name).or_default().tables.push(table);
     }
+    for stream in shown.observed.streams {
+        all.entry(&stream.job_name).or_default().streams.push(stream);
+    }
     for job in all.values_mut() {
         job.runs.sort_by_key(|(run, _)| std::cmp::Reverse((run.submitted_at_ms, run.run_number)));
         job.runs.dedup_by(|(one, _), (other, _)| one.app_id == other.app_id);
@@ -99,7 +105,9 @@ impl Job<'_> {
     }
 
     fn is_stale(&self) -> bool {
-        self.is_late || self.tables.iter().any(|table| table.is_too_old)
+        self.is_late
+            || self.streams.iter().any(|stream| stream.needs_attention())
+            || self.tables.iter().any(|table| table.is_too_old)
     }
 
     fn row(&self, name: &str, now_ms: u64) -> Vec<Cell> {
@@ -148,7 +156,8 @@ impl Job<'_> {
     }
 
     fn keeps_running(&self) -> bool {
-        self.runs.iter().any(|(run, steps)| !run.is_over() && keeps_running(steps))
+        self.streams.iter().any(|stream| stream.is_active())
+            || self.runs.iter().any(|(run, steps)| !run.is_over() && keeps_running(steps))
     }
 
     fn duration(&self, now_ms: u64) -> Html {
@@ -165,13 +174,20 @@ impl Job<'_> {
             let caught_up_at_ms = steps.iter().filter_map(|step| Some(step.rounds.as_ref()?.caught_up_at_ms)).min();
             caught_up_at_ms.or((run.state == ApplicationState::Finished).then_some(run.ended_at_ms))
         };
-        let mut cell = match self.runs.iter().filter_map(up_to_date_ms).max() {
+        let lag_ms = self.streams.iter().filter(|stream| stream.is_active()).map(|stream| stream.lag_ms).max();
+        let streamed_ms = lag_ms.map(|lag_ms| now_ms.saturating_sub(lag_ms));
+        let mut cell = match streamed_ms.or_else(|| self.runs.iter().filter_map(up_to_date_ms).max()) {
             Some(at_ms) => nowrap(format!("up to date {}", ago(at_ms, now_ms))),
             None if self.runs.iter().all(|(run, _)| !run.is_over()) => dash(),
             None => span("soft", "no recent success"),
         };
         if self.is_late {
             cell.push(&under("", badge("LATE", WARN)));
+        }
+        match self.streams.iter().map(|stream| stream.state).min() {
+            Some(StreamState::Failed) => cell.push(&under("", badge("STREAM FAILED", BAD))),
+            Some(StreamState::Behind) => cell.push(&under("", badge("BEHIND", WARN))),
+            _ => {}
         }
         if let Some(table) = self.tables.iter().find(|table| table.is_too_old) {
             let name = link(&to::table(&table.name), &table.name);

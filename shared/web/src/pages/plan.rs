@@ -20,7 +20,7 @@ const MAX_DEPTH: usize = 60;
 const MAX_DETAIL: usize = 140;
 /// An operator that only hands rows on is shown when it has taken a part of the time: one in so many.
 const NOTABLE_PART: u64 = 20;
-const HANDING_ON: [&str; 12] = [
+const PASS_THROUGH_OPERATORS: [&str; 12] = [
     "BarrierExec",
     "BoundedExec",
     "CoalesceBatchesExec",
@@ -37,7 +37,7 @@ const HANDING_ON: [&str; 12] = [
 const READER: &str = "ShuffleReaderExec";
 
 /// The operators of all stages as one plan. Where a stage is read a second time, its reader stays.
-pub(crate) fn joined(query: &QueryRecord) -> Vec<OperatorRecord> {
+pub(crate) fn merge_stages(query: &QueryRecord) -> Vec<OperatorRecord> {
     let (mut plan, mut seen) = (Vec::new(), BTreeSet::new());
     // The operators that are still to come, the next one last, each with the depth of its stage.
     let mut pending = query.stages.last().map(|root| reversed(root, 0)).unwrap_or_default();
@@ -87,7 +87,10 @@ impl Tree<'_> {
         while let Some((operator, rest)) = self.rest.split_first().filter(|(next, _)| next.depth >= depth) {
             self.rest = rest;
             let is_notable = self.is_costliest(operator) || operator.metrics.compute_ns > self.total_ns / NOTABLE_PART;
-            if self.room == 0 || level == MAX_DEPTH || (HANDING_ON.contains(&operator.name.as_str()) && !is_notable) {
+            if self.room == 0
+                || level == MAX_DEPTH
+                || (PASS_THROUGH_OPERATORS.contains(&operator.name.as_str()) && !is_notable)
+            {
                 continue;
             }
             self.room -= 1;
@@ -106,7 +109,7 @@ impl Tree<'_> {
 
     fn card(&self, operator: &OperatorRecord) -> Html {
         let metrics = &operator.metrics;
-        let name = read_stage(operator).map_or_else(|| work(&operator.name), |id| format!("rows of stage {id}"));
+        let name = read_stage(operator).map_or_else(|| title(operator), |id| format!("rows of stage {id}"));
         let mut parts = vec![element("b", &[], &[text(name)])];
         if self.is_costliest(operator) {
             parts.extend([text(" "), badge("COSTLIEST", WARN)]);
@@ -124,6 +127,15 @@ impl Tree<'_> {
         }
         let class = if self.is_costliest(operator) { "operator costliest" } else { "operator" };
         element("div", &[("class", class)], &parts)
+    }
+}
+
+/// Sorts and groupings come in pairs: one for each part of the rows, and one that merges the parts.
+fn title(OperatorRecord { name, detail, .. }: &OperatorRecord) -> String {
+    match name.as_str() {
+        "SortPreservingMergeExec" => "merging sorted parts".to_owned(),
+        _ if detail.contains("mode=Partial,") => format!("{} each part", work(name)),
+        _ => work(name),
     }
 }
 
@@ -155,7 +167,7 @@ mod tests {
         let join = "HashJoinExec: on=[(a@0, a@0)], metrics=[elapsed_compute=500ms, spilled_bytes=2.0 KB]\n  \
                     ShuffleReaderExec: stage=1, broadcast=true\n  ShuffleReaderExec: stage=1, partitioning: Hash";
         let query = QueryRecord { stages: vec![stage(1, scan), stage(2, join)], ..QueryRecord::default() };
-        let page = section_of(&joined(&query)).into_string();
+        let page = section_of(&merge_stages(&query)).into_string();
         let names: Vec<&str> = page.split("<b>").skip(1).filter_map(|rest| rest.split("</b>").next()).collect();
         assert_eq!(names, ["joining", "filtering rows", "reading files", "rows of stage 1"]);
         assert!(page.contains("is filtering rows, with 1.5 s: 75.0 %") && page.contains("spilled 2.0 KiB"), "{page}");

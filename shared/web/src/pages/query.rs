@@ -32,7 +32,7 @@ pub struct Query<'a> {
 /// The page.
 pub fn query(shown: &Query<'_>) -> Page {
     let query = shown.query;
-    let plan = plan::section_of(&plan::joined(query));
+    let plan = plan::section_of(&plan::merge_stages(query));
     let mut body = vec![shown.head(), shown.figures(), shown.cause(), plan, shown.facts(), graph::section(shown)];
     body.extend(query.stages.iter().map(|stage| stage::section_of(shown, stage)));
     body.push(timeline::section_of(shown));

@@ -52,8 +52,13 @@ pub fn search(shown: &Search<'_>) -> Page {
         let words = shown.text.to_lowercase();
         let [tables, columns] = tables_and_columns(shown.all, &words);
         let found: Html = [jobs(shown.all, &words), tables, columns, runs(shown)].into_iter().collect();
-        let nothing =
-            || element("section", &[], &[empty("No job or run has this in its name, nor a table or column of a run.")]);
+        let nothing = || {
+            element(
+                "section",
+                &[],
+                &[empty("Nothing was found among jobs and runs, and the tables that they have used.")],
+            )
+        };
         body.push(if found.is_empty() { nothing() } else { found });
         if shown.gateway == GatewayPart::Embedded {
             let path = to::asked(route::WAREHOUSE, &[("text", shown.text.to_owned())]);
@@ -69,7 +74,7 @@ pub fn warehouse(runs: &Runs, catalog: &[CatalogTable], words: &str) -> Page {
     let known: BTreeSet<String> =
         histories.iter().filter(|table| exists(table)).map(|table| dotted(table.name)).collect();
     let others = catalog.iter().filter(|table| !known.contains(&table.full_name()) && !known.contains(&table.name));
-    let titles = ["Other tables and views of the warehouse", "Their columns"];
+    let titles = ["Other tables and views of the warehouse", "Columns of other tables"];
     let found = catalog_sections(others, words, titles, |table| to::table(&table.full_name()));
     let body = [element("h1", &[], &[text("Tables that no run has used")]), found];
     Page::below(Place::Tables, "Warehouse", Freshness::Still, body)

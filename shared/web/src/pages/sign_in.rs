@@ -30,7 +30,7 @@ pub fn sign_in(problem: &str, back: &str, sign_on: Option<&str>) -> String {
     let form = [("method", "post"), ("action", route::SIGN_IN)];
     let form = element("form", &form, &[label, void("input", &token), text(" "), button, way_back(back)]);
     let hint = "If you started the master, open the link that it printed, or paste the token from security/admin.token \
-                in its data directory. A cluster that began with 'lake master init' has admin.token in that command's \
+                in its data directory, which for 'lake up' is .lake-up/master. A cluster that began with 'lake master init' has admin.token in that command's \
                 folder: docker/secrets/lake with Compose, the secret lake-masters in Kubernetes. An administrator makes \
                 tokens for others with \
                 'lake submit token create --role view'.";

@@ -189,7 +189,7 @@ fn joined(kind: JoinType, inputs: &[Rows], of: String) -> Result<Rows, Refusal> 
         ([Rows::New, Rows::New], _) => refused(
             of,
             "rows of this JOIN that arrive in different runs would never meet: read one side whole, or make it the inner \
-                 join of two tables in mode append",
+                 join of two Delta tables in mode append",
         ),
         (
             [Rows::New, _],

@@ -64,7 +64,14 @@ fn transaction_ids(name: &TableName, table: &IcebergTable, reader: &Reader<'_>) 
 }
 
 fn position(metadata: &TableMetadata) -> Result<i64> {
-    Ok(metadata.current_snapshot()?.map_or(NO_SNAPSHOT, |snapshot| snapshot.snapshot_id))
+    let id = metadata.current_snapshot()?.map_or(NO_SNAPSHOT, |snapshot| snapshot.snapshot_id);
+    // Delta Lake takes a transaction with a negative version for one that was removed.
+    if id < 0 {
+        let message =
+            format!("stream() cannot keep its position at the negative snapshot id {id}: read the table whole");
+        return Err(EngineError::new(ErrorClass::InvalidJob, "iceberg", message));
+    }
+    Ok(id)
 }
 
 /// Those of the later snapshots that have new rows.

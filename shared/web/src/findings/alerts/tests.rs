@@ -69,7 +69,7 @@ fn due(ended: &[Run], open: &[Run], known: &[Alert]) -> Vec<Alert> {
 
 fn due_by(deadlines: &BTreeMap<String, u64>, ended: &[Run], open: &[Run], known: &[Alert]) -> Vec<Alert> {
     let open_jobs: BTreeSet<String> = open.iter().map(|(run, _)| run.job_name.clone()).collect();
-    alerts(&Observed { ended, open, open_jobs: &open_jobs, deadlines, now_ms: NOW }, known)
+    alerts(&Observed { ended, open, open_jobs: &open_jobs, streams: &[], deadlines, now_ms: NOW }, known)
 }
 
 /// The only message that is due.

@@ -27,7 +27,7 @@ fn seen(ended: &Runs, open: &[ApplicationSummary]) -> Health {
 
 fn with_steps(ended: &Runs, open: &Runs) -> Health {
     let open_jobs: BTreeSet<String> = open.iter().map(|(run, _)| run.job_name.clone()).collect();
-    health(&Observed { ended, open, open_jobs: &open_jobs, deadlines: &BTreeMap::new(), now_ms: NOW })
+    health(&Observed { ended, open, open_jobs: &open_jobs, streams: &[], deadlines: &BTreeMap::new(), now_ms: NOW })
 }
 
 /// A step that committed so many hours ago.

@@ -73,6 +73,17 @@ pub(super) fn output(application: &Application<'_>) -> Html {
     section("output", "Output", "the end of stdout", &[end, all])
 }
 
+/// The last error that Python has printed, without the lines that the driver logs behind it.
+pub(super) fn traceback(stderr: &str) -> Html {
+    let Some((_, last)) = stderr.rsplit_once("Traceback (most recent call last):\n") else { return Html::default() };
+    let is_frame = |line: &&str| line.starts_with(' ');
+    let frames: Vec<&str> = last.lines().take_while(is_frame).collect();
+    let error = last.lines().find(|line| !is_frame(line)).unwrap_or_default();
+    let error = element("div", &[("class", "failure")], &[element("pre", &[], &[text(error)])]);
+    let frames = element("pre", &[("class", "code output"), ("tabindex", "0")], &[text(frames.join("\n"))]);
+    section("traceback", "Error of the program", "the most recent call last", &[error, frames])
+}
+
 pub(super) fn tables(record: &ApplicationRecord) -> Html {
     // By location: whether it was read and written, and the name of its page.
     let mut used: BTreeMap<&str, (bool, bool, Option<&str>)> = BTreeMap::new();

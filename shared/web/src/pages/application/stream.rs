@@ -7,16 +7,14 @@ use lake_proto::v1::{SourceBacklog, StreamProgress};
 use lake_record::stream::{Bucket, DAY, HOUR, Resolution, StreamRecord};
 
 use super::{Application, attempts, course, failed, job as job_text, pipeline, quality, remarks, steps};
+use crate::findings::{StreamState, StreamStatus};
 use crate::pages::draw::series::series;
 use crate::pages::html::Column::Text;
 use crate::pages::html::{Html, ago, duration, element, section, span, table, text, tiles, under, verdict};
-use crate::pages::state::{GOOD, STOPPED, WAITS, WARN};
+use crate::pages::state::{BAD, GOOD, STOPPED, WAITS, WARN};
 
-/// Lag that says nothing: reports come every few seconds.
-const TOLERATED_LAG_MS: u64 = 30_000;
-const REPORT_INTERVAL_MS: u64 = 5_000;
-/// The buckets over which rates are "now", and by which it is judged whether lag grows.
-const RECENT_BUCKETS: usize = 10;
+/// The time over which rates are "now", and by which it is judged whether lag grows.
+const RECENT_MS: u64 = 300_000;
 /// Further streams of a program have no charts.
 const MAX_DRAWN: usize = 4;
 
@@ -28,7 +26,9 @@ pub(super) fn job(application: &Application<'_>) -> Vec<Html> {
     for stream in record.streams.iter().take(1) {
         let shown = Stream::new(application, stream, "written");
         body.extend([shown.verdict(), shown.figures(), shown.last_error()]);
-        body.push(section("backlog", "Backlog", "what the round under way has found", &[shown.backlog()]));
+        if shown.status.is_active() {
+            body.push(section("backlog", "Backlog", "what the round under way has found", &[shown.backlog()]));
+        }
         body.push(section("course", "Lag, rows and rounds", "as far as this leader has seen them", &[shown.charts()]));
     }
     body.extend([
@@ -44,18 +44,18 @@ pub(super) fn job(application: &Application<'_>) -> Vec<Html> {
     body
 }
 
-/// A section for each streaming query, those that run first.
+/// A section for each streaming query, those that need attention first.
 pub(super) fn of_program(application: &Application<'_>) -> Html {
-    let mut streams: Vec<&StreamRecord> = application.record.streams.iter().collect();
-    streams.sort_by_key(|stream| (stream.progress.is_stopped, stream.progress.started_at_ms));
+    let mut streams: Vec<_> =
+        application.record.streams.iter().map(|stream| Stream::new(application, stream, "read")).collect();
+    streams.sort_by_key(|stream| (stream.status.state, stream.progress.started_at_ms));
     let mut sections = Html::default();
-    for (index, stream) in streams.into_iter().enumerate() {
-        let shown = Stream::new(application, stream, "read");
+    for (index, shown) in streams.into_iter().enumerate() {
         let mut body = vec![shown.verdict(), shown.last_error()];
         if index < MAX_DRAWN {
             body.extend([shown.figures(), shown.backlog(), shown.charts()]);
         }
-        sections.push(&section(&format!("stream-{index}"), format!("Stream {}", stream.progress.name), "", &body));
+        sections.push(&section(&format!("stream-{index}"), format!("Stream {}", shown.progress.name), "", &body));
     }
     sections
 }
@@ -65,8 +65,7 @@ struct Stream<'a> {
     progress: &'a StreamProgress,
     /// What its rows are counted by.
     verb: &'static str,
-    is_over: bool,
-    is_paused: bool,
+    status: StreamStatus,
     /// Now, or when it has stopped.
     end_ms: u64,
     now_ms: u64,
@@ -75,52 +74,48 @@ struct Stream<'a> {
 impl<'a> Stream<'a> {
     fn new(application: &Application<'_>, record: &'a StreamRecord, verb: &'static str) -> Self {
         let (summary, now_ms) = (&application.record.summary, application.now_ms);
-        let is_over = summary.is_over() || record.progress.is_stopped;
-        let end_ms = if is_over { record.reported_at_ms } else { now_ms };
-        Self { record, progress: &record.progress, verb, is_over, is_paused: summary.is_paused, end_ms, now_ms }
+        let status = StreamStatus::new(summary, record, now_ms);
+        let end_ms = if status.is_active() { now_ms } else { record.reported_at_ms };
+        Self { record, progress: &record.progress, verb, status, end_ms, now_ms }
     }
 
-    fn recent(&self) -> Bucket {
-        self.record.hour.iter().rev().take(RECENT_BUCKETS).fold(Bucket::default(), Bucket::merged)
-    }
-
-    /// The age of a report counts only when the next one is overdue, so that the figure agrees with the charts.
-    fn lag_ms(&self) -> u64 {
-        let is_recent = self.end_ms.saturating_sub(self.record.reported_at_ms) < REPORT_INTERVAL_MS;
-        self.record.lag_ms(if is_recent { self.record.reported_at_ms } else { self.end_ms })
+    /// The oldest first.
+    fn recent(&self) -> impl Iterator<Item = &Bucket> {
+        self.record.hour.iter().filter(|bucket| self.end_ms.saturating_sub(bucket.start_ms) < RECENT_MS)
     }
 
     fn verdict(&self) -> Html {
-        let lag_ms = self.lag_ms();
-        let lag = duration(lag_ms);
-        let tolerated_ms = self.progress.interval_ms.saturating_mul(2).saturating_add(TOLERATED_LAG_MS);
-        let (mark, words) = if self.is_over {
-            (STOPPED, format!("It has stopped, {}.", ago(self.end_ms, self.now_ms)))
-        } else if self.is_paused {
-            (WARN, format!("It is paused, and {lag} behind its sources."))
-        } else if lag_ms > tolerated_ms {
-            let earlier = self.record.hour.iter().rev().take(RECENT_BUCKETS).next_back();
-            let grows = earlier.is_none_or(|earlier| lag_ms >= earlier.lag_ms);
-            let trend = if grows { "and the lag grows" } else { "but the lag shrinks" };
-            (WARN, format!("It is not keeping up: it is {lag} behind its sources, {trend}."))
-        } else if self.progress.caught_up_at_ms == 0 {
-            (WAITS, "It has started, and reads what its sources had before.".to_owned())
-        } else {
-            (GOOD, format!("It is keeping up: it has all that its sources had {lag} ago."))
+        let (lag, ended) = (duration(self.status.lag_ms), ago(self.end_ms, self.now_ms));
+        let (mark, words) = match self.status.state {
+            StreamState::Failed => (BAD, format!("It has failed, {ended}.")),
+            StreamState::Stopped => (STOPPED, format!("It has stopped, {ended}.")),
+            StreamState::Paused => (WARN, format!("It is paused, and {lag} behind its sources.")),
+            StreamState::Behind => {
+                let grows = self.recent().next().is_none_or(|earlier| self.status.lag_ms >= earlier.lag_ms);
+                let trend = if grows { "and the lag grows" } else { "but the lag shrinks" };
+                (WARN, format!("It is not keeping up: it is {lag} behind its sources, {trend}."))
+            }
+            StreamState::Starting => (WAITS, "It has started, and reads what its sources had before.".to_owned()),
+            StreamState::KeepingUp => (GOOD, format!("It is keeping up: it has all that its sources had {lag} ago.")),
         };
         verdict(mark, text(words))
     }
 
     fn figures(&self) -> Html {
-        let (recent, progress, verb) = (self.recent(), self.progress, self.verb);
-        tiles(vec![
-            (duration(self.lag_ms()), "lag".to_owned()),
+        let (recent, progress, verb) =
+            (self.recent().fold(Bucket::default(), Bucket::merged), self.progress, self.verb);
+        let mut figures = vec![
+            (duration(self.status.lag_ms), "lag".to_owned()),
             (rate(recent.rows_per_second()), format!("rows {verb} a second, in the last 5 min")),
             (recent.round_ms().map_or_else(|| "–".to_owned(), duration), "a round, in the last 5 min".to_owned()),
+        ];
+        figures.retain(|_| self.status.is_active());
+        figures.extend([
             (count(progress.rows), format!("rows {verb} in all")),
             (count(progress.rounds), "rounds in all".to_owned()),
             (duration(self.end_ms.saturating_sub(progress.started_at_ms)), "since its start".to_owned()),
-        ])
+        ]);
+        tiles(figures)
     }
 
     fn last_error(&self) -> Html {
@@ -149,7 +144,7 @@ impl<'a> Stream<'a> {
     }
 
     fn period(&self, name: &str, buckets: &VecDeque<Bucket>, resolution: Resolution, mut marks: [&str; 3]) -> Html {
-        if self.is_over {
+        if !self.status.is_active() {
             marks[2] = "its end";
         }
         let chart = |title: &str, value: fn(&Bucket) -> Option<f64>, words: fn(f64) -> String| {

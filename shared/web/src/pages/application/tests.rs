@@ -13,8 +13,15 @@ fn drawn(record: &ApplicationRecord, kill_token: Option<&str>) -> String {
 
 fn searched(record: &ApplicationRecord, kill_token: Option<&str>, words: &str) -> String {
     let wanted = Wanted { text: words.to_owned() };
-    let page =
-        application(&Application { record, earlier: &[], wanted: &wanted, kill_token, output: None, now_ms: 66_000 });
+    let page = application(&Application {
+        record,
+        earlier: &[],
+        wanted: &wanted,
+        kill_token,
+        output: None,
+        stderr: None,
+        now_ms: 66_000,
+    });
     let page = page.body.into_string();
     assert_sound(&page);
     page
@@ -27,6 +34,7 @@ fn shown(record: &ApplicationRecord) -> Page {
         wanted: &Wanted::default(),
         kill_token: None,
         output: None,
+        stderr: None,
         now_ms: 6_000,
     })
 }

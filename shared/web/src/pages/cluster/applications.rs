@@ -9,7 +9,8 @@ use crate::pages::application::{named, state};
 use crate::pages::draw::strip;
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Html, class_and_code, count, duration, instant, link, nowrap, number, reason, section, span, table, text, under,
+    Html, class_and_code, count, dash, duration, instant, link, nowrap, number, reason, section, span, table, text,
+    under,
 };
 use crate::pages::link as to;
 use crate::pages::spent;
@@ -47,8 +48,9 @@ impl Cluster<'_> {
             rows.push(vec![
                 (Text("Run"), named(application)),
                 (Text("State"), state(application)),
-                (Number("Steps"), number(steps.len())),
-                (Number("Rows written"), number(rows_out)),
+                // What a program has written is not in the replicated state.
+                (Number("Steps"), if application.is_program() { dash() } else { number(steps.len()) }),
+                (Number("Rows written"), if application.is_program() { dash() } else { number(rows_out) }),
                 (Number("Duration"), self.timed(application, took_ms(application, self.now_ms))),
                 (Instant("Ended"), instant(application.ended_at_ms)),
                 (Text("Reason"), why),

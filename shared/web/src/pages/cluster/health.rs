@@ -4,7 +4,7 @@ use lake_proto::quantity::counted;
 use lake_proto::{ApplicationState, WorkerState};
 
 use super::Cluster;
-use crate::findings::{Failure, Late, TableAge};
+use crate::findings::{Failure, Late, StreamState, StreamStatus, TableAge};
 use crate::pages::html::Column::{Instant, Text};
 use crate::pages::html::{
     Cell, Html, ago, badge, dash, duration, instant, link, nowrap, optional, reason, section, table, text, under,
@@ -44,10 +44,18 @@ impl Cluster<'_> {
             let late = health.late.len();
             parts.push(format!("{} {} late", counted(late, "job"), if late == 1 { "is" } else { "are" }));
         }
+        let in_state = |state| health.streams.iter().filter(|stream| stream.state == state).count();
+        let (ended, behind) = (in_state(StreamState::Failed), in_state(StreamState::Behind));
+        if ended > 0 {
+            parts.push(format!("{} failed", counted(ended, "stream")));
+        }
+        if behind > 0 {
+            parts.push(format!("{} {} behind", counted(behind, "stream"), if behind == 1 { "is" } else { "are" }));
+        }
         if old > 0 {
             parts.push(format!("{} {} too old", counted(old, "table"), if old == 1 { "is" } else { "are" }));
         }
-        verdict(if failed > 0 { BAD } else { WARN }, text(format!("{}.", parts.join(", "))))
+        verdict(if failed + ended > 0 { BAD } else { WARN }, text(format!("{}.", parts.join(", "))))
     }
 
     /// Jobs that failed or are late; nothing when there is none.
@@ -55,6 +63,7 @@ impl Cluster<'_> {
         let health = self.health;
         let (over, open): (Vec<&Failure>, Vec<&Failure>) = health.failed.iter().partition(|failure| failure.is_over);
         let mut rows: Vec<Vec<Cell>> = open.into_iter().map(|failure| self.failed(failure)).collect();
+        rows.extend(health.streams.iter().map(stream));
         rows.extend(health.late.iter().map(late));
         rows.extend(over.into_iter().map(|failure| self.failed(failure)));
         let all = rows.len();
@@ -112,6 +121,15 @@ impl Cluster<'_> {
             (Text("By job"), linked_job(&table.job_name)),
         ]
     }
+}
+
+fn stream(stream: &StreamStatus) -> Vec<Cell> {
+    let (state, words) = match stream.state {
+        StreamState::Failed => (badge("FAILED", BAD), " has failed, and its program goes on".to_owned()),
+        _ => (badge("BEHIND", WARN), format!(" is {} behind its sources", duration(stream.lag_ms))),
+    };
+    let words = [link(&to::application(&stream.app_id), format!("Stream {}", stream.name)), text(words)];
+    needs_attention(&stream.job_name, state, words.into_iter().collect(), dash(), dash())
 }
 
 fn late(late: &Late) -> Vec<Cell> {

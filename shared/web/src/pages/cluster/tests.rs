@@ -188,6 +188,7 @@ fn what_needs_attention_stands_above_everything_else() {
         failed: vec![failure("broken", false), failure("over", true)],
         late: vec![late(None), late(Some("app-1"))],
         tables: vec![table],
+        streams: Vec::new(),
     };
     let page = with_health(&health, &[], &[], &[]);
     for expected in [

@@ -71,7 +71,11 @@ pub fn editor(visitor: &Visitor, editor: &Editor) -> String {
         element("label", &[], &[text("Dialect "), element("select", &[("name", "dialect")], &dialects)]),
         element("label", &[], &[text("Branch "), element("select", &[("name", "branch")], &[branches])]),
         element("label", &[("id", "limit")], &[text("Rows "), element("select", &[("name", "limit")], &[limits])]),
-        element("button", &[("formaction", route::DOWNLOAD)], &[text("Download all as CSV")]),
+        element(
+            "button",
+            &[("formaction", route::DOWNLOAD), ("name", "read_only"), ("value", "1")],
+            &[text("Download all as CSV")],
+        ),
     ];
     let parts = [
         visitor.seal(),

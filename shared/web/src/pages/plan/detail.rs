@@ -28,20 +28,42 @@ pub(crate) fn plain(operator: &str, detail: &str) -> String {
 
 /// The same without settings and types of the engine, and with its abbreviations spelt out.
 pub(super) fn brief(operator: &str, detail: &str) -> String {
-    let line = plain(operator, detail);
-    let mut parts = Vec::new();
+    let line = ["spark_", "lake_"].iter().fold(plain(operator, detail), |line, prefix| without_prefix(&line, prefix));
+    let (mut brief, mut was_unnamed) = (String::new(), false);
     for part in top_level_parts(&line) {
         let (key, value) = part.split_once('=').filter(|(key, _)| key.chars().all(is_word)).unwrap_or(("", part));
         let value = value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(value);
         let label = LABELS.iter().find(|(known, _)| *known == key).map(|(_, label)| label);
-        if let Some(label) = label.filter(|_| !value.is_empty() && !value.contains("Field {")) {
-            parts.push(format!(
-                "{label}{}",
-                if matches!(key, "source" | "table") { last_folders(value) } else { value }
-            ));
-        }
+        let Some(label) = label.filter(|_| !value.is_empty() && !value.contains("Field {")) else { continue };
+        let value = match key {
+            "source" | "table" => last_folders(value).to_owned(),
+            // The planner numbers columns of the same name. Elsewhere `#12` may belong to a constant.
+            "on" => without_marked_numbers(value, '#'),
+            _ => value.to_owned(),
+        };
+        // Constants are not quoted, so the comma may have been in one.
+        let separator = if brief.is_empty() {
+            ""
+        } else if was_unnamed && key.is_empty() {
+            ", "
+        } else {
+            " · "
+        };
+        brief.extend([separator, label, &value]);
+        was_unnamed = key.is_empty();
     }
-    without_marked_numbers(&parts.join(" · "), '#')
+    brief
+}
+
+/// `spark_sum(a)` becomes `sum(a)`.
+fn without_prefix(line: &str, prefix: &str) -> String {
+    let mut parts = line.split(prefix);
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let is_function = !plain.ends_with(is_word) && part.trim_start_matches(is_word).starts_with('(');
+        plain.extend([if is_function { "" } else { prefix }, part]);
+    }
+    plain
 }
 
 /// `silver/orders` of `s3://lake/warehouse/silver/orders`.
@@ -117,6 +139,21 @@ fn without_same_aliases(line: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_brief_form_keeps_constants() {
+        for (detail, expected) in [
+            (
+                "Op: brand@1 = Brand#12 AND name@2 = Smith, John, projection=[a@0]",
+                "brand = Brand#12 AND name = Smith, John",
+            ),
+            ("Op: gby=[spark_id@0 as spark_id], aggr=[spark_sum(a)]", "by spark_id · sum(a)"),
+            ("Op: mode=CollectLeft, join_type=Inner, on=[(id#10@0, id@1)]", "Inner · on (id, id)"),
+            ("Op: table=s3://lake/warehouse/silver/orders/, predicate=a@0 > 1", "silver/orders/ · where a > 1"),
+        ] {
+            assert_eq!(brief("Op", detail), expected);
+        }
+    }
 
     #[test]
     fn places_types_and_idle_aliases_are_left_out_and_values_stay() {

@@ -53,8 +53,10 @@ impl Wanted {
 /// The page of a table; `None` when no step wrote or read one of that name, and there is no gateway to ask.
 pub fn table(runs: &Runs, name: &str, wanted: &Wanted, gateway: GatewayPart) -> Option<Page> {
     let all = table_histories(runs);
-    let same_name: Vec<&TableHistory<'_>> =
-        all.iter().filter(|table_history| table_history.name == name || dotted(table_history.name) == name).collect();
+    let same_name: Vec<&TableHistory<'_>> = all
+        .iter()
+        .filter(|table_history| dotted(table_history.name) == dotted(name) || table_history.location == name)
+        .collect();
     let is_asked = |table_history: &&&TableHistory<'_>| table_history.location == without_slash(&wanted.location);
     let table_history = if wanted.location.is_empty() {
         // The one that was written last.
@@ -141,7 +143,7 @@ fn summary(table_history: &TableHistory<'_>) -> Html {
         ("Average file size", optional(last, |table| text(bytes(table.bytes / table.files.max(1))))),
         ("Partitioned by", optional(partitions, |words| words)),
     ]);
-    element("section", &[("id", "summary")], &[list])
+    section("summary", "Summary", "as the last run has left it", &[list])
 }
 
 /// How good each version of a model is; nothing for all other tables.

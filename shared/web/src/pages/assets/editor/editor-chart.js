@@ -10,6 +10,8 @@ const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignif
 
 // Times are drawn as they are written, whatever their zone.
 const timestamp = text => Date.parse(`${text.slice(0, 10)}T${text.slice(11).match(/^[\d:.]+/)?.[0] ?? "00:00"}Z`);
+// The difference of two larger values may be infinite.
+const isDrawable = value => Math.abs(value) < 1e300;
 const extent = values => values.reduce(([least, most], value) => [Math.min(least, value), Math.max(most, value)], [Infinity, -Infinity]);
 const scale = ([least, most], from, to) => value => from + ((to - from) * (value - least)) / (most - least || 1);
 
@@ -42,7 +44,7 @@ export class Chart {
     const { points, axis } = this.#points();
     const [xName, yName] = [this.x, this.y].map(choice => choice.selectedOptions[0].text);
     const left = this.grid.rows.length - points.length;
-    const why = kind === "bar" && points.length === MAX_BARS ? `a chart has ${MAX_BARS} bars at most` : "they have no value to draw";
+    const why = kind === "bar" && points.length === MAX_BARS ? `a chart has ${MAX_BARS} bars at most` : "they have no value that can be drawn";
     const remark = html("figcaption", {}, `${yName} by ${xName}.`, left > 0 && ` ${count(left)} rows are left out: ${why}.`);
     if (points.length === 0) return this.picture.replaceChildren(remark);
     const values = points.map(point => point.y);
@@ -67,13 +69,13 @@ export class Chart {
   // Bars stand side by side in the order of the rows, and so does whatever is neither a number nor a time.
   #points() {
     const [xColumn, yColumn] = [Number(this.x.value), Number(this.y.value)];
-    let rows = this.grid.rows.filter(row => row[yColumn] !== null && Number.isFinite(Number(row[yColumn])));
+    let rows = this.grid.rows.filter(row => row[yColumn] !== null && isDrawable(Number(row[yColumn])));
     if (this.kind === "bar") rows = rows.slice(0, MAX_BARS);
     const isTime = /^(date|timestamp)/.test(this.grid.columns[xColumn].data_type);
     const axis = this.kind === "bar" ? "names" : this.grid.columns[xColumn].is_number ? "numbers" : isTime ? "times" : "names";
     const place = { names: (_, index) => index, numbers: text => Number(text ?? NaN), times: text => (TIME.test(text) ? timestamp(text) : NaN) }[axis];
     const point = (row, index) => ({ x: place(row[xColumn], index), y: Number(row[yColumn]), name: row[xColumn] ?? "NULL", value: row[yColumn] });
-    return { points: rows.map(point).filter(({ x }) => Number.isFinite(x)).sort((one, other) => one.x - other.x), axis };
+    return { points: rows.map(point).filter(({ x }) => isDrawable(x)).sort((one, other) => one.x - other.x), axis };
   }
 
   #marks(points, axis) {
@@ -82,8 +84,11 @@ export class Chart {
       return ticks([least, most], Math.max(2, room / 110)).filter(value => least <= value && value <= most).map(value => [value, compact(value)]);
     }
     if (axis === "times") {
-      const [steps, length] = [most > least ? Math.max(1, Math.floor(room / 190)) : 0, most - least > 5 * DAY_MS ? 10 : 16];
-      const values = Array.from({ length: steps + 1 }, (_, index) => least + ((most - least) * index) / (steps || 1));
+      const isByDays = points.every(({ x }) => x % DAY_MS === 0) || most - least > 5 * DAY_MS;
+      const [unit, length] = isByDays ? [DAY_MS, 10] : [60_000, 16];
+      const step = unit * Math.max(1, Math.ceil((most - least) / Math.max(1, Math.floor(room / 190)) / unit));
+      const first = Math.ceil(least / unit) * unit;
+      const values = Array.from({ length: Math.floor((most - first) / step) + 1 }, (_, index) => first + step * index);
       return values.map(value => [value, new Date(value).toISOString().slice(0, length).replace("T", " ")]);
     }
     const letters = Math.min(16, Math.max(...points.slice(0, MAX_BARS).map(({ name }) => name.length)));

@@ -16,6 +16,8 @@ const field = new Field(controls.sql, controls.dialect, (...asked) => catalog.co
 const library = new Library(page.dataset.user, open);
 const answer = document.getElementById("answer") ?? html("section", { id: "answer", hidden: true });
 const status = html("span", { role: "status", class: "soft" });
+// Says to screen readers what the heading of the answer shows.
+const announcement = html("span", { role: "status", class: "skip" });
 const name = html("input", { type: "text", placeholder: "Name", "aria-label": "Name of the query" });
 const cancel = button("Cancel", () => running?.abort(), { class: "danger", hidden: true });
 // Ends the statement that runs.
@@ -26,6 +28,14 @@ const elapsed = began => {
   const ms = performance.now() - began;
   return ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`;
 };
+
+// A command tag, such as `INSERT 0 6`. That of CREATE TABLE AS is `SELECT`.
+function inWords(tag) {
+  const [, command, rows] = tag.match(/^(.+?)(?: 0)? (\d+)$/) ?? [];
+  if (rows === undefined) return `Done: ${tag}`;
+  const verb = { INSERT: "inserted", UPDATE: "updated", DELETE: "deleted", MERGE: "merged" }[command] ?? "written";
+  return `${count(Number(rows))} ${rows === "1" ? "row" : "rows"} ${verb}`;
+}
 
 // It is not run. A branch that is gone stays chosen, so that the statement does not reach production in its place.
 function open(query) {
@@ -130,7 +140,7 @@ async function run() {
     }
     if (!end) throw new Error("The answer has broken off.");
     if (end.failure) finish("Failed", showFailure(end.failure, sql, start));
-    else if (end.done) finish(end.done);
+    else if (end.done) finish(inWords(end.done));
     else title.textContent = "Rows";
     chart?.draw();
   } catch (error) {
@@ -141,7 +151,7 @@ async function run() {
   if (!grid?.element.isConnected) grid = undefined;
   clearInterval(clock);
   tick();
-  status.textContent = `${title.textContent}: ${remark.textContent}`;
+  announcement.textContent = `${title.textContent}: ${remark.textContent}`;
   if (document.activeElement === cancel) controls.sql.focus();
   [running, cancel.hidden] = [undefined, true];
   if (!grid) catalog.load();
@@ -170,7 +180,7 @@ document.getElementById("limit").remove();
 controls.run.append(html("kbd", { "aria-hidden": "true" }, "Ctrl ↵"));
 controls.run.setAttribute("aria-keyshortcuts", "Control+Enter");
 controls.run.after(cancel);
-form.append(html("div", { class: "tools" }, name, button("Save", save), button("Copy link", copyLink), status));
+form.append(html("div", { class: "tools" }, name, button("Save", save), button("Copy link", copyLink), status, announcement));
 page.querySelector(".work").append(answer);
 page.append(html("aside", { "aria-label": "Tables and queries" }, catalog.section, library.saved, library.history));
 if (linked()) open(linked());

@@ -3,33 +3,36 @@
 //! Only quotes, comments and BEGIN … END matter for that; everything else is for the parser. A line that begins with a backslash is a command
 //! of the shell.
 
-use lake_job::Language;
-use lake_job::syntax::Parser;
+use crate::Language;
+use crate::syntax::Parser;
 
 /// One statement, or a command of the shell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Statement<'a> {
+pub struct Statement<'a> {
     /// Without the `;` at its end.
-    pub(super) text: &'a str,
+    pub text: &'a str,
     /// The line in which it begins, 1-based.
-    pub(super) line: usize,
+    pub line: usize,
+    /// The bytes before it.
+    pub offset: usize,
 }
 
 /// A text in its statements.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Script<'a> {
+pub struct Script<'a> {
     /// Those that have an end.
-    pub(super) statements: Vec<Statement<'a>>,
+    pub statements: Vec<Statement<'a>>,
     /// What follows the last `;`.
-    pub(super) rest: Option<Statement<'a>>,
+    pub rest: Option<Statement<'a>>,
 }
 
 impl<'a> Script<'a> {
-    pub(super) fn read(text: &'a str, language: Language) -> Self {
+    /// Splits a text.
+    pub fn read(text: &'a str, language: Language) -> Self {
         let mut script = Self::default();
         let statement = |begin: usize, end: usize| {
             let line = text.get(..begin).unwrap_or_default().matches('\n').count() + 1;
-            Statement { text: text.get(begin..end).unwrap_or_default().trim_end(), line }
+            Statement { text: text.get(begin..end).unwrap_or_default().trim_end(), line, offset: begin }
         };
         // Where the statement has begun that is being read.
         let mut begin: Option<usize> = None;
@@ -57,7 +60,7 @@ impl<'a> Script<'a> {
     }
 
     /// All statements, also the last one without an end.
-    pub(super) fn all(self) -> impl Iterator<Item = Statement<'a>> {
+    pub fn all(self) -> impl Iterator<Item = Statement<'a>> {
         self.statements.into_iter().chain(self.rest)
     }
 }
