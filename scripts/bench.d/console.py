@@ -12,7 +12,7 @@ RUNS, JOBS, TABLES_OF_A_JOB = 10_000, 100, 10
 REQUESTS = 20
 # With those that the scripts of pages fetch.
 PAGES = ["/", "/jobs", "/jobs/job_7", "/history", "/history?text=job_7", "/applications/{run}", "/applications/{run}/queries/q-1",
-         "/tables", "/warehouse", "/tables/job_7.table_3", "/tables/job_7/table_3", "/lineage", "/search?text=table_3",
+         "/tables", "/warehouse", "/tables/job_7.table_3", "/tables/job_7/table_3", "/lineage?text=job_7.", "/search?text=table_3",
          "/warehouse?text=amount", "/sql", "/sql/catalog?dialect=postgres", "/cluster", "/applications/{wide}",
          "/applications/{large}/queries/q-1"]
 

@@ -82,8 +82,10 @@ def time_reads(scratch: pathlib.Path, lake: str, rows: int, runs: int) -> dict[s
                         f'[job]\nname = "read"\nversion = 2\n[warehouse]\nroot = "answer"\n[[source]]\nname = "t"\nformat = "{form}"\n'
                         f'path = "{path}"\n[[table]]\nname = "answer"\nmode = "overwrite"\nsql = "{text}"\n')
                     started = time.monotonic()
-                    subprocess.run([lake, "submit", "--master", "local", scratch / "job.toml"], check=True, capture_output=True)
+                    done = subprocess.run([lake, "submit", "--deploy-mode", "local", scratch / "job.toml"], text=True, capture_output=True)
                     both[side].append(time.monotonic() - started)
+                    if done.returncode != 0:
+                        sys.exit(done.stderr)
                     answers.append(deltalake.DeltaTable(scratch / "answer/answer").to_pyarrow_table().sort_by("kind").to_pylist())
                 if answers[0] != answers[1] or not answers[0]:
                     sys.exit(f"{query} over {table} has another answer as Iceberg")

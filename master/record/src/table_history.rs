@@ -45,24 +45,36 @@ pub struct Reading<'a> {
 /// Every table, ordered by name and location: another name or another place is another table. Locations are without a
 /// slash at their end, and may be empty.
 pub fn table_histories(runs: &Runs) -> Vec<TableHistory<'_>> {
-    let mut table_histories: BTreeMap<(&str, &str), TableHistory<'_>> = BTreeMap::new();
+    let (mut all, mut positions) = (Vec::<TableHistory<'_>>::new(), BTreeMap::new());
+    // Runs of a job mostly name the same tables in the same order. That spares most searches among locations that differ only at their ends.
+    let mut last_positions: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (run, steps) in runs {
+        let mut guesses = last_positions.remove(run.job_name.as_str()).unwrap_or_default().into_iter();
+        let mut found = Vec::with_capacity(guesses.len());
         for step in steps.iter() {
-            let key = (step.table.as_str(), without_slash(&step.location));
-            table_histories.entry(key).or_default().writes.push(Write { run, step });
-            for read in step.reads.iter().filter(|read| read.kind == ReadKind::Table) {
-                let key = (read.name.as_str(), without_slash(&read.location));
-                table_histories.entry(key).or_default().reads.push(Reading { run, step, read });
+            let reads = step.reads.iter().filter(|read| read.kind == ReadKind::Table);
+            for read in std::iter::once(None).chain(reads.map(Some)) {
+                let (name, location) = read.map_or((&step.table, &step.location), |read| (&read.name, &read.location));
+                let key = (name.as_str(), without_slash(location));
+                let guess =
+                    guesses.next().filter(|at| all.get(*at).is_some_and(|table| (table.name, table.location) == key));
+                let position = guess.unwrap_or_else(|| *positions.entry(key).or_insert(all.len()));
+                if position == all.len() {
+                    all.push(TableHistory::of(key.0, key.1));
+                }
+                found.push(position);
+                let Some(table) = all.get_mut(position) else { continue };
+                match read {
+                    Some(read) => table.reads.push(Reading { run, step, read }),
+                    None => table.writes.push(Write { run, step }),
+                }
             }
         }
+        last_positions.insert(&run.job_name, found);
     }
-    merge_paths(&mut table_histories);
-    let named = table_histories.into_iter().map(|((name, location), table_history)| TableHistory {
-        name,
-        location,
-        ..table_history
-    });
-    named.collect()
+    let mut by_key = all.into_iter().map(|table| ((table.name, table.location), table)).collect();
+    merge_paths(&mut by_key);
+    by_key.into_values().collect()
 }
 
 /// Programs may know a table only by its path. It is the same one that others have a name for.

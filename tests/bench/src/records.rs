@@ -49,6 +49,7 @@ pub(crate) fn write(folder: &Path, applications: u32, tasks: u32, warehouse: Opt
 /// Each of its tables is made of the one before.
 fn assign_to_job(record: &mut ApplicationRecord, job: u32, warehouse: &str) {
     record.summary.job_name = format!("job_{job}");
+    record.summary.name.clone_from(&record.summary.job_name);
     let template = record.steps.pop().unwrap_or_default();
     record.steps.clear();
     for number in 0..TABLES_OF_A_JOB {

@@ -27,7 +27,7 @@ def runs(lake: lake_up.LakeUp) -> workload.Runs:
 
 @pytest.fixture(scope="session")
 def visitor() -> Iterator[Any]:
-    with Visitor() as started:  # type: ignore[no-untyped-call]
+    with Visitor() as started:
         yield started
 
 

@@ -84,6 +84,8 @@ def test_a_download_has_the_rows_and_changes_nothing(page, dialect):
     page.locator("#sql").fill(f"INSERT INTO once_{dialect} VALUES (9)")
     page.get_by_role("button", name="Download").click()
     expect(page.locator("#answer")).to_contain_text(re.compile("read-only|only a query"))
+    # The script of the new page moves the buttons.
+    expect(page.locator("#tables")).to_contain_text("orders")
     page.locator("#sql").fill(f"SELECT n FROM once_{dialect}")
     with page.expect_download() as download:
         page.get_by_role("button", name="Download").click()

@@ -102,6 +102,7 @@ spark.table("silver.stores").write.format("delta").saveAsTable("gold.of_program"
     expect(page.locator("#rows tbody tr")).to_have_count(5)
     window.go(page, f"{lake.url}/tables/silver.orders")
     expect(page.locator("#users")).to_contain_text("status.py")
+    expect(page.locator("#lineage")).to_contain_text("status.py")
 
 
 def test_a_job_that_fails_in_a_later_round_shows_its_step(lake, open_window):

@@ -47,7 +47,7 @@ def copy(tmp_path):
 def run(lake, write_job, copy):
     """Gives the ids in the job's table, or the output of a run that failed."""
     def ids(step, *options, source=IN_CATALOG):
-        done = lake("submit", "--master", "local", *options, write_job(step, source), **SECRET)
+        done = lake("submit", "--deploy-mode", "local", *options, write_job(step, source), **SECRET)
         return done.stdout + done.stderr if done.returncode else sorted(copy().to_pyarrow_table()["id"].to_pylist())
     return ids
 
@@ -73,14 +73,15 @@ def test_a_snapshot_is_read_by_catalogue_or_file_and_only_again_when_it_has_chan
 
 def test_new_rows_are_read_once_and_changes_are_not_passed_over_in_silence(table, run, copy):
     assert run(NEW) == []
-    table.append(rows(1, 2))
+    table.append(rows(1))
+    earlier = table.current_snapshot().snapshot_id
+    table.append(rows(2))
     assert run(NEW) == [1, 2]
     version = copy().version()
     assert run(NEW) == [1, 2] and copy().version() == version
-    read = table.current_snapshot().snapshot_id
     table.append(rows(3))
     table.append(rows(4))
-    table.maintenance.expire_snapshots().by_id(read).commit()
+    table.maintenance.expire_snapshots().by_id(earlier).commit()
     assert run(NEW) == [1, 2, 3, 4]
     table.delete("id = 1")
     table.append(rows(5))
@@ -114,7 +115,7 @@ def test_a_rollback_an_expired_snapshot_and_another_table_stop_the_step(catalog,
 
 def test_a_job_that_keeps_running_gets_each_append(table, write_job, copy, tmp_path):
     table.append(rows(1))
-    command = [PROGRAMS / "lake", "submit", "--master", "local", "--trigger", "continuous", write_job(NEW)]
+    command = [PROGRAMS / "lake", "submit", "--deploy-mode", "local", "--trigger", "continuous", write_job(NEW)]
     with processes.server(command, tmp_path / "job.log", SECRET):
         for count in (1, 2, 3):
             processes.wait_for("the new row", lambda count=count: DeltaTable.is_deltatable(str(tmp_path / "w/db/copy"))

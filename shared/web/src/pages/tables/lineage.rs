@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lake_record::table_history::{Runs, TableHistory, without_slash};
-use lake_record::{ReadKind, StepRecord, StepState};
+use lake_record::{ApplicationSummary, ReadKind, StepRecord, StepState};
 
 use super::has_table;
 use crate::pages::asked::{Asked, Bad};
@@ -58,24 +58,29 @@ impl<'a> Web<'a> {
     fn of(runs: &'a Runs) -> Self {
         let mut web = Self::default();
         let mut seen: BTreeSet<(&str, Thing<'_>)> = BTreeSet::new();
-        let all = runs.iter().flat_map(|(_, steps)| steps.iter());
-        let written: BTreeSet<Thing<'_>> = all.filter(|step| has_table(step)).map(table_of).collect();
-        for (run, steps) in runs {
-            for step in steps.iter().filter(|step| step.has_begun()) {
-                let made = table_of(step);
-                // Runs come with the newest first: an older one shows what is no longer so.
-                if !written.contains(&made) || !seen.insert((&run.job_name, made)) {
-                    continue;
-                }
-                let entry = web.things.entry(made).or_default();
-                entry.0.insert(&run.job_name);
-                entry.1 = entry.1.or(Some(&step.state));
-                for read in &step.reads {
-                    let location = without_slash(&read.location);
-                    let thing = Thing { is_table: read.kind == ReadKind::Table, name: &read.name, location };
-                    web.things.entry(thing).or_default();
-                    web.arrows.entry((thing, made)).or_insert(&run.job_name);
-                }
+        let all = without_repeats(runs);
+        let written: BTreeSet<Thing<'_>> =
+            all.iter().map(|(_, step)| *step).filter(|step| has_table(step)).map(table_of).collect();
+        // Programs may know a table only by its path.
+        let named = written.iter().filter(|table| !table.name.contains('/') && table.location.contains("://"));
+        let named: BTreeMap<&str, Thing<'_>> = named.map(|table| (table.location, *table)).collect();
+        let by_name = |table: Thing<'a>| {
+            named.get(table.location).filter(|_| table.is_table && table.name.contains('/')).copied().unwrap_or(table)
+        };
+        for (run, step) in all.into_iter().filter(|(_, step)| step.has_begun()) {
+            let made = by_name(table_of(step));
+            // Runs come with the newest first: an older one shows what is no longer so.
+            if !written.contains(&made) || !seen.insert((&run.job_name, made)) {
+                continue;
+            }
+            let entry = web.things.entry(made).or_default();
+            entry.0.insert(&run.job_name);
+            entry.1 = entry.1.or(Some(&step.state));
+            for read in &step.reads {
+                let location = without_slash(&read.location);
+                let thing = by_name(Thing { is_table: read.kind == ReadKind::Table, name: &read.name, location });
+                web.things.entry(thing).or_default();
+                web.arrows.entry((thing, made)).or_insert(&run.job_name);
             }
         }
         web
@@ -146,6 +151,23 @@ fn node(thing: &Thing<'_>, jobs: &BTreeSet<&str>, state: Option<&StepState>) -> 
         footer,
         is_outside: jobs.is_empty(),
     }
+}
+
+/// The steps of all runs, without most of those that the newest run of their job has done, too: they are nearly all, and tell nothing.
+fn without_repeats(runs: &Runs) -> Vec<(&ApplicationSummary, &StepRecord)> {
+    let (mut newest, mut kept) = (BTreeMap::<&str, &[StepRecord]>::new(), Vec::new());
+    for (run, steps) in runs {
+        let later = newest.get(run.job_name.as_str()).copied().unwrap_or_default();
+        for (index, step) in steps.iter().enumerate() {
+            let is_same =
+                |later: &StepRecord| later.has_begun() && has_table(later) && table_of(later) == table_of(step);
+            if !later.get(index).is_some_and(is_same) {
+                kept.push((run.as_ref(), step));
+            }
+        }
+        newest.entry(&run.job_name).or_insert(steps);
+    }
+    kept
 }
 
 /// What tells places apart is at their end.
