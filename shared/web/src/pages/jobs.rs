@@ -53,8 +53,7 @@ pub fn jobs(shown: &Jobs<'_>) -> Page {
     let words = wanted.text.to_lowercase();
     let mut found: Vec<_> = all.iter().filter(|(name, _)| name.to_lowercase().contains(&words)).collect();
     found.sort_by_key(|(_, job)| (!job.has_failed(), !job.is_stale()));
-    let Part { items: rows, total } =
-        Part::of(found.into_iter(), wanted.window).map(|(name, job)| job.row(name, now_ms));
+    let Part { items: rows, total } = Part::of(found, wanted.window).map(|(name, job)| job.row(name, now_ms));
     let remark = wanted.window.remark(rows.len(), total);
     let none = if all.is_empty() { "No job has run yet. Submit one with lake submit." } else { "No job matches." };
     let turns = wanted.window.turns("Pages of the list of jobs", route::JOBS, &[("text", wanted.text.clone())], total);
