@@ -3,7 +3,7 @@
 //! Never here: who may see what, and where rows come from.
 
 mod branches;
-mod catalog;
+pub(super) mod catalog;
 mod chart;
 mod editor;
 mod older;

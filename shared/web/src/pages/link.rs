@@ -136,6 +136,11 @@ pub(crate) fn table(name: &str) -> String {
     format!("/tables/{}", segment(name))
 }
 
+/// The name as SQL has it. Programs report a table of their warehouse by its path there.
+pub(crate) fn dotted(name: &str) -> String {
+    if name.contains("://") { name.to_owned() } else { name.replace(".db/", "/").replace('/', ".") }
+}
+
 /// The same page with other figures behind the `?`; what is empty is left out.
 pub(crate) fn asked(path: &str, pairs: &[(&str, String)]) -> String {
     let mut href = path.to_owned();

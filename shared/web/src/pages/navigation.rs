@@ -1,6 +1,5 @@
 //! The one navigation of masters and gateways. Pure.
 
-use crate::pages::gateway::route as gateway;
 use crate::pages::html::{Html, element, text, void};
 use crate::pages::link::route;
 
@@ -50,9 +49,9 @@ impl Place {
             Self::History => ("Runs", route::HISTORY),
             Self::Tables => ("Tables", route::TABLES),
             Self::Lineage => ("Lineage", route::LINEAGE),
-            Self::Branches => ("Branches", gateway::BRANCHES),
-            Self::Sql => ("SQL", gateway::EDITOR),
-            Self::Queries => ("Queries", gateway::QUERIES),
+            Self::Branches => ("Branches", "/branches"),
+            Self::Sql => ("SQL", "/sql"),
+            Self::Queries => ("Queries", "/queries"),
             Self::Cluster => ("Cluster", route::CLUSTER),
             Self::Environment => ("Environment", route::ENVIRONMENT),
             Self::Search => ("Search", route::SEARCH),

@@ -11,15 +11,14 @@ use crate::pages::application::{named, state};
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::frame::{Freshness, Page, Place};
 use crate::pages::gateway::CatalogTable;
+use crate::pages::gateway::catalog::{catalog_sections, column_row, found};
 use crate::pages::html::Column::{Instant, Text};
 use crate::pages::html::{
-    Cell, Html, count, element, embedded, empty, instant, link, search as form, section, span, table, text, under,
+    Html, count, element, embedded, empty, instant, link, search as form, section, span, table, text, under,
 };
 use crate::pages::link::{self as to, linked_job, route};
-use crate::pages::tables::{GatewayPart, dotted, exists, href};
+use crate::pages::tables::{GatewayPart, exists, href};
 
-/// Of each kind.
-const MAX_FOUND: usize = 50;
 /// The list of runs has the others.
 pub const MAX_RUNS_FOUND: usize = 10;
 
@@ -72,30 +71,12 @@ pub fn search(shown: &Search<'_>) -> Page {
 pub fn warehouse(runs: &Runs, catalog: &[CatalogTable], words: &str) -> Page {
     let histories = table_histories(runs);
     let known: BTreeSet<String> =
-        histories.iter().filter(|table| exists(table)).map(|table| dotted(table.name)).collect();
+        histories.iter().filter(|table| exists(table)).map(|table| to::dotted(table.name)).collect();
     let others = catalog.iter().filter(|table| !known.contains(&table.full_name()) && !known.contains(&table.name));
     let titles = ["Other tables and views of the warehouse", "Columns of other tables"];
     let found = catalog_sections(others, words, titles, |table| to::table(&table.full_name()));
     let body = [element("h1", &[], &[text("Tables that no run has used")]), found];
     Page::below(Place::Tables, "Warehouse", Freshness::Still, body)
-}
-
-/// Two sections: the tables whose names have the words, and the columns that `catalog` lists.
-pub(super) fn catalog_sections<'a>(
-    catalog: impl Iterator<Item = &'a CatalogTable>,
-    words: &str,
-    titles: [&str; 2],
-    path: impl Fn(&CatalogTable) -> String,
-) -> Html {
-    let (mut tables, mut columns, words) = (Vec::new(), Vec::new(), words.to_lowercase());
-    for table in catalog {
-        let (name, path) = (table.full_name(), path(table));
-        if name.to_lowercase().contains(&words) {
-            tables.push(vec![(Text("Table"), link(&path, &name)), (Text("Kind"), text(&table.kind))]);
-        }
-        columns.extend(table.columns.iter().map(|column| column_row(&column.name, &column.data_type, &name, &path)));
-    }
-    [found("other-tables", titles[0], tables), found("other-columns", titles[1], columns)].into_iter().collect()
 }
 
 fn jobs(all: &Runs, words: &str) -> Html {
@@ -131,14 +112,6 @@ fn tables_and_columns(runs: &Runs, words: &str) -> [Html; 2] {
     [found("tables", "Tables", tables), found("columns", "Columns", columns)]
 }
 
-fn column_row(name: &str, data_type: &str, table: &str, path: &str) -> Vec<Cell> {
-    vec![
-        (Text("Column"), link(&format!("{path}#columns"), name)),
-        (Text("Type"), span("mono", data_type)),
-        (Text("Table"), text(table)),
-    ]
-}
-
 fn runs(shown: &Search<'_>) -> Html {
     let (runs, total) = shown.runs;
     if runs.is_empty() {
@@ -154,15 +127,4 @@ fn runs(shown: &Search<'_>) -> Html {
     let all = to::asked(route::HISTORY, &[("text", shown.text.to_owned())]);
     let more = if total > runs.len() { under("more", link(&all, "All of them")) } else { Html::default() };
     section("runs", "Runs", count(total), &[table("Runs", runs.iter().map(row).collect(), ""), more])
-}
-
-/// Nothing without rows.
-fn found(id: &str, title: &str, mut rows: Vec<Vec<Cell>>) -> Html {
-    let remark = match rows.len() {
-        0 => return Html::default(),
-        total @ ..=MAX_FOUND => count(total),
-        total => format!("the first {MAX_FOUND} of {}: search for more of the name", count(total)),
-    };
-    rows.truncate(MAX_FOUND);
-    section(id, title, remark, &[table(title, rows, "")])
 }

@@ -87,11 +87,6 @@ fn figures(all: &[TableHistory<'_>]) -> Html {
     ])
 }
 
-/// The name as SQL has it. Programs report a table of their warehouse by its path there.
-pub(super) fn dotted(name: &str) -> String {
-    if name.contains("://") { name.to_owned() } else { name.replace(".db/", "/").replace('/', ".") }
-}
-
 /// Whether a step has found its table, has left one, or is making it now. An export leaves no version.
 const fn has_table(step: &StepRecord) -> bool {
     let is_at_work = matches!(step.state, StepState::Running | StepState::Committing);

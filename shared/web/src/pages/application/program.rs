@@ -13,7 +13,6 @@ use crate::pages::html::{
 };
 use crate::pages::link as to;
 use crate::pages::state::{BAD, GOOD, RUNS};
-use crate::pages::tables::dotted;
 
 /// Queries of a line that are linked.
 const MAX_QUERIES: usize = 3;
@@ -104,7 +103,7 @@ pub(super) fn tables(record: &ApplicationRecord) -> Html {
             (false, true) => "written",
             (_, false) => "read",
         };
-        let place = name.map_or_else(|| span("mono wrap", location), |name| link(&to::table(name), dotted(name)));
+        let place = name.map_or_else(|| span("mono wrap", location), |name| link(&to::table(name), to::dotted(name)));
         rows.push((is_written, vec![(Text("Table or files"), place), (Text("Access"), text(access))]));
     }
     section("used", "Tables and files", count(total), &[long_table("Tables and files", rows, "None yet.")])

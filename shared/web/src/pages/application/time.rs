@@ -16,7 +16,7 @@ pub(super) fn section_of(application: &Application<'_>) -> Html {
     let words = if keeps_running(&record.steps) {
         empty("The run keeps running: between its rounds it waits for new rows.")
     } else if reasons.is_empty() && record.summary.failure.is_some() {
-        Html::default()
+        empty("No step or wait explains much of the time until its end.")
     } else if reasons.is_empty() {
         empty(without_reason(&time))
     } else {

@@ -3,9 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Visitor, route};
-use crate::pages::html::{element, empty, search as form, text};
+use crate::pages::html::Column::Text;
+use crate::pages::html::{Cell, Html, count, element, empty, link, search as form, section, span, table, text};
 use crate::pages::navigation::Place;
-use crate::pages::search::catalog_sections;
+
+/// Of each kind.
+const MAX_FOUND: usize = 50;
 
 /// What a user sees of a warehouse.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,4 +61,41 @@ pub fn search(visitor: &Visitor, tables: &[CatalogTable], words: &str) -> String
     }
     let body = [element("h1", &[], &[text("Search")]), form(route::SEARCH, "Part of a name", words), found];
     visitor.document("Search", Place::Search, "off", &body)
+}
+
+/// Two sections: the tables whose names have the words, and the columns that `catalog` lists.
+pub(crate) fn catalog_sections<'a>(
+    catalog: impl Iterator<Item = &'a CatalogTable>,
+    words: &str,
+    titles: [&str; 2],
+    path: impl Fn(&CatalogTable) -> String,
+) -> Html {
+    let (mut tables, mut columns, words) = (Vec::new(), Vec::new(), words.to_lowercase());
+    for table in catalog {
+        let (name, path) = (table.full_name(), path(table));
+        if name.to_lowercase().contains(&words) {
+            tables.push(vec![(Text("Table"), link(&path, &name)), (Text("Kind"), text(&table.kind))]);
+        }
+        columns.extend(table.columns.iter().map(|column| column_row(&column.name, &column.data_type, &name, &path)));
+    }
+    [found("other-tables", titles[0], tables), found("other-columns", titles[1], columns)].into_iter().collect()
+}
+
+pub(crate) fn column_row(name: &str, data_type: &str, table: &str, path: &str) -> Vec<Cell> {
+    vec![
+        (Text("Column"), link(&format!("{path}#columns"), name)),
+        (Text("Type"), span("mono", data_type)),
+        (Text("Table"), text(table)),
+    ]
+}
+
+/// Nothing without rows.
+pub(crate) fn found(id: &str, title: &str, mut rows: Vec<Vec<Cell>>) -> Html {
+    let remark = match rows.len() {
+        0 => return Html::default(),
+        total @ ..=MAX_FOUND => count(total),
+        total => format!("the first {MAX_FOUND} of {}: search for more of the name", count(total)),
+    };
+    rows.truncate(MAX_FOUND);
+    section(id, title, remark, &[table(title, rows, "")])
 }

@@ -7,7 +7,7 @@ use lake_proto::quantity::{FILE_SIZE_BOUNDS, bytes, count, counted};
 use lake_record::table_history::{Runs, TableHistory, Write, table_histories, without_slash};
 use lake_record::{ApplicationSummary, TableRecord};
 
-use super::{GatewayPart, dotted, href, lineage, rows};
+use super::{GatewayPart, href, lineage, rows};
 use crate::pages::application::{figures, linked, state_of_step, versions};
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::draw::charts::histogram;
@@ -55,7 +55,7 @@ pub fn table(runs: &Runs, name: &str, wanted: &Wanted, gateway: GatewayPart) -> 
     let all = table_histories(runs);
     let same_name: Vec<&TableHistory<'_>> = all
         .iter()
-        .filter(|table_history| dotted(table_history.name) == dotted(name) || table_history.location == name)
+        .filter(|table_history| to::dotted(table_history.name) == to::dotted(name) || table_history.location == name)
         .collect();
     let is_asked = |table_history: &&&TableHistory<'_>| table_history.location == without_slash(&wanted.location);
     let table_history = if wanted.location.is_empty() {

@@ -2,11 +2,10 @@
 
 use lake_record::table_history::TableHistory;
 
-use super::dotted;
 use crate::pages::application::quoted;
 use crate::pages::gateway::table_place;
 use crate::pages::html::{Html, element, embedded, section, text};
-use crate::pages::link::asked;
+use crate::pages::link::{asked, dotted};
 
 /// The gateway's sections about a table. With a `location` it shows no other table of that name.
 pub(super) fn from_gateway(name: &str, location: &str) -> Html {
