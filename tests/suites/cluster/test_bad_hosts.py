@@ -102,7 +102,7 @@ def test_a_worker_with_a_closed_port_is_excluded_and_named(
         )
         == 1
     )
-    with urllib.request.urlopen(f"http://{cluster.http}/", timeout=30) as page:
+    with urllib.request.urlopen(f"http://{cluster.http}/cluster", timeout=30) as page:
         assert (
             "excluded because its Flight port is not reached by worker-"
             in page.read().decode()

@@ -6,6 +6,7 @@ mod course;
 mod failed;
 mod job;
 mod layers;
+mod listed;
 mod pipeline;
 mod program;
 mod quality;
@@ -90,8 +91,8 @@ pub fn application(application: &Application<'_>) -> Page {
         steps::steps(application),
         time::section_of(application),
         course::timeline(application),
-        quality::expectations(record),
-        quality::reads(record),
+        quality::expectations(application),
+        quality::reads(application),
         course::queries(application),
         attempts::attempts(application),
         application.facts(),
@@ -129,7 +130,7 @@ fn session(application: &Application<'_>) -> Page {
     }
     if !record.steps.is_empty() {
         body.push(steps::steps(application));
-        body.extend((!summary.is_program()).then(|| quality::reads(record)));
+        body.extend((!summary.is_program()).then(|| quality::reads(application)));
     }
     body.push(course::queries(application));
     if !summary.is_session() && summary.deploy_mode == "cluster" {

@@ -3,6 +3,7 @@
 use lake_proto::quantity::noun;
 use lake_record::{QueryRecord, QueryState, StageRecord, StepRecord};
 
+use super::listed::Listed;
 use super::{Application, anchor};
 use crate::pages::draw::bars::{Bar, Lane, bars};
 use crate::pages::html::Column::{Instant, Number, Text};
@@ -148,11 +149,13 @@ pub(super) fn queries(application: &Application<'_>) -> Html {
     let record = application.record;
     let is_urgent = |query: &QueryRecord| matches!(query.state, QueryState::Running | QueryState::Failed);
     let most = if record.streams.is_empty() { MAX_QUERIES } else { MAX_QUERIES_OF_STREAMS };
-    let older = record.queries.len().saturating_sub(most);
-    let shown = record.queries.iter().skip(older);
+    let listed = Listed::new(application);
+    let of_listed: Vec<&QueryRecord> = record.queries.iter().filter(|query| listed.contains(&query.step)).collect();
+    let older = of_listed.len().saturating_sub(most);
+    let shown = of_listed.into_iter().skip(older);
     let rows: Vec<_> = shown.map(|query| (is_urgent(query), row(application, query))).collect();
-    let remark = if older > 0 { format!("the last {most}") } else { rows.len().to_string() };
-    section("queries", "Queries", remark, &[long_table("Queries", rows, "No queries.")])
+    let remark = if older > 0 { format!("the last {most}") } else { record.queries.len().to_string() };
+    section("queries", "Queries", remark, &[long_table("Queries", rows, "No queries."), listed.note()])
 }
 
 fn row(application: &Application<'_>, query: &QueryRecord) -> Vec<Cell> {

@@ -4,7 +4,9 @@ use lake_job::ExpectationAction;
 use lake_proto::quantity::counted;
 use lake_record::{ApplicationRecord, ReadKind, ViolatingRows};
 
+use super::Application;
 use super::anchor;
+use super::listed::Listed;
 use crate::pages::html::Column::{Number, Text};
 use crate::pages::html::{
     Html, count, dash, element, folded, heading, link, long_table, number, optional, quantity_of_bytes, scroll,
@@ -15,7 +17,8 @@ use crate::pages::link as to;
 /// The rows of more expectations are closed.
 const MOST_EXAMPLES: usize = 5;
 
-pub(super) fn expectations(record: &ApplicationRecord) -> Html {
+pub(super) fn expectations(application: &Application<'_>) -> Html {
+    let (record, listed) = (application.record, Listed::new(application));
     let mut rows = Vec::new();
     for step in &record.steps {
         for found in &step.expectations {
@@ -33,7 +36,7 @@ pub(super) fn expectations(record: &ApplicationRecord) -> Html {
                 (Number("Rows checked"), optional(found.checked, number)),
                 (Number("Share"), optional(found.checked, |checked| text(share(found.violations, checked)))),
             ];
-            rows.push((found.violations > 0, row));
+            rows.push((found.violations > 0, listed.contains(&step.table).then_some(row)));
         }
     }
     let violated = rows.iter().filter(|(is_violated, _)| *is_violated).count();
@@ -41,7 +44,9 @@ pub(super) fn expectations(record: &ApplicationRecord) -> Html {
         0 => String::new(),
         all => format!("{violated} of {} violated", counted(all, "expectation")),
     };
+    let rows = rows.into_iter().filter_map(|(is_violated, row)| Some((is_violated, row?))).collect();
     let list = long_table("Expectations", rows, "No step has an expectation, or none was evaluated yet.");
+    let list: Html = [list, if remark.is_empty() { Html::default() } else { listed.note() }].into_iter().collect();
     let mut all: Html = record.violating.iter().enumerate().map(|(place, found)| examples(place, found)).collect();
     if record.violating.len() > MOST_EXAMPLES {
         all = folded("Show rows that violate them", all);
@@ -92,9 +97,10 @@ fn action(record: &ApplicationRecord, table: &str, action: &str) -> Html {
     }
 }
 
-pub(super) fn reads(record: &ApplicationRecord) -> Html {
+pub(super) fn reads(application: &Application<'_>) -> Html {
+    let (record, listed) = (application.record, Listed::new(application));
     let mut rows = Vec::new();
-    for step in &record.steps {
+    for step in record.steps.iter().filter(|step| listed.contains(&step.table)) {
         for read in &step.reads {
             let (name, kind) = match read.kind {
                 ReadKind::Table => (link(&to::table(&read.name), &read.name), "table"),
@@ -113,7 +119,7 @@ pub(super) fn reads(record: &ApplicationRecord) -> Html {
         }
     }
     let body = long_table("Inputs", rows, "Nothing was read yet.");
-    section("reads", "Inputs", "the versions this run read", &[body])
+    section("reads", "Inputs", "the versions this run read", &[body, listed.note()])
 }
 
 fn to_step(record: &ApplicationRecord, table: &str) -> Html {

@@ -4,6 +4,7 @@ use lake_proto::quantity::{counted, noun};
 use lake_record::{ApplicationRecord, QueryRecord, QueryState, StageRecord, StepRecord, StepRounds, StepState};
 
 use super::failed::cause_within;
+use super::listed::Listed;
 use super::{Application, quality, step_id, waiting};
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
@@ -35,17 +36,26 @@ pub(super) fn steps(application: &Application<'_>) -> Html {
         (false, true) => (steps.len().to_string(), "No step is running, and none has failed."),
         (false, false) => (steps.len().to_string(), "No step has started yet."),
     };
-    let mut body = vec![list(application, "Steps", &first, sentence)];
+    let listed = Listed::new(application);
+    let list = |label: &str, steps: &[Placed<'_>], sentence| {
+        let steps = steps.iter().filter(|(_, step)| listed.contains(&step.table));
+        table(label, steps.map(|(index, step)| row(application, *index, step)).collect(), sentence)
+    };
+    let mut body = vec![list("Steps", &first, sentence)];
     if !others.is_empty() {
         let summary = element("summary", &[], &[text(counted_by_state(&others))]);
-        let all = list(application, "Other steps", &others, "None.");
+        let all = list("Other steps", &others, "None.");
         body.push(element("details", &[("id", "other-steps")], &[summary, all]));
     }
+    // Links to a step without a row lead to the note.
+    let left_out = steps.iter().enumerate().filter(|(_, step)| !listed.contains(&step.table));
+    body.extend(left_out.map(|(index, _)| element("span", &[("id", &step_id(index))], &[])));
+    body.push(listed.note());
     section("steps", "Steps", remark, &body)
 }
 
 /// What is read first: what runs, and what went wrong.
-const fn is_urgent(step: &StepRecord) -> bool {
+pub(super) const fn is_urgent(step: &StepRecord) -> bool {
     matches!(
         step.state,
         StepState::Running | StepState::Committing | StepState::Failed | StepState::Unknown | StepState::Fenced
@@ -62,11 +72,6 @@ fn counted_by_state(steps: &[Placed<'_>]) -> String {
         }
     }
     format!("Other steps: {}", parts.join(", "))
-}
-
-fn list(application: &Application<'_>, label: &str, steps: &[Placed<'_>], sentence: &'static str) -> Html {
-    let rows = steps.iter().map(|(index, step)| row(application, *index, step)).collect();
-    table(label, rows, sentence)
 }
 
 fn row(application: &Application<'_>, index: usize, step: &StepRecord) -> Vec<Cell> {

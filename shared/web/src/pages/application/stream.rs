@@ -34,8 +34,8 @@ pub(super) fn job(application: &Application<'_>) -> Vec<Html> {
     body.extend([
         pipeline::graph_of_steps(application),
         steps::steps(application),
-        quality::expectations(record),
-        quality::reads(record),
+        quality::expectations(application),
+        quality::reads(application),
         course::queries(application),
         attempts::attempts(application),
         application.facts(),

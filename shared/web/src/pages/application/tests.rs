@@ -325,3 +325,14 @@ fn what_to_do_follows_the_code_of_the_failure() {
         "{page}"
     );
 }
+
+#[test]
+fn a_thousand_steps_leave_the_page_small_and_each_is_found() {
+    let mut record = record();
+    record.pipeline = None;
+    record.steps = (0..1_000).map(|number| step(&format!("gold.t{number}x"))).collect();
+    let page = drawn(&record, None);
+    assert!(page.len() < 200_000 && page.contains("Left out: 950 steps"), "{}", page.len());
+    let link = "href=\"/tables/gold.t999x\"";
+    assert!(!page.contains(link) && searched(&record, None, "t999x").contains(link));
+}
