@@ -19,6 +19,7 @@ mod iceberg;
 mod pages;
 mod private;
 pub mod program;
+mod reference;
 pub mod user_command;
 
 pub use lake_gateway_spark::judge_facts;

@@ -1,5 +1,5 @@
 //! The program `lake-gateway`: the daemon; with `user` as its first argument the command that prints a user's line; with
-//! `private` the gateway of one PySpark program. Edge.
+//! `private` the gateway of one PySpark program; with `reference` what the pages of `docs/reference` are made from. Edge.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -14,7 +14,7 @@ use lake_telemetry::Settings;
 use tokio::signal::unix::SignalKind;
 
 use crate::daemon::{FILE_THREADS, Gateway, SERVICE_THREADS};
-use crate::{private, user_command};
+use crate::{private, reference, user_command};
 
 /// Runs the program with these arguments, the first of which is its name. It writes to stdout and stderr, and the daemon
 /// ends on SIGTERM and SIGINT.
@@ -28,6 +28,8 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let outcome = if arguments.get(1).is_some_and(|word| word == "user") {
         arguments.remove(1);
         run_user(arguments)
+    } else if arguments.get(1).is_some_and(|word| word == "reference") {
+        print(&format!("{:#}\n", reference::document()))
     } else {
         keep_memory(config::NAME, &arguments);
         run_gateway(arguments)

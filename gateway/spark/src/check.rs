@@ -12,6 +12,7 @@ use crate::files::{file_format, supported_scheme};
 use crate::iceberg::Catalogs;
 use crate::options::{self, Direction, Verdict};
 use crate::saved::of_tables;
+use crate::service::clone_refusal;
 use crate::settings::{self, PATH_WITHOUT_SCHEME, Triggers};
 use crate::stream_sources::check_source_format;
 use crate::streams::check_sink_format;
@@ -105,12 +106,25 @@ impl<'a> Fact<'a> {
     }
 }
 
-/// By what PySpark sends for the call.
+/// The calls that the gateway refuses whatever their arguments, each with its class in PySpark and its name.
+pub fn refused_calls() -> [(&'static str, &'static str, Fault); 6] {
+    let refusal = |sent: fn(Bytes) -> RelType| refused::refusal(&sent(Bytes::new()));
+    [
+        ("GroupedData", "cogroup", refusal(RelType::CoGroupMap)),
+        ("GroupedData", "applyInPandasWithState", refusal(RelType::ApplyInPandasWithState)),
+        ("DataFrame", "zip", refusal(RelType::Zip)),
+        ("DataFrameReader", "changes", refusal(RelType::RelationChanges)),
+        ("SparkSession", "dataSource", refusal(RelType::CommonInlineUserDefinedDataSource)),
+        ("SparkSession", "cloneSession", clone_refusal()),
+    ]
+}
+
 fn call_refusal(name: &str) -> Option<Fault> {
-    Some(match name {
-        "cogroup" => refused::refusal(&RelType::CoGroupMap(Bytes::new())),
-        "pyspark.sql.datasource" => refused::refusal(&RelType::CommonInlineUserDefinedDataSource(Bytes::new())),
-        "applyInPandasWithState" => refused::refusal(&RelType::ApplyInPandasWithState(Bytes::new())),
-        _ => return None,
-    })
+    let name = match name {
+        // A fact does not say whose call it is, and much besides PySpark has these names.
+        "zip" | "changes" | "dataSource" => return None,
+        "pyspark.sql.datasource" => "dataSource",
+        other => other,
+    };
+    refused_calls().into_iter().find_map(|(_, call, fault)| (call == name).then_some(fault))
 }

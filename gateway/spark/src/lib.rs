@@ -72,7 +72,7 @@ mod writing;
 
 use lake_gateway_spark_tokens::{reader, words};
 
-pub use self::check::judge_facts;
+pub use self::check::{judge_facts, refused_calls};
 pub use self::files::Files;
 pub use self::port::{PrivateServer, serve};
 pub use self::program::{PrivateOptions, initial_storage};

@@ -7,7 +7,8 @@ mod table;
 
 use lake_proto::Fault;
 
-use self::streams::{STREAM_OPTIONS, WITHOUT_FILES};
+pub use self::streams::STREAM_OPTIONS;
+use self::streams::WITHOUT_FILES;
 pub use self::table::OPTIONS;
 use crate::problem::unsupported;
 

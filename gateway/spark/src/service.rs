@@ -287,12 +287,16 @@ impl SparkConnectService for Service {
     }
 
     async fn clone_session(&self, _: Request<CloneSessionRequest>) -> Answer<CloneSessionResponse> {
-        Err(refusal(&unsupported("cloneSession()", "make a new session, with SparkSession.builder.create()")))
+        Err(refusal(&clone_refusal()))
     }
 
     async fn get_status(&self, _: Request<GetStatusRequest>) -> Answer<GetStatusResponse> {
         Err(refusal(&unsupported("the status of an operation", "its answer says when it has ended")))
     }
+}
+
+pub(crate) fn clone_refusal() -> Fault {
+    unsupported("cloneSession()", "make a new session, with SparkSession.builder.create()")
 }
 
 /// Runs one plan to its end, or until it is stopped.

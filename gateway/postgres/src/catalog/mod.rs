@@ -3,7 +3,8 @@
 //! Rooms: [`listing`] (tables and views with their ids), [`backends`] (who is connected), [`facts`] (what a connection knows of
 //! itself and of the warehouse), [`roles`] (users and owners), [`builtin`] and [`type_names`] (PostgreSQL's own objects),
 //! [`columns`] and [`definitions`] (relations out of columns), [`pg_catalog`], [`relations`], [`activity`] and
-//! [`information_schema`] (the relations), [`udf`], [`functions`], [`lookups`], [`privileges`] and [`sizes`] (the functions).
+//! [`information_schema`] (the relations), [`udf`], [`functions`], [`lookups`], [`privileges`], [`sizes`] and [`inventory`] (the
+//! functions).
 
 mod activity;
 mod backends;
@@ -13,6 +14,7 @@ mod definitions;
 mod facts;
 mod functions;
 mod information_schema;
+mod inventory;
 mod listing;
 mod lookups;
 mod pg_catalog;
@@ -82,5 +84,7 @@ pub(crate) fn register(context: &SessionContext, fixed: &Fixed, facts: &Arc<Fact
     all.extend(activity::functions(facts));
     all.into_iter().for_each(|function| context.register_udf(function));
     context.register_udtf("pg_get_keywords", fixed.builtin.keywords.clone());
+    let inventory = inventory::lake_functions(&context.state_ref().read());
+    context.register_udf(inventory);
     Ok(())
 }

@@ -23,7 +23,7 @@ const RATE: &[&str] = &["rate"];
 const RATES: &[&str] = &["rate", "rate-micro-batch"];
 
 /// The first row that has an option decides. Without one, the table of batches does.
-pub(super) const STREAM_OPTIONS: &[OptionRow] = &[
+pub const STREAM_OPTIONS: &[OptionRow] = &[
     row(DELTA, READ, "maxFilesPerTrigger maxBytesPerTrigger", Honoured),
     row(DELTA, READ, "skipChangeCommits ignoreDeletes ignoreChanges ignoreFileDeletion", Honoured),
     row(DELTA, READ, "versionAsOf timestampAsOf endingVersion endingTimestamp", Refused("set startingVersion")),
