@@ -29,13 +29,16 @@ fn main() -> Result<ExitCode> {
     let mut trials = Vec::new();
     for file in files {
         let name = file.strip_prefix(&folder)?.display().to_string();
+        let modes = script::modes(&file)?;
         match script::dialects(&file) {
-            Ok(dialects) => trials.extend(dialects.into_iter().flat_map(|dialect| {
-                Mode::ALL.map(|mode| {
-                    let (name, file) = (format!("{name}::{}::{}", dialect.name(), mode.name()), file.clone());
-                    trial(&name, move || run(Script::read(&file)?, dialect, mode))
-                })
-            })),
+            Ok(dialects) => {
+                for dialect in dialects {
+                    trials.extend(modes.iter().map(|&mode| {
+                        let (name, file) = (format!("{name}::{}::{}", dialect.name(), mode.name()), file.clone());
+                        trial(&name, move || run(Script::read(&file)?, dialect, mode))
+                    }));
+                }
+            }
             Err(error) => trials.push(trial(&name, || Err(error))),
         }
     }

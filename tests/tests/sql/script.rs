@@ -1,4 +1,4 @@
-//! What our files add to the format of `sqllogictest`: the line of dialects, and the labels of queries.
+//! What our files add to the format of `sqllogictest`: the lines of dialects and of the mode, and the labels of queries.
 
 use std::path::Path;
 
@@ -19,6 +19,12 @@ pub(crate) fn dialects(file: &Path) -> Result<Vec<Dialect>> {
     let parse = |name: &str| Dialect::ALL.into_iter().find(|dialect| dialect.name() == name.trim());
     let dialects = line.strip_prefix("# dialect:").and_then(|names| names.split(',').map(parse).collect());
     dialects.with_context(|| format!("expected a first line such as '# dialect: spark, postgres', found '{line}'"))
+}
+
+/// Both modes, unless the second line is `# mode: local`: the queries of such a file read only constants, which reach no worker.
+pub(crate) fn modes(file: &Path) -> Result<Vec<Mode>> {
+    let is_local = std::fs::read_to_string(file)?.lines().nth(1) == Some("# mode: local");
+    Ok(if is_local { vec![Mode::Local] } else { Mode::ALL.to_vec() })
 }
 
 /// Records whose labels are replaced by what they ask for.
