@@ -2,7 +2,8 @@
 //! for images, what a loader has to correct is written down in the short form, too: glibc reads that from 2.36 on only, and
 //! packages are for hosts with an older one. Only where the linker is the one that Rust brings, which knows both.
 //!
-//! Also lists the files of the Python package `lake_spark`, which the program embeds.
+//! Also lists what the program embeds: the files of the Python package `lake_spark`, and the pages of the manual. No crate
+//! below this one reads `docs/`, so a changed page compiles only this one again.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,31 +20,51 @@ fn main() -> io::Result<()> {
             println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");
         }
     }
-    embed_python_package()
+    embed_python_package()?;
+    embed_manual()
 }
 
 /// Writes an expression with the path and the text of each module.
 fn embed_python_package() -> io::Result<()> {
     println!("cargo::rerun-if-changed=../python/lake_spark");
     let mut modules = Vec::new();
-    find_modules(Path::new("lake_spark"), &mut modules)?;
+    find_files(Path::new("../python"), Path::new("lake_spark"), "py", &mut modules)?;
     modules.sort();
     let entry = |module: &PathBuf| {
         format!(r#"({module:?}, include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../python/", {module:?})))"#)
     };
-    let entries: Vec<String> = modules.iter().map(entry).collect();
-    let folder = env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("OUT_DIR is not set"))?;
-    fs::write(Path::new(&folder).join("lake_spark.rs"), format!("&[{}]", entries.join(",\n")))
+    write_list("lake_spark.rs", &modules.iter().map(entry).collect::<Vec<_>>())
 }
 
-fn find_modules(package: &Path, modules: &mut Vec<PathBuf>) -> io::Result<()> {
-    for entry in fs::read_dir(Path::new("../python").join(package))? {
+/// Writes an expression with the path and the text of each page.
+fn embed_manual() -> io::Result<()> {
+    println!("cargo::rerun-if-changed=../docs");
+    println!("cargo::rerun-if-changed=../CHANGELOG.md");
+    let project = Path::new("..");
+    let mut pages = vec![PathBuf::from("CHANGELOG.md")];
+    find_files(project, Path::new("docs"), "md", &mut pages)?;
+    pages.sort();
+    let mut entries = Vec::new();
+    for page in pages {
+        entries.push(format!("({page:?}, {:?})", fs::read_to_string(project.join(&page))?));
+    }
+    write_list("manual.rs", &entries)
+}
+
+fn write_list(name: &str, entries: &[String]) -> io::Result<()> {
+    let folder = env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("OUT_DIR is not set"))?;
+    fs::write(Path::new(&folder).join(name), format!("&[{}]", entries.join(",\n")))
+}
+
+/// Adds the files below `folder` with this extension. All paths are relative to `root`.
+fn find_files(root: &Path, folder: &Path, extension: &str, files: &mut Vec<PathBuf>) -> io::Result<()> {
+    for entry in fs::read_dir(root.join(folder))? {
         let entry = entry?;
-        let path = package.join(entry.file_name());
+        let path = folder.join(entry.file_name());
         if entry.file_type()?.is_dir() {
-            find_modules(&path, modules)?;
-        } else if path.extension().is_some_and(|extension| extension == "py") {
-            modules.push(path);
+            find_files(root, &path, extension, files)?;
+        } else if path.extension().is_some_and(|found| found == extension) {
+            files.push(path);
         }
     }
     Ok(())

@@ -37,6 +37,8 @@ pub(crate) enum Called {
     /// To run it with these arguments, the first of which is its name.
     As(Program, Vec<OsString>),
     ForHelp,
+    /// For the page of the manual that these words name.
+    ForTopic(String),
     ForVersion,
     /// Neither a name nor an argument says which program.
     ForNothing,
@@ -54,10 +56,11 @@ pub(crate) fn of(mut arguments: Vec<OsString>) -> Called {
     match (first.as_str(), word(2)) {
         ("-V" | "--version", _) => Called::ForVersion,
         ("help", None) | ("-h" | "--help", _) => Called::ForHelp,
+        ("help", Some(option)) if option == "-h" || option == "--help" => Called::ForHelp,
         // `lake help submit` is `lake submit --help`.
         ("help", Some(command)) => match by_command(&command) {
             Some((program, name)) => Called::As(program, vec![name.into(), "--help".into()]),
-            None => Called::Wrongly(command),
+            None => Called::ForTopic((2..).map_while(word).collect::<Vec<_>>().join(" ")),
         },
         _ => match by_command(&first) {
             Some((program, name)) => {
@@ -67,6 +70,11 @@ pub(crate) fn of(mut arguments: Vec<OsString>) -> Called {
             None => Called::Wrongly(first),
         },
     }
+}
+
+/// Whether `lake help WORD` shows the options of a command.
+pub(crate) fn is_command(word: &str) -> bool {
+    by_command(word).is_some()
 }
 
 /// The program of a command, and the name that it is started with. Master and worker demand tokens as `lake master` and
@@ -146,7 +154,11 @@ mod tests {
         assert_eq!(called("lake table list"), Called::As(Program::Table, vec!["lake table".into(), "list".into()]));
         assert_eq!(called("lake controller"), Called::As(Program::Controller, vec!["lake controller".into()]));
         assert_eq!(called("lake help submit"), program(Program::Submit, "lake-submit --help"));
-        assert_eq!(called("lake help me"), Called::Wrongly("me".to_owned()));
+        assert_eq!(called("lake help me"), Called::ForTopic("me".to_owned()));
+        assert_eq!(called("lake help time travel"), Called::ForTopic("time travel".to_owned()));
+        assert_eq!(called("lake help sql.md"), Called::ForTopic("sql.md".to_owned()));
+        assert_eq!(called("lake help sql"), Called::As(Program::Sql, vec!["lake sql".into(), "--help".into()]));
+        assert_eq!(called("lake help --help"), Called::ForHelp);
         assert_eq!(called("lake --help submit"), Called::ForHelp);
         assert_eq!(called("lake"), Called::ForNothing);
         assert_eq!(called("lake help"), Called::ForHelp);

@@ -1,7 +1,6 @@
 //! `lake completions`: what shells need to complete the command lines of all programs. Edge.
 
 use std::ffi::OsString;
-use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::{Command, CommandFactory, Parser};
@@ -11,6 +10,8 @@ use lake_client::{
     BranchOptions, CheckOptions, ControllerOptions, InitOptions, LoginOptions, SqlOptions, TableOptions, UpOptions,
 };
 use lake_worker::drain_command;
+
+use crate::output;
 
 const NAMES: [&str; 5] = ["lake", "lake-submit", "lake-master", "lake-worker", "lake-gateway"];
 
@@ -35,15 +36,7 @@ Examples:
 /// Runs the command with its command line, the first word of which is its name.
 pub(crate) fn print(arguments: Vec<OsString>) -> ExitCode {
     let Completions { shell, program } = Completions::parse_from(arguments);
-    match io::stdout().write_all(&scripts(&shell, program.as_deref())) {
-        Ok(()) => ExitCode::SUCCESS,
-        // The reader has ended, as `head` does.
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("error[resource/stdout]: cannot write to standard output: {error}");
-            ExitCode::from(5)
-        }
-    }
+    output::print(&scripts(&shell, program.as_deref()))
 }
 
 fn scripts(shell: &str, program: Option<&str>) -> Vec<u8> {

@@ -4,8 +4,10 @@
 
 mod called;
 mod completions;
+mod help;
 #[cfg(test)]
 mod manual;
+mod output;
 
 use std::ffi::{CString, OsString};
 use std::process::ExitCode;
@@ -42,7 +44,8 @@ Commands:
   controller     run the jobs that are objects of Kubernetes
   completions    print the completions of bash, zsh or fish
 
-'lake help COMMAND' shows the options of a command.";
+'lake help COMMAND' shows the options of a command.
+'lake help TOPIC' prints a page of the manual, such as 'lake help start'. 'lake help topics' lists them.";
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
@@ -68,14 +71,9 @@ fn main() -> ExitCode {
         Called::As(Program::Login, arguments) => lake_client::program::login(arguments),
         Called::As(Program::Controller, arguments) => lake_client::program::controller(arguments),
         Called::As(Program::Completions, arguments) => completions::print(arguments),
-        Called::ForHelp => {
-            println!("{OVERVIEW}");
-            ExitCode::SUCCESS
-        }
-        Called::ForVersion => {
-            println!("lake {}", env!("CARGO_PKG_VERSION"));
-            ExitCode::SUCCESS
-        }
+        Called::ForHelp => output::print(format!("{OVERVIEW}\n").as_bytes()),
+        Called::ForTopic(words) => help::print(&words),
+        Called::ForVersion => output::print(concat!("lake ", env!("CARGO_PKG_VERSION"), "\n").as_bytes()),
         Called::ForNothing => {
             eprintln!("{OVERVIEW}");
             ExitCode::from(2)

@@ -4,7 +4,7 @@ use crate::{ErrorClass, Fault, codes};
 
 /// For inputs that cannot be read on from where they were read up to.
 const OPTIONS: &str =
-    "submit the job with one of the options in the message; docs/job-toml.md says what each does to the table";
+    "submit the job with one of the options in the message; 'lake help job-toml' says what each does to the table";
 
 /// What the reader of this fault should do next; one sentence.
 pub fn remedy(fault: &Fault) -> &'static str {
@@ -24,6 +24,7 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         "unknown-param" => {
             "declare the parameter under [params] of job.toml, or in `params` of its endpoint, or correct its name"
         }
+        "sql-runtime" => "correct the row, or let the query take it: with try_cast, try_divide or a filter",
         "missing-param" => "give the parameter with --param name=value or a default in [params]",
         "literal-secret" => "write the secret as { env = \"NAME\" } or { file = \"/path\" }",
         "secret" => "set it in the environment of the process that uses it: the worker, or this one in local mode",
@@ -35,7 +36,7 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
             "give a token of this cluster that allows it, with --token-file; an administrator makes one with 'lake-submit \
              token create'"
         }
-        "not-supported" => "write what docs/job-toml.md lists for this key, or leave the key out",
+        "not-supported" => "write what 'lake help job-toml' lists for this key, or leave the key out",
         "store-unsafe" => "use a store that honours If-None-Match; two writers would overwrite each other on this one",
         "disk-full" => {
             "free space on the disk of the warehouse, or on that of the work directory (--work-dir, --local-dir)"
@@ -152,7 +153,7 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         "init-files" => "name csv, json, parquet, avro or xlsx files, or folders with them, after --from",
         "init-write" => "check that the folder can be written, or name another one: init DIR",
         "upgrade" => {
-            "change the SQL of these tables as the report says, then upgrade again; docs/sql.md has what differs"
+            "change the SQL of these tables as the report says, then upgrade again; 'lake help sql.md' has what differs"
         }
         "verify" => {
             "run the job, so that its tables have all that is new, and compare again; --full-refresh with --only makes them anew"

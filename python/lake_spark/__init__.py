@@ -1,4 +1,4 @@
-"""Runs classic PySpark programs on Lake, without a JVM. docs/guides/pyspark.md is the manual.
+"""Runs classic PySpark programs on Lake, without a JVM. `lake help pyspark` prints the manual.
 
 With LAKE_SPARK=1 each start of Python imports this module, so it must import next to nothing itself.
 """

@@ -1,6 +1,6 @@
 """What Airflow does when a lake job has failed, for all DAGs here: the class of the error decides.
 
-lake-submit ends with the exit code of the error's class (docs/errors.md). Spark's operator only learns that a driver has
+lake-submit ends with the exit code of the error's class (`lake help errors`). Spark's operator only learns that a driver has
 FAILED; class and message are then asked of the masters, with `lake-submit --status`.
 """
 import datetime

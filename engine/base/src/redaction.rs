@@ -115,7 +115,7 @@ pub fn redact(error: EngineError) -> EngineError {
         (ErrorClass::DataQuality, code) if COUNTING_ERRORS.contains(&code) => None,
         (ErrorClass::DataQuality, "bad-record" | "malformed-records") => Some("records of a source do not parse"),
         (ErrorClass::DataQuality, "merge-null") => Some("rows have no value in a column of keys or sequence_by"),
-        (ErrorClass::DataQuality, _) => Some("rows were refused: docs/errors.md has the cause of this code"),
+        (ErrorClass::DataQuality, _) => Some("rows were refused: 'lake help errors' has the cause of this code"),
         (ErrorClass::Internal, "engine" | "ballista" | "shuffle-write" | "task-panic") => Some("the engine has failed"),
         (_, code) => ROW_ERRORS.iter().find(|(known, _)| *known == code).map(|(_, text)| *text),
     };

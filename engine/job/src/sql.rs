@@ -48,7 +48,7 @@ use crate::as_of::AsOf;
 use crate::errors::Code;
 
 const QUERY_IN_CONDITION: &str = "expected a condition over the columns of a row, found a query: make it a column of the \
-                                  table's query, as in docs/guides/quality.md#rules-across-rows-and-tables";
+                                  table's query, as in 'lake help quality#rules-across-rows-and-tables'";
 
 /// Whose SQL a job is written in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
