@@ -18,6 +18,7 @@ def make(release: Release, folder: pathlib.Path) -> pathlib.Path:
         **{f"{top}/bin/{name}": "lake" for name in NAMES},
         f"{top}/sbom.spdx.json": release.bill,
         **notices(top),
+        **release.manual_files(top),
         **{f"{top}/examples/retail/{name}": content for name, content in example()},
     }
     folders = {str(parent) for name in entries for parent in pathlib.PurePath(name).parents if parent.name}

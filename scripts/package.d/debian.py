@@ -60,7 +60,7 @@ def files(release: Release, version: str) -> dict[str, tuple[int, bytes | pathli
     return {
         "usr/bin/lake": (0o755, release.program),
         **units, **settings, **example,
-        **{name: (0o644, content) for name, content in notices(DOCUMENTS).items()},
+        **{name: (0o644, content) for name, content in (notices(DOCUMENTS) | release.manual_files(DOCUMENTS)).items()},
         f"{DOCUMENTS}/copyright": (0o644, (HERE / "copyright").read_bytes()),
         f"{DOCUMENTS}/changelog.gz": (0o644, _packed((ROOT / "CHANGELOG.md").read_bytes())),
         f"{DOCUMENTS}/changelog.Debian.gz": (0o644, _packed(changes.encode())),

@@ -1,4 +1,4 @@
-"""What every package is made of: the program, stripped, with its version, its time and its bill of materials."""
+"""What every package is made of: the program, stripped, with its version, its time, its bill of materials and its manual."""
 import dataclasses
 import os
 import pathlib
@@ -30,9 +30,16 @@ class Release:
     moment: int
     needs: elf.Needs
     bill: bytes
+    # The folder of the site.
+    manual: pathlib.Path
+
+    def manual_files(self, folder: str) -> dict[str, bytes]:
+        """The files of the site, by their paths in `manual` below this folder of a package."""
+        paths = sorted(path for path in self.manual.rglob("*") if path.is_file())
+        return {f"{folder}/manual/{path.relative_to(self.manual).as_posix()}": path.read_bytes() for path in paths}
 
 
-def make(program: pathlib.Path, scratch: pathlib.Path) -> Release:
+def make(program: pathlib.Path, manual: pathlib.Path, scratch: pathlib.Path) -> Release:
     """Checks the program and strips a copy of it into `scratch`."""
     try:
         needs = elf.read(program)
@@ -46,7 +53,7 @@ def make(program: pathlib.Path, scratch: pathlib.Path) -> Release:
     moment = source_time()
     bill = subprocess.run([ROOT / "scripts/package.d/sbom"], check=True, stdout=subprocess.PIPE,
                           env={**os.environ, "SOURCE_DATE_EPOCH": str(moment)}).stdout
-    return Release(stripped, version, moment, needs, bill)
+    return Release(stripped, version, moment, needs, bill, manual)
 
 
 def notices(folder: str) -> dict[str, bytes]:

@@ -36,6 +36,7 @@ def make(release: Release, folder: pathlib.Path) -> pathlib.Path:
         f"{about}/WHEEL": f"Wheel-Version: 1.0\nGenerator: lake-scripts-package\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
         f"{about}/sboms/lake.spdx.json": release.bill,
         **notices(about),
+        **release.manual_files(f"lake-{version}.data/data/share/doc/lake"),
         **python_files(),
     }
     date = time.gmtime(max(release.moment, YEAR_1980))[:6]
