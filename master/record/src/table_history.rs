@@ -42,6 +42,10 @@ pub struct Reading<'a> {
     pub read: &'a ReadRecord,
 }
 
+/// The names of tables by their locations. Programs may know a table only by its path: it is the same one that others have a name for.
+#[derive(Debug)]
+pub struct TableNames<'a>(BTreeMap<&'a str, &'a str>);
+
 /// Every table, ordered by name and location: another name or another place is another table. Locations are without a
 /// slash at their end, and may be empty.
 pub fn table_histories(runs: &Runs) -> Vec<TableHistory<'_>> {
@@ -77,13 +81,11 @@ pub fn table_histories(runs: &Runs) -> Vec<TableHistory<'_>> {
     by_key.into_values().collect()
 }
 
-/// Programs may know a table only by its path. It is the same one that others have a name for.
 fn merge_paths<'a>(all: &mut BTreeMap<(&'a str, &'a str), TableHistory<'a>>) {
-    let (paths, named): (Vec<(&str, &str)>, Vec<_>) =
-        all.keys().partition(|(name, location)| name.contains('/') && location.contains("://"));
-    let names: BTreeMap<&str, &str> = named.into_iter().map(|(name, location)| (location, name)).collect();
-    for (path, location) in paths {
-        let Some(name) = names.get(location) else { continue };
+    let keys: Vec<(&'a str, &'a str)> = all.keys().copied().collect();
+    let names = TableNames::new(keys.iter().copied());
+    for (path, location) in keys {
+        let Some(name) = names.for_path(path, location) else { continue };
         let TableHistory { writes, reads, .. } = all.remove(&(path, location)).unwrap_or_default();
         let table = all.entry((name, location)).or_default();
         table.writes.extend(writes);
@@ -123,6 +125,19 @@ pub fn table_histories_by_location(runs: &Runs) -> BTreeMap<&str, TableHistory<'
 /// A location without a slash at its end, as [`table_histories`] has it.
 pub fn without_slash(location: &str) -> &str {
     location.strip_suffix('/').unwrap_or(location)
+}
+
+impl<'a> TableNames<'a> {
+    /// From the names or paths of tables, each with its location.
+    pub fn new(tables: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
+        let named = tables.filter(|(name, location)| !name.contains('/') && location.contains("://"));
+        Self(named.map(|(name, location)| (location, name)).collect())
+    }
+
+    /// The name of the table at `location`; `None` when it has none, or `path` is a name itself.
+    pub fn for_path(&self, path: &str, location: &str) -> Option<&'a str> {
+        if path.contains('/') { self.0.get(location).copied() } else { None }
+    }
 }
 
 impl Write<'_> {
@@ -228,6 +243,16 @@ mod tests {
         );
         assert_eq!(all[0].writers().get("shop").map(|(write, times)| (write.step.version, *times)), Some((Some(6), 2)));
         assert!(all[2].readers().contains_key(&("report", "gold.days")));
+    }
+
+    #[test]
+    fn a_path_stands_for_the_name_at_its_location_and_a_name_for_itself() {
+        let tables = [("gold.days", "s3://lake/days"), ("gold/days", "s3://lake/days"), ("gold.weeks", "")];
+        let names = TableNames::new(tables.into_iter());
+        assert_eq!(names.for_path("gold/days", "s3://lake/days"), Some("gold.days"));
+        for (path, location) in [("days", "s3://lake/days"), ("gold/days", "s3://other/days"), ("gold/weeks", "")] {
+            assert_eq!(names.for_path(path, location), None, "{path}");
+        }
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! Where pages are. Pure. Every link is made here, from ids and names that may be anything.
 
+pub mod gateway;
+
 use crate::pages::html::{Html, dash, link};
 
 /// The paths that masters serve pages and what belongs to them at, in the words of the router: a part in braces stands for

@@ -1,7 +1,7 @@
 //! The one navigation of masters and gateways. Pure.
 
 use crate::pages::html::{Html, element, text, void};
-use crate::pages::link::route;
+use crate::pages::link::{gateway, route};
 
 /// Each main page with those beside it.
 const GROUPS: [&[Place]; 6] = [
@@ -49,9 +49,9 @@ impl Place {
             Self::History => ("Runs", route::HISTORY),
             Self::Tables => ("Tables", route::TABLES),
             Self::Lineage => ("Lineage", route::LINEAGE),
-            Self::Branches => ("Branches", "/branches"),
-            Self::Sql => ("SQL", "/sql"),
-            Self::Queries => ("Queries", "/queries"),
+            Self::Branches => ("Branches", gateway::BRANCHES),
+            Self::Sql => ("SQL", gateway::EDITOR),
+            Self::Queries => ("Queries", gateway::QUERIES),
             Self::Cluster => ("Cluster", route::CLUSTER),
             Self::Environment => ("Environment", route::ENVIRONMENT),
             Self::Search => ("Search", route::SEARCH),

@@ -1,7 +1,6 @@
 //! What holds for every page, whatever is in it. For tests.
 
-use crate::pages::gateway::route as gateway;
-use crate::pages::link::route;
+use crate::pages::link::{gateway, route};
 
 pub(crate) const HOSTILE: &str = "<img src=x onerror=alert(1)>\"'&/../";
 pub(crate) const ESCAPED: &str = "&lt;img src=x onerror=alert(1)&gt;&quot;&#39;&amp;";

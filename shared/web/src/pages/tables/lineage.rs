@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lake_record::table_history::{Runs, TableHistory, without_slash};
+use lake_record::table_history::{Runs, TableHistory, TableNames, without_slash};
 use lake_record::{ApplicationSummary, ReadKind, StepRecord, StepState};
 
 use super::has_table;
@@ -61,11 +61,10 @@ impl<'a> Web<'a> {
         let all = without_repeats(runs);
         let written: BTreeSet<Thing<'_>> =
             all.iter().map(|(_, step)| *step).filter(|step| has_table(step)).map(table_of).collect();
-        // Programs may know a table only by its path.
-        let named = written.iter().filter(|table| !table.name.contains('/') && table.location.contains("://"));
-        let named: BTreeMap<&str, Thing<'_>> = named.map(|table| (table.location, *table)).collect();
-        let by_name = |table: Thing<'a>| {
-            named.get(table.location).filter(|_| table.is_table && table.name.contains('/')).copied().unwrap_or(table)
+        let names = TableNames::new(written.iter().map(|table| (table.name, table.location)));
+        let by_name = |thing: Thing<'a>| {
+            let name = names.for_path(thing.name, thing.location).filter(|_| thing.is_table);
+            Thing { name: name.unwrap_or(thing.name), ..thing }
         };
         for (run, step) in all.into_iter().filter(|(_, step)| step.has_begun()) {
             let made = by_name(table_of(step));
