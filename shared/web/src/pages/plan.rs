@@ -18,7 +18,7 @@ use crate::pages::state::WARN;
 const MAX_OPERATORS: usize = 200;
 const MAX_DEPTH: usize = 60;
 const MAX_DETAIL: usize = 140;
-/// An operator that only hands rows on is shown when it has taken a part of the time: one in so many.
+/// An operator that only hands rows on is shown when it has spilled, or has taken a part of the time: one in so many.
 const NOTABLE_PART: u64 = 20;
 const PASS_THROUGH_OPERATORS: [&str; 12] = [
     "BarrierExec",
@@ -86,7 +86,9 @@ impl Tree<'_> {
         let mut items = Html::default();
         while let Some((operator, rest)) = self.rest.split_first().filter(|(next, _)| next.depth >= depth) {
             self.rest = rest;
-            let is_notable = self.is_costliest(operator) || operator.metrics.compute_ns > self.total_ns / NOTABLE_PART;
+            let is_notable = self.is_costliest(operator)
+                || operator.metrics.compute_ns > self.total_ns / NOTABLE_PART
+                || operator.metrics.spilled_bytes > 0;
             if self.room == 0
                 || level == MAX_DEPTH
                 || (PASS_THROUGH_OPERATORS.contains(&operator.name.as_str()) && !is_notable)
@@ -172,5 +174,15 @@ mod tests {
         assert_eq!(names, ["joining", "filtering rows", "reading files", "rows of stage 1"]);
         assert!(page.contains("is filtering rows, with 1.5 s: 75.0 %") && page.contains("spilled 2.0 KiB"), "{page}");
         assert_eq!((page.matches("<ul").count(), page.matches("COSTLIEST").count()), (3, 1));
+    }
+
+    #[test]
+    fn an_operator_that_hands_rows_on_is_shown_when_it_has_spilled() {
+        let page = |metrics: &str| {
+            let plan = format!("FilterExec, metrics=[elapsed_compute=1s]\n  RepartitionExec, metrics=[{metrics}]");
+            section_of(&parse(&plan)).into_string()
+        };
+        assert!(page("spilled_bytes=3.0 MB").contains("spilled 3.0 MiB"));
+        assert!(!page("output_rows=7").contains("passing rows"));
     }
 }

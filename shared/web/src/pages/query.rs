@@ -7,7 +7,9 @@ mod stage;
 mod timeline;
 
 use lake_proto::quantity::bytes;
-use lake_record::{ApplicationRecord, AttemptRecord, AttemptTotals, QueryRecord, QueryState, StageRecord};
+use lake_record::{
+    ApplicationRecord, AttemptRecord, AttemptTotals, ProgramAction, QueryRecord, QueryState, StageRecord,
+};
 
 pub use self::attempts::Wanted;
 use crate::pages::application::{anchor, below_application, remarks, short, source_line};
@@ -77,11 +79,11 @@ fn worker_label(worker_id: &str, host: &str) -> String {
 impl Query<'_> {
     fn head(&self) -> Html {
         let query = self.query;
-        let title = element(
-            "h1",
-            &[],
-            &[text("Query of "), self.step(), text(" "), badge(query.state.name(), query.state.mark())],
-        );
+        // The step of a data frame is the start of SQL that its author has never seen.
+        let actions = format!("{}#actions", to::application(&self.record.summary.app_id));
+        let origin = self.action().map_or_else(|| self.step(), |action| link(&actions, &action.site));
+        let title =
+            element("h1", &[], &[text("Query of "), origin, text(" "), badge(query.state.name(), query.state.mark())]);
         let mut links = Html::default();
         links.push(&link("#stages", "Stages"));
         for stage in &query.stages {
@@ -104,12 +106,16 @@ impl Query<'_> {
 
     /// Its SQL, or the line of its program. The statements of a session are its users' own, and the masters have only their start.
     fn cause(&self) -> Html {
-        let mut actions = self.record.program.iter().flat_map(|activity| &activity.actions);
-        if let Some(action) = actions.find(|action| action.query_ids.contains(&self.query.query_id)) {
+        if let Some(action) = self.action() {
             return section("cause", "Line of the program", "", &[source_line(action)]);
         }
         let sql = sql_text::of_step(self.record, &self.query.step, self.query.failure.as_ref());
         sql.map(|sql| section("cause", "SQL", "", &[sql])).unwrap_or_default()
+    }
+
+    fn action(&self) -> Option<&ProgramAction> {
+        let mut actions = self.record.program.iter().flat_map(|activity| &activity.actions);
+        actions.find(|action| action.query_ids.contains(&self.query.query_id))
     }
 
     fn step(&self) -> Html {
