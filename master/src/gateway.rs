@@ -1,20 +1,26 @@
 //! The gateway whose pages this master shows as its own, and how it is asked in the name of a visitor. Edge
 //! (docs/adr/0107-one-console.md).
 
+use std::net::ToSocketAddrs as _;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method};
 use lake_http::{Remote, relayed};
 use lake_proto::{ErrorClass, Fault};
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::redirect::Policy;
 use reqwest::{Client, RequestBuilder};
-use tokio::sync::OnceCell;
+use tokio::sync::{Mutex, OnceCell};
+use tokio::task::spawn_blocking;
 use url::Url;
 
 use crate::security::{Admitted, Security};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+const TRUST_HINT: &str = "its certificate must be for the host in --gateway, and from an authority of the system, or of the \
+                          file that SSL_CERT_FILE names at the start of the master";
 const PROXY_HEADERS: [&str; 4] = ["forwarded", "via", "x-forwarded-", "x-real-ip"];
 
 pub(crate) struct Gateway {
@@ -22,6 +28,26 @@ pub(crate) struct Gateway {
     origin: String,
     /// Made at the first request: it reads the authorities of the system.
     client: OnceCell<Client>,
+}
+
+/// Looks up one name at a time. The name of a gateway that is not started may take a name server long, also after the request has
+/// timed out. Each lookup holds one of the few blocking threads that draw pages and look up the other masters.
+#[derive(Default)]
+struct SerialResolver(Arc<Mutex<()>>);
+
+impl Resolve for SerialResolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        let (lock, host) = (Arc::clone(&self.0), name.as_str().to_owned());
+        Box::pin(async move {
+            let turn = lock.lock_owned().await;
+            let lookup = spawn_blocking(move || {
+                let _turn = turn;
+                (host, 0_u16).to_socket_addrs()
+            });
+            let addresses: Addrs = Box::new(lookup.await??);
+            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(addresses)
+        })
+    }
 }
 
 impl Gateway {
@@ -44,8 +70,10 @@ impl Gateway {
         method: Method,
         path_and_query: &str,
     ) -> Result<RequestBuilder, Fault> {
-        let build =
-            async || Client::builder().no_proxy().redirect(Policy::none()).connect_timeout(CONNECT_LIMIT).build();
+        let build = async || {
+            let builder = Client::builder().no_proxy().redirect(Policy::none()).connect_timeout(CONNECT_LIMIT);
+            builder.dns_resolver(Arc::new(SerialResolver::default())).build()
+        };
         let client = self.client.get_or_try_init(build).await.map_err(|error| self.unreachable(&error))?;
         Ok(client.request(method, self.url(path_and_query)?).headers(identity(security, visitor)))
     }
@@ -64,7 +92,13 @@ impl Gateway {
     pub(crate) fn unreachable(&self, error: &reqwest::Error) -> Fault {
         let causes = std::iter::successors(std::error::Error::source(error), |cause| cause.source());
         let cause = causes.last().map(|cause| format!(" ({cause})")).unwrap_or_default();
-        let message = format!("the gateway at {} does not answer{cause}: start it, or correct --gateway", self.origin);
+        // Only the text shows it: reqwest wraps the error of rustls in one that hides it.
+        let problem = if cause.contains("invalid peer certificate") {
+            format!("is not trusted{cause}: {TRUST_HINT}")
+        } else {
+            format!("does not answer{cause}: start it, or correct --gateway")
+        };
+        let message = format!("the gateway at {} {problem}", self.origin);
         Fault::new(ErrorClass::Unavailable, "gateway", message)
     }
 }
@@ -89,6 +123,16 @@ fn identity(security: &Security, visitor: &Parts) -> HeaderMap {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_lookup_waits_for_the_one_before_it() {
+        let resolver = SerialResolver::default();
+        let earlier = resolver.0.lock().await;
+        let mut lookup = resolver.resolve("localhost".parse().unwrap());
+        assert!(tokio::time::timeout(Duration::from_millis(100), &mut lookup).await.is_err());
+        drop(earlier);
+        assert!(lookup.await.unwrap().next().unwrap().ip().is_loopback());
+    }
 
     #[test]
     fn a_name_in_a_path_leads_to_no_other_route() {
