@@ -14,18 +14,18 @@ use lake_engine_session::session::{local_config, runtime};
 use lake_engine_stores::{RetryLimit, Stores};
 use lake_engine_tables::write::target::Target;
 use lake_engine_tables::{catalog, write};
-use lake_job::{Pipeline, Read, Replaced, Table};
+use lake_job::{Endpoint, Pipeline, Read, Replaced, Table};
 use lake_proto::Fault;
 use lake_proto::quantity::counted;
 use serde::Serialize;
 
 use super::branch::{IfMissing, enter};
-use super::export;
 use super::inputs::{self, Planning};
 use super::query::{self, PlannedStep};
 use super::readers::{Broken, Readers};
+use super::{endpoints, export};
 
-const PLANNING_MEMORY_BYTES: usize = 1 << 30;
+pub(super) const PLANNING_MEMORY_BYTES: usize = 1 << 30;
 
 /// What a run would do.
 #[derive(Debug, Clone, Serialize)]
@@ -34,6 +34,9 @@ pub struct DryRun {
     pub job: String,
     /// Its steps, in an order they could run in.
     pub steps: Vec<DryStep>,
+    /// What is wrong with its endpoints.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// What one step would do.
@@ -83,6 +86,18 @@ pub async fn dry_run(pipeline: Pipeline) -> Result<DryRun, Fault> {
 /// # Errors
 /// As [`dry_run`].
 pub async fn dry_run_with(pipeline: Pipeline, functions: &[ScalarUDF]) -> Result<DryRun, Fault> {
+    Box::pin(plan_job(pipeline, functions, &[])).await
+}
+
+/// The same for a job with endpoints, which are planned after its steps.
+///
+/// # Errors
+/// As [`dry_run`].
+pub async fn dry_run_with_endpoints(pipeline: Pipeline, endpoints: &[Endpoint]) -> Result<DryRun, Fault> {
+    Box::pin(plan_job(pipeline, &[], endpoints)).await
+}
+
+async fn plan_job(pipeline: Pipeline, functions: &[ScalarUDF], endpoints: &[Endpoint]) -> Result<DryRun, Fault> {
     let stores = Stores::new(inputs::profiles(&pipeline)).with_retry_limit(RetryLimit::Short);
     let (pipeline, stores) = Box::pin(enter(pipeline, stores, IfMissing::ReadProduction)).await?;
     let pipeline = catalog::resolved(pipeline, &stores).await?;
@@ -121,7 +136,8 @@ pub async fn dry_run_with(pipeline: Pipeline, functions: &[ScalarUDF]) -> Result
         let place = format!("step {} ({})", export.step.name, export.step.origin);
         steps.push(exported.map_err(|error| error.within(place))?);
     }
-    Ok(DryRun { job: pipeline.name, steps })
+    let warnings = Box::pin(endpoints::warnings(planning, endpoints)).await;
+    Ok(DryRun { job: pipeline.name, steps, warnings })
 }
 
 /// What a step would do, and the columns that its table has after it.
@@ -231,6 +247,9 @@ impl fmt::Display for DryRun {
             if step.files_total > 0 {
                 writeln!(f, "      reads {} of {}", step.files_read, counted(step.files_total, "data file"))?;
             }
+        }
+        for warning in &self.warnings {
+            writeln!(f, "  warning: {warning}")?;
         }
         Ok(())
     }

@@ -29,7 +29,7 @@ use super::dry_run::{self, DryStep};
 use super::inputs::{Needed, Pinned, Planned, Planning, reader, register_for};
 use super::report::StepEvent;
 use super::run::{Identity, Run};
-use super::{freshness, query, record};
+use super::{failed_cast, freshness, query, record};
 
 /// Cores of the driver that read at once. One stream takes what they give.
 const CORES: usize = 4;
@@ -94,7 +94,10 @@ async fn attempt(run: &Run, index: usize, export: &Export) -> Result<StepRecord>
     let rows = export::with_readable_intervals(export, rows, columns)?;
     let permission = Box::pin(permit(run, index, export, inputs.digest()));
     let advance = known.map(|known| Advance::of(export, &known, inputs.table_positions()));
-    let sent = export::send(&run.stores, export, &sending, advance.as_ref(), rows, permission).await?;
+    let sent = match export::send(&run.stores, export, &sending, advance.as_ref(), rows, permission).await {
+        Ok(sent) => sent,
+        Err(error) => return Err(Box::pin(failed_cast::locate(run, table, frame.logical_plan(), error)).await),
+    };
     for text in &sent.warnings {
         run.report(index, StepEvent::Noted { text, is_warning: true });
     }

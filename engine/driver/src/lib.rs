@@ -14,7 +14,8 @@
 //! reports a model to a tracking server. `readers` knows which tables are made of which columns of others.
 //! `program` runs a PySpark program in the place of steps. `retract` adds the deletes that a query over changes lacks.
 //! `connection_limits` holds steps back that would crowd a database. `publish` stages the commits of a run, and publishes them
-//! together. `branch` opens the branch of a run.
+//! together. `branch` opens the branch of a run. `failed_cast` finds the row that a cast has failed on. `endpoints` plans the
+//! endpoints of a job.
 
 // The future of a step holds those of all kinds of sources, and the compiler follows each to see that it is `Send`.
 #![recursion_limit = "256"]
@@ -25,7 +26,9 @@ mod backfill;
 mod branch;
 mod connection_limits;
 pub mod dry_run;
+mod endpoints;
 mod export;
+mod failed_cast;
 mod freshness;
 mod inputs;
 mod job_tests;
@@ -67,7 +70,8 @@ pub use lake_engine_session::session::Resources;
 
 pub use attached::{DriverArgs, run_attached};
 pub use backfill::is_done;
-pub use dry_run::{DryRun, DryStep, dry_run, dry_run_with};
+pub use dry_run::{DryRun, DryStep, dry_run, dry_run_with, dry_run_with_endpoints};
+pub use endpoints::check_endpoints;
 pub use job_tests::{Cell as TestCell, Difference as TestDifference, TestOutcome, TestResult, Tested, test};
 pub use local::{run_guarded, run_local};
 pub use program::program_directory;

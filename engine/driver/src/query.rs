@@ -37,7 +37,7 @@ use super::inputs::{self, Needed, Pinned, Planned, Planning, register};
 use super::made_from::MadeFrom;
 use super::report::StepEvent;
 use super::step::{Step, Work};
-use super::{freshness, readers, script, sensitive, unchanged, warnings, watermark};
+use super::{failed_cast, freshness, readers, script, sensitive, unchanged, warnings, watermark};
 
 /// Writes the step's rows as data files that no log names yet. `None` when its table has these rows already.
 ///
@@ -108,8 +108,10 @@ pub(super) async fn execute(step: &Step<'_>, target: Option<Snapshot>) -> Result
         progress: &progress,
         written: &written,
     };
-    let rows = write::mode(table).write(Rows { query, plan, checks }, &target, &writer).await;
-    let mut rows = rows.map_err(|error| inputs.explain(error))?;
+    let mut rows = match write::mode(table).write(Rows { query, plan, checks }, &target, &writer).await {
+        Ok(rows) => rows,
+        Err(error) => return Err(inputs.explain(Box::pin(failed_cast::locate(run, table, query, error)).await)),
+    };
     rows.states.extend(ages.states.into_iter().chain(query_state));
     Box::pin(finish(step, table, &inputs, &target, &mut rows)).await?;
     Ok(Some(Work { target, rows, quarantine, made_from }))
