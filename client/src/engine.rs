@@ -3,13 +3,15 @@
 
 #[cfg(feature = "local")]
 pub(crate) use open::{
-    Stop, adopt_settings, dry_run, find_run, fork_at_run, is_done, run_attached, run_local, show, test, upgrade, verify,
+    Stop, adopt_settings, check_endpoints, dry_run, find_run, fork_at_run, is_done, run_attached, run_local, show,
+    test, upgrade, verify,
 };
 #[cfg(feature = "local")]
 pub(crate) use open::{limit_memory, local_memory, resources};
 #[cfg(not(feature = "local"))]
 pub(crate) use shut::{
-    Stop, adopt_settings, dry_run, find_run, fork_at_run, is_done, run_attached, run_local, show, test, upgrade, verify,
+    Stop, adopt_settings, check_endpoints, dry_run, find_run, fork_at_run, is_done, run_attached, run_local, show,
+    test, upgrade, verify,
 };
 
 /// What a dry run found: text for people and a document for scripts.
@@ -56,7 +58,7 @@ mod open {
     use lake_engine_driver::{self as driver, DriverArgs, Python, Resources, Upgraded};
     use lake_engine_tables::maintain::Warehouse;
     use lake_engine_tables::maintain::branches::{self, EarlierRun};
-    use lake_job::{BranchName, Pipeline, Test};
+    use lake_job::{BranchName, Endpoint, Pipeline, Test};
     use lake_proto::channel::Way;
     use lake_proto::host::memory_bytes;
     use lake_proto::v1::{StepProgress, StepRecord, SubmitResponse};
@@ -116,8 +118,13 @@ mod open {
     }
 
     /// Plans the pipeline and changes nothing.
-    pub(crate) async fn dry_run(pipeline: Pipeline) -> Result<Plan, Fault> {
-        shown(&driver::dry_run(pipeline).await?)
+    pub(crate) async fn dry_run(pipeline: Pipeline, endpoints: &[Endpoint]) -> Result<Plan, Fault> {
+        shown(&driver::dry_run_with_endpoints(pipeline, endpoints).await?)
+    }
+
+    /// A warning for each endpoint whose query does not fit the tables.
+    pub(crate) async fn check_endpoints(pipeline: Pipeline, endpoints: &[Endpoint]) -> Result<Vec<String>, Fault> {
+        Box::pin(driver::check_endpoints(pipeline, endpoints)).await
     }
 
     /// Runs the pipeline in both versions with tables in `directory`; its own are only read.
@@ -220,7 +227,7 @@ mod open {
 mod shut {
     use std::path::Path;
 
-    use lake_job::{BranchName, Pipeline, Test};
+    use lake_job::{BranchName, Endpoint, Pipeline, Test};
     use lake_proto::v1::{StepProgress, StepRecord, SubmitResponse};
     use lake_proto::{ErrorClass, Fault};
     use tokio::sync::watch;
@@ -257,8 +264,12 @@ mod shut {
         Err(no_engine("--deploy-mode client"))
     }
 
-    pub(crate) async fn dry_run(_pipeline: Pipeline) -> Result<Plan, Fault> {
+    pub(crate) async fn dry_run(_pipeline: Pipeline, _endpoints: &[Endpoint]) -> Result<Plan, Fault> {
         Err(no_engine("--dry-run"))
+    }
+
+    pub(crate) async fn check_endpoints(_pipeline: Pipeline, _endpoints: &[Endpoint]) -> Result<Vec<String>, Fault> {
+        Err(no_engine("the check of endpoints"))
     }
 
     pub(crate) async fn upgrade(_pipeline: Pipeline, _options: &Options, _directory: &Path) -> Result<Upgrade, Fault> {

@@ -43,6 +43,10 @@ pub struct Options {
     #[arg(skip)]
     pub program: Option<lake_proto::v1::Program>,
 
+    /// Whether the program was called as `spark-submit`.
+    #[arg(skip)]
+    pub is_spark: bool,
+
     /// Print the state of a submission (driver, application or submission id).
     #[arg(long, value_name = "ID")]
     pub status: Option<String>,

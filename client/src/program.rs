@@ -49,7 +49,8 @@ pub fn main(words: &[OsString], package: Package) -> ExitCode {
         let options = TokenOptions::parse_from(words);
         return run(ERROR_LOG_FILTER, async move || crate::command::token(&options).await);
     }
-    if arguments.first().is_some_and(|program| spark::is_spark(program)) {
+    let is_spark = arguments.first().is_some_and(|program| spark::is_spark(program));
+    if is_spark {
         match spark::translate(&arguments) {
             Ok(translation) => {
                 for name in &translation.dropped {
@@ -66,7 +67,7 @@ pub fn main(words: &[OsString], package: Package) -> ExitCode {
             Err(fault) => return refused(fault),
         }
     }
-    let options = Options::parse_from(arguments);
+    let options = Options { is_spark, ..Options::parse_from(arguments) };
     let log_filter = options.log_filter().to_owned();
     let threads = if options.runs_engine() {
         allow_huge_pages();

@@ -274,10 +274,10 @@ pub fn spark_status(status: &ApplicationStatus) -> String {
     spark_lines(&fields)
 }
 
-/// The answer to `spark-submit --kill`.
-pub fn spark_kill(status: &ApplicationStatus) -> String {
+/// Whether a request to kill has had an effect, and the same in words.
+pub(crate) fn kill_outcome(status: &ApplicationStatus) -> (bool, String) {
     let id = &status.driver_id;
-    let (success, message) = match ApplicationState::named(&status.state) {
+    match ApplicationState::named(&status.state) {
         ApplicationState::Finished | ApplicationState::Failed | ApplicationState::Error => {
             (false, format!("{id} has already ended as {}", status.state))
         }
@@ -286,7 +286,13 @@ pub fn spark_kill(status: &ApplicationStatus) -> String {
         | ApplicationState::Running
         | ApplicationState::Relaunching
         | ApplicationState::Other(_) => (true, format!("kill request for {id} submitted")),
-    };
+    }
+}
+
+/// The answer to `spark-submit --kill`.
+pub fn spark_kill(status: &ApplicationStatus) -> String {
+    let id = &status.driver_id;
+    let (success, message) = kill_outcome(status);
     spark_lines(&[
         ("action", json!("KillSubmissionResponse")),
         ("message", json!(message)),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use chrono::NaiveDate;
-use lake_job::{Errors, LoadOptions, Pipeline, Start, Test};
+use lake_job::{Endpoint, Errors, LoadOptions, Pipeline, Start, Test};
 use lake_proto::written::Written;
 use lake_proto::{ErrorClass, Fault};
 
@@ -70,6 +70,19 @@ pub(super) fn written(options: &Options, pipeline: &Pipeline) -> Option<Written>
     let LoadOptions { overrides, default_warehouse, only, from, full_refresh, working_directory, .. } = load;
     let directory = working_directory.to_str()?.to_owned();
     Some(Written { file, directory, text, files: files.take(), overrides, default_warehouse, only, from, full_refresh })
+}
+
+/// The endpoints of `options.job`, which its pipeline does not carry. A run of a part of the job, or on a branch, has none.
+pub(super) fn endpoints(options: &Options, pipeline: &Pipeline) -> Vec<Endpoint> {
+    let is_whole = options.only.is_empty() && options.from.is_none() && options.replay.is_none();
+    if !is_whole || pipeline.branch.is_some() || options.text.is_some() {
+        return Vec::new();
+    }
+    // Most jobs have none, and are not parsed twice.
+    if !text_of(path(options)).is_some_and(|text| text.contains("endpoint")) {
+        return Vec::new();
+    }
+    load_options(options).ok().and_then(|load| lake_job::load_endpoints(path(options), &load).ok()).unwrap_or_default()
 }
 
 /// A pipe cannot be read a second time.

@@ -19,6 +19,7 @@ mod place;
 mod schedule;
 #[cfg(feature = "local")]
 mod sql;
+mod status;
 mod submit;
 #[cfg(feature = "local")]
 mod table;
@@ -28,7 +29,7 @@ mod timestamp;
 mod token;
 mod up;
 
-use std::io::Write;
+use std::io::{IsTerminal as _, Write};
 
 #[cfg(feature = "local")]
 pub use branch::BranchOptions;
@@ -60,7 +61,7 @@ pub(crate) use up::{AS_DAEMON, become_daemon, run as up};
 
 use crate::client::Client;
 use crate::options::{Options, Output};
-use crate::report::{Failed, spark_kill, spark_status, status_json};
+use crate::report::{Failed, kill_outcome, spark_kill, spark_status, status_json};
 
 /// Does what the command line says and returns the exit code: 0, that of an error class, or 130 when detached.
 pub async fn run(options: Options) -> u8 {
@@ -84,18 +85,26 @@ pub async fn run(options: Options) -> u8 {
 
 /// The verbs that only ask the masters.
 async fn ask(options: &Options) -> Result<(), Fault> {
-    let client = client(options)?;
+    match ask_with(&client(options)?, options).await {
+        Ok(()) => Ok(()),
+        Err(fault) => ask_with(&client_with_new_token(options, fault)?, options).await,
+    }
+}
+
+async fn ask_with(client: &Client, options: &Options) -> Result<(), Fault> {
+    // Scripts and Airflow read Spark's form.
+    let is_for_person = !options.is_spark && std::io::stdout().is_terminal();
     let (text, document) = match options {
         Options { logs: Some(id), .. } => {
             return client.logs(id, options.log_stream.name(), options.follow, write).await;
         }
         Options { status: Some(id), .. } => {
             let status = client.status(id).await?;
-            (spark_status(&status), status_json(&status))
+            (if is_for_person { status::text(&status) } else { spark_status(&status) }, status_json(&status))
         }
         Options { kill: Some(id), .. } => {
             let status = client.kill(id).await?;
-            (spark_kill(&status), status_json(&status))
+            (if is_for_person { kill_outcome(&status).1 } else { spark_kill(&status) }, status_json(&status))
         }
         Options { pause: Some(id), .. } => {
             let status = client.pause(id, true).await?;
@@ -141,6 +150,15 @@ fn note(text: &str) {
 fn client(options: &Options) -> Result<Client, Fault> {
     let way = source::way(options.token_file.as_deref(), &options.master)?;
     Ok(Client::new(&options.master, options.connect_timeout)?.by(way))
+}
+
+/// A client for a second try after `fault`. A master that was started on this host meanwhile opens its port before it leaves
+/// its token, so a call may have gone without one.
+fn client_with_new_token(options: &Options, fault: Fault) -> Result<Client, Fault> {
+    if fault.code != "plain-call" || source::way(options.token_file.as_deref(), &options.master)?.is_plain() {
+        return Err(fault);
+    }
+    client(options)
 }
 
 /// Text for people, or one document for scripts.

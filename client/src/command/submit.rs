@@ -5,6 +5,7 @@
 
 mod branch;
 mod connecting;
+mod endpoints;
 mod here;
 mod last_word;
 mod program;
@@ -24,7 +25,7 @@ use uuid::Uuid;
 
 use self::connecting::{Connecting, SILENCE};
 use self::last_word::LastWord;
-use super::{destinations, load, print, print_either, say};
+use super::{client_with_new_token, destinations, load, print, print_either, say};
 use crate::client::Client;
 use crate::engine;
 use crate::options::{DEFAULT_MASTER, DeployMode, Options, Output, Terminal};
@@ -223,6 +224,7 @@ impl Run<'_> {
         if self.outcome.state == Reached::State(ApplicationState::Finished) {
             self.close_view();
             self.show(&pipeline).await;
+            Box::pin(self.check_endpoints(&pipeline)).await;
         }
         Ok(())
     }
@@ -244,7 +246,8 @@ impl Run<'_> {
     }
 
     async fn dry_run(&mut self, pipeline: Pipeline) -> Result<(), Fault> {
-        let plan = engine::dry_run(pipeline).await?;
+        let endpoints = load::endpoints(self.options, &pipeline);
+        let plan = engine::dry_run(pipeline, &endpoints).await?;
         self.outcome.state = Reached::Planned;
         print_either(self.options.output, &plan.text, &plan.document)
     }
@@ -300,8 +303,15 @@ impl Run<'_> {
                 say(format_args!("{}", waiting_note(&options.master)));
             }
         };
-        let client = connecting.client(SILENCE, tell).await?;
-        let answer = client.submit(submission).await?;
+        let mut client = connecting.client(SILENCE, tell).await?;
+        let first = client.submit(submission.clone()).await;
+        let answer = match first {
+            Ok(answer) => answer,
+            Err(fault) => {
+                client = client_with_new_token(options, fault)?;
+                client.submit(submission).await?
+            }
+        };
         self.outcome.submitted(&answer);
         Ok((client, answer))
     }

@@ -2,7 +2,7 @@
 //!
 //! The secret is on standard output once, and alone there, so that it can go into a file.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
@@ -158,14 +158,16 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
             print(&(text(&tokens) + &text_of_grants(&grants) + &joined))
         }
         Verb::JoinGrants { warehouse, apply, .. } => {
-            join_grants(&masters, warehouse.clone().unwrap_or_default(), *apply).await
+            join_grants(&masters, warehouse.as_deref().map(place_url).unwrap_or_default(), *apply).await
         }
         Verb::TransferJob { job, to } => transfer_job(&masters, job, to).await,
         Verb::Grant { right, place, to } => {
+            let place = &place_url(place);
             change(&masters, GrantRequest { name: to.clone(), place: place.clone(), right: right.clone() }).await?;
             print(&format!("jobs of {} may {right} {}", one_line(to), one_line(place)))
         }
         Verb::Withdraw { place, from } => {
+            let place = &place_url(place);
             change(&masters, GrantRequest { name: from.clone(), place: place.clone(), right: String::new() }).await?;
             print(&format!("jobs of {} have no grant on {} any more", one_line(from), one_line(place)))
         }
@@ -196,6 +198,15 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
                 sleep(LOOK_EVERY).await;
             }
         }
+    }
+}
+
+/// A path as the URL that the masters expect. A relative one must be a folder here, or a mistyped URL would become a grant.
+fn place_url(place: &str) -> String {
+    let path = Path::new(place);
+    match std::path::absolute(path) {
+        Ok(absolute) if path.is_absolute() || path.is_dir() => format!("file://{}", absolute.display()),
+        _ => place.to_owned(),
     }
 }
 

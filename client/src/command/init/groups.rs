@@ -115,7 +115,7 @@ pub(super) fn original(path: &str) -> Option<String> {
 pub(super) fn paths(files: &[String], asked: &[String]) -> Vec<String> {
     let [first, others @ ..] = files else { return Vec::new() };
     if others.is_empty() {
-        return vec![as_pattern(first)];
+        return paths_of_one(first, asked);
     }
     let folder = common(files.iter().map(|path| folder(path)), |a, b| common_folder(a, b));
     let names = || files.iter().map(|path| file_name(path));
@@ -140,6 +140,22 @@ pub(super) fn paths(files: &[String], asked: &[String]) -> Vec<String> {
     let below = |path: &String| path.strip_prefix(folder).unwrap_or(path).replace(['*', '{', '}', ','], "?");
     let listed: Vec<String> = files.iter().map(below).collect();
     paths.push(format!("{}{{{}}}", as_pattern(folder), listed.join(",")));
+    paths
+}
+
+/// As [`paths`], for a table of one file. Where the user has named a folder or a pattern, more files will come.
+fn paths_of_one(file: &str, asked: &[String]) -> Vec<String> {
+    let mut paths: Vec<String> = asked.iter().filter(|path| path.contains('*')).cloned().collect();
+    let own = as_pattern(file);
+    if asked.iter().any(|path| path.ends_with('/') && own.starts_with(path.as_str())) {
+        let (folder, name) = (folder(&own), file_name(&own));
+        // Without an ending the pattern would mean a job.toml in this folder, too.
+        let ending = name.strip_prefix(stem(name)).filter(|ending| !ending.is_empty());
+        paths.extend(ending.map(|ending| format!("{folder}*{ending}")));
+        // Beside other tables, only the numbers in its name may differ.
+        paths.push(format!("{folder}{}", without_numbers(name).replace('0', "*")));
+    }
+    paths.push(own);
     paths
 }
 

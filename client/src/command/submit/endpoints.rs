@@ -1,0 +1,43 @@
+//! Warns of endpoints that do not fit the tables of a run that has finished. Edge.
+
+use std::path::Path;
+use std::time::Duration;
+
+use lake_job::Pipeline;
+use lake_proto::visible::one_line;
+use tokio::time::timeout;
+
+use super::Run;
+use crate::command::{load, say};
+use crate::engine;
+use crate::options::DeployMode;
+
+/// How long the end of a command waits for the check.
+const TIME_LIMIT: Duration = Duration::from_secs(10);
+
+impl Run<'_> {
+    /// The tables are committed, so nothing fails here.
+    pub(super) async fn check_endpoints(&mut self, pipeline: &Pipeline) {
+        // The submitter of a cluster may have neither a way to the store nor credentials.
+        if self.options.deploy_mode == DeployMode::Cluster && !is_on_this_host(pipeline) {
+            return;
+        }
+        let endpoints = load::endpoints(self.options, pipeline);
+        if endpoints.is_empty() {
+            return;
+        }
+        let checked = tokio::select! {
+            checked = timeout(TIME_LIMIT, engine::check_endpoints(pipeline.clone(), &endpoints)) => checked,
+            _ = self.signals.next() => return,
+        };
+        let Ok(Ok(warnings)) = checked else { return };
+        for warning in &warnings {
+            say(format_args!("warning: {}", one_line(warning)));
+        }
+    }
+}
+
+fn is_on_this_host(pipeline: &Pipeline) -> bool {
+    let is_here = |url: &str| url.strip_prefix("file://").is_some_and(|path| Path::new(path).is_dir());
+    is_here(&pipeline.warehouse_root) && pipeline.tables.iter().all(|table| is_here(&table.location))
+}
