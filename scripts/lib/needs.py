@@ -11,6 +11,7 @@ from collections.abc import Callable
 INSTALLED_BY = {
     "cargo": "a Rust toolchain of rust-version in Cargo.toml or newer (rustup)",
     "cc": "apt-get install build-essential",
+    "curl": "apt-get install curl",
     "ip": "apt-get install iproute2",
     "java": "apt-get install default-jre-headless",
     "jdbc": "apt-get install default-jdk-headless libpostgresql-jdbc-java",
@@ -22,6 +23,7 @@ INSTALLED_BY = {
     "protoc": "apt-get install protobuf-compiler",
     "python3-venv": "apt-get install python3-venv",
     "unshare": "apt-get install util-linux",
+    "xxd": "apt-get install xxd",
 }
 FOR_BUILDING = ["cargo", "cc", "protoc"]
 

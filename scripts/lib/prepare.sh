@@ -11,13 +11,15 @@ step() { printf '\n== %s (%s s)\n' "$1" "$SECONDS"; }
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 
 install_packages() {
-    local missing=()
+    local program missing=()
     compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
     command -v protoc >/dev/null || missing+=(protobuf-compiler)
     command -v cc >/dev/null || missing+=(build-essential)
     command -v setpriv >/dev/null || missing+=(util-linux)
     command -v promtool >/dev/null || missing+=(prometheus)
     command -v chromium >/dev/null || missing+=(chromium)
+    command -v ip >/dev/null || missing+=(iproute2)
+    for program in curl openssl xxd; do command -v "$program" >/dev/null || missing+=("$program"); done
     python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
     [ ${#missing[@]} -gt 0 ] || return 0
     echo "installing ${missing[*]}"

@@ -480,7 +480,7 @@ class Postgres:
     """A server of its own: free port, own data directory, ended by its id. PostgreSQL refuses to run as root. Settings are
     words such as `wal_level=logical`."""
 
-    def __init__(self, folder, *settings):
+    def __init__(self, folder, *settings, port=None):
         self.folder = folder
         self.settings = [word for setting in ["shared_buffers=256MB", "fsync=off", *settings] for word in ("-c", setting)]
         self.bin = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))[-1]
@@ -494,7 +494,7 @@ class Postgres:
             self.prefix = ["setpriv", "--reuid", "postgres", "--regid", "postgres", "--clear-groups"]
         run([*self.prefix, self.bin / "initdb", "-D", folder / "data", "-U", "lake", "-A", "trust", "-E", "UTF8"],
             stdout=subprocess.DEVNULL)
-        self.port = free_port()
+        self.port = port or free_port()
         self.url = f"postgres://lake@127.0.0.1:{self.port}/postgres"
         self.log = open(folder.parent / "postgres.log", "w")
         self.start()
