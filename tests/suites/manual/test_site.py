@@ -20,7 +20,7 @@ def search(page, words):
     """The addresses of the results, best first."""
     page.keyboard.press("/")
     page.get_by_role("combobox", name="Search").fill(words)
-    expect(page.get_by_role("dialog").get_by_role("status")).to_contain_text(re.compile("result|No matching", re.IGNORECASE))
+    expect(page.get_by_role("option").first, f"nothing is found for '{words}'").to_be_visible()
     return [urlsplit(result.get_attribute("href")).path for result in page.get_by_role("option").all()]
 
 
@@ -62,9 +62,9 @@ def test_a_page_fits_a_phone(site, visitor, name):
 
 
 def test_no_page_loads_anything_from_another_host(site):
-    for path in [*site.rglob("*.html"), *site.rglob("*.css")]:
-        loads = re.findall(r"""(?:<link [^>]*href=|\bsrc=|url\(|@import )["']?(?:https?:)?//[^"')]+""", path.read_text())
-        assert not loads, path
+    for files, reference in {"*.html": r"<link [^>]*href=|\bsrc=", "*.css": r"url\(|@import "}.items():
+        for path in site.rglob(files):
+            assert not re.findall(rf"""(?:{reference})["']?(?:https?:)?//[^"')]+""", path.read_text()), path
 
 
 def test_every_page_has_the_tables_lists_and_words_of_its_markdown(site):

@@ -108,6 +108,8 @@ def page_security(reader: Reader) -> None:
         for number in (2, 3):
             reader.sh(f"lake master --id {number} --host h{number} --data-dir master{number} {PEERS} --secrets-file secrets/master.json")
         reader.environment["LAKE_TOKEN_FILE"] = "secrets/admin.token"
+        # The first leader enters the keys of the file into the replicated log.
+        reader.sh("until lake submit token list | grep -q admin; do sleep 0.2; done")
 
     reader.before("lake master --host h1", new_cluster)
     # Each host has its own working directory.
