@@ -4,8 +4,10 @@ import re
 import doors
 import protected
 import pytest
+from actions import run, sign_in
 from playwright.sync_api import expect
 from project import PROGRAMS
+from workload import WORDS
 
 import processes
 
@@ -27,18 +29,7 @@ def start_gateway(cluster, *options, prefix=()):
 
 
 def signed_in(visitor, cluster, token, path):
-    page = visitor.window().context.new_page()
-    page.goto(cluster.pages + path)
-    page.locator("input[type=password]").fill(token)
-    page.keyboard.press("Enter")
-    page.wait_for_url(cluster.pages + path)
-    return page
-
-
-def run(page, sql):
-    page.locator("#sql").fill(sql)
-    page.keyboard.press("Control+Enter")
-    return page.locator("#answer")
+    return sign_in(visitor.window().context.new_page(), cluster.pages + path, token)
 
 
 def test_a_token_of_the_masters_has_the_grants_of_its_name(visitor, cluster):
@@ -80,3 +71,36 @@ def test_a_gateway_without_users_is_for_administrators_and_its_absence_is_named(
         assert status == 400 and "% escapes" in answer
         alone = visitor.window().open(f"http://{gateway.ports['http']}/")
         expect(alone.get_by_role("navigation", name="Pages", exact=True).get_by_role("link")).to_have_text(["Tables", "SQL"])
+
+
+def test_all_but_sql_and_rows_is_there_while_the_gateway_is_not(visitor, tmp_path):
+    """As docker/compose.yaml has it: tokens of `lake master init`, a gateway that is started later, and one user who is no administrator."""
+    port = processes.free_port()
+    with protected.start(tmp_path, "--gateway", f"http://localhost:{port}") as cluster:
+        cluster.gateway_port, cluster.pages = port, f"http://{cluster.masters[0].ports['http']}"
+        submitter = (tmp_path / "secrets/submit.token").read_text().strip()
+
+        def submit(word):
+            (tmp_path / "job.toml").write_text(WORDS.format(word=word))
+            done = cluster.lake(submitter, "submit", "job.toml")
+            assert done.returncode == 0, done.stderr
+
+        submit("before")
+        page = signed_in(visitor, cluster, cluster.admin, "/jobs")
+        for path, words in {"/": "Overview", "/jobs": "words", "/history": "FINISHED", "/lineage": "gold.words", "/cluster": "ALIVE"}.items():
+            assert page.goto(cluster.pages + path).status == 200
+            expect(page.locator("main")).to_contain_text(words)
+        for path in ("/tables", "/search?text=words", "/tables/gold.words"):
+            assert page.goto(cluster.pages + path).status == 200
+            expect(page.locator(".embedded")).to_contain_text("does not answer")
+            expect(page.locator("main")).to_contain_text("gold.words")
+        expect(page.locator("#columns")).to_contain_text("word")
+
+        users = doors.write_users(tmp_path)
+        with start_gateway(cluster, "--users", users, "--master", cluster.url, prefix=["env", f"LAKE_TOKEN={submitter}"]):
+            page.goto(f"{cluster.pages}/sql")
+            expect(page.locator("main")).to_contain_text("join-grants")
+            cluster.tokens("join-grants", f"file://{tmp_path}/warehouse", "--apply")
+            submit("after")
+            page.reload()
+            expect(run(page, "SELECT word FROM gold.words").locator("tbody td")).to_have_text(["after"])

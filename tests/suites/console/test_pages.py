@@ -6,15 +6,12 @@ import re
 import pytest
 import soundness
 import workload
+from actions import row
 from playwright.sync_api import expect
 from visitor import LOOKS
 from workload import HOSTILE
 
 PLACES = ["Overview", "Jobs", "Runs", "Tables", "SQL", "Cluster"]
-
-
-def row(page, section, name):
-    return page.locator(f"{section} tbody tr").filter(has=page.get_by_role("link", name=name, exact=True))
 
 
 def query_of(window, run):
@@ -50,6 +47,14 @@ def test_a_failed_step_shows_its_sql_with_the_place(runs, open_window):
     expect(page.locator("main mark")).to_have_text("custmer_id")
     expect(page.locator("main mark")).to_be_in_viewport()
     expect(page.locator("pre:has(mark)")).to_contain_text(HOSTILE)
+
+
+def test_a_value_that_does_not_fit_is_named_with_its_column_and_line(lake, open_window):
+    (lake.folder / "prices.csv").write_text("id,price\n1,7\n2,cheap\n")
+    (lake.folder / "prices.toml").write_text(workload.PRICES)
+    failure = open_window().open(lake.run("prices.toml", exit_code=8)).locator("#failure")
+    for words in ("prices.csv", "line 3", re.compile("column .?price"), "cheap"):
+        expect(failure).to_contain_text(words)
 
 
 def test_a_query_shows_its_sql_and_its_plan_in_words(runs, open_window):
@@ -133,6 +138,32 @@ time.sleep(600)
     expect(row(window.open(f"{lake.url}/jobs"), "#list", "careless.py (PySpark)")).to_contain_text("STREAM FAILED")
     page.get_by_role("link", name="Stream ratios").click()
     expect(page.locator("#stream-0")).to_contain_text(re.compile("It has failed.*Last error.*zero", re.DOTALL))
+    lake.submit("--kill", run.rpartition("/")[2].replace("app", "driver"))
+
+
+def test_a_stream_that_falls_behind_is_named_until_it_has_caught_up(lake, open_window):
+    go_on = lake.folder / "go-on"
+    (lake.folder / "slow.py").write_text(f"""import os, time
+from pyspark.sql import SparkSession
+def wait(rows, number):
+    while not os.path.exists("{go_on}"):
+        time.sleep(0.1)
+clicks = SparkSession.builder.getOrCreate().readStream.format("delta").load("{lake.folder}/warehouse/bronze/clicks")
+clicks.writeStream.queryName("held_up").foreachBatch(wait).start().awaitTermination()
+""")
+    window = open_window()
+    run = lake.detached("--deploy-mode", "cluster", "slow.py")
+    page = window.open(run)
+    expect(page.locator("#stream-0")).to_contain_text("It has started")
+    expect(page.locator("#stream-0")).to_contain_text(re.compile(r"It is not keeping up: it is [\d.]+ s behind its sources, and the lag grows"))
+    overview, jobs = window.open(lake.url), window.open(f"{lake.url}/jobs")
+    expect(overview.locator(".verdict")).to_contain_text("1 stream is behind")
+    expect(row(overview, "main", "Stream held_up")).to_contain_text("BEHIND")
+    expect(row(jobs, "#list", "slow.py (PySpark)")).to_contain_text("BEHIND")
+    go_on.touch()
+    expect(page.locator("#stream-0")).to_contain_text("It is keeping up")
+    for other in (overview, jobs):
+        expect(other.locator("main")).not_to_contain_text("BEHIND")
     lake.submit("--kill", run.rpartition("/")[2].replace("app", "driver"))
 
 

@@ -30,6 +30,25 @@ SELECT order_id, -- {HOSTILE}
 FROM silver.orders
 """
 '''
+WORDS = HEAD.format("words", "") + '''
+[[table]]
+name = "gold.words"
+mode = "overwrite"
+sql = "SELECT '{word}' AS word"
+'''
+PRICES = HEAD.format("prices", "") + '''
+[[source]]
+name = "landing"
+format = "csv"
+path = "prices.csv"
+schema = { id = "int", price = "int" }
+mode = "fail_fast"
+
+[[table]]
+name = "bronze.prices"
+from = "landing"
+mode = "overwrite"
+'''
 CLICKS = HEAD.format("clicks", 'trigger = "continuous"') + '''
 [[source]]
 name = "landing"
