@@ -16,6 +16,9 @@ data:
   # fail, and the pods are ended. Or say that something else encrypts the network of the pods:
   #LAKE_MASTER_WEBUI_PLAIN: "true"
   #LAKE_WORKER_WEBUI_PLAIN: "true"
+  # SQL and the rows of tables in the console (docs/console.md). Logins and rows go this way too, so masters refuse to start with
+  # http:// unless LAKE_MASTER_WEBUI_PLAIN is set. For https://, give the gateway LAKE_GATEWAY_TLS_CERT and LAKE_GATEWAY_TLS_KEY.
+  #LAKE_MASTER_GATEWAY: http://gateway:8082
   LAKE_MASTER_LOG_FORMAT: json
   # Names under which pages and the REST port are asked for, beside the masters' own; add the one of your ingress.
   LAKE_MASTER_WEBUI_ALLOWED_HOSTS: lake,master,lake.lake,master.lake,lake.lake.svc,master.lake.svc,.svc.cluster.local

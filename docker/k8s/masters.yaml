@@ -84,6 +84,8 @@ spec:
             - {name: LAKE_TOKEN_FILE, value: /run/secrets/lake/admin.token}
           envFrom:
             - configMapRef: {name: lake}
+            # For `token join-grants`, which SQL in the console needs: masters then read and write the warehouse.
+            #- secretRef: {name: lake-store}
           ports:
             - {name: grpc, containerPort: 7077}
             - {name: http, containerPort: 8080}
