@@ -8,9 +8,8 @@ use std::io::Write;
 use arrow::array::{Array, AsArray, RecordBatch, make_array};
 use arrow::datatypes::{DataType, Float32Type, Float64Type, SchemaRef};
 use datafusion::parquet::arrow::ArrowWriter;
-use datafusion::parquet::arrow::arrow_writer::{
-    ArrowColumnChunk, ArrowColumnWriter, ArrowRowGroupWriterFactory, compute_leaves,
-};
+use datafusion::parquet::arrow::arrow_writer::{ArrowColumnWriter, ArrowRowGroupWriterFactory, compute_leaves};
+use datafusion::parquet::column::writer::ColumnCloseResult;
 use datafusion::parquet::errors::Result;
 use datafusion::parquet::file::metadata::KeyValue;
 use datafusion::parquet::file::properties::WriterPropertiesBuilder;
@@ -86,7 +85,7 @@ impl<W: Write + Send> ParquetWriter<W> {
         for (writer, with_nan) in std::mem::take(&mut self.leaves) {
             let mut chunk = writer.close()?;
             if with_nan {
-                take_float_bounds(&mut chunk)?;
+                take_float_bounds(chunk.close_mut())?;
             }
             chunk.append_to_row_group(&mut group)?;
         }
@@ -117,8 +116,7 @@ pub fn has_nan(column: &dyn Array) -> bool {
 ///
 /// # Errors
 /// When its metadata cannot be built again.
-pub fn take_float_bounds(chunk: &mut ArrowColumnChunk) -> Result<Option<Statistics>> {
-    let closed = chunk.close_mut();
+pub fn take_float_bounds(closed: &mut ColumnCloseResult) -> Result<Option<Statistics>> {
     let bounded = closed.metadata.statistics().cloned();
     let unbounded = match &bounded {
         Some(known @ Statistics::Float(_)) => Statistics::float(None, None, None, known.null_count_opt(), false),

@@ -123,6 +123,11 @@ impl Pattern {
     /// Writes what clocks of `zone` show at a moment. `None` when it is out of range, or the zone's name is not known.
     pub(super) fn write(&self, instant: i64, zone: &Zone, text: &mut String) -> Option<()> {
         let local = zone.local(instant);
+        if let Some(layout) = &self.layout
+            && layout.write(local, text).is_some()
+        {
+            return Some(());
+        }
         let date = Date32Type::to_naive_date_opt(day_of(local))?;
         let year = if self.has_era && date.year() < 1 { 1 - date.year() } else { date.year() };
         write_all(&self.items, &Written { instant, zone, date, year, time: time_of(local) }, text)

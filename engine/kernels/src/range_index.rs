@@ -9,6 +9,9 @@ mod search;
 #[cfg(test)]
 mod tests;
 
+use std::hint::select_unpredictable;
+use std::ops::Range;
+
 use arrow::buffer::NullBuffer;
 use hashbrown::HashTable;
 
@@ -86,12 +89,31 @@ impl RangeIndex {
         Self { groups, minima: minima(&entries), entries }
     }
 
-    /// Appends the candidates of one right row.
-    fn find(&self, hash: u64, first: i64, second: i64, found: &mut Vec<u32>) {
-        let Some(group) = self.groups.find(hash, |group| group.hash == hash) else { return };
-        let start = group.start as usize;
-        let all = &self.entries[start..group.end as usize];
-        let passing = &all[..all.partition_point(|entry| entry.first <= first)];
+    /// For each right row, the entries with its hash whose first rank is not greater.
+    ///
+    /// All binary searches take their steps together, so that the processor waits for many entries at once.
+    fn passing(&self, hashes: &[u64], firsts: &[i64]) -> Vec<Range<usize>> {
+        let group = |hash: &u64| self.groups.find(*hash, |group| group.hash == *hash);
+        let groups = hashes.iter().map(|hash| group(hash).map_or(0..0, |own| own.start as usize..own.end as usize));
+        let groups: Vec<Range<usize>> = groups.collect();
+        let passes = |position: usize, first: i64| self.entries.get(position).is_some_and(|own| own.first <= first);
+        let mut searches: Vec<(usize, usize)> = groups.iter().map(|group| (group.start, group.len())).collect();
+        let longest = groups.iter().map(ExactSizeIterator::len).max().unwrap_or(0);
+        for _ in 0..longest.next_power_of_two().trailing_zeros() {
+            for ((start, length), first) in searches.iter_mut().zip(firsts) {
+                let half = *length / 2;
+                *start = select_unpredictable(passes(*start + half, *first), *start + half, *start);
+                *length -= half;
+            }
+        }
+        let ends =
+            searches.iter().zip(firsts).map(|((at, length), first)| at + length * usize::from(passes(*at, *first)));
+        groups.iter().zip(ends).map(|(group, end)| group.start..end).collect()
+    }
+
+    /// Appends the candidates of one right row, which are among its [`Self::passing`] entries.
+    fn find(&self, passing: Range<usize>, second: i64, found: &mut Vec<u32>) {
+        let (start, passing) = (passing.start, &self.entries[passing]);
         let skipped = match passing {
             // Ranges that do not overlap need no second search.
             [.., before, _] if before.least > second => passing.len() - 1,

@@ -1,202 +1,105 @@
 //! Sorts the rows of many batches at once, without merging. Pure.
 //!
-//! Keys are in Arrow's row format. Eleven of their bytes and the position of the row make one integer, and these integers are
-//! sorted. Bytes that are equal in all rows are left out, so most keys fit. Rows that still tie are sorted by their next bytes.
-//! No key in that format is the beginning of another, so padding with zeros does not change the order.
+//! Numbers, and strings with few different values, are `packed` into as few bits as they need. From the first batch with other
+//! keys on, all are `encoded` in Arrow's row format. Both give the same order.
 
-use std::ops::Range;
+mod encoded;
+mod ordinals;
+mod packed;
+mod positions;
+#[cfg(test)]
+mod tests;
 
-use arrow::array::ArrayRef;
+use arrow::array::{ArrayRef, AsArray};
 use arrow::compute::SortOptions;
 use arrow::error::ArrowError;
-use arrow::row::{RowConverter, Rows, SortField};
+
+use self::encoded::EncodedKeys;
+use self::packed::PackedKeys;
+pub use self::positions::SortedRows;
+use self::positions::{MAX_ROW_BITS, POSITION_BITS};
 
 /// The most rows of one batch.
-pub const MAX_BATCH_ROWS: usize = 1 << ROW_BITS;
+pub const MAX_BATCH_ROWS: usize = 1 << MAX_ROW_BITS;
 
-const ROW_BITS: u32 = 16;
-const POSITION_BITS: u32 = 40;
-const MAX_BATCHES: usize = 1 << (POSITION_BITS - ROW_BITS);
-const POSITION_MASK: u128 = (1 << POSITION_BITS) - 1;
-const CHUNK_BYTES: usize = 11;
-/// Bytes that all rows share are looked for among so many.
-const HEAD_BYTES: usize = 64;
-/// So many tied rows are compared directly.
-const MAX_SHORT_RUN: usize = 16;
+const MAX_BATCHES: usize = 1 << (POSITION_BITS - MAX_ROW_BITS);
 
 /// The keys of the rows so far.
 #[derive(Debug)]
 pub struct SortKeys {
     options: Vec<SortOptions>,
-    /// Made for the types of the first batch.
-    converter: Option<RowConverter>,
-    batches: Vec<Rows>,
-    /// The first bytes of the first key, as far as all keys reach.
-    head: Vec<u8>,
-    /// Not zero where some key differs from `head`.
-    differences: [u8; HEAD_BYTES],
-    longest: usize,
-    rows: usize,
-    key_bytes: usize,
+    form: Form,
+    batches: usize,
 }
 
-/// Rows in their order. Equal ones are in the order in which they were added.
 #[derive(Debug)]
-pub struct SortedRows(Vec<u64>);
+enum Form {
+    /// With the keys as they came, and the bytes of those that no batch of rows holds.
+    Packed {
+        keys: PackedKeys,
+        batches: Vec<Vec<ArrayRef>>,
+        computed_bytes: usize,
+    },
+    Encoded(EncodedKeys),
+}
 
 impl SortKeys {
     /// No rows yet. There must be at least one key.
     pub fn new(options: Vec<SortOptions>) -> Self {
-        let (head, differences) = (Vec::new(), [0; HEAD_BYTES]);
-        Self { options, converter: None, batches: Vec::new(), head, differences, longest: 0, rows: 0, key_bytes: 0 }
+        let form = Form::Packed { keys: PackedKeys::new(&options), batches: Vec::new(), computed_bytes: 0 };
+        Self { options, form, batches: 0 }
     }
 
-    /// Adds the keys of one batch.
+    /// Adds the keys of one batch. `held` are arrays that the caller keeps and counts itself.
     ///
     /// # Errors
     /// For too many rows or batches, and for other types than before.
-    pub fn add(&mut self, keys: &[ArrayRef]) -> Result<(), ArrowError> {
-        let field =
-            |(key, options): (&ArrayRef, &SortOptions)| SortField::new_with_options(key.data_type().clone(), *options);
-        let converter = match &mut self.converter {
-            Some(converter) => converter,
-            unset => unset.insert(RowConverter::new(keys.iter().zip(&self.options).map(field).collect())?),
-        };
-        let rows = converter.convert_columns(keys)?;
-        if rows.num_rows() > MAX_BATCH_ROWS || self.batches.len() == MAX_BATCHES {
+    pub fn add(&mut self, columns: &[ArrayRef], held: &[ArrayRef]) -> Result<(), ArrowError> {
+        if columns.iter().any(|column| column.len() > MAX_BATCH_ROWS) || self.batches == MAX_BATCHES {
             return Err(ArrowError::InvalidArgumentError("a sort has too many rows in memory".to_owned()));
         }
-        if let Some(first) = rows.iter().next().filter(|_| self.rows == 0) {
-            self.head = first.data().iter().take(HEAD_BYTES).copied().collect();
+        self.batches += 1;
+        let (keys, batches, computed_bytes) = match &mut self.form {
+            Form::Encoded(keys) => return keys.add(columns),
+            Form::Packed { keys, batches, computed_bytes } => (keys, batches, computed_bytes),
+        };
+        let has_same_types =
+            |first: &Vec<ArrayRef>| first.iter().zip(columns).all(|(one, other)| one.data_type() == other.data_type());
+        let is_packed = batches.first().is_none_or(has_same_types) && keys.add(columns).is_some();
+        batches.push(columns.to_vec());
+        if is_packed {
+            let computed = columns.iter().filter(|column| !held.iter().any(|own| ArrayRef::ptr_eq(own, column)));
+            *computed_bytes += computed.map(slice_bytes).sum::<usize>();
+            return Ok(());
         }
-        for row in &rows {
-            let key = row.data();
-            self.head.truncate(key.len());
-            self.longest = self.longest.max(key.len());
-            for ((difference, first), byte) in self.differences.iter_mut().zip(&self.head).zip(key) {
-                *difference |= first ^ byte;
-            }
-        }
-        self.rows += rows.num_rows();
-        self.key_bytes += rows.size();
-        self.batches.push(rows);
+        let mut encoded = EncodedKeys::new(self.options.clone());
+        batches.drain(..).try_for_each(|columns| encoded.add(&columns))?;
+        self.form = Form::Encoded(encoded);
         Ok(())
     }
 
     /// The memory that it takes while it sorts.
     pub fn bytes(&self) -> usize {
-        self.key_bytes + self.rows * size_of::<u128>()
+        match &self.form {
+            Form::Packed { keys, computed_bytes, .. } => keys.bytes() + computed_bytes,
+            Form::Encoded(keys) => keys.bytes(),
+        }
     }
 
     /// Sorts.
-    pub fn sort(self) -> SortedRows {
-        let varying = (0..self.longest).filter(|at| *at >= self.head.len() || self.differences[*at] != 0);
-        let varying: Vec<usize> = varying.take(CHUNK_BYTES + 1).collect();
-        let mut entries = Vec::with_capacity(self.rows);
-        for (batch, rows) in self.batches.iter().enumerate() {
-            entries.extend(rows.iter().enumerate().map(|(row, key)| {
-                let mut chunk = [0; size_of::<u128>()];
-                for (byte, at) in chunk[..CHUNK_BYTES].iter_mut().zip(&varying) {
-                    *byte = key.data().get(*at).copied().unwrap_or(0);
-                }
-                u128::from_be_bytes(chunk) | (batch as u128) << ROW_BITS | row as u128
-            }));
+    ///
+    /// # Errors
+    /// Those of Arrow when it sorts strings.
+    pub fn sort(self) -> Result<SortedRows, ArrowError> {
+        match self.form {
+            Form::Packed { keys, .. } => keys.sort(),
+            Form::Encoded(keys) => Ok(keys.sort()),
         }
-        entries.sort_unstable();
-        if let Some(depth) = varying.get(CHUNK_BYTES) {
-            self.break_ties(&mut entries, *depth);
-        }
-        drop(self);
-        SortedRows(entries.iter().map(|entry| position(*entry)).collect())
-    }
-
-    /// `entries` are sorted by the bytes before `depth`.
-    fn break_ties(&self, entries: &mut [u128], depth: usize) {
-        let mut unfinished = vec![(0..entries.len(), depth)];
-        while let Some((range, depth)) = unfinished.pop() {
-            let mut end = range.start;
-            for run in entries[range].chunk_by_mut(|one, other| (one ^ other) <= POSITION_MASK) {
-                end += run.len();
-                if run.len() <= MAX_SHORT_RUN {
-                    run.sort_by(|one, other| self.suffix(*one, depth).cmp(self.suffix(*other, depth)));
-                } else if self.sort_by_chunk(run, depth) {
-                    unfinished.push((end - run.len()..end, depth + CHUNK_BYTES));
-                }
-            }
-        }
-    }
-
-    /// Sorts by the bytes from `depth` on that fit an entry, and says whether a key has more.
-    fn sort_by_chunk(&self, run: &mut [u128], depth: usize) -> bool {
-        let mut has_more = false;
-        for entry in run.iter_mut() {
-            let (suffix, mut chunk) = (self.suffix(*entry, depth), [0; size_of::<u128>()]);
-            let length = suffix.len().min(CHUNK_BYTES);
-            chunk[..length].copy_from_slice(&suffix[..length]);
-            has_more |= suffix.len() > CHUNK_BYTES;
-            *entry = u128::from_be_bytes(chunk) | (*entry & POSITION_MASK);
-        }
-        run.sort_unstable();
-        has_more
-    }
-
-    fn suffix(&self, entry: u128, depth: usize) -> &[u8] {
-        let (batch, row) = locate(position(entry));
-        self.batches[batch].row(row).data().get(depth..).unwrap_or_default()
     }
 }
 
-impl SortedRows {
-    /// The batch and the row of those at these ranks, as `interleave` takes them.
-    pub fn positions(&self, ranks: Range<usize>) -> Vec<(usize, usize)> {
-        self.0[ranks].iter().map(|position| locate(*position)).collect()
-    }
-}
-
-fn position(entry: u128) -> u64 {
-    u64::try_from(entry & POSITION_MASK).unwrap_or_default()
-}
-
-fn locate(position: u64) -> (usize, usize) {
-    let position = usize::try_from(position).unwrap_or_default();
-    (position >> ROW_BITS, position % MAX_BATCH_ROWS)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use arrow::array::{Int64Array, StringViewArray};
-    use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
-
-    use super::*;
-
-    proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(49), ..ProptestConfig::default() })]
-
-        #[test]
-        fn rows_are_in_the_order_of_a_stable_sort(
-            rows in prop::collection::vec(
-                (prop::option::of(prop_oneof![0..2_i64, any::<i64>()]), prop::option::of("(a{40}|a{75})?[ab\\x00]{0,2}")),
-                1..400,
-            ),
-            batch_rows in 1..90_usize,
-            has_numbers in any::<bool>(),
-        ) {
-            let rows: Vec<_> = rows.into_iter().map(|(number, text)| (number.filter(|_| has_numbers), text)).collect();
-            let descending = SortOptions { descending: true, nulls_first: false };
-            let mut keys = SortKeys::new(vec![SortOptions::default(), descending]);
-            for batch in rows.chunks(batch_rows) {
-                let numbers: Int64Array = batch.iter().map(|row| row.0).collect();
-                let texts: StringViewArray = batch.iter().map(|row| row.1.as_deref()).collect();
-                keys.add(&[Arc::new(numbers), Arc::new(texts)]).unwrap();
-            }
-            let positions = keys.sort().positions(0..rows.len());
-            let found: Vec<usize> = positions.into_iter().map(|(batch, row)| batch * batch_rows + row).collect();
-            let mut expected: Vec<usize> = (0..rows.len()).collect();
-            expected.sort_by_key(|row| (rows[*row].0, std::cmp::Reverse(&rows[*row].1)));
-            prop_assert_eq!(found, expected);
-        }
-    }
+/// A slice has the buffers of its whole array, which must not be counted once for each slice.
+fn slice_bytes(column: &ArrayRef) -> usize {
+    let strings = column.as_string_view_opt().map_or(0, |strings| strings.total_buffer_bytes_used());
+    column.to_data().get_slice_memory_size().unwrap_or(0) + strings
 }

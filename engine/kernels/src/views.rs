@@ -6,11 +6,12 @@
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayData, ArrayRef, AsArray, GenericByteViewArray, RecordBatch, RecordBatchOptions, UInt64Array, make_array,
+    Array, ArrayData, ArrayRef, AsArray, GenericByteViewArray, RecordBatch, RecordBatchOptions, StringViewArray,
+    UInt64Array, make_array,
 };
-use arrow::compute::take;
+use arrow::compute::{cast, take};
 use arrow::datatypes::{ByteViewType, DataType};
-use arrow::error::Result;
+use arrow::error::{ArrowError, Result};
 
 /// The same rows, in which views of any depth use at least half of their buffers.
 ///
@@ -51,6 +52,22 @@ pub fn copy_strings(column: &ArrayRef) -> Result<ArrayRef> {
         _ if string_bytes(&column.to_data()) == 0 => Ok(Arc::clone(column)),
         _ => map_children(column, copy_strings),
     }
+}
+
+/// Strings of the type `Utf8` as views, and any other column as it is. Short strings then need one access to memory, not two.
+pub fn with_views(column: &ArrayRef) -> ArrayRef {
+    let Some(views) = column.as_string_opt::<i32>().map(StringViewArray::from) else { return Arc::clone(column) };
+    compact_views(&views).unwrap_or_else(|| Arc::new(views))
+}
+
+/// The same strings in the type `Utf8`.
+///
+/// # Errors
+/// `OffsetOverflowError` when they are too long together.
+pub fn without_views(strings: &StringViewArray) -> Result<ArrayRef> {
+    let bytes: usize = strings.lengths().map(|length| length as usize).sum();
+    i32::try_from(bytes).map_err(|_| ArrowError::OffsetOverflowError(bytes))?;
+    cast(strings, &DataType::Utf8)
 }
 
 pub(crate) fn compact_column(column: &ArrayRef) -> Result<ArrayRef> {

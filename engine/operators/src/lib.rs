@@ -10,6 +10,7 @@
 pub mod bounded_batches;
 mod coalesce;
 pub mod compressed_shuffle;
+mod group_keys;
 pub mod latest_rows;
 pub mod python;
 pub mod quick_aggregates;

@@ -8,7 +8,6 @@ mod aggregator;
 mod buckets;
 mod choices;
 mod chunked;
-mod keys;
 mod lists;
 mod table;
 #[cfg(test)]

@@ -78,9 +78,11 @@ impl Alignment {
     }
 
     /// The alignment, but texts that are views in `input` stay views, which spares a copy of each. Conditions that were planned
-    /// for the table's types cannot read such rows.
-    pub(super) fn keeping_views(self, input: &Schema) -> Self {
-        let given = self.sources.iter().map(|source| source.map(|index| input.field(index).data_type()));
+    /// for the table's types cannot read such rows. Values of partitions are not taken from views.
+    pub(super) fn keeping_views(self, input: &Schema, partition_by: &[String]) -> Self {
+        let given = self.sources.iter().zip(self.output.fields()).map(|(source, field)| {
+            source.filter(|_| !partition_by.contains(field.name())).map(|index| input.field(index).data_type())
+        });
         let output = with_views(&self.output, given);
         Self { output, ..self }
     }

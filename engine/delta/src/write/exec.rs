@@ -67,8 +67,8 @@ impl DeltaWriteExec {
             quarantine.alignment(&spec.target.schema)?;
         }
         let mut alignment = Alignment::of(&input.schema(), &spec.target)?;
-        if spec.checks.is_empty() && spec.target.partition_by.is_empty() && spec.target.hidden_partitioning.is_empty() {
-            alignment = alignment.keeping_views(&input.schema());
+        if spec.checks.is_empty() && spec.target.hidden_partitioning.is_empty() {
+            alignment = alignment.keeping_views(&input.schema(), &spec.target.partition_by);
         }
         let properties = properties(SCHEMA.clone(), &input).with_emission_type(EmissionType::Final);
         let metrics = ExecutionPlanMetricsSet::new();

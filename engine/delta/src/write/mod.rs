@@ -4,7 +4,7 @@
 //! `align` turns a query's columns into the table's, `checks` evaluates expectations and constraints, `samples` keeps some
 //! rows that violate them, `layout` says how rows lie in files, `partitions` and `hidden_partitions` tell rows of different partitions apart, `sink`
 //! owns the open files of one task, `uploads` their way to the store and `statistics` what the log says of them,
-//! `deferred` keeps the rows of partitions that have no open file,
+//! `pending` joins batches that have many partitions, `deferred` keeps the rows of partitions that have no open file,
 //! `dictionaries` says which columns have none, `quarantine` writes rows that are not good enough for the table, `outcome` is
 //! what a task answers. `writer` gives rows to our own writer of files, `flat`, or to that of delta-rs.
 
@@ -18,6 +18,7 @@ mod hidden_partitions;
 mod layout;
 mod outcome;
 mod partitions;
+mod pending;
 mod quarantine;
 mod samples;
 mod sink;

@@ -25,6 +25,11 @@ impl Partitions {
         Ok(Self { known, of_row: Vec::new(), members: Vec::new() })
     }
 
+    /// How many there are so far.
+    pub(super) fn count(&self) -> usize {
+        self.known.len()
+    }
+
     /// The rows of a batch with these partition columns, by partition, in the order of the batch. NULL is a value.
     pub(super) fn split(&mut self, keys: &[ArrayRef]) -> Result<Vec<(usize, UInt32Array)>> {
         self.of_row.clear();

@@ -26,6 +26,7 @@ use super::Target;
 use super::deferred::DeferredRows;
 use super::layout::Layout;
 use super::partitions::Partitions;
+use super::pending::PendingBatches;
 use super::statistics::NaNs;
 use super::uploads::{Failure, Uploads};
 use super::writer::Writer;
@@ -53,6 +54,7 @@ pub(super) struct Sink {
     partitions: Option<Partitions>,
     open: BTreeMap<usize, OpenFile>,
     closing: VecDeque<ClosingFile>,
+    pending: PendingBatches,
     deferred: DeferredRows,
     /// The partitions whose files have made way; `None` once rows are known to come in no order of partitions.
     evicted: Option<BTreeSet<usize>>,
@@ -98,6 +100,7 @@ impl Sink {
             partitions,
             open: BTreeMap::new(),
             closing: VecDeque::new(),
+            pending: PendingBatches::new(memory.new_empty()),
             deferred: DeferredRows::new(context.runtime_env(), spills),
             evicted: Some(BTreeSet::new()),
             adds: Vec::new(),
@@ -112,6 +115,11 @@ impl Sink {
     /// The store's class; `resource` (code `memory`) when not even one file's buffer fits the memory pool; those of the
     /// disk for deferred rows.
     pub(super) async fn write(&mut self, batch: &RecordBatch) -> Result<()> {
+        let Some(joined) = self.pending.push(batch)? else { return Ok(()) };
+        self.distribute(&joined).await
+    }
+
+    async fn distribute(&mut self, batch: &RecordBatch) -> Result<()> {
         if batch.num_rows() == 0 {
             return Ok(());
         }
@@ -121,7 +129,9 @@ impl Sink {
         let Some(partitions) = &mut self.partitions else {
             return self.write_partition(0, &[], 0, &rows).await;
         };
+        let known = partitions.count();
         let split = partitions.split(&keys)?;
+        self.pending.expect_partitions(split.iter().filter(|(partition, _)| *partition < known).count());
         for (partition, _) in &split {
             if let Some(file) = self.open.get_mut(partition) {
                 file.used = self.clock;
@@ -293,6 +303,9 @@ impl Sink {
     /// # Errors
     /// As [`Self::write`].
     pub(super) async fn close(mut self) -> Result<Vec<Add>> {
+        if let Some(rest) = self.pending.take()? {
+            Box::pin(self.distribute(&rest)).await?;
+        }
         self.evicted = None;
         let mut buckets = Vec::new();
         loop {
@@ -303,7 +316,7 @@ impl Sink {
             let Some(bucket) = buckets.pop() else { break };
             let mut rows = bucket.open()?;
             while let Some(batch) = rows.next_batch().await? {
-                Box::pin(self.write(&batch)).await?;
+                Box::pin(self.distribute(&batch)).await?;
             }
         }
         while !self.closing.is_empty() {

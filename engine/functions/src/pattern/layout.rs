@@ -5,11 +5,14 @@ use std::ops::Range;
 use chrono::NaiveDate;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND};
 use lake_job::pattern_syntax::Item;
+use lake_kernels::calendar::civil_from_days;
 
 use super::{Field, Part};
 
 /// Digits of a second's fraction in a microsecond.
 const MICRO_DIGITS: usize = 6;
+/// Longer texts are written by their pattern.
+const MAX_WRITTEN_BYTES: usize = 40;
 /// Year, month, day, hour, minute, second and fraction where a pattern lacks them.
 const DEFAULTS: [u32; 7] = [1970, 1, 1, 0, 0, 0, 0];
 
@@ -57,6 +60,31 @@ impl Layout {
             layout.length += width;
         }
         Some(layout)
+    }
+
+    /// Appends what a clock shows. `None`, and `text` is unchanged, when the time needs more than four digits for its year.
+    pub(super) fn write(&self, local: i64, text: &mut String) -> Option<()> {
+        let (year, month, day) = civil_from_days(local.div_euclid(MICROS_PER_DAY));
+        if !(1..=9999).contains(&year) {
+            return None;
+        }
+        let time = local.rem_euclid(MICROS_PER_DAY);
+        let (seconds, micros) = (time / MICROS_PER_SECOND, u32::try_from(time % MICROS_PER_SECOND).ok()?);
+        let fraction = i64::from(micros / self.fraction_unit);
+        let values = [year, month, day, seconds / 3600, seconds / 60 % 60, seconds % 60, fraction];
+        let mut buffer = [0; MAX_WRITTEN_BYTES];
+        let bytes = buffer.get_mut(..self.length)?;
+        for (at, byte) in &self.literals {
+            *bytes.get_mut(*at)? = *byte;
+        }
+        for (index, place) in &self.numbers {
+            let mut rest = u32::try_from(*values.get(*index)?).ok()?;
+            for digit in bytes.get_mut(place.clone())?.iter_mut().rev() {
+                (*digit, rest) = (b'0' + (rest % 10) as u8, rest / 10);
+            }
+        }
+        text.push_str(str::from_utf8(bytes).ok()?);
+        Some(())
     }
 
     /// What a clock shows by `text`. `None` says only that it is not this plain: the pattern may still read it.

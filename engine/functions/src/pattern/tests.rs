@@ -60,6 +60,14 @@ proptest! {
     }
 
     #[test]
+    fn a_layout_writes_what_its_pattern_does(pieces in vec(select(PIECES.to_vec()), 1..7), time in TIMES) {
+        let Ok(mut pattern) = Pattern::new(&pieces.concat()) else { return Ok(()) };
+        let with_layout = formatted(&pattern, time);
+        pattern.layout = None;
+        prop_assert_eq!(with_layout, formatted(&pattern, time));
+    }
+
+    #[test]
     fn numbers_and_names_are_written_as_chrono_writes_them(time in TIMES) {
         let pattern = Pattern::new("yyyy y yy MM M MMM MMMM dd d DDD E EEEE HH H hh mm m ss SSS SSSSSSSSS").unwrap();
         let format = "%Y %-Y %y %m %-m %b %B %d %-d %j %a %A %H %-H %I %M %-M %S %3f %9f";

@@ -1,12 +1,13 @@
 //! The number of each key. Pure.
 
-use arrow::array::{Array, ArrayRef};
+use arrow::array::{Array, ArrayRef, AsArray, StringViewArray};
 use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
 
 use super::lanes::{self, LANES, Lane};
 use super::packing::Packing;
 use super::texts::Texts;
+use crate::views::without_views;
 
 /// So the number of a group fits into a slot.
 const MOST_GROUPS: usize = 1 << 29;
@@ -90,16 +91,21 @@ impl Groups {
         let split = self.packing.unpack(&self.keys);
         let mut columns = Vec::with_capacity(self.kinds.len());
         for ((kind, texts), own) in self.kinds.iter().zip(self.texts).zip(split.chunks(LANES)) {
-            columns.push(match texts {
+            let stored = if *kind == DataType::Utf8 { &DataType::Utf8View } else { kind };
+            let column = match texts {
                 Some(texts) => texts.join(own, rows)?,
-                None => lanes::join(kind, own, rows)?,
-            });
+                None => lanes::join(stored, own, rows)?,
+            };
+            columns.push(if stored == kind { column } else { without_views(column.as_string_view())? });
         }
         Ok(columns)
     }
 
     /// The lanes of the column at `index`.
     fn split(&mut self, index: usize, column: &dyn Array) -> Option<[Lane; LANES]> {
+        if let Some(strings) = column.as_string_opt::<i32>() {
+            return self.split(index, &StringViewArray::from(strings));
+        }
         if self.texts[index].is_none() {
             match lanes::split(column) {
                 None if *column.data_type() == DataType::Utf8View => self.list_texts(index)?,

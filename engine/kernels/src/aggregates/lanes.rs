@@ -22,10 +22,11 @@ pub(super) const LANES: usize = 3;
 /// Whether columns of this type can be keys.
 pub fn is_key_type(kind: &DataType) -> bool {
     kind.is_integer()
-        || matches!(kind, DataType::Date32 | DataType::Timestamp(..) | DataType::Decimal128(..) | DataType::Utf8View)
+        || matches!(kind, DataType::Date32 | DataType::Timestamp(..) | DataType::Decimal128(..))
+        || matches!(kind, DataType::Utf8 | DataType::Utf8View)
 }
 
-/// `None` for a long text, and for a type that is no key.
+/// `None` for a long text, and for a type that is no key. Strings must be views.
 pub(super) fn split(column: &dyn Array) -> Option<[Lane; LANES]> {
     let data = column.to_data();
     let is_text = *data.data_type() == DataType::Utf8View;

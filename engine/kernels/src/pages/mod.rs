@@ -1,9 +1,10 @@
-//! Texts and whole numbers as Parquet's data pages of version 1, with their bounds and before compression. Pure.
+//! Texts, whole numbers and doubles as Parquet's data pages of version 1, with their bounds and before compression. Pure.
 //!
 //! A column chunk has indices into a dictionary until that is full, and plain values from then on. The engine's tests read
 //! these pages with Parquet's own reader.
 
 mod dictionary;
+mod doubles;
 mod hybrid;
 mod views;
 
@@ -14,11 +15,12 @@ use std::ops::Range;
 use arrow::array::{Array, AsArray, StringViewArray};
 use arrow::buffer::{Buffer, NullBuffer};
 use arrow::datatypes::{
-    DataType, Date32Type, Decimal128Type, Int32Type, Int64Type, TimeUnit, TimestampMicrosecondType,
+    DataType, Date32Type, Decimal128Type, Float64Type, Int32Type, Int64Type, TimeUnit, TimestampMicrosecondType,
 };
 use arrow::error::ArrowError;
 
 use self::dictionary::Dictionary;
+pub use self::doubles::double_bounds;
 use self::views::TextBounds;
 use crate::simd::bounds;
 
@@ -38,6 +40,8 @@ pub enum Physical {
     Int32,
     /// `INT64`.
     Int64,
+    /// `DOUBLE`.
+    Double,
     /// `BYTE_ARRAY` with UTF-8.
     Text,
 }
@@ -45,7 +49,7 @@ pub enum Physical {
 /// The least or the greatest value of a page.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bound {
-    /// As it is stored.
+    /// As it is stored, or of a double what [`double_bounds`] takes.
     Number(i64),
     /// In its whole length.
     Text(String),
@@ -62,7 +66,7 @@ pub struct Page {
     pub nulls: usize,
     /// The encoding is `RLE_DICTIONARY`, and otherwise `PLAIN`.
     pub has_indices: bool,
-    /// The least and the greatest value; `None` when all are NULL.
+    /// The least and the greatest value; `None` when all are NULL or NaN.
     pub bounds: Option<(Bound, Bound)>,
 }
 
@@ -181,7 +185,8 @@ impl PageEncoder {
         for start in (0..all.len()).step_by(STEP_ROWS) {
             let step = self.open.present(all, nulls, start..all.len().min(start + STEP_ROWS));
             let OpenPage { indices, plain, numbers, .. } = &mut self.open;
-            if let Some((least, greatest)) = bounds(&step) {
+            let found = if self.physical == Physical::Double { doubles::ordinal_bounds(&step) } else { bounds(&step) };
+            if let Some((least, greatest)) = found {
                 *numbers = Some(numbers.map_or((least, greatest), |known| (least.min(known.0), greatest.max(known.1))));
             }
             match &mut self.dictionary {
@@ -263,6 +268,9 @@ fn stored_numbers(column: &dyn Array, physical: Physical) -> Option<Cow<'_, [i64
         (Physical::Int64, DataType::Int64) => Cow::Borrowed(&column.as_primitive::<Int64Type>().values()[..]),
         (Physical::Int64, DataType::Timestamp(TimeUnit::Microsecond, _)) => {
             Cow::Borrowed(&column.as_primitive::<TimestampMicrosecondType>().values()[..])
+        }
+        (Physical::Double, DataType::Float64) => {
+            Cow::Borrowed(column.as_primitive::<Float64Type>().values().inner().typed_data())
         }
         _ => return None,
     })

@@ -7,6 +7,9 @@ use arrow::buffer::BooleanBuffer;
 
 use super::{Points, RangeIndex};
 
+/// The entries that so many searches have read are still in the cache when their candidates are asked for.
+const ROWS_AT_ONCE: usize = 256;
+
 /// Numbers of left and right rows, in the order of the right ones.
 #[derive(Debug, Clone)]
 pub struct Pairs {
@@ -36,6 +39,8 @@ pub struct Search {
     points: Points,
     /// The first row that is not finished.
     row: u32,
+    /// For each row of the last [`ROWS_AT_ONCE`] that were searched.
+    passing: Vec<Range<usize>>,
     /// Those of `row` when some are `given` already.
     candidates: Vec<u32>,
     given: usize,
@@ -46,7 +51,7 @@ impl Search {
     /// The candidates of a row come in the order of the left rows.
     pub fn new(points: Points) -> Self {
         let has_match = vec![false; points.hashes.len()];
-        Self { points, row: 0, candidates: Vec::new(), given: 0, has_match }
+        Self { points, row: 0, passing: Vec::new(), candidates: Vec::new(), given: 0, has_match }
     }
 
     /// The next candidates; `None` after the last row. With the finished rows that have none, they are at most `max_pairs`.
@@ -121,8 +126,12 @@ impl Search {
 
     fn find(&mut self, index: &RangeIndex) {
         let (Points { hashes, firsts, seconds }, row) = (&self.points, self.row as usize);
+        if row.is_multiple_of(ROWS_AT_ONCE) {
+            let rows = row..hashes.len().min(row + ROWS_AT_ONCE);
+            self.passing = index.passing(&hashes[rows.clone()], &firsts[rows]);
+        }
         self.candidates.clear();
-        index.find(hashes[row], firsts[row], seconds[row], &mut self.candidates);
+        index.find(self.passing[row % ROWS_AT_ONCE].clone(), seconds[row], &mut self.candidates);
         self.candidates.sort_unstable();
     }
 }

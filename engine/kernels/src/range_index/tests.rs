@@ -33,7 +33,11 @@ proptest! {
     #[test]
     fn a_search_gives_what_a_loop_over_all_pairs_gives(
         left in prop::collection::vec(point(), 0..1500),
-        right in prop::collection::vec((0_u64..3, -1_i64..101, -1_i64..61), 0..12),
+        right in prop::sample::select(vec![0..12_usize, 0..12, 0..12, 250..520]).prop_flat_map(|rows| {
+            // Many rows find few each, or the test would be slow.
+            let seconds = if rows.start > 0 { -1_i64..50 } else { -1..61 };
+            prop::collection::vec((0_u64..3, -1_i64..101, seconds), rows)
+        }),
         max_pairs in 1_usize..200,
     ) {
         let nulls = NullBuffer::new(BooleanBuffer::collect_bool(left.len(), |row| row % 7 != 3));

@@ -14,8 +14,8 @@ use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggreg
 
 use super::choices::ChoiceAccumulator;
 use super::chunked::ChunkedAdapter;
-use super::keys::Keys;
 use super::lists::ListAccumulator;
+use crate::group_keys::Keys;
 use crate::spilling::evaluate;
 
 /// Those of strings are the largest.

@@ -3,9 +3,9 @@
 use std::iter;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, RecordBatch, RecordBatchOptions};
+use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
 use arrow::compute::interleave;
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{DataType, FieldRef, SchemaRef};
 use arrow::error::ArrowError;
 use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::error::Result;
@@ -13,17 +13,19 @@ use datafusion::physical_expr::{LexOrdering, PhysicalExprRef};
 use datafusion::physical_plan::metrics::Time;
 use futures::{StreamExt, stream};
 use lake_kernels::sort::{MAX_BATCH_ROWS, SortKeys};
+use lake_kernels::views::{with_views, without_views};
 
 use crate::spill_files::value_bytes;
 use crate::spilling::{Batches, evaluate, offload};
 
 /// More keys may take longer than a time slice to sort.
-const MAX_INLINE_KEY_BYTES: usize = 3 << 20;
+const MAX_INLINE_KEY_BYTES: usize = 2 << 20;
 
 pub(super) struct SortBuffer {
     order: Vec<PhysicalExprRef>,
     keys: SortKeys,
-    batches: Vec<RecordBatch>,
+    /// The columns of each batch. Strings are views, which are gathered faster.
+    batches: Vec<Vec<ArrayRef>>,
     time: Time,
     pub(super) rows: usize,
     /// Those of a copy of the rows.
@@ -43,12 +45,14 @@ impl SortBuffer {
         let (rows, bytes) = (batch.num_rows(), value_bytes(batch));
         for start in (0..rows).step_by(MAX_BATCH_ROWS) {
             let slice = batch.slice(start, MAX_BATCH_ROWS.min(rows - start));
-            self.keys.add(&evaluate(&self.order, &slice)?)?;
-            self.batches.push(slice);
+            let columns: Vec<ArrayRef> = slice.columns().iter().map(with_views).collect();
+            self.keys.add(&evaluate(&self.order, &slice)?, &columns)?;
+            self.batches.push(columns);
         }
         self.rows += rows;
         self.value_bytes += bytes;
-        self.held_bytes += bytes.min(get_record_batch_memory_size(batch));
+        let strings = batch.columns().iter().filter(|column| *column.data_type() == DataType::Utf8).count();
+        self.held_bytes += bytes.min(get_record_batch_memory_size(batch)) + strings * rows * size_of::<u128>();
         Ok(())
     }
 
@@ -63,7 +67,7 @@ impl SortBuffer {
         let (sort_time, key_bytes) = (time.clone(), keys.bytes());
         let sort = move || {
             let _timer = sort_time.timer();
-            Ok(keys.sort())
+            Ok(keys.sort()?)
         };
         let sorted = if key_bytes > MAX_INLINE_KEY_BYTES { offload(sort).await? } else { sort()? };
         let mut start = 0;
@@ -88,14 +92,18 @@ impl SortBuffer {
 
 fn gather(
     schema: &SchemaRef,
-    batches: &[RecordBatch],
+    batches: &[Vec<ArrayRef>],
     positions: &[(usize, usize)],
 ) -> Result<RecordBatch, ArrowError> {
-    let column = |at: usize| {
-        let parts: Vec<&dyn Array> = batches.iter().map(|batch| batch.column(at).as_ref()).collect();
-        interleave(&parts, positions)
+    let column = |(at, field): (usize, &FieldRef)| {
+        let parts: Vec<&dyn Array> = batches.iter().filter_map(|columns| Some(columns.get(at)?.as_ref())).collect();
+        let gathered = interleave(&parts, positions)?;
+        match gathered.as_string_view_opt() {
+            Some(strings) if *field.data_type() == DataType::Utf8 => without_views(strings),
+            _ => Ok(gathered),
+        }
     };
-    let columns: Vec<ArrayRef> = (0..schema.fields().len()).map(column).collect::<Result<_, _>>()?;
+    let columns: Vec<ArrayRef> = schema.fields().iter().enumerate().map(column).collect::<Result<_, _>>()?;
     let options = RecordBatchOptions::new().with_row_count(Some(positions.len()));
     RecordBatch::try_new_with_options(Arc::clone(schema), columns, &options)
 }

@@ -10,13 +10,13 @@ use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::{PhysicalExprRef, PhysicalSortExpr};
-use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group_values};
-use datafusion::physical_plan::aggregates::order::GroupOrdering;
+use datafusion::physical_plan::InputOrderMode;
 use datafusion::physical_plan::metrics::Time;
 use futures::StreamExt;
 use lake_kernels::top_rows::TopRows;
 
 use crate::coalesce::coalesced;
+use crate::group_keys::Keys;
 use crate::spill_files::with_schema;
 use crate::spilling::evaluate;
 use crate::yielding::time_sliced;
@@ -48,10 +48,11 @@ impl RankLimit {
         for key in &self.order {
             order.push(SortField::new_with_options(key.expr.data_type(&schema)?, key.options));
         }
+        let keys = Arc::new(Schema::new(keys));
         let mut filter = Some(Filter {
             keys: self.keys.clone(),
             order: self.order.iter().map(|key| Arc::clone(&key.expr)).collect(),
-            groups: new_group_values(Arc::new(Schema::new(keys)), &GroupOrdering::None)?,
+            groups: Keys::packed(Arc::clone(&keys)).map_or_else(|| Keys::general(keys, &InputOrderMode::Linear), Ok)?,
             top: TopRows::new(order, self.rows)?,
             memory: MemoryConsumer::new("TopRows").register(context.memory_pool()),
         });
@@ -74,7 +75,7 @@ impl RankLimit {
 struct Filter {
     keys: Vec<PhysicalExprRef>,
     order: Vec<PhysicalExprRef>,
-    groups: Box<dyn GroupValues>,
+    groups: Keys,
     top: TopRows,
     memory: MemoryReservation,
 }
@@ -82,13 +83,12 @@ struct Filter {
 impl Filter {
     /// `None` when there is no memory for the keys.
     fn select(&mut self, batch: &RecordBatch) -> Result<Option<BooleanArray>> {
-        let mut groups = Vec::with_capacity(batch.num_rows());
-        self.groups.intern(&evaluate(&self.keys, batch)?, &mut groups)?;
-        let bytes = self.groups.size().saturating_add(self.top.bytes(self.groups.len()));
+        let groups = self.groups.intern(&evaluate(&self.keys, batch)?)?;
+        let bytes = self.groups.bytes().saturating_add(self.top.bytes(self.groups.count()));
         if bytes > MAX_BYTES || self.memory.try_resize(bytes).is_err() {
             return Ok(None);
         }
-        let stays = self.top.select(&evaluate(&self.order, batch)?, &groups, self.groups.len())?;
+        let stays = self.top.select(&evaluate(&self.order, batch)?, &groups, self.groups.count())?;
         Ok(Some(BooleanArray::new(stays, None)))
     }
 }

@@ -32,12 +32,13 @@ struct Pages {
     rows: usize,
     nulls: usize,
     bounds: Option<(Bound, Bound)>,
-    index: ColumnIndexBuilder,
+    /// `None` after a page of nothing but NaN, which has no bounds.
+    index: Option<ColumnIndexBuilder>,
 }
 
 impl Chunk {
     pub(super) fn new(column: ColumnDescPtr, encoder: PageEncoder) -> Self {
-        let index = ColumnIndexBuilder::new(column.physical_type());
+        let index = Some(ColumnIndexBuilder::new(column.physical_type()));
         let pages = Pages { column, compressed: Vec::new(), bytes: 0, rows: 0, nulls: 0, bounds: None, index };
         Self { encoder, pages }
     }
@@ -89,7 +90,10 @@ impl Pages {
         let known = statistics(self.column.physical_type(), page.bounds.as_ref(), page.nulls);
         let [least, greatest] =
             [known.min_bytes_opt(), known.max_bytes_opt()].map(|bound| bound.unwrap_or_default().to_vec());
-        self.index.append(page.nulls == page.rows, least, greatest, i64::try_from(page.nulls)?);
+        self.index = self.index.take().filter(|_| page.bounds.is_some() || page.nulls == page.rows);
+        if let Some(index) = &mut self.index {
+            index.append(page.nulls == page.rows, least, greatest, i64::try_from(page.nulls)?);
+        }
         self.bounds = match (self.bounds.take(), page.bounds) {
             (Some(earlier), Some(new)) => Some((earlier.0.min(new.0), earlier.1.max(new.1))),
             (earlier, new) => earlier.or(new),
@@ -137,7 +141,7 @@ impl Pages {
             rows_written: self.rows as u64,
             metadata,
             bloom_filter: None,
-            column_index: Some(self.index.build()?),
+            column_index: self.index.map(ColumnIndexBuilder::build).transpose()?,
             offset_index: Some(offsets.build()),
         };
         Ok((bytes, closed))
@@ -173,6 +177,11 @@ fn statistics(physical: Type, bounds: Option<&(Bound, Bound)>, nulls: usize) -> 
         Type::INT64 => {
             let known = ValueStatistics::new(least, greatest, None, nulls, false);
             Statistics::Int64(known.with_backwards_compatible_min_max(true))
+        }
+        Type::DOUBLE => {
+            let (least, greatest) = least.zip(greatest).map(|(one, other)| pages::double_bounds(one, other)).unzip();
+            let known = ValueStatistics::new(least, greatest, None, nulls, false);
+            Statistics::Double(known.with_backwards_compatible_min_max(true))
         }
         _ => Statistics::ByteArray(ValueStatistics::new(None, None, None, nulls, false)),
     }

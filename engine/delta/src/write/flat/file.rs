@@ -10,6 +10,7 @@ use lake_kernels::pages::{PageEncoder, Physical};
 use parquet::arrow::ArrowWriter;
 use parquet::arrow::arrow_writer::{ArrowColumnWriter, ArrowRowGroupWriterFactory, compute_leaves};
 use parquet::basic::Type;
+use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::Result;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::properties::WriterProperties;
@@ -25,16 +26,18 @@ pub(super) struct FileEncoder {
     factory: ArrowRowGroupWriterFactory,
     /// Of the open row group; none while it has no rows.
     columns: Vec<Column>,
+    /// For each of them.
+    has_nan: Vec<bool>,
     rows: usize,
     /// The bounds that the footer lacks because of NaN, by the position of their column.
     pub(super) omitted_bounds: Vec<(usize, Statistics)>,
 }
 
 enum Column {
-    /// Texts and what is stored as whole numbers.
+    /// Texts, doubles and what is stored as whole numbers.
     Own(Box<Chunk>),
     /// Parquet's writer has the other types.
-    Other { writer: Box<ArrowColumnWriter>, with_nan: bool },
+    Other(Box<ArrowColumnWriter>),
 }
 
 impl FileEncoder {
@@ -42,7 +45,15 @@ impl FileEncoder {
     pub(super) fn new(schema: SchemaRef, properties: WriterProperties) -> Result<Self> {
         let writer = ArrowWriter::try_new(Vec::<u8>::new(), schema.clone(), Some(properties))?;
         let (file, factory) = writer.into_serialized_writer()?;
-        Ok(Self { schema, file, factory, columns: Vec::new(), rows: 0, omitted_bounds: Vec::new() })
+        Ok(Self {
+            schema,
+            file,
+            factory,
+            columns: Vec::new(),
+            has_nan: Vec::new(),
+            rows: 0,
+            omitted_bounds: Vec::new(),
+        })
     }
 
     /// Takes rows with the file's columns. Their texts may be views.
@@ -51,16 +62,19 @@ impl FileEncoder {
         while start < rows.num_rows() {
             if self.rows == 0 {
                 self.columns = self.new_columns()?;
+                self.has_nan = vec![false; self.columns.len()];
             }
             let part = rows.slice(start, self.room().clamp(1, rows.num_rows() - start));
             for ((column, field), values) in self.columns.iter_mut().zip(self.schema.fields()).zip(part.columns()) {
                 match column {
                     Column::Own(chunk) => chunk.write(values.as_ref())?,
-                    Column::Other { writer, with_nan } => {
-                        *with_nan |= has_nan(values.as_ref());
+                    Column::Other(writer) => {
                         compute_leaves(field, values)?.iter().try_for_each(|leaf| writer.write(leaf))?;
                     }
                 }
+            }
+            for (found, values) in self.has_nan.iter_mut().zip(part.columns()) {
+                *found |= has_nan(values.as_ref());
             }
             start += part.num_rows();
             self.rows += part.num_rows();
@@ -97,7 +111,8 @@ impl FileEncoder {
                 (DataType::Utf8, _) => Physical::Text,
                 (DataType::Int32 | DataType::Date32 | DataType::Decimal128(..), Type::INT32) => Physical::Int32,
                 (DataType::Int64 | DataType::Timestamp(..) | DataType::Decimal128(..), Type::INT64) => Physical::Int64,
-                _ => return Column::Other { writer: Box::new(writer), with_nan: false },
+                (DataType::Float64, _) => Physical::Double,
+                _ => return Column::Other(Box::new(writer)),
             };
             let mut encoder = PageEncoder::new(physical, column.max_def_level() > 0);
             if !self.file.properties().dictionary_enabled(column.path()) {
@@ -111,7 +126,7 @@ impl FileEncoder {
     fn open_bytes(&self) -> usize {
         let bytes = |column: &Column| match column {
             Column::Own(chunk) => chunk.bytes(),
-            Column::Other { writer, .. } => writer.get_estimated_total_bytes(),
+            Column::Other(writer) => writer.get_estimated_total_bytes(),
         };
         self.columns.iter().map(bytes).sum()
     }
@@ -129,17 +144,22 @@ impl FileEncoder {
         self.file.inner_mut().reserve(bytes + bytes / 16);
         self.rows = 0;
         let mut group = self.file.next_row_group()?;
-        for (index, column) in mem::take(&mut self.columns).into_iter().enumerate() {
+        for (index, (column, has_nan)) in mem::take(&mut self.columns).into_iter().zip(&self.has_nan).enumerate() {
+            let mut omit_bounds = |closed: &mut ColumnCloseResult| -> Result<()> {
+                if *has_nan {
+                    self.omitted_bounds.extend(take_float_bounds(closed)?.map(|bounds| (index, bounds)));
+                }
+                Ok(())
+            };
             match column {
                 Column::Own(chunk) => {
-                    let (bytes, closed) = chunk.close()?;
+                    let (bytes, mut closed) = chunk.close()?;
+                    omit_bounds(&mut closed)?;
                     group.append_column(&bytes, closed)?;
                 }
-                Column::Other { writer, with_nan } => {
+                Column::Other(writer) => {
                     let mut chunk = writer.close()?;
-                    if with_nan {
-                        self.omitted_bounds.extend(take_float_bounds(&mut chunk)?.map(|bounds| (index, bounds)));
-                    }
+                    omit_bounds(chunk.close_mut())?;
                     chunk.append_to_row_group(&mut group)?;
                 }
             }

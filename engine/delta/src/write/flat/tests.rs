@@ -59,6 +59,7 @@ fn every_type(numbers: &[Option<i16>]) -> RecordBatch {
         ("d30", decimals(30, 4)),
         ("bytes", Arc::new(bytes)),
         ("truth", Arc::new(truths)),
+        ("f64", cast(&floats, &DataType::Float64).unwrap()),
         ("f32", Arc::new(floats)),
     ])
 }
@@ -148,6 +149,28 @@ fn a_full_dictionary_is_followed_by_plain_pages_that_can_be_skipped() {
         let values = texts.slice(*start, starts.get(page + 1).unwrap_or(&50_000) - start);
         assert_eq!(index.min_value(page), min_string(&values).map(str::as_bytes));
         assert_eq!(index.max_value(page), max_string(&values).map(str::as_bytes));
+    }
+}
+
+#[test]
+fn doubles_have_the_bounds_of_parquets_own_writer_and_none_beside_nan() {
+    let bounds = |file: Bytes| {
+        let footer = reader(file).metadata().clone();
+        let known = footer.row_group(0).column(0).statistics().unwrap();
+        [known.min_bytes_opt(), known.max_bytes_opt()].map(|bound| bound.map(<[u8]>::to_vec))
+    };
+    let column = |values: &[f64]| batch(vec![("x", Arc::new(arrow::array::Float64Array::from(values.to_vec())))]);
+    for values in [&[0.0, 2.5][..], &[-0.0, -2.5, -1.0], &[0.0], &[f64::INFINITY, f64::NEG_INFINITY], &[5e-324, 1.0]] {
+        let rows = column(values);
+        let mut theirs = parquet::arrow::ArrowWriter::try_new(Vec::new(), rows.schema(), None).unwrap();
+        theirs.write(&rows).unwrap();
+        assert_eq!(bounds(file_of(&rows, 2, snappy())), bounds(theirs.into_inner().unwrap().into()), "{values:?}");
+    }
+    let page_of_nan = [vec![f64::NAN; 30_000], vec![1.0]].concat();
+    for values in [&[1.0, -f64::NAN][..], &[f64::NAN], &page_of_nan] {
+        let file = file_of(&column(values), 8192, snappy());
+        assert_eq!(bounds(file.clone()), [None, None]);
+        assert_eq!(read(reader(file)).columns(), column(values).columns());
     }
 }
 

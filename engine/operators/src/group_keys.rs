@@ -1,4 +1,4 @@
-//! The keys of an aggregation's groups, and their numbers. Pure.
+//! The keys of groups, and their numbers. Pure.
 
 use arrow::array::ArrayRef;
 use arrow::datatypes::{DataType, SchemaRef};
@@ -9,7 +9,7 @@ use datafusion::physical_plan::aggregates::group_values::{GroupValues, new_group
 use datafusion::physical_plan::aggregates::order::GroupOrdering;
 use lake_kernels::aggregates::{Groups, is_key_type};
 
-pub(super) enum Keys {
+pub(crate) enum Keys {
     /// Our table. It is faster, but has slots for a whole batch, however few groups there are.
     Packed(Box<Groups>, SchemaRef),
     /// DataFusion's, with what it allocates before the first row. Spilling would not free that.
@@ -17,27 +17,27 @@ pub(super) enum Keys {
 }
 
 impl Keys {
-    pub(super) fn general(schema: SchemaRef, order: &InputOrderMode) -> Result<Self> {
+    pub(crate) fn general(schema: SchemaRef, order: &InputOrderMode) -> Result<Self> {
         let values = new_group_values(schema, &GroupOrdering::try_new(order)?)?;
         let empty_bytes = values.size();
         Ok(Self::General(values, empty_bytes))
     }
 
     /// `None` for other types, and for several strings, of which that table takes only a few long ones.
-    pub(super) fn packed(schema: SchemaRef) -> Option<Self> {
+    pub(crate) fn packed(schema: SchemaRef) -> Option<Self> {
         let types: Vec<DataType> = schema.fields().iter().map(|field| field.data_type().clone()).collect();
         let strings = types.iter().filter(|kind| kind.is_string()).count();
         (strings <= 1 && types.iter().all(is_key_type)).then(|| Self::Packed(Box::new(Groups::new(types)), schema))
     }
 
-    pub(super) fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         match self {
             Self::Packed(groups, _) => groups.count(),
             Self::General(values, _) => values.len(),
         }
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Packed(groups, _) => groups.bytes(),
             Self::General(values, empty_bytes) => values.size().saturating_sub(*empty_bytes),
@@ -45,7 +45,7 @@ impl Keys {
     }
 
     /// The group of each row.
-    pub(super) fn intern(&mut self, columns: &[ArrayRef]) -> Result<Vec<usize>> {
+    pub(crate) fn intern(&mut self, columns: &[ArrayRef]) -> Result<Vec<usize>> {
         match self {
             Self::Packed(groups, schema) => {
                 if let Some(numbers) = groups.number(columns) {
@@ -65,7 +65,7 @@ impl Keys {
         }
     }
 
-    pub(super) fn into_columns(self) -> Result<Vec<ArrayRef>> {
+    pub(crate) fn into_columns(self) -> Result<Vec<ArrayRef>> {
         match self {
             Self::Packed(groups, _) => Ok(groups.into_columns()?),
             Self::General(mut values, _) => values.emit(EmitTo::All),
