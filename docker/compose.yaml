@@ -3,8 +3,7 @@
 #   docker compose -f docker/compose.yaml up -d                              masters, workers, S3, PostgreSQL, submitter
 #   docker compose -f docker/compose.yaml --profile airflow --profile monitoring --profile grafana up -d
 #
-# The profile gateway needs a file of users (GATEWAY_USERS_FILE), which `scripts/up --with gateway` makes. The masters' console has
-# its SQL editor once their tokens count at the gateway (docs/console.md).
+# The profile gateway needs a file of users (GATEWAY_USERS_FILE), which `scripts/up --with gateway` makes.
 #
 # Settings are in .env. Written for Compose v2 and for docker-compose 1.29 alike. Data is in named volumes: `down` keeps
 # it, `down -v` removes it. The option `z` lets containers read a mount on hosts with SELinux.
@@ -38,8 +37,6 @@ x-master: &master
   secrets: [lake-master, lake-admin]
 
 x-master-environment: &master-environment
-  # For the grants of a warehouse, after `token join-grants`.
-  <<: *store
   LAKE_MASTER_PEERS: 1@master-1:7077,2@master-2:7077,3@master-3:7077
   LAKE_MASTER_LOG_FORMAT: ${LAKE_LOG_FORMAT:-text}
   LAKE_MASTER_SECURITY: ${LAKE_SECURITY:-required}
@@ -51,9 +48,6 @@ x-master-environment: &master-environment
   LAKE_MASTER_REST_PORT: "6066"
   # Masters answer requests for their own names, and for those that are given here.
   LAKE_MASTER_WEBUI_ALLOWED_HOSTS: master,${LAKE_UI_HOSTS:-}
-  # SQL and the rows of tables in the console. It is set without the profile gateway too, so that starting the gateway restarts no
-  # master. Docker then asks your name server, which may know another host as `gateway`: hence the longer name.
-  LAKE_MASTER_GATEWAY: http://gateway.lake.internal:8082
 
 services:
   master-1:
@@ -160,7 +154,7 @@ services:
       LAKE_GATEWAY_MASTER: lake://master-1:7077,master-2:7077,master-3:7077
       LAKE_TOKEN_FILE: *submitting
       LAKE_GATEWAY_MEMORY: ${GATEWAY_MEMORY:-704m}
-      LAKE_GATEWAY_WEBUI_ALLOWED_HOSTS: gateway,gateway.lake.internal,${LAKE_UI_HOSTS:-}
+      LAKE_GATEWAY_WEBUI_ALLOWED_HOSTS: gateway,${LAKE_UI_HOSTS:-}
       LAKE_LOG_FORMAT: ${LAKE_LOG_FORMAT:-text}
     secrets: [gateway-users, lake-submit]
     volumes: ["gateway:/var/lib/lake/work"]
@@ -169,9 +163,6 @@ services:
       - ${LAKE_BIND:-127.0.0.1}:${GATEWAY_FLIGHT_PORT:-32010}:32010
       - ${LAKE_BIND:-127.0.0.1}:${GATEWAY_CONNECT_PORT:-15002}:15002
       - ${LAKE_BIND:-127.0.0.1}:${GATEWAY_HTTP_PORT:-8090}:8082
-    networks:
-      default:
-        aliases: [gateway.lake.internal]
     depends_on:
       worker: {condition: service_healthy}
 

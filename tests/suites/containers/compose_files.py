@@ -7,9 +7,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import urllib.parse
-
-import yaml
 
 PROFILES = "airflow,cdc,gateway,monitoring,grafana"
 # What local overrides is in the other one.
@@ -18,7 +15,6 @@ FILES = [["compose.yaml"], ["compose.yaml", "compose.local.yaml"]]
 
 def check(folder):
     check_ports(folder)
-    check_console(folder)
     checker = pathlib.Path(sys.prefix) / "bin" / "check-jsonschema"
     files = sorted({folder / name for names in FILES for name in names})
     answer = against_schema(checker, *files)
@@ -49,17 +45,6 @@ def check_ports(folder):
                 sys.exit(f"{name} and {taken[port]} both have port {port}")
     if len(published) < 15:
         sys.exit(f"only {len(published)} published ports were found")
-
-
-def check_console(folder):
-    """Each master asks for the gateway's pages under a name that the gateway has, and answers to."""
-    services = yaml.safe_load((folder / "compose.yaml").read_text())["services"]
-    gateway = services["gateway"]
-    names = set(gateway["networks"]["default"]["aliases"]) & set(gateway["environment"]["LAKE_GATEWAY_WEBUI_ALLOWED_HOSTS"].split(","))
-    for master in ("master-1", "master-2", "master-3"):
-        url = services[master]["environment"].get("LAKE_MASTER_GATEWAY", "")
-        if urllib.parse.urlsplit(url).hostname not in names:
-            sys.exit(f"LAKE_MASTER_GATEWAY of {master} is '{url}': expected a URL with one of {sorted(names)}")
 
 
 def against_schema(checker, *files):

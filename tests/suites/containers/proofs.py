@@ -4,8 +4,6 @@ import json
 import re
 import subprocess
 import time
-import urllib.error
-import urllib.request
 
 import bases
 from both import check_visits
@@ -166,13 +164,6 @@ def ask_the_gateway(stack):
     rows = [line.split("|") for line in answer.stdout.splitlines()]
     expected = [(country, count, decimal.Decimal(limit)) for country, count, limit in stack.psql(CUSTOMERS_BY_COUNTRY)]
     expect("rows of the gateway", sorted((country, count, decimal.Decimal(limit)) for country, count, limit in rows), expected)
-    # Only the gateway says so, so the master has reached it.
-    editor = urllib.request.Request(f"http://{stack.address('master-1', 8080)}/sql", headers={"Authorization": f"Bearer {stack.token('admin')}"})
-    try:
-        page = urllib.request.urlopen(editor, timeout=30).read().decode()
-    except urllib.error.HTTPError as refusal:
-        page = refusal.read().decode()
-    expect(f"what the console needs for SQL in {page}", "join-grants" in page, True)
     return [f"{len(rows)} rows"]
 
 
