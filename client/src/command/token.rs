@@ -204,8 +204,14 @@ async fn carry_out(options: &TokenOptions) -> Result<(), Fault> {
 /// A path as the URL that the masters expect. A relative one must be a folder here, or a mistyped URL would become a grant.
 fn place_url(place: &str) -> String {
     let path = Path::new(place);
+    // In a URL these would name another folder.
+    let is_plain = |absolute: &Path| {
+        !absolute.to_string_lossy().contains(['#', '?', '%', '\\']) && !absolute.iter().any(|part| part == "..")
+    };
     match std::path::absolute(path) {
-        Ok(absolute) if path.is_absolute() || path.is_dir() => format!("file://{}", absolute.display()),
+        Ok(absolute) if (path.is_absolute() || path.is_dir()) && is_plain(&absolute) => {
+            format!("file://{}", absolute.display())
+        }
         _ => place.to_owned(),
     }
 }

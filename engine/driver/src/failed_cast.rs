@@ -47,7 +47,7 @@ pub(super) async fn locate(run: &Run, table: &Table, query: &LogicalPlan, error:
     let candidates = candidates(query).unwrap_or_default();
     let search = async {
         for candidate in &candidates {
-            match Box::pin(find_row(run, table, candidate, &value)).await {
+            match Box::pin(find_row(run, table, candidate, &row_keys(table, query, candidate), &value)).await {
                 Ok(Some(place)) => return Some(place),
                 Ok(None) => {}
                 Err(cause) => tracing::debug!("an input was not searched for the value of a failed cast: {cause}"),
@@ -55,11 +55,9 @@ pub(super) async fn locate(run: &Run, table: &Table, query: &LogicalPlan, error:
         }
         None
     };
-    let found = timeout(TIME_LIMIT, search).await;
-    match (found, candidates.as_slice()) {
-        (Ok(Some(place)), _) => error.within(place),
-        (Err(_), [only]) => error.within(only.describe()),
-        _ => error,
+    match timeout(TIME_LIMIT, search).await {
+        Ok(Some(place)) => error.within(place),
+        Ok(None) | Err(_) => error,
     }
 }
 
@@ -100,7 +98,8 @@ fn candidates(query: &LogicalPlan) -> Result<Vec<Candidate>> {
         })
     })?;
     let mut found = Vec::new();
-    for operand in operands {
+    // The search reads rows that the query leaves out. A function with effects must not see them.
+    for operand in operands.into_iter().filter(|operand| !operand.is_volatile()) {
         let mut columns: Vec<String> = operand.column_refs().into_iter().map(|column| column.name.clone()).collect();
         columns.sort();
         for (scan, input) in &scans {
@@ -135,9 +134,14 @@ fn cast_operand(expression: &Expr) -> Option<&Expr> {
 }
 
 /// Where the candidate has the value, in words; `None` when it has it nowhere.
-async fn find_row(run: &Run, table: &Table, candidate: &Candidate, value: &str) -> Result<Option<String>> {
+async fn find_row(
+    run: &Run,
+    table: &Table,
+    candidate: &Candidate,
+    keys: &[String],
+    value: &str,
+) -> Result<Option<String>> {
     let session = run.planning(&Planned::new()).session(local_config(1))?;
-    let keys = row_keys(table, candidate);
     let selected: Vec<Expr> = keys.iter().chain(&candidate.columns).map(|name| ident(name.as_str())).collect();
     let rows = DataFrame::new(session.state(), candidate.scan.clone());
     let rows = rows.filter(candidate.operand.clone().eq(lit(value)))?.select(selected)?.limit(0, Some(1))?;
@@ -150,18 +154,24 @@ async fn find_row(run: &Run, table: &Table, candidate: &Candidate, value: &str) 
     let batches = runner.run(query, progress).await?;
     let Some(row) = batches.iter().find(|batch| batch.num_rows() > 0) else { return Ok(None) };
     let place = candidate.describe();
-    Ok(Some(if keys.is_empty() { place } else { format!("{place}, in a row with {}", describe_row(&keys, row)?) }))
+    Ok(Some(if keys.is_empty() {
+        place
+    } else {
+        format!("{place}, for example in the row with {}", describe_row(keys, row)?)
+    }))
 }
 
-/// The columns that identify a row: the keys of the step where the input has them, else its first other column.
-fn row_keys(table: &Table, candidate: &Candidate) -> Vec<String> {
+/// The columns that identify a row: the keys of the step where the input has them, else its first other column that the query
+/// gives out. More people may see an error than the input, so it shows no column that the job leaves behind.
+fn row_keys(table: &Table, query: &LogicalPlan, candidate: &Candidate) -> Vec<String> {
     let names = candidate.scan.schema().fields().iter().map(|field| field.name().clone());
     let others: Vec<String> = names.filter(|name| !candidate.columns.contains(name)).collect();
     let is_key = |name: &&String| {
         table.mode.keyed().is_some_and(|keyed| keyed.keys.iter().any(|key| key.eq_ignore_ascii_case(name)))
     };
     let keys: Vec<String> = others.iter().filter(is_key).cloned().collect();
-    if keys.is_empty() { others.into_iter().take(1).collect() } else { keys }
+    let is_selected = |name: &String| query.schema().has_column_with_unqualified_name(name);
+    if keys.is_empty() { others.into_iter().filter(is_selected).take(1).collect() } else { keys }
 }
 
 /// `keys` are the first columns of `row`.

@@ -63,16 +63,16 @@ def test_an_undeclared_parameter_of_an_endpoint_points_to_its_params(project: Pr
 
 
 @pytest.mark.parametrize("steps, place", [
-    (silver("SELECT CAST(shop AS string) AS a, CAST(amount AS int) AS b FROM bronze.t"),
-     "column 'amount' of bronze.t, in a row with shop = 'south'"),
+    (silver("SELECT shop, CAST(amount AS int) AS b FROM bronze.t"),
+     "column 'amount' of bronze.t, for example in the row with shop = 'south'"),
     (silver("SELECT id, CAST(day AS date) AS day FROM stream(bronze.t)", 'mode = "merge"\nkeys = ["id"]'),
-     "column 'day' of bronze.t, in a row with id = '2'"),
+     "column 'day' of bronze.t, for example in the row with id = '2'"),
     (silver("SELECT sum(CAST(upper(b.amount) AS decimal(9,2))) AS n FROM range(3) a JOIN bronze.t b USING (id)"),
-     "column 'amount' of bronze.t, in a row with shop = 'south'"),
-    (BRONZE.replace('from = "s"', 'sql = "SELECT CAST(amount AS double) AS n FROM s"'),
-     "column 'amount' of s, in a row with shop = 'south'"),
-    (BRONZE + '[[export]]\nname = "e"\nsql = "SELECT CAST(amount AS int) AS n FROM bronze.t"\npath = "out.csv"\n',
-     "column 'amount' of bronze.t, in a row with shop = 'south'"),
+     "column 'amount' of bronze.t: "),
+    (BRONZE.replace('from = "s"', 'sql = "SELECT shop, CAST(amount AS double) AS n FROM s"'),
+     "column 'amount' of s, for example in the row with shop = 'south'"),
+    (BRONZE + '[[export]]\nname = "e"\nsql = "SELECT shop, CAST(amount AS int) AS n FROM bronze.t"\npath = "out.csv"\n',
+     "column 'amount' of bronze.t, for example in the row with shop = 'south'"),
 ], ids=["table", "merge", "join", "source", "export"])
 def test_a_failed_cast_names_its_column_and_row(project: Project, steps: str, place: str) -> None:
     project.job(steps)
@@ -82,7 +82,7 @@ def test_a_failed_cast_names_its_column_and_row(project: Project, steps: str, pl
 
 
 def test_a_failed_cast_shows_no_value_of_a_table_with_sensitive_columns(project: Project) -> None:
-    project.job(silver("SELECT CAST(amount AS int) AS n FROM bronze.t").replace('"append"', '"append"\nsensitive = ["shop"]'))
+    project.job(silver("SELECT shop, CAST(amount AS int) AS n FROM bronze.t").replace('"append"', '"append"\nsensitive = ["shop"]'))
     project.write("in/1.csv", ROWS)
     assert "south" not in project.fails("sql-runtime")
 

@@ -99,7 +99,8 @@ def test_a_grant_takes_a_path(project: Project, port: int) -> None:
         assert token("create", "--role", "submit", "--name", "x").returncode == 0
         for place in "/srv/lake", "landing":
             assert token("grant", "write", place, "--to", "x").returncode == 0
-        assert "invalid-job/place" in token("grant", "write", "s3:/lake", "--to", "x").stderr
+        for place in "s3:/lake", "/srv/a#old", "/srv/a/../b":
+            assert "invalid-job/place" in token("grant", "write", place, "--to", "x").stderr
         assert {"file:///srv/lake", f"file://{project.folder}/landing"} <= set(token("list").stdout.split())
         assert token("withdraw", "/srv/lake", "--from", "x").returncode == 0
         assert "/srv/lake" not in token("list").stdout
@@ -110,12 +111,12 @@ def test_a_status_is_text_on_a_terminal_and_as_in_spark_for_programs(project: Pr
         project.environment["LAKE_MASTER"] = cluster.url
         project.write("in.csv", "id,amount\n7,n/a\n")
         project.job(JOB + '[[source]]\nname = "s"\nformat = "csv"\npath = "in.csv"\n'
-                    '[[table]]\nname = "a.c"\nmode = "overwrite"\nsql = "SELECT n, CAST(amount AS int) AS amount FROM a.b, s"\n')
+                    '[[table]]\nname = "a.c"\nmode = "overwrite"\nsql = "SELECT n, id, CAST(amount AS int) AS amount FROM a.b, s"\n')
         driver = json.loads(project.lake("submit", "--output", "json", "job.toml").stdout)["driver_id"]
         text = on_terminal(project, PROGRAMS / "lake", "submit", "--status", driver)
         lines = [line.split() for line in text.splitlines()]
         assert ["state", "FAILED"] in lines and ["a.b", "committed,", "1", "row"] in lines and "{" not in text, text
-        assert "column 'amount' of s, in a row with id = '7'" in text
+        assert "column 'amount' of s, for example in the row with id = '7'" in text
         assert on_terminal(project, PROGRAMS / "lake", "submit", "--kill", driver).strip() == f"{driver} has already ended as FAILED"
 
         assert json.loads(project.lake("submit", "--status", driver).stdout)["driverState"] == "FAILED"
