@@ -26,6 +26,7 @@ mod check;
 mod comments;
 mod decode;
 mod document;
+mod endpoint_step;
 pub mod errors;
 mod graph;
 mod location;

@@ -7,6 +7,7 @@ use arrow::compute::concat_batches;
 use datafusion::execution::memory_pool::MemoryReservation;
 use lake_engine_base::Result;
 use lake_engine_base::large_values::batch_bytes;
+use lake_kernels::views::compact;
 
 /// With so many rows in a write, its own cost no longer matters.
 const ROWS_PER_PARTITION: usize = 1024;
@@ -33,12 +34,14 @@ impl PendingBatches {
     /// All rows so far, once they are enough or there is no memory for more.
     pub(super) fn push(&mut self, batch: &RecordBatch) -> Result<Option<RecordBatch>> {
         self.rows += batch.num_rows();
-        self.batches.push(batch.clone());
+        let waits = self.rows < self.wanted_rows;
+        // Views would hold buffers that are not counted.
+        self.batches.push(if waits { compact(batch)? } else { batch.clone() });
         // Twice, for the copy in one piece.
         let has_room = |bytes: usize| {
             self.memory.size() / 2 + bytes <= MAX_PENDING_BYTES && self.memory.try_grow(2 * bytes).is_ok()
         };
-        if self.rows < self.wanted_rows && has_room(batch_bytes(batch, 0..batch.num_rows())) {
+        if waits && has_room(batch_bytes(batch, 0..batch.num_rows())) {
             return Ok(None);
         }
         self.take()

@@ -2,9 +2,8 @@
 //!
 //! Never here: anything that a submission carries. Gateways read endpoints, runs do not.
 
-use super::{Origin, ParamType, Read, Table, TableInput, TableName, WriteMode};
-use crate::names;
-use crate::sql::{Language, query_reads};
+use super::{Origin, ParamType};
+use crate::sql::Language;
 
 /// A query that a gateway answers over HTTP.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,34 +60,6 @@ impl Endpoint {
             PathPart::Parameter(name) => format!("{{{name}}}"),
         });
         parts.collect::<Vec<_>>().join("/")
-    }
-
-    /// Its query as a step that is only planned, with sample values for its parameters. `None` when it reads what only a
-    /// gateway can name.
-    pub fn sample_step(&self) -> Option<Table> {
-        let mut text = self.sql.clone();
-        for (index, parameter) in self.parameters.iter().enumerate() {
-            let value = match parameter.kind {
-                ParamType::String | ParamType::Int | ParamType::Float => "1",
-                ParamType::Date => "2000-01-01",
-                ParamType::Bool => "false",
-            };
-            text = text.replace(&format!("CAST(${} AS ", index + 1), &format!("CAST('{value}' AS "));
-        }
-        let mut reads = Vec::new();
-        for reference in query_reads(self.language, &text).ok()? {
-            let name = names::table_name(&reference.parts.join("."))?;
-            if reference.as_of.is_some() || matches!(name.schema.as_str(), "information_schema" | "pg_catalog") {
-                return None;
-            }
-            let read = Read::External(name);
-            if !reads.contains(&read) {
-                reads.push(read);
-            }
-        }
-        let name = TableName { schema: String::new(), table: "endpoint".to_owned() };
-        let input = TableInput::Sql { text, origin: self.origin.clone(), column: 1 };
-        Some(Table { reads, ..Table::plain(name, String::new(), input, WriteMode::Append, self.origin.clone()) })
     }
 
     /// Whether a request could mean both.

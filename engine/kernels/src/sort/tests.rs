@@ -29,7 +29,7 @@ fn column() -> impl Strategy<Value = ArrayRef> {
         of::<_, Float64Array>(floats),
         of::<_, Float32Array>(prop_oneof![Just(-0.0), Just(f32::NAN), any::<f32>()]),
         of::<_, BooleanArray>(any::<bool>()),
-        of::<_, Decimal128Array>(prop_oneof![ROWS as u32 => -2..2_i128, 1 => any::<i128>()]),
+        of::<_, Decimal128Array>(prop_oneof![300 => -2..2_i128, 1 => any::<i128>()]),
         of::<_, StringViewArray>("(a{40}|a{75})?[ab\\x00]{0,2}"),
         of::<_, StringArray>("(a{40}|a{75})?[ab\\x00]{0,2}"),
     ];
