@@ -13,7 +13,7 @@ use lake_gateway_base::config::Config;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::login::Users;
-use lake_gateway_base::{grpc, users};
+use lake_gateway_base::{apart, grpc, users};
 use lake_gateway_postgres::catalog::Fixed;
 use lake_gateway_postgres::variables::Variables;
 use lake_gateway_postgres::wire::{self, Cancels, Door, Shared, serve_socket};
@@ -57,7 +57,7 @@ pub(crate) struct Gateway {
     pub(crate) listening: [(&'static str, SocketAddr); 4],
     stopping: CancellationToken,
     warehouse: Held<Arc<Warehouse>>,
-    /// One task for each port, which has the tasks of its clients.
+    /// One task for each port, which has the tasks of its clients, and one that preloads the tables.
     doors: JoinSet<()>,
     audit: AuditWriter,
 }
@@ -169,6 +169,7 @@ impl Gateway {
             }
         });
         doors.spawn(http::serve(http_listener, view, catalog, pages, certificate, stopping.clone()));
+        doors.spawn(preload_tables(warehouse.clone(), stopping.clone()));
         let listening = [("postgres", address), ("flight", flight), ("connect", connect), ("http", http)];
         Ok(Self { listening, stopping, warehouse, doors, audit })
     }
@@ -225,6 +226,16 @@ async fn bind(
         let hint = if is_taken { format!("; give {option} another port, or 0 for a free one") } else { String::new() };
         unbound(format!("cannot listen on {host}:{port}: {error}{hint}"))
     })
+}
+
+/// Spares the first client the wait for the logs of all tables. After a failure, that client reads them.
+async fn preload_tables(warehouse: Held<Arc<Warehouse>>, stopping: CancellationToken) {
+    let started = Instant::now();
+    match stopping.run_until_cancelled(apart::preload(&warehouse)).await {
+        Some(Ok(tables)) => tracing::info!(tables, elapsed_ms = started.elapsed().as_millis(), "tables preloaded"),
+        Some(Err(error)) => tracing::warn!("tables not preloaded: {error}"),
+        None => {}
+    }
 }
 
 /// Serves clients until the gateway stops and all have ended.

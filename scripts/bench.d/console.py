@@ -10,6 +10,10 @@ from processes import Cluster, Gateway, run, wait_for
 
 RUNS, JOBS, TABLES_OF_A_JOB = 10_000, 100, 10
 REQUESTS = 20
+# A gateway lists its tables again after a second, and people click less often than that.
+PAUSE_S, PAUSED_REQUESTS = 1.05, 3
+GATEWAY_PAGES = ["/tables", "/warehouse", "/tables/job_7.table_3", "/tables/job_7/table_3", "/search?text=table_3",
+                 "/sql/catalog?dialect=postgres"]
 # With those that the scripts of pages fetch.
 PAGES = ["/", "/jobs", "/jobs/job_7", "/history", "/history?text=job_7", "/applications/{run}", "/applications/{run}/queries/q-1",
          "/tables", "/warehouse", "/tables/job_7.table_3", "/tables/job_7/table_3", "/lineage?text=job_7.", "/search?text=table_3",
@@ -35,6 +39,11 @@ def fetch(url: str) -> tuple[float, int]:
     return 1000 * (time.monotonic() - started), size
 
 
+def fetch_after_pause(url: str) -> float:
+    time.sleep(PAUSE_S)
+    return fetch(url)[0]
+
+
 def console(scratch: pathlib.Path) -> dict[str, object]:
     history, warehouse = scratch / "history", scratch / "warehouse"
     write_tables(warehouse)
@@ -54,4 +63,7 @@ def console(scratch: pathlib.Path) -> dict[str, object]:
             first_ms, size = fetch(url)
             figures |= {f"{page} first_ms": first_ms, f"{page} ms": statistics.median(fetch(url)[0] for _ in range(REQUESTS)),
                         f"{page} kb": size / 1000}
-    return {"what": f"pages with {RUNS:,} runs and {JOBS * TABLES_OF_A_JOB:,} tables: the first request, and medians of {REQUESTS}", **figures}
+            if page in GATEWAY_PAGES:
+                figures[f"{page} paused_ms"] = statistics.median(fetch_after_pause(url) for _ in range(PAUSED_REQUESTS))
+    return {"what": f"pages with {RUNS:,} runs and {JOBS * TABLES_OF_A_JOB:,} tables: the first request, medians of {REQUESTS}, "
+                    f"and of {PAUSED_REQUESTS} after a pause", **figures}

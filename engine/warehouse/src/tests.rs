@@ -73,6 +73,18 @@ async fn a_job_that_reads_a_view_is_refused_because_it_is_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_preload_hides_no_table_that_another_process_creates_directly_afterwards() {
+    let Client { directory, session, .. } = client(Language::Spark).await;
+    run(&session, "CREATE TABLE gold.first AS SELECT 1 AS n").await.unwrap();
+    let other = open(directory.path()).await.unwrap();
+    let preloaded = other.preload().await.unwrap();
+    run(&session, "CREATE TABLE gold.second AS SELECT 2 AS n").await.unwrap();
+    let entries = other.entries().await.unwrap();
+    assert!(entries.iter().any(|entry| entry.name.table == "second"));
+    assert_eq!(entries.len(), preloaded + 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn columns_may_have_no_name_or_share_one() {
     for language in BOTH {
         let Client { directory: _directory, session, .. } = client(language).await;

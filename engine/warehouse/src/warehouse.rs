@@ -249,6 +249,14 @@ impl Warehouse {
         Ok(self.listed().await?.entries)
     }
 
+    /// Reads the log of every table, so that the next listing only checks for new commits. Returns the number of tables and views.
+    ///
+    /// # Errors
+    /// As [`Self::entries`].
+    pub async fn preload(&self) -> Result<usize> {
+        Ok(Box::pin(self.look()).await?.entries.len())
+    }
+
     /// One table or view as it is now, without the cache. The name may be that of a path.
     ///
     /// # Errors
@@ -378,9 +386,7 @@ impl Warehouse {
 
     async fn listed(&self) -> Result<Listed> {
         let mut listed = self.listed.lock().await;
-        if let Some(known) =
-            listed.as_ref().filter(|known| !self.is_private() && known.at.elapsed() < FRESH && !self.is_private())
-        {
+        if let Some(known) = listed.as_ref().filter(|known| !self.is_private() && known.at.elapsed() < FRESH) {
             return Ok(known.clone());
         }
         let fresh = Box::pin(self.look()).await?;

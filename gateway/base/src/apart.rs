@@ -105,6 +105,12 @@ pub async fn entries(warehouse: &Held<Arc<Warehouse>>) -> Result<Arc<Vec<Entry>>
     apart(move || async move { warehouse.entries().await }).await
 }
 
+/// As [`Warehouse::preload`].
+pub async fn preload(warehouse: &Held<Arc<Warehouse>>) -> Result<usize> {
+    let warehouse = warehouse.clone();
+    apart(move || async move { warehouse.preload().await }).await
+}
+
 /// Who may do what.
 ///
 /// # Errors
