@@ -12,6 +12,7 @@ mod tests;
 
 use arrow::array::{ArrayRef, AsArray};
 use arrow::compute::SortOptions;
+use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
 
 use self::encoded::EncodedKeys;
@@ -34,11 +35,11 @@ pub struct SortKeys {
 
 #[derive(Debug)]
 enum Form {
-    /// With the keys as they came, and the bytes of those that no batch of rows holds.
+    /// With the keys as they came, and the bytes of those that are computed or may have to be encoded.
     Packed {
         keys: PackedKeys,
         batches: Vec<Vec<ArrayRef>>,
-        computed_bytes: usize,
+        key_bytes: usize,
     },
     Encoded(EncodedKeys),
 }
@@ -46,7 +47,7 @@ enum Form {
 impl SortKeys {
     /// No rows yet. There must be at least one key.
     pub fn new(options: Vec<SortOptions>) -> Self {
-        let form = Form::Packed { keys: PackedKeys::new(&options), batches: Vec::new(), computed_bytes: 0 };
+        let form = Form::Packed { keys: PackedKeys::new(&options), batches: Vec::new(), key_bytes: 0 };
         Self { options, form, batches: 0 }
     }
 
@@ -59,17 +60,19 @@ impl SortKeys {
             return Err(ArrowError::InvalidArgumentError("a sort has too many rows in memory".to_owned()));
         }
         self.batches += 1;
-        let (keys, batches, computed_bytes) = match &mut self.form {
+        let (keys, batches, key_bytes) = match &mut self.form {
             Form::Encoded(keys) => return keys.add(columns),
-            Form::Packed { keys, batches, computed_bytes } => (keys, batches, computed_bytes),
+            Form::Packed { keys, batches, key_bytes } => (keys, batches, key_bytes),
         };
         let has_same_types =
             |first: &Vec<ArrayRef>| first.iter().zip(columns).all(|(one, other)| one.data_type() == other.data_type());
         let is_packed = batches.first().is_none_or(has_same_types) && keys.add(columns).is_some();
         batches.push(columns.to_vec());
         if is_packed {
-            let computed = columns.iter().filter(|column| !held.iter().any(|own| ArrayRef::ptr_eq(own, column)));
-            *computed_bytes += computed.map(slice_bytes).sum::<usize>();
+            // A change of form copies all keys so far in one step, when it is too late to spill them.
+            let held: &[ArrayRef] = if columns.iter().any(may_outgrow_packing) { &[] } else { held };
+            let counted = columns.iter().filter(|column| !held.iter().any(|own| ArrayRef::ptr_eq(own, column)));
+            *key_bytes += counted.map(slice_bytes).sum::<usize>();
             return Ok(());
         }
         let mut encoded = EncodedKeys::new(self.options.clone());
@@ -78,10 +81,10 @@ impl SortKeys {
         Ok(())
     }
 
-    /// The memory that it takes while it sorts.
+    /// The memory that it takes while it sorts, or about what it would take if the next batch could not be packed.
     pub fn bytes(&self) -> usize {
         match &self.form {
-            Form::Packed { keys, computed_bytes, .. } => keys.bytes() + computed_bytes,
+            Form::Packed { keys, key_bytes, .. } => keys.bytes() + key_bytes,
             Form::Encoded(keys) => keys.bytes(),
         }
     }
@@ -96,6 +99,11 @@ impl SortKeys {
             Form::Encoded(keys) => Ok(keys.sort()),
         }
     }
+}
+
+/// Strings may become too many to rank, and decimals too large for 64 bits.
+fn may_outgrow_packing(column: &ArrayRef) -> bool {
+    matches!(column.data_type(), DataType::Utf8 | DataType::Utf8View | DataType::Decimal128(19.., _))
 }
 
 /// A slice has the buffers of its whole array, which must not be counted once for each slice.

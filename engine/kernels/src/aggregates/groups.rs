@@ -33,6 +33,8 @@ pub struct Groups {
     slots: Vec<u32>,
     /// Whether a key is the index of its slot. Otherwise the search for it begins at its hash.
     is_direct: bool,
+    /// Of the `Utf8` strings of all groups. Unlike views, such a column has a copy for each group that repeats a string.
+    string_bytes: usize,
 }
 
 impl Groups {
@@ -40,7 +42,7 @@ impl Groups {
     pub fn new(kinds: Vec<DataType>) -> Self {
         let packing = Packing::around(&vec![Lane::new(); kinds.len() * LANES]);
         let texts = kinds.iter().map(|_| None).collect();
-        Self { kinds, texts, packing, keys: Vec::new(), slots: Vec::new(), is_direct: false }
+        Self { kinds, texts, packing, keys: Vec::new(), slots: Vec::new(), is_direct: false, string_bytes: 0 }
     }
 
     /// How many groups there are.
@@ -53,10 +55,10 @@ impl Groups {
         self.packing.bits
     }
 
-    /// The memory that it holds.
+    /// The memory that it holds, and the strings that [`Self::into_columns`] will copy.
     pub fn bytes(&self) -> usize {
         let texts: usize = self.texts.iter().flatten().map(Texts::bytes).sum();
-        texts + self.keys.capacity() * size_of::<u64>() + self.slots.capacity() * size_of::<u32>()
+        texts + self.string_bytes + self.keys.capacity() * size_of::<u64>() + self.slots.capacity() * size_of::<u32>()
     }
 
     /// The group of each row. `None`, and the groups stay as they are, for other types, for too many groups, and for too many
@@ -78,7 +80,12 @@ impl Groups {
         if self.slots.is_empty() || (!self.is_direct && self.slots.len() < room * 2) {
             self.make_room(room);
         }
-        Some(self.find(&keys))
+        let known = self.count();
+        let numbers = self.find(&keys);
+        if self.count() > known {
+            self.string_bytes += new_string_bytes(columns, &numbers, known);
+        }
+        Some(numbers)
     }
 
     /// The keys by their numbers.
@@ -167,6 +174,21 @@ impl Groups {
 /// How many of the numbers are less than `limit`.
 pub fn count_below(numbers: &[usize], limit: usize) -> usize {
     numbers.iter().filter(|number| **number < limit).count()
+}
+
+/// The bytes of the `Utf8` strings in the first row of each group from the number `known` on.
+fn new_string_bytes(columns: &[ArrayRef], numbers: &[usize], known: usize) -> usize {
+    let mut bytes = 0;
+    for strings in columns.iter().filter_map(|column| column.as_string_opt::<i32>()) {
+        let mut next = known;
+        for (number, length) in numbers.iter().zip(strings.offsets().lengths()) {
+            if *number == next {
+                bytes += length;
+                next += 1;
+            }
+        }
+    }
+    bytes
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "DIRECT_BITS and MOST_GROUPS are the limits")]

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, Decimal128Array, Int32Array, Int64Array, StringViewArray, UInt8Array, UInt64Array,
+    Array, ArrayRef, Decimal128Array, Int32Array, Int64Array, StringArray, StringViewArray, UInt8Array, UInt64Array,
 };
 use arrow::buffer::NullBuffer;
 use arrow::datatypes::DataType;
@@ -97,6 +97,29 @@ fn long_texts_are_numbered_with_the_short_ones_that_came_before() {
         Ok(())
     });
     checked.unwrap();
+}
+
+#[test]
+fn strings_with_offsets_are_numbered_and_given_back_in_their_type() {
+    let column = |strings: &[Option<&str>]| -> ArrayRef { Arc::new(StringArray::from(strings.to_vec())) };
+    let (short, long) = (Some("A"), Some("thirteen byte"));
+    let mut groups = Groups::new(vec![DataType::Utf8]);
+    assert_eq!(groups.number(&[column(&[long, short, None, Some(""), short]).slice(1, 4)]), Some(vec![0, 1, 2, 0]));
+    assert_eq!(groups.number(&[column(&[])]), Some(Vec::new()));
+    assert_eq!(groups.number(&[column(&[long, None, Some(""), long])]), Some(vec![3, 1, 2, 3]));
+    assert_eq!(groups.into_columns().unwrap(), vec![column(&[short, None, Some(""), long])]);
+}
+
+#[test]
+fn a_string_with_offsets_is_counted_once_for_each_group_that_has_it() {
+    let strings = StringArray::from(vec!["x".repeat(1000); 2000]);
+    let columns: [ArrayRef; 2] =
+        [Arc::new(strings), Arc::new(Int32Array::from_iter_values((0..2000).map(|row| row / 2)))];
+    let mut groups = groups_of(&columns);
+    for _ in 0..2 {
+        groups.number(&columns).unwrap();
+        assert!((1_000_000..1_200_000).contains(&groups.bytes()), "{}", groups.bytes());
+    }
 }
 
 #[test]

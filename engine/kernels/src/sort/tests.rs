@@ -81,10 +81,10 @@ fn strings_are_sorted_when_they_become_too_many_to_rank() {
 }
 
 #[test]
-fn numbers_and_repeated_strings_are_packed_and_only_computed_keys_are_counted() {
+fn numbers_are_packed_and_only_computed_ones_are_counted() {
     let rows = 50_000;
-    let strings = StringViewArray::from_iter_values((0..rows).map(|row| format!("a long name of a town {}", row % 9)));
-    let columns: [ArrayRef; 2] = [Arc::new(strings), Arc::new(Float64Array::from(vec![1.5; rows]))];
+    let columns: [ArrayRef; 2] =
+        [Arc::new(Int64Array::from(vec![7; rows])), Arc::new(Float64Array::from(vec![1.5; rows]))];
     let bytes = |held: &[ArrayRef]| {
         let mut keys = SortKeys::new(vec![SortOptions::default(); 2]);
         keys.add(&columns, held).unwrap();
@@ -92,4 +92,20 @@ fn numbers_and_repeated_strings_are_packed_and_only_computed_keys_are_counted() 
         keys.bytes()
     };
     assert!(bytes(&columns[..1]) >= bytes(&columns) + 8 * rows);
+}
+
+#[test]
+fn repeated_strings_are_packed_and_the_room_to_encode_them_is_counted() {
+    let columns = |rows: usize, amount: i128| -> [ArrayRef; 2] {
+        let strings = StringViewArray::from_iter_values((0..rows).map(|row| format!("{:0100}", row % 9)));
+        [Arc::new(strings), Arc::new(Decimal128Array::from(vec![amount; rows]))]
+    };
+    let (many, last) = (columns(10_000, 1), columns(1, 1 << 70));
+    let mut keys = SortKeys::new(vec![SortOptions::default(); 2]);
+    keys.add(&many, &many).unwrap();
+    assert!(matches!(keys.form, Form::Packed { .. }));
+    let before = keys.bytes();
+    keys.add(&last, &last).unwrap();
+    assert!(matches!(keys.form, Form::Encoded(_)));
+    assert!(keys.bytes() < before + before / 4, "from {before} to {} bytes", keys.bytes());
 }

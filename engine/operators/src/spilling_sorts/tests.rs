@@ -39,8 +39,11 @@ async fn a_sort_gives_the_same_rows_when_the_pool_refuses_everything() {
     let numbers = "SELECT value * 7919 % 14000 AS n FROM range(14000) ORDER BY n";
     let mixed = "SELECT nullif(value % 7, 3) AS k, arrow_cast('a rather long text ' || value, 'Utf8View') AS t, [value] AS l \
                  FROM range(1500) ORDER BY k DESC NULLS LAST, t";
+    let offsets = "SELECT arrow_cast(CASE WHEN value % 11 > 0 THEN 'a rather long text ' || (value % 9) END, 'Utf8') AS t, \
+                   value AS n FROM range(4000) ORDER BY t DESC NULLS LAST, n";
     for (sql, partitions, memory, files) in [
         (numbers.to_owned(), 1, 4 << 10, 140..1000),
+        (offsets.to_owned(), 1, 128 << 10, 2..1000),
         (format!("{numbers} LIMIT {}", MAX_TOP_K_ROWS + 1), 1, 2 << 20, 2..1000),
         (mixed.to_owned(), 1, 128 << 10, 2..1000),
         (mixed.to_owned(), 3, 128 << 10, 2..1000),
