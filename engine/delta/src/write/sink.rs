@@ -356,3 +356,32 @@ impl Drop for Sink {
 fn within(error: EngineError, target: &Target) -> EngineError {
     error.within(format!("cannot write to table '{}'", target.location))
 }
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::Int64Array;
+    use arrow::datatypes::DataType;
+    use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
+
+    use super::*;
+    use crate::tests::lake;
+    use crate::write::WriteSpec;
+
+    #[tokio::test]
+    async fn batches_wait_once_their_partitions_come_back_and_are_written_at_the_end() {
+        let lake = lake(1);
+        let table = lake.create("t", &[("p", DataType::Int64), ("n", DataType::Int64)], &["p"]).await;
+        let target = WriteSpec::new(&table, 128 << 20).unwrap().target;
+        let column: ArrayRef = Arc::new(Int64Array::from_iter_values((0..100).map(|row| row % 2)));
+        let batch = RecordBatch::try_new(target.schema.clone(), vec![column; 2]).unwrap();
+        let spills = SpillMetrics::new(&ExecutionPlanMetricsSet::new(), 0);
+        let mut sink = Sink::new(target, &lake.session.task_ctx(), 0, spills).unwrap();
+        for _ in 0..10 {
+            Box::pin(sink.write(&batch)).await.unwrap();
+        }
+        assert_eq!(sink.clock, 2);
+        let adds = Box::pin(sink.close()).await.unwrap();
+        let has_all_rows = |add: &Add| add.stats.as_ref().is_some_and(|stats| stats.contains("\"numRecords\":500"));
+        assert!(adds.len() == 2 && adds.iter().all(has_all_rows), "{adds:?}");
+    }
+}
