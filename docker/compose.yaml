@@ -41,7 +41,7 @@ x-master-environment: &master-environment
   LAKE_MASTER_LOG_FORMAT: ${LAKE_LOG_FORMAT:-text}
   LAKE_MASTER_SECURITY: ${LAKE_SECURITY:-required}
   LAKE_MASTER_SECRETS_FILE: /run/secrets/lake-master
-  # For `lake-master members` in the container.
+  # For `lake master members` in the container.
   LAKE_TOKEN_FILE: /run/secrets/lake-admin
   # Tokens come to these ports over the network of the stack, and from LAKE_BIND.
   LAKE_MASTER_WEBUI_PLAIN: "true"
@@ -123,7 +123,7 @@ services:
       postgres: {condition: service_healthy}
       buckets: {condition: service_completed_successfully}
 
-  # `docker compose exec submitter lake-submit /jobs/customers/job.toml`, or scripts/submit.
+  # `docker compose exec submitter lake submit /jobs/customers/job.toml`, or scripts/submit.
   submitter:
     <<: *lake
     command: [sleep, infinity]
@@ -371,7 +371,7 @@ services:
 secrets:
   gateway-users:
     file: ${GATEWAY_USERS_FILE:-./secrets/gateway-users}
-  # Of `lake-master init`: for the masters, and a token of each role.
+  # Of `lake master init`: for the masters, and a token of each role.
   lake-master:
     file: ${LAKE_SECRETS:-./secrets/lake}/master.json
   lake-admin:

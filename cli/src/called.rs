@@ -87,8 +87,8 @@ fn by_command(word: &str) -> Option<(Program, &'static str)> {
         "lake-worker" => Some((Program::Worker, "lake-worker")),
         "lake-gateway" => Some((Program::Gateway, "lake-gateway")),
         "lake-submit" => Some((Program::Submit, "lake-submit")),
-        "gateway" => Some((Program::Gateway, "lake-gateway")),
-        "submit" => Some((Program::Submit, "lake-submit")),
+        "gateway" => Some((Program::Gateway, "lake gateway")),
+        "submit" => Some((Program::Submit, "lake submit")),
         "init" => Some((Program::Init, "lake init")),
         "check" => Some((Program::Check, "lake check")),
         "sql" => Some((Program::Sql, "lake sql")),
@@ -147,13 +147,19 @@ mod tests {
         assert_eq!(of(drain.clone()), Called::As(Program::Worker, drain));
         assert_eq!(called("lake master"), Called::As(Program::Master, vec!["lake master".into()]));
         assert_eq!(called("lake lake-master --port 1"), program(Program::Master, "lake-master --port 1"));
-        assert_eq!(called("lake gateway user ann"), program(Program::Gateway, "lake-gateway user ann"));
-        assert_eq!(called("lake submit job.toml"), program(Program::Submit, "lake-submit job.toml"));
+        assert_eq!(
+            called("lake gateway user"),
+            Called::As(Program::Gateway, vec!["lake gateway".into(), "user".into()])
+        );
+        assert_eq!(called("lake submit x"), Called::As(Program::Submit, vec!["lake submit".into(), "x".into()]));
         assert_eq!(called("lake init x"), Called::As(Program::Init, vec!["lake init".into(), "x".into()]));
         assert_eq!(called("lake sql x"), Called::As(Program::Sql, vec!["lake sql".into(), "x".into()]));
         assert_eq!(called("lake table list"), Called::As(Program::Table, vec!["lake table".into(), "list".into()]));
         assert_eq!(called("lake controller"), Called::As(Program::Controller, vec!["lake controller".into()]));
-        assert_eq!(called("lake help submit"), program(Program::Submit, "lake-submit --help"));
+        assert_eq!(
+            called("lake help submit"),
+            Called::As(Program::Submit, vec!["lake submit".into(), "--help".into()])
+        );
         assert_eq!(called("lake help me"), Called::ForTopic("me".to_owned()));
         assert_eq!(called("lake help time travel"), Called::ForTopic("time travel".to_owned()));
         assert_eq!(called("lake help sql.md"), Called::ForTopic("sql.md".to_owned()));

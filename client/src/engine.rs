@@ -312,7 +312,7 @@ mod shut {
     }
 
     fn no_engine(what: &str) -> Fault {
-        let message = format!("{what} needs the engine, and this lake-submit was built without the feature 'local'");
+        let message = format!("{what} needs the engine, and this program was built without the feature 'local'");
         Fault::new(ErrorClass::InvalidJob, "no-engine", message)
     }
 }

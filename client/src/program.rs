@@ -1,4 +1,4 @@
-//! The program `lake-submit`, which called `spark-submit` understands Spark's spelling. Edge.
+//! The command `lake submit`, which called `spark-submit` understands Spark's spelling. Edge.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -19,6 +19,8 @@ use crate::spark;
 
 /// Beside the main one, in a process that only speaks to masters.
 const CONNECTION_THREADS: usize = 1;
+/// The name that `lake` starts this program with.
+const COMMAND: &str = "lake submit";
 
 /// Runs the program with these arguments, the first of which is its name. A PySpark program runs with `package`.
 pub fn main(words: &[OsString], package: Package) -> ExitCode {
@@ -37,7 +39,9 @@ pub fn main(words: &[OsString], package: Package) -> ExitCode {
         && !spark::is_spark(program)
         && is_verb("init", verb)
     {
-        return init("lake-submit init", options, &in_shell(program));
+        // Quotes would make one word of the command's two.
+        let submit = if program == COMMAND { COMMAND.to_owned() } else { in_shell(program) };
+        return init(&verb_name(program, verb), options, &submit);
     }
     // Before it is known whether the engine runs here: reading the command line takes memory, too.
     refuse_huge_pages();
@@ -45,7 +49,7 @@ pub fn main(words: &[OsString], package: Package) -> ExitCode {
         && !spark::is_spark(program)
         && is_verb("token", verb)
     {
-        let words = std::iter::once("lake-submit token").chain(options.iter().map(String::as_str));
+        let words = std::iter::once(verb_name(program, verb)).chain(options.iter().cloned());
         let options = TokenOptions::parse_from(words);
         return run(ERROR_LOG_FILTER, async move || crate::command::token(&options).await);
     }
@@ -153,6 +157,11 @@ pub fn controller(arguments: Vec<OsString>) -> ExitCode {
 /// Whether the first word is this verb: a job in a file of this name goes on being one.
 fn is_verb(verb: &str, word: &str) -> bool {
     word == verb && !std::path::Path::new(word).is_file()
+}
+
+/// What help calls a verb, in the spelling that `program` was called with.
+fn verb_name(program: &str, verb: &str) -> String {
+    format!("{} {verb}", if program == COMMAND { COMMAND } else { "lake-submit" })
 }
 
 /// Does the work on a runtime that is made for it and gives its exit code.

@@ -80,7 +80,7 @@ spec:
           command: [tini, --, bash, -c, 'number=${HOSTNAME##*-}; ((number += 1)); LAKE_MASTER_ID=$number exec lake-entrypoint lake-master']
           env:
             - {name: LAKE_MASTER_SECRETS_FILE, value: /run/secrets/lake/master.json}
-            # For `lake-master members` in a pod.
+            # For `lake master members` in a pod.
             - {name: LAKE_TOKEN_FILE, value: /run/secrets/lake/admin.token}
           envFrom:
             - configMapRef: {name: lake}

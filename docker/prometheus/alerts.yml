@@ -63,7 +63,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Applications wait and none runs
-          description: No worker has memory for their drivers. `waits_for` in lake-submit --status says what each waits for.
+          description: No worker has memory for their drivers. `waits_for` in lake submit --status says what each waits for.
 
       - alert: LakeJobFailures
         expr: sum(increase(lake_master_applications_ended_total{state=~"FAILED|ERROR"}[15m])) > 0

@@ -31,6 +31,8 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     } else if arguments.get(1).is_some_and(|word| word == "reference") {
         print(&format!("{:#}\n", reference::document()))
     } else {
+        // Help and usage need the name that was typed, which the start of the next process replaces.
+        config::parse_flags(&arguments);
         keep_memory(config::NAME, &arguments);
         run_gateway(arguments)
     };

@@ -1,11 +1,12 @@
-//! `lake-gateway user …`: the line of the users' file for a name and a password. Edge: a terminal or standard input.
+//! `lake gateway user …`: the line of the users' file for a name and a password. Edge: a terminal or standard input.
 
 use std::io::{self, BufRead as _, IsTerminal as _};
 use std::process;
 
-use clap::Parser;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use lake_gateway_base::users;
 use lake_proto::{ErrorClass, Fault};
+use lake_settings::spelled_as_called;
 use tokio::signal::ctrl_c;
 use tokio::task::spawn_blocking;
 
@@ -13,10 +14,10 @@ use tokio::task::spawn_blocking;
 #[derive(Debug, Clone, PartialEq, Eq, Parser)]
 #[command(
     name = "lake-gateway user",
-    bin_name = "lake-gateway user",
+    bin_name = "lake gateway user",
     about = "Prints a line for the file of users: a name, and what its password is checked with",
     after_help = "It asks for the password, or takes the first line of standard input.\n\nExample:\n  \
-                  lake-gateway user ann >> users"
+                  lake gateway user ann >> users"
 )]
 pub struct Command {
     /// What the client logs in as
@@ -28,7 +29,8 @@ pub struct Command {
 
 /// Reads the command line (with the program's name first). Prints usage and ends the process when it is not valid.
 pub fn read(arguments: Vec<String>) -> Command {
-    Command::parse_from(arguments)
+    let command = spelled_as_called(Command::command(), arguments.first().map_or("", String::as_str));
+    Command::from_arg_matches(&command.get_matches_from(arguments)).unwrap_or_else(|error| error.exit())
 }
 
 /// The line, after the password was read. At a terminal it is not shown, and asked for twice.
@@ -110,6 +112,6 @@ mod tests {
         assert_eq!(parse(&["ann"]).unwrap(), Command { name: "ann".to_owned(), admin: false });
         assert!(parse(&["--admin", "ann"]).unwrap().admin);
         assert!(parse(&[]).is_err() && parse(&["ann", "bob"]).is_err());
-        assert!(parse(&["--help"]).unwrap_err().to_string().contains("Usage: lake-gateway user [OPTIONS] <NAME>\n"));
+        assert!(parse(&["--help"]).unwrap_err().to_string().contains("Usage: lake gateway user [OPTIONS] <NAME>\n"));
     }
 }

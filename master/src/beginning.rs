@@ -86,7 +86,7 @@ impl Beginning {
             .map_err(|error| invalid(format!("--secrets-file {} cannot be read: {error}", file.display())))?;
         // What serde says could repeat a key.
         serde_json::from_str(&text).map_err(|_| {
-            invalid(format!("--secrets-file {} is not the {MASTERS} that 'lake-master init' makes", file.display()))
+            invalid(format!("--secrets-file {} is not the {MASTERS} that 'lake master init' makes", file.display()))
         })
     }
 
@@ -134,6 +134,6 @@ mod tests {
         assert!(Beginning::read(&file).err().unwrap().message.contains("cannot be read"));
         fs::write(&file, "{\"cluster_key\": \"hidden\"}").unwrap();
         let message = Beginning::read(&file).err().unwrap().message;
-        assert!(message.contains("lake-master init") && !message.contains("hidden"), "{message}");
+        assert!(message.contains("lake master init") && !message.contains("hidden"), "{message}");
     }
 }

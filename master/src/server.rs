@@ -344,7 +344,7 @@ fn url_host(host: &str) -> String {
 fn unreadable(data_dir: &Path, error: &JoinError) -> Fault {
     let message = format!(
         "the raft log in {} is damaged and cannot be read ({error}); restore the directory from a backup, or in a group of \
-         several remove this master with 'lake-master members remove' and let it join under a new --id with an empty \
+         several remove this master with 'lake master members remove' and let it join under a new --id with an empty \
          --data-dir",
         data_dir.display()
     );

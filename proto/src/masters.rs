@@ -350,8 +350,7 @@ impl Search {
     fn refused(&mut self, status: &Status) -> Result<(), Fault> {
         if status.code() == Code::Unimplemented && !names_class(status) {
             let asked = &self.asked;
-            let message =
-                format!("{asked} is not the gRPC port of a lake-master (7077 by default; 8080 is its web page)");
+            let message = format!("{asked} is not the gRPC port of a master (7077 by default; 8080 is its web page)");
             return Err(Fault::new(ErrorClass::InvalidJob, "master-url", message));
         }
         let fault = Fault::from(status.clone());

@@ -72,7 +72,7 @@ impl Places {
         if self.named.as_ref().is_some_and(|places| innermost(places, &url).is_none_or(|(_, granted)| *granted < right))
         {
             let message = format!(
-                "the token of this job may not {verb} '{url}'; an administrator can allow it with 'lake-submit token grant \
+                "the token of this job may not {verb} '{url}'; an administrator can allow it with 'lake submit token grant \
                  {verb} PLACE --to NAME'"
             );
             return Err(Fault::new(ErrorClass::Denied, "grant", message));

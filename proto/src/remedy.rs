@@ -33,7 +33,7 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         }
         "plain-call" | "role" | "token-expired" | "token-form" | "token-missing" | "token-unknown"
         | "wrong-cluster" => {
-            "give a token of this cluster that allows it, with --token-file; an administrator makes one with 'lake-submit \
+            "give a token of this cluster that allows it, with --token-file; an administrator makes one with 'lake submit \
              token create'"
         }
         "not-supported" => "write what 'lake help job-toml' lists for this key, or leave the key out",
@@ -41,13 +41,13 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         "disk-full" => {
             "free space on the disk of the warehouse, or on that of the work directory (--work-dir, --local-dir)"
         }
-        "memory" => "give the workers more memory (lake-worker --memory), or the driver (--driver-memory)",
+        "memory" => "give the workers more memory (lake worker --memory), or the driver (--driver-memory)",
         codes::TIMEOUT => "raise job.timeout, or give the job more cores",
         "task-timeout" => "raise job.task_timeout, or look in the named worker's log what the task waits for",
         "job-under-way" => "wait until the other run has ended, or submit in cluster mode, where it is queued",
         "queue-full" => {
-            "submit it again when some of the queue has started (lake-submit --list); workers with more memory shorten the \
-             queue, lake-master --max-queued-applications lengthens it"
+            "submit it again when some of the queue has started (lake submit --list); workers with more memory shorten the \
+             queue, lake master --max-queued-applications lengthens it"
         }
         "submission-differs" => "submit with a new --submission-id: this one stands for other content",
         "table-version" => "name one of the versions in the message; 'lake table history' shows when each was made",
@@ -165,7 +165,7 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         "warehouse" => "name the folder that jobs write their tables to, or a job with --job",
         "output-file" => "name a file in a folder that is there and can be written",
         "sql-script" => "check the path, and that the file is text in UTF-8",
-        "no-engine" => "use --deploy-mode cluster, or a lake-submit built with its default features",
+        "no-engine" => "use --deploy-mode cluster, or a lake built with its default features",
         _ => return None,
     };
     Some(words)
@@ -185,7 +185,7 @@ const fn by_class(class: ErrorClass) -> &'static str {
         ErrorClass::Denied => "check the credentials and the rights of the user they belong to",
         ErrorClass::Internal => {
             "this is a bug: report it with this message and the job or statement; after a run on a cluster, add the \
-             output of lake-submit --logs"
+             output of lake submit --logs"
         }
     }
 }

@@ -79,8 +79,8 @@ def control(release: Release, version: str, architecture: str, kibibytes: int) -
     return (f"Package: lake\nVersion: {version}\nArchitecture: {architecture}\nMaintainer: {maintainer()}\n"
             f"Installed-Size: {kibibytes}\nDepends: {depends}\nRecommends: ca-certificates\nSection: database\nPriority: optional\n"
             f"Description: {SUMMARY[0].lower()}{SUMMARY[1:]}\n"
-            " One job.toml says what is read, cleaned, checked and written. lake-submit\n"
-            " runs it in one process, or on a cluster of lake-master and lake-worker, and\n"
+            " One job.toml says what is read, cleaned, checked and written. lake submit\n"
+            " runs it in one process, or on a cluster of lake master and lake worker, and\n"
             " commits each table exactly once. No daemon starts before it is enabled.\n")
 
 

@@ -13,7 +13,7 @@ use lake_proto::masters::master_addresses;
 use lake_proto::v1::EffectiveSetting;
 use lake_proto::{Fault, quantity, visible};
 use lake_security::source::port_on_this_host;
-use lake_settings::{Protection, Settings, certified, invalid, listed};
+use lake_settings::{Protection, Settings, certified, invalid, listed, spelled_as_called};
 pub use lake_telemetry::LogFormat;
 use serde::Deserialize;
 
@@ -113,11 +113,11 @@ pub enum Request {
     version,
     disable_help_flag = true,
     about = "Runs tasks and drivers of lake jobs on this host",
-    override_usage = "lake-worker [OPTIONS] [MASTER_URL]\n       lake-worker drain [OPTIONS] --worker <ID>",
-    after_help = "Examples:\n  lake-worker --host h4 --cores 8 --memory 24g lake://h1:7077,h2:7077,h3:7077\n  \
-                  lake-worker --config /etc/lake/worker.toml\n\n\
+    override_usage = "lake worker [OPTIONS] [MASTER_URL]\n       lake worker drain [OPTIONS] --worker <ID>",
+    after_help = "Examples:\n  lake worker --host h4 --memory 24g --token-file worker.token lake://h1:7077,h2:7077,h3:7077\n  \
+                  lake worker --config /etc/lake/worker.toml\n\n\
                   SIGTERM drains the worker: it finishes its tasks and serves its data until that is read. A second \
-                  SIGTERM, and SIGINT, end it at once. `lake-worker drain --help` says how to drain another one.\n\n\
+                  SIGTERM, and SIGINT, end it at once. `lake worker drain --help` says how to drain another one.\n\n\
                   Every option is also an environment variable and a key of --config FILE (TOML, the long name with \
                   '_' for '-'). Flags win over the environment, the environment over the file."
 )]
@@ -229,8 +229,9 @@ pub fn command() -> clap::Command {
 /// # Errors
 /// `invalid-job` when a value or the file is not valid.
 pub fn read(arguments: Vec<String>) -> Result<Request, Fault> {
-    let usual = Protection::of_program(arguments.first().map_or(NAME, String::as_str));
-    let matches = Flags::command().get_matches_from(arguments);
+    let called = arguments.first().map_or(NAME, String::as_str);
+    let usual = Protection::of_program(called);
+    let matches = spelled_as_called(Flags::command(), called).get_matches_from(&arguments);
     effective(matches, &Host::this(), usual)
 }
 
@@ -541,13 +542,13 @@ mod tests {
         let mut command = Flags::command();
         command.clone().debug_assert();
         let text = command.render_long_help().to_string();
-        for usage in ["lake-worker [OPTIONS] [MASTER_URL]\n", "lake-worker drain [OPTIONS] --worker <ID>\n"] {
+        for usage in ["lake worker [OPTIONS] [MASTER_URL]\n", "lake worker drain [OPTIONS] --worker <ID>\n"] {
             assert!(text.contains(usage), "{text}");
         }
-        let examples: Vec<&str> = text.lines().filter(|line| line.starts_with("  lake-worker ")).collect();
+        let examples: Vec<&str> = text.lines().filter(|line| line.starts_with("  lake worker ")).collect();
         assert_eq!(examples.len(), 2, "{text}");
         for example in examples {
-            let matches = Flags::command().try_get_matches_from(example.split_whitespace());
+            let matches = Flags::command().try_get_matches_from(example.split_whitespace().skip(1));
             assert!(matches.is_ok(), "{example}");
         }
     }

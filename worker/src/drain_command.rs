@@ -1,15 +1,16 @@
-//! `lake-worker drain …`: has a worker drained by the leading master, and waits until it is gone. Edge.
+//! `lake worker drain …`: has a worker drained by the leading master, and waits until it is gone. Edge.
 
 use std::io::Write;
 use std::time::Duration;
 
-use clap::Parser;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use lake_proto::masters::Masters;
 use lake_proto::quantity::duration;
 use lake_proto::v1::submissions_client::SubmissionsClient;
 use lake_proto::v1::{DrainWorkerRequest, ListRequest};
 use lake_proto::{ErrorClass, Fault, WorkerState};
 use lake_security::source;
+use lake_settings::spelled_as_called;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
 
@@ -23,13 +24,13 @@ const PAUSE: Duration = Duration::from_millis(300);
 #[derive(Debug, Clone, PartialEq, Eq, Parser)]
 #[command(
     name = "lake-worker drain",
-    bin_name = "lake-worker drain",
+    bin_name = "lake worker drain",
     about = "Lets a worker finish its tasks, serve its shuffle data until that is read, and end",
     after_help = "Example:\n  \
-                  lake-worker drain --worker worker-20261121093012-h1-7078 --master lake://h1:7077 --wait"
+                  lake worker drain --worker worker-20261121093012-h1-7078 --master lake://h1:7077 --wait"
 )]
 pub struct Command {
-    /// The worker's id, as lake-submit --list shows it
+    /// The worker's id, as lake submit --list shows it
     #[arg(long, value_name = "ID")]
     worker: String,
     /// Any of the masters: lake://host:port[,host:port...]
@@ -42,7 +43,8 @@ pub struct Command {
 
 /// Reads the command line (with the program's name first). Prints usage and ends the process when it is not valid.
 pub fn read(arguments: Vec<String>) -> Command {
-    Command::parse_from(arguments)
+    let command = spelled_as_called(Command::command(), arguments.first().map_or("", String::as_str));
+    Command::from_arg_matches(&command.get_matches_from(arguments)).unwrap_or_else(|error| error.exit())
 }
 
 /// Asks the worker to drain. Writes to `out` when it has begun and, with `--wait`, when the worker is gone. A repeat
@@ -136,8 +138,8 @@ mod tests {
         let help = parse(&["--help"]).unwrap_err();
         assert_eq!(help.kind(), clap::error::ErrorKind::DisplayHelp);
         let text = help.to_string();
-        assert!(text.contains("Usage: lake-worker drain [OPTIONS] --worker <ID>\n"), "{text}");
-        let example = text.lines().find_map(|line| line.strip_prefix("  lake-worker drain ")).unwrap();
+        assert!(text.contains("Usage: lake worker drain [OPTIONS] --worker <ID>\n"), "{text}");
+        let example = text.lines().find_map(|line| line.strip_prefix("  lake worker drain ")).unwrap();
         assert!(parse(&example.split(' ').collect::<Vec<_>>()).is_ok(), "{example}");
     }
 

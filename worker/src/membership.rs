@@ -329,7 +329,7 @@ pub(crate) async fn joining_token(config: &Config) -> Result<Option<Token>, Faul
 }
 
 fn no_token() -> Fault {
-    let message = "this worker has no token: give --token-file with one that 'lake-submit token create --role worker' makes. \
+    let message = "this worker has no token: give --token-file with one that 'lake submit token create --role worker' makes. \
                    On the host of the only master, the user who started that needs none. --security permissive joins a \
                    cluster that has no tokens";
     Fault::new(ErrorClass::Denied, "token-missing", message)

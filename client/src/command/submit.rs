@@ -327,9 +327,9 @@ impl Run<'_> {
         self.outcome.exit_code = DETACHED;
         if let Some(mut view) = self.view.take() {
             view.note(&format!("detached: {driver_id} goes on"));
-            view.note(&format!("  its state:  lake-submit --master {master} --status {driver_id}"));
-            view.note(&format!("  its log:    lake-submit --master {master} --logs {driver_id} -f"));
-            view.note(&format!("  to end it:  lake-submit --master {master} --kill {driver_id}"));
+            view.note(&format!("  its state:  lake submit --master {master} --status {driver_id}"));
+            view.note(&format!("  its log:    lake submit --master {master} --logs {driver_id} -f"));
+            view.note(&format!("  to end it:  lake submit --master {master} --kill {driver_id}"));
         }
     }
 

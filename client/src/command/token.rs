@@ -1,4 +1,4 @@
-//! `lake-submit token …`: what lets people, schedulers and workers call a protected cluster. Edge.
+//! `lake submit token …`: what lets people, schedulers and workers call a protected cluster. Edge.
 //!
 //! The secret is on standard output once, and alone there, so that it can go into a file.
 
@@ -116,13 +116,13 @@ enum Verb {
 
 const EXAMPLES: &str = "\
 Examples:
-  lake-submit token create --role worker > worker.token
-  lake-submit token create --role submit --name airflow --expires 90d
-  lake-submit token revoke 5f0c9a31e7
-  lake-submit token grant write s3://lakehouse/silver --to airflow
-  lake-submit token withdraw s3://lakehouse/silver --from airflow
-  lake-submit token join-grants s3://lakehouse/warehouse
-  lake-submit token rotate-authority";
+  lake submit token create --role worker > worker.token
+  lake submit token create --role submit --name airflow --expires 90d
+  lake submit token revoke 5f0c9a31e7
+  lake submit token grant write s3://lakehouse/silver --to airflow
+  lake submit token withdraw s3://lakehouse/silver --from airflow
+  lake submit token join-grants s3://lakehouse/warehouse
+  lake submit token rotate-authority";
 
 /// Does it and returns the exit code.
 pub(crate) async fn run(options: &TokenOptions) -> u8 {

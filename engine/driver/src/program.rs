@@ -166,7 +166,7 @@ fn outcome(status: ExitStatus, driver_id: &str) -> Result<()> {
         Some(0) => Ok(()),
         Some(code) => {
             let message =
-                format!("the program ended with exit code {code}: lake-submit --logs {driver_id} has the reason");
+                format!("the program ended with exit code {code}: lake submit --logs {driver_id} has the reason");
             Err(EngineError::invalid("program-failed", message))
         }
         None => Err(EngineError::unavailable("driver-lost", format!("the program was ended by {status}"))),

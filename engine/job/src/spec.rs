@@ -50,7 +50,7 @@ pub struct File {
     /// What the masters of a cluster send alerts for, and where to.
     #[serde(default)]
     pub alert: Alert,
-    /// When the masters run the job by themselves, after `lake-submit --schedule` has registered it.
+    /// When the masters run the job by themselves, after `lake submit --schedule` has registered it.
     #[serde(default)]
     pub schedule: Schedule,
     /// How to reach object stores, by URL prefix (such as `s3://bucket`, `gs://bucket/path` or
@@ -76,7 +76,7 @@ pub struct File {
     /// Queries that gateways answer over HTTP.
     #[serde(default)]
     pub endpoint: Vec<Endpoint>,
-    /// Tests of steps, for `lake-submit --test`.
+    /// Tests of steps, for `lake submit --test`.
     #[serde(default)]
     pub test: Vec<Test>,
 }
@@ -163,7 +163,7 @@ pub struct Alert {
     pub on: Option<Vec<String>>,
 }
 
-/// When the masters run the job by themselves, after `lake-submit --schedule` has registered it.
+/// When the masters run the job by themselves, after `lake submit --schedule` has registered it.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Schedule {

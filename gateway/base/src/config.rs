@@ -8,7 +8,7 @@ use clap::{ArgAction, ArgMatches, CommandFactory, FromArgMatches, Parser};
 use lake_proto::host::memory_bytes;
 use lake_proto::pools::Pools;
 use lake_proto::{Fault, quantity};
-use lake_settings::{Settings, certified, invalid, listed, read_pools};
+use lake_settings::{Settings, certified, invalid, listed, read_pools, spelled_as_called};
 pub use lake_telemetry::LogFormat;
 use serde::Deserialize;
 
@@ -112,9 +112,9 @@ pub enum Request {
     version,
     disable_help_flag = true,
     about = "Lets clients of PostgreSQL, Arrow Flight SQL and Spark Connect read the tables of a warehouse",
-    override_usage = "lake-gateway --warehouse <ROOT> [OPTIONS]\n       lake-gateway user <NAME>",
-    after_help = "Examples:\n  lake-gateway --warehouse ./warehouse\n  psql -h localhost -U me\n\n  \
-                  lake-gateway user ann >> users\n  lake-gateway --warehouse s3://lake/warehouse --host 0.0.0.0 --users users\n\n\
+    override_usage = "lake gateway --warehouse <ROOT> [OPTIONS]\n       lake gateway user <NAME>",
+    after_help = "Examples:\n  lake gateway --warehouse ./warehouse\n  psql -h localhost -U me\n\n  \
+                  lake gateway user ann >> users\n  lake gateway --warehouse s3://lake/warehouse --host 0.0.0.0 --users users\n\n\
                   SIGTERM and SIGINT end it. Running statements end with an error.\n\n\
                   Every option is also an environment variable and a key of --config FILE (TOML, the long name with \
                   '_' for '-'). Flags win over the environment, the environment over the file."
@@ -165,7 +165,7 @@ struct Flags {
     /// The longest that such a function may take for a batch of rows or a group; 0 for no limit [default: 10m]
     #[arg(long, env = "LAKE_GATEWAY_PYTHON_TIMEOUT", value_name = "TIME")]
     python_timeout: Option<String>,
-    /// File with a line for each user, as 'lake-gateway user NAME' prints it; read at each login
+    /// File with a line for each user, as 'lake gateway user NAME' prints it; read at each login
     #[arg(long, env = "LAKE_GATEWAY_USERS", value_name = "FILE")]
     users: Option<PathBuf>,
     /// File with the provider of single sign-on (OpenID Connect)
@@ -262,7 +262,12 @@ pub fn command() -> clap::Command {
 /// # Errors
 /// `invalid-job` when a value or the file is not valid.
 pub fn read(arguments: Vec<String>) -> Result<Request, Fault> {
-    effective(Flags::command().get_matches_from(arguments))
+    effective(parse_flags(&arguments))
+}
+
+/// The first part of [`read`], which opens no file. Prints help or usage and ends the process as that does.
+pub fn parse_flags(arguments: &[String]) -> ArgMatches {
+    spelled_as_called(Flags::command(), arguments.first().map_or(NAME, String::as_str)).get_matches_from(arguments)
 }
 
 fn effective(matches: ArgMatches) -> Result<Request, Fault> {

@@ -29,7 +29,7 @@ pub fn check(state: &State, submission: &Submission) -> Result<(), Fault> {
     let waiting = u64::try_from(state.waiting_count()).unwrap_or(u64::MAX);
     if waits && waiting >= bound.applications {
         return Err(full(format!(
-            "{} applications wait for a driver, and at most {} may (lake-master --max-queued-applications)",
+            "{} applications wait for a driver, and at most {} may (lake master --max-queued-applications)",
             count(waiting),
             count(bound.applications)
         )));

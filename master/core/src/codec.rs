@@ -14,7 +14,7 @@ const FORMAT: u32 = 1;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Not JSON of the expected shape.
-    #[error("{what} cannot be decoded: {source}; it is damaged or of a newer version of lake-master")]
+    #[error("{what} cannot be decoded: {source}; it is damaged or of a newer version of the master")]
     Shape {
         /// Entry or snapshot.
         what: &'static str,
@@ -22,7 +22,7 @@ pub enum Error {
         source: serde_json::Error,
     },
     /// Of a newer version.
-    #[error("{what} has format {found}, this version reads up to {FORMAT}; start the newer version of lake-master")]
+    #[error("{what} has format {found}, this version reads up to {FORMAT}; start the newer version of the master")]
     Format {
         /// Entry or snapshot.
         what: &'static str,

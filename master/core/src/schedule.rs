@@ -229,7 +229,7 @@ impl Schedule {
 /// There is no schedule of this job.
 pub fn unknown(job: &str) -> Fault {
     let job: String = job.chars().take(200).collect();
-    let message = format!("no schedule runs a job '{job}'; lake-submit --list shows them");
+    let message = format!("no schedule runs a job '{job}'; lake submit --list shows them");
     Fault::new(ErrorClass::NotFound, "no-such-schedule", message)
 }
 

@@ -124,7 +124,7 @@ fn join_founded(me: &Member, peer: &Member, cluster_id: String, members: Vec<Mem
             "other-incarnation",
             format!(
                 "the group of master {} knows master {} with another data directory than this one, which is empty; with \
-                 its votes forgotten it could vote twice. Bring the old directory back, or run 'lake-master members \
+                 its votes forgotten it could vote twice. Bring the old directory back, or run 'lake master members \
                  remove {}' and start this one with --join and an --id that was never used",
                 peer.id, me.id, me.id
             ),
@@ -134,7 +134,7 @@ fn join_founded(me: &Member, peer: &Member, cluster_id: String, members: Vec<Mem
             "not-a-member",
             format!(
                 "the group of master {} was founded without master {}; start this one with --join and add it with \
-                 'lake-master members add {}@{}'",
+                 'lake master members add {}@{}'",
                 peer.id, me.id, me.id, me.address
             ),
         )),
@@ -144,7 +144,7 @@ fn join_founded(me: &Member, peer: &Member, cluster_id: String, members: Vec<Mem
 pub(crate) fn other_protocol(id: u64, found: u32) -> Fault {
     let message = format!(
         "master {id} speaks version {found} of the masters' protocol, this one version {PROTOCOL}; run the same version \
-         of lake-master on both"
+         of lake on both"
     );
     Fault::new(ErrorClass::Denied, "peer-protocol", message)
 }

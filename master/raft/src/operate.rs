@@ -83,7 +83,7 @@ impl Raft {
         self.check_leader()?;
         let group = self.group().await?;
         let found = group.members.iter().find(|member| member.member.id == id).ok_or_else(|| {
-            let message = format!("the group has no master {id}; 'lake-master members list' shows its members");
+            let message = format!("the group has no master {id}; 'lake master members list' shows its members");
             Fault::new(ErrorClass::NotFound, "no-such-member", message)
         })?;
         let voters = group.members.iter().filter(|member| member.is_voter).count();

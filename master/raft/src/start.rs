@@ -199,7 +199,7 @@ impl Starting {
 async fn wait_to_be_taken_in(desk: &Desk, address: &str) -> Result<Founded, Fault> {
     let (taken_in, answer) = oneshot::channel();
     desk.set(Phase::Joining(Some(taken_in)));
-    tracing::info!("waiting to be added; run 'lake-master members add {}@{address}'", desk.id);
+    tracing::info!("waiting to be added; run 'lake master members add {}@{address}'", desk.id);
     answer.await.map_err(|_| Fault::new(ErrorClass::Unavailable, "stopping", "the master is stopping"))
 }
 

@@ -46,7 +46,7 @@ pub(crate) enum Error {
     /// Bytes that are not what was written.
     #[error(
         "raft log {path}: {what} is damaged; restore the data directory from a backup, or in a group of several remove \
-         this master with 'lake-master members remove' and let it join under a new --id with an empty --data-dir"
+         this master with 'lake master members remove' and let it join under a new --id with an empty --data-dir"
     )]
     Damaged { path: String, what: &'static str },
     /// The directory of another member.

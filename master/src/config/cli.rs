@@ -7,7 +7,7 @@ use clap::{ArgAction, CommandFactory, FromArgMatches, Parser, Subcommand};
 use lake_proto::Fault;
 use lake_proto::quantity::parse_duration;
 use lake_raft::{Directory, Member};
-use lake_settings::{Settings, certified, invalid, listed, read_pools};
+use lake_settings::{Settings, certified, invalid, listed, read_pools, spelled_as_called};
 use serde::Deserialize;
 
 use super::{Config, LogFormat, Protection};
@@ -76,13 +76,13 @@ struct Flags {
     /// All masters of the group with this one, the same list on each: 1@host:port,2@host:port,3@host:port
     #[arg(long, env = "LAKE_MASTER_PEERS", value_name = "LIST")]
     peers: Option<String>,
-    /// Wait to be added to the group of --peers with 'lake-master members add'
+    /// Wait to be added to the group of --peers with 'lake master members add'
     #[arg(long, env = "LAKE_MASTER_JOIN", action = ArgAction::SetTrue)]
     join: Option<bool>,
     /// File with a token of the role master, to join a group that requires tokens [default: none]
     #[arg(long, env = "LAKE_TOKEN_FILE", value_parser = str::parse::<PathBuf>, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// The file master.json of 'lake-master init', with which a new cluster begins [default: none]
+    /// The file master.json of 'lake master init', with which a new cluster begins [default: none]
     #[arg(long, env = "LAKE_MASTER_SECRETS_FILE", value_name = "FILE")]
     secrets_file: Option<PathBuf>,
     /// Applications that may wait for a driver; more are refused [default: 20000]
@@ -152,14 +152,14 @@ enum Command {
     #[command(flatten_help = true, after_help = operate::EXAMPLES)]
     Members(Members),
     /// Check that no line of an audit log was changed or removed
-    #[command(after_help = "Example:\n  lake-master audit /var/lib/lake/audit")]
+    #[command(after_help = "Example:\n  lake master audit /var/lib/lake/audit")]
     Audit {
         /// The folder 'audit' in the --data-dir of a master
         #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
     /// Make the keys and tokens of a new cluster before its first start, as containers need them
-    #[command(after_help = "Example:\n  lake-master init secrets")]
+    #[command(after_help = "Example:\n  lake master init secrets")]
     Init {
         /// Folder for master.json, which is for the masters, and for a token of each role
         #[arg(value_name = "DIR")]
@@ -169,11 +169,11 @@ enum Command {
 
 const EXAMPLES: &str = "\
 Examples:
-  lake-master --host h1 --data-dir /var/lib/lake
-  lake-master --id 1 --host h1 --peers 1@h1:7077,2@h2:7077,3@h3:7077
-  lake-master members list --master lake://h1:7077
+  lake master --host h1 --data-dir /var/lib/lake
+  lake master --id 1 --host h1 --peers 1@h1:7077,2@h2:7077,3@h3:7077 --secrets-file master.json
+  lake master members list --master lake://h1:7077
 
-'lake-master members --help' has more about the last one.";
+'lake master members --help' has more about the last one.";
 
 /// What the command line asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -197,8 +197,9 @@ where
     T: Into<OsString> + Clone,
 {
     let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
-    let usual = Protection::of_program(&arguments.first().map(|name| name.to_string_lossy()).unwrap_or_default());
-    let matches = command().get_matches_from(arguments);
+    let called = arguments.first().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+    let usual = Protection::of_program(&called);
+    let matches = spelled_as_called(command(), &called).get_matches_from(arguments);
     let mut flags = Flags::from_arg_matches(&matches).map_err(|error| invalid(error.to_string()))?;
     match flags.command.take() {
         Some(Command::Members(members)) => return Ok(Action::Members(members)),

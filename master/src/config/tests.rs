@@ -138,9 +138,9 @@ fn the_history_is_in_the_data_directory_unless_it_is_elsewhere() {
     assert_eq!((own.history_location().as_str(), own.retention().most), ("/d/history", 10_000));
 }
 
-/// What `lake-master <arguments>` prints as help.
+/// What `lake master <arguments>` prints as help.
 fn help(arguments: &[&str]) -> String {
-    let asked = cli::command().try_get_matches_from(std::iter::once(&"lake-master").chain(arguments));
+    let asked = cli::command().try_get_matches_from(std::iter::once(&"lake master").chain(arguments));
     let answer = asked.unwrap_err();
     assert_eq!(answer.kind(), clap::error::ErrorKind::DisplayHelp, "{answer}");
     answer.to_string()
@@ -150,12 +150,12 @@ fn help(arguments: &[&str]) -> String {
 fn every_help_has_the_usage_of_its_command_and_examples_that_are_accepted() {
     cli::command().debug_assert();
     let members = [
-        "lake-master members list [OPTIONS]\n",
-        "lake-master members add [OPTIONS] <NUMBER@HOST:PORT>\n",
-        "lake-master members remove [OPTIONS] <NUMBER>\n",
+        "lake master members list [OPTIONS]\n",
+        "lake master members add [OPTIONS] <NUMBER@HOST:PORT>\n",
+        "lake master members remove [OPTIONS] <NUMBER>\n",
     ];
     for (arguments, usages) in [
-        (&["--help"][..], &["lake-master [OPTIONS]\n", "lake-master <COMMAND>\n"][..]),
+        (&["--help"][..], &["lake master [OPTIONS]\n", "lake master <COMMAND>\n"][..]),
         (&["members", "--help"], &members),
         (&["members", "list", "--help"], &members[..1]),
         (&["members", "add", "--help"], &members[1..2]),
@@ -166,10 +166,10 @@ fn every_help_has_the_usage_of_its_command_and_examples_that_are_accepted() {
             assert!(text.contains(usage), "{usage} is not in the help of {arguments:?}:\n{text}");
         }
         assert_eq!(text.contains("--data-dir <DIR>"), arguments[0] == "--help", "{arguments:?}:\n{text}");
-        let examples: Vec<&str> = text.lines().filter(|line| line.starts_with("  lake-master ")).collect();
+        let examples: Vec<&str> = text.lines().filter(|line| line.starts_with("  lake master ")).collect();
         assert!(!examples.is_empty(), "{text}");
         for example in examples {
-            let accepted = cli::command().try_get_matches_from(example.split_whitespace());
+            let accepted = cli::command().try_get_matches_from(example.split_whitespace().skip(1));
             assert!(accepted.is_ok(), "{example}: {accepted:?}");
         }
     }

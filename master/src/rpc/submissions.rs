@@ -462,13 +462,13 @@ fn unknown(id: &str) -> Fault {
     Fault::new(
         ErrorClass::NotFound,
         "no-such-application",
-        format!("'{id}' is not a known application, driver or submission id; lake-submit --list shows them"),
+        format!("'{id}' is not a known application, driver or submission id; lake submit --list shows them"),
     )
 }
 
 fn unknown_worker(id: &str) -> Fault {
     let id: String = id.chars().take(200).collect();
-    let message = format!("'{id}' is not a living worker; lake-submit --list shows them");
+    let message = format!("'{id}' is not a living worker; lake submit --list shows them");
     Fault::new(ErrorClass::NotFound, "no-such-worker", message)
 }
 

@@ -222,6 +222,6 @@ async fn enroll(config: &Config, token: Token, files: &Files) -> Result<Stored, 
 pub(super) fn no_certificates() -> Fault {
     let message = "this group of masters has no certificates here: begin with one master with --security required, and add \
                    the others with --join and a --token-file with a token of the role master, or begin with all of them and \
-                   the --secrets-file of 'lake-master init'; --security permissive needs neither";
+                   the --secrets-file of 'lake master init'; --security permissive needs neither";
     Fault::new(ErrorClass::Denied, "no-certificate", message)
 }

@@ -18,7 +18,7 @@ impl Security {
         self.follow()?;
         let (Some(present), Some(known)) = (self.keys.authority(), self.stored()) else {
             let message =
-                "this cluster has no certificates yet; 'lake-submit token create' on the host of the master makes them";
+                "this cluster has no certificates yet; 'lake submit token create' on the host of the master makes them";
             return Err(Fault::new(ErrorClass::Denied, "no-certificate", message));
         };
         let next = Stored::of(&present.successor(now_s())?, &self.keys.files.cluster_key()?)?;

@@ -206,7 +206,7 @@ impl FromStr for Token {
 pub fn admit(token: &Token, record: Option<&Record>, now_ms: u64) -> Result<Role, Fault> {
     let Some(record) = record.filter(|record| record.id == token.id && token.secret.has_digest(&record.digest)) else {
         let message =
-            "the token is not known to this cluster, or was revoked; create one with 'lake-submit token create'";
+            "the token is not known to this cluster, or was revoked; create one with 'lake submit token create'";
         return Err(Fault::new(ErrorClass::Denied, "token-unknown", message));
     };
     record.role_at(now_ms)

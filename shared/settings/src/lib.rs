@@ -6,6 +6,7 @@
 mod environment;
 mod pools;
 mod protection;
+mod spelling;
 
 use std::fmt::Debug;
 use std::path::{Path, PathBuf};
@@ -19,6 +20,7 @@ use serde::de::DeserializeOwned;
 
 pub use self::pools::read_pools;
 pub use self::protection::Protection;
+pub use self::spelling::spelled_as_called;
 
 /// The sources of a daemon's settings, and what was taken from them. `K` has the keys, each as an `Option`: clap fills it
 /// from the command line and the environment, serde from the file.

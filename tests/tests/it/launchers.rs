@@ -17,6 +17,41 @@ fn a_launcher_keeps_its_role_under_any_name() -> Result<()> {
 }
 
 #[test]
+fn the_usage_has_the_spelling_that_was_typed() -> Result<()> {
+    let help = |program: &str, words: &[&str]| -> Result<String> {
+        Ok(String::from_utf8(Command::new(binary(program)?).args(words).arg("--help").output()?.stdout)?)
+    };
+    for line in [
+        "master",
+        "master init",
+        "worker",
+        "worker drain",
+        "gateway",
+        "gateway user",
+        "submit",
+        "submit init",
+        "submit token",
+    ] {
+        let words: Vec<&str> = line.split(' ').collect();
+        let text = help("lake", &words)?;
+        assert!(text.contains(&format!("Usage: lake {line} ")), "{text}");
+        let text = help(&format!("lake-{}", words[0]), &words[1..])?;
+        assert!(text.contains(&format!("Usage: lake-{line} ")), "{text}");
+    }
+    Ok(())
+}
+
+#[test]
+fn the_example_of_an_open_daemon_does_not_start_one_that_requires_tokens() -> Result<()> {
+    for role in ["master", "worker"] {
+        let text = String::from_utf8(Command::new(binary(&format!("lake-{role}"))?).arg("--help").output()?.stdout)?;
+        assert!(text.contains(&format!("\n  lake-{role} --host ")), "{text}");
+        assert!(!text.contains(&format!("\n  lake {role} ")), "{text}");
+    }
+    Ok(())
+}
+
+#[test]
 fn the_launcher_of_submit_takes_sparks_options_under_sparks_names() -> Result<()> {
     for (name, is_spark) in [("spark-submit", true), ("/usr/bin/spark3-submit", true), ("lake-submit", false)] {
         let arguments = ["--master", "local[1]", "--queue", "default", "missing.toml"];

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Scalar;
 
-/// Rows that a step gets, and what it must make of them. Read by `lake-submit --test` only.
+/// Rows that a step gets, and what it must make of them. Read by `lake submit --test` only.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Test {

@@ -219,7 +219,7 @@ async fn refuse_second(masters: &Masters, job: &str) -> Result<(), Fault> {
     let running = applications.iter().find(|status| status.name == job && over(status).is_none());
     running.map_or(Ok(()), |status| {
         let id = &status.app_id;
-        Err(wrong(format!("the query still runs as the application {id}: end it with lake-submit --kill {id}")))
+        Err(wrong(format!("the query still runs as the application {id}: end it with lake submit --kill {id}")))
     })
 }
 

@@ -348,7 +348,7 @@ fn cause_of_exit(driver: &DriverId, attempt: &Attempt, exit: Exit) -> Cause {
     };
     let class = ErrorClass::from_exit_code(code).unwrap_or(ErrorClass::Internal);
     let message = format!(
-        "{driver} exited with code {code} before it reported its end; its log (lake-submit --logs {driver}) has the cause"
+        "{driver} exited with code {code} before it reported its end; its log (lake submit --logs {driver}) has the cause"
     );
     Cause::Failed(Fault::new(class, "driver-exited", message))
 }

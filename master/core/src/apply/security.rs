@@ -86,7 +86,7 @@ fn stale_logins(state: &State, name: &str, now_ms: u64) -> Vec<String> {
 
 pub(super) fn revoke_token(state: &mut State, id: &str) -> Followed {
     let Some(token) = state.security.tokens.remove(id) else {
-        let message = format!("the cluster has no token '{id}'; lake-submit token list shows them");
+        let message = format!("the cluster has no token '{id}'; lake submit token list shows them");
         return Err(rejected(ErrorClass::NotFound, "no-such-token", message));
     };
     let left = submitters(state);
@@ -108,7 +108,7 @@ pub(super) fn grant(state: &mut State, name: String, place: String, right: Optio
         let places = security.grants.get_mut(&name);
         if places.and_then(|places| places.remove(&place)).is_none() {
             let message =
-                format!("tokens with the name '{name}' have no grant on {place}; lake-submit token list shows them");
+                format!("tokens with the name '{name}' have no grant on {place}; lake submit token list shows them");
             return Err(rejected(ErrorClass::NotFound, "no-such-grant", message));
         }
         security.grants.retain(|_, places| !places.is_empty());
@@ -117,7 +117,7 @@ pub(super) fn grant(state: &mut State, name: String, place: String, right: Optio
     // Tokens without a name have nothing in common.
     if name.is_empty() || !security.tokens.values().any(|token| token.name == name) {
         let message =
-            format!("the cluster has no token with the name '{name}'; lake-submit token list shows the names");
+            format!("the cluster has no token with the name '{name}'; lake submit token list shows the names");
         return Err(rejected(ErrorClass::NotFound, "no-such-token", message));
     }
     if security.grants().count() >= MAX_GRANTS {

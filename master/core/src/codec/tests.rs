@@ -354,7 +354,7 @@ fn damaged_and_newer_bytes_are_refused_by_name() {
     assert!(matches!(decode_state(b"{"), Err(Error::Shape { .. })));
     let newer = br#"{"format":2,"at_ms":5,"command":{"kill":{"app":"app-1"}}}"#;
     let message = decode_entry(1, newer).unwrap_err().to_string();
-    assert_eq!(message, "log entry has format 2, this version reads up to 1; start the newer version of lake-master");
+    assert_eq!(message, "log entry has format 2, this version reads up to 1; start the newer version of the master");
 }
 
 #[test]

@@ -28,7 +28,7 @@ pub fn schedules(all: &[Scheduled]) -> Page {
         ]);
     }
     let remark = rows.len().to_string();
-    let list = table("Schedules", rows, "No job has a schedule. Register one with lake-submit --schedule job.toml.");
+    let list = table("Schedules", rows, "No job has a schedule. Register one with lake submit --schedule job.toml.");
     let body = [element("h1", &[], &[text("Schedules")]), section("list", "Schedules", remark, &[list])];
     Page::top("Schedules".to_owned(), Place::Schedules, body.into_iter().collect())
 }
@@ -108,6 +108,6 @@ mod tests {
             assert!(page.contains(expected), "{expected} is not in {page}");
         }
         assert!(!schedules(&[(daily, None)]).body.into_string().contains("<form"));
-        assert!(schedules(&[]).body.into_string().contains("lake-submit --schedule"));
+        assert!(schedules(&[]).body.into_string().contains("lake submit --schedule"));
     }
 }

@@ -34,7 +34,8 @@ impl Cluster<'_> {
         if gone.len() > GONE_SHOWN {
             remarks.push(format!("the last {GONE_SHOWN} that are gone are shown, all at /api/v1/workers"));
         }
-        let sentence = "No worker is registered. Start one with lake-worker and this master's URL.";
+        let sentence = "No worker is registered. Start one with lake worker and this master's URL. In a cluster \
+                        without tokens, add --security permissive.";
         let mut body = vec![table("Workers", rows, sentence)];
         if !gone.is_empty() {
             let rows = gone.iter().take(GONE_SHOWN).map(|worker| self.worker(worker)).collect();
