@@ -27,6 +27,7 @@ pub use command::run;
 #[cfg(feature = "local")]
 pub use command::{BranchOptions, ControllerOptions, InitOptions, SqlOptions, TableOptions, in_shell};
 pub use command::{LoginOptions, UpOptions};
+pub use lake_job::closest;
 pub use lake_proto::remedy;
 pub use python::Package;
 pub use python::check::{CheckOptions, Judge};

@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use lake_client::closest;
+
 use super::markdown;
 use super::topics::{Manual, Page};
 
@@ -40,32 +42,14 @@ pub(super) fn suggest(manual: &Manual, words: &str) -> Vec<(String, &'static str
     found
 }
 
-/// Whether `typed` is a part of `name`, or `name` with a slip in every fourth letter at most.
+/// Whether `typed` is a part of `name`, or a misspelling of it.
 pub(super) fn is_near(typed: &str, name: &str) -> bool {
-    let slips = (name.len() / 4).max(1);
     let is_part = typed.len() >= 3 && name.contains(typed);
-    is_part || (typed.len().abs_diff(name.len()) <= slips && count_slips(typed.as_bytes(), name.as_bytes()) <= slips)
+    is_part || closest(typed, [name]).is_some()
 }
 
 /// How often `words`, in lower case, begin at the start of a word of `text`. A line break counts as a space.
 fn count_words(text: &str, words: &str) -> usize {
     let text = text.to_lowercase().replace('\n', " ");
     text.match_indices(words).filter(|(start, _)| !text[..*start].ends_with(char::is_alphanumeric)).count()
-}
-
-/// How many letters must be added, dropped, changed, or swapped with their neighbour, to make `left` into `right`.
-fn count_slips(left: &[u8], right: &[u8]) -> usize {
-    let mut rows: Vec<Vec<usize>> = vec![(0..=right.len()).collect()];
-    for (i, letter) in left.iter().enumerate() {
-        let mut row = vec![i + 1];
-        for (j, other) in right.iter().enumerate() {
-            let mut slips = (rows[i][j] + usize::from(letter != other)).min(rows[i][j + 1] + 1).min(row[j] + 1);
-            if i > 0 && j > 0 && *letter == right[j - 1] && left[i - 1] == *other {
-                slips = slips.min(rows[i - 1][j - 1] + 1);
-            }
-            row.push(slips);
-        }
-        rows.push(row);
-    }
-    rows[left.len()][right.len()]
 }
