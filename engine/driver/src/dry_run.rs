@@ -20,12 +20,10 @@ use lake_proto::quantity::counted;
 use serde::Serialize;
 
 use super::branch::{IfMissing, enter};
-use super::inputs::{self, Planning};
+use super::inputs::{self, PLANNING_MEMORY_BYTES, Planning};
 use super::query::{self, PlannedStep};
 use super::readers::{Broken, Readers};
 use super::{endpoints, export};
-
-pub(super) const PLANNING_MEMORY_BYTES: usize = 1 << 30;
 
 /// What a run would do.
 #[derive(Debug, Clone, Serialize)]

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use chrono::Utc;
+use datafusion::execution::SessionState;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_session::session::{local_config, runtime};
 use lake_engine_sql::spark_sql;
@@ -13,8 +14,7 @@ use lake_engine_tables::catalog;
 use lake_job::{Endpoint, Pipeline, Table, TableInput};
 use lake_proto::{ErrorClass, Fault};
 
-use super::dry_run::PLANNING_MEMORY_BYTES;
-use super::inputs::{self, Needed, Planned, Planning};
+use super::inputs::{self, Needed, PLANNING_MEMORY_BYTES, Planned, Planning};
 
 /// A warning for each endpoint whose query does not fit the tables as they are.
 ///
@@ -43,7 +43,7 @@ pub(super) async fn warnings(planning: Planning<'_>, endpoints: &[Endpoint]) -> 
     let mut found = Vec::new();
     for endpoint in endpoints {
         let Some(step) = endpoint.sample_step() else { continue };
-        if let Err(error) = Box::pin(plan(planning, &step)).await
+        if let Err(error) = Box::pin(plan(planning, endpoint, &step)).await
             && is_mistake(&error)
         {
             found.push(format!("endpoint {} ({}) cannot answer: {error}", endpoint.written_path(), endpoint.origin));
@@ -52,21 +52,34 @@ pub(super) async fn warnings(planning: Planning<'_>, endpoints: &[Endpoint]) -> 
     found
 }
 
-async fn plan(planning: Planning<'_>, step: &Table) -> Result<()> {
+async fn plan(planning: Planning<'_>, endpoint: &Endpoint, step: &Table) -> Result<()> {
     let TableInput::Sql { text, .. } = &step.input else { return Ok(()) };
     let session = planning.session(local_config(1))?;
     let _inputs = Box::pin(inputs::register(planning, step, &session, None, Needed::Columns)).await?;
+    // DataFusion's planner has no error of its own for a function that only a gateway may have.
+    if !has_functions(&session.state(), &endpoint.version_1_functions()) {
+        return Ok(());
+    }
     Box::pin(spark_sql::query(&session, text)).await?;
     Ok(())
 }
 
+fn has_functions(state: &SessionState, names: &[String]) -> bool {
+    names.iter().all(|name| {
+        state.scalar_functions().contains_key(name)
+            || state.higher_order_functions().contains_key(name)
+            || state.aggregate_functions().contains_key(name)
+            || state.window_functions().contains_key(name)
+    })
+}
+
 /// Whether a gateway would fail, too. It reads views, and has functions that jobs lack.
 fn is_mistake(error: &EngineError) -> bool {
-    let message = &error.0.message;
-    let is_unknown_function = message.contains("there is no function") || message.contains("invalid function");
-    match error.class() {
-        ErrorClass::NotFound => error.code() == "table",
-        ErrorClass::InvalidJob => error.code() != "sql-unsupported" && !is_unknown_function,
+    match (error.class(), error.code()) {
+        (ErrorClass::NotFound, code) => code == "table",
+        // The resolver's unknown functions are among these.
+        (ErrorClass::InvalidJob, "sql-unsupported") => false,
+        (ErrorClass::InvalidJob, _) => true,
         _ => false,
     }
 }

@@ -59,6 +59,9 @@ use super::run::transaction;
 /// Delta tables that a step opens at once.
 const MAX_OPENING_TABLES: usize = 16;
 
+/// The memory of a [`Planning`] whose plans never run.
+pub(super) const PLANNING_MEMORY_BYTES: usize = 1 << 30;
+
 /// Columns of tables that an earlier step of the same job would create, or leave with other columns than they have.
 pub(super) type Planned = BTreeMap<TableName, SchemaRef>;
 

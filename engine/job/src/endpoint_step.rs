@@ -2,7 +2,7 @@
 
 use crate::names;
 use crate::pipeline::{Endpoint, ParamType, Read, Table, TableInput, TableName, WriteMode};
-use crate::sql::query_reads;
+use crate::sql::{Language, called_functions, query_reads};
 
 impl Endpoint {
     /// Its query as a step that is only planned, with sample values for its parameters. `None` when it reads what only a
@@ -31,5 +31,13 @@ impl Endpoint {
         let name = TableName { schema: String::new(), table: "endpoint".to_owned() };
         let input = TableInput::Sql { text, origin: self.origin.clone(), column: 1 };
         Some(Table { reads, ..Table::plain(name, String::new(), input, WriteMode::Append, self.origin.clone()) })
+    }
+
+    /// The names of the functions that its query calls, in lower case. Empty unless its SQL is that of version 1.
+    pub fn version_1_functions(&self) -> Vec<String> {
+        match self.language {
+            Language::DataFusion => called_functions(&self.sql),
+            Language::Spark | Language::Postgres => Vec::new(),
+        }
     }
 }

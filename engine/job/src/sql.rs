@@ -138,6 +138,19 @@ pub fn unnamed_columns(language: Language, text: &str) -> Vec<Unnamed> {
     }
 }
 
+/// The names of the functions that a query of version 1 calls, in lower case. Empty for a text that is not a query.
+pub(crate) fn called_functions(text: &str) -> Vec<String> {
+    let Ok(parsed) = query(text) else { return Vec::new() };
+    let mut names = Vec::new();
+    let _ = walk::each_expression::<()>(&*parsed, |expression| {
+        if let Expr::Function(function) = expression {
+            names.push(function.name.to_string().to_lowercase());
+        }
+        ControlFlow::Continue(())
+    });
+    names
+}
+
 fn relations(query: &Query) -> Result<Vec<Reference>, Problem> {
     let mut reads = Reads::default();
     match walk::walk(query, &mut reads) {

@@ -46,6 +46,17 @@ def test_endpoints_that_cannot_answer_are_named_and_the_job_still_runs(project: 
         assert "endpoint table (job.toml:" in table and "table bronze.u does not exist" in table
 
 
+@pytest.mark.parametrize("version", [1, 2])
+def test_an_endpoint_may_call_a_function_that_only_a_gateway_has(project: Project, version: int) -> None:
+    project.job(BRONZE + endpoint("function", "SELECT of_gateway(id) AS n FROM bronze.t")
+                + endpoint("column", "SELECT upper(shpo) AS s, count(*) AS n FROM bronze.t GROUP BY 1")
+                + endpoint("words", "SELECT `invalid function` FROM bronze.t"))
+    project.write("job.toml", (project.folder / "job.toml").read_text().replace("version = 2", f"version = {version}"))
+    project.write("in/1.csv", ROWS)
+    output = project.run()
+    assert "endpoint column" in output and "endpoint words" in output and "endpoint function" not in output, output
+
+
 def test_an_endpoint_may_read_a_view(project: Project) -> None:
     project.job(BRONZE)
     project.write("in/1.csv", ROWS)

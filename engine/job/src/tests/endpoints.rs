@@ -36,6 +36,17 @@ fn values_of_a_request_are_parameters_of_the_query_with_their_types() {
 }
 
 #[test]
+fn an_endpoint_of_version_1_names_the_functions_that_it_calls() {
+    let text = endpoint(
+        "path = \"a\"\nsql = \"SELECT Sum(abs(id)) AS n FROM gold.sales WHERE id = gold.f(:id)\"\n\
+         params = { id = { type = \"int\" } }",
+    );
+    assert!(endpoints(&text)[0].version_1_functions().is_empty());
+    let older = text.replace("version = 2\ntime_zone = \"Europe/Berlin\"\n", "");
+    assert_eq!(endpoints(&older)[0].version_1_functions(), ["sum", "abs", "gold.f"]);
+}
+
+#[test]
 fn endpoints_may_have_a_file_of_their_own_which_is_no_job_to_run() {
     let text = "[job]\nname = \"api\"\n[warehouse]\nroot = \"/lake\"\n\
                 [[endpoint]]\npath = \"sales\"\nsql = \"SELECT * FROM gold.sales\"\n";
