@@ -1,10 +1,11 @@
 //! The functions that plans of the cluster call, of jobs of both versions. Pure.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 use lake_engine_base::{curve, large_values};
+use lake_engine_kafka::spark::avro_functions;
 use lake_engine_models as models;
 use lake_engine_optimizer::clock_changes;
 use lake_engine_optimizer::rules::{short_decimals, text_decimal};
@@ -31,7 +32,8 @@ fn create_all() -> BallistaFunctionRegistry {
     let ours = zoned_times::functions().into_iter().chain([text_decimal::function(), curve::function()]);
     let ours =
         ours.chain(models::functions()).chain(models::mllib::scalar_functions()).chain(short_decimals::functions());
-    let ours = ours.chain(overflow::functions()).chain([clock_changes::function()]);
+    let ours =
+        ours.chain(overflow::functions()).chain([clock_changes::function()]).chain(avro_functions().map(Arc::new));
     let ours = ours.chain([padded_constants::function(), struct_fields::function(), null_xor::function()]);
     for function in all_default_nested_functions().into_iter().chain(ours) {
         functions.scalar_functions.insert(function.name().to_owned(), function);

@@ -21,6 +21,7 @@ use lake_engine_base::large_values;
 use lake_engine_base::moment::Moment;
 use lake_engine_delta::UsedFields;
 use lake_engine_delta::char_comparisons::CharComparisons;
+use lake_engine_kafka::spark::avro_functions;
 use lake_engine_models as models;
 use lake_engine_optimizer::clock_changes;
 use lake_engine_optimizer::rules::early_keys::EarlyKeys;
@@ -153,6 +154,7 @@ pub fn spark_at(
         if let Some(analyzer) = builder.analyzer() {
             analyzer.rules.insert(0, Arc::new(CharComparisons { view_plan: |_| None }));
         }
+        builder.scalar_functions().get_or_insert_default().extend(avro_functions().map(Arc::new));
         builder
     })
 }

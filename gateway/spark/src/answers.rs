@@ -168,7 +168,7 @@ async fn name_function(client: &Client, function: &Function) -> Result<(), Fault
     }
     // An older one of this name is taken away before there is a new one.
     drop(client.named_functions().remove(&name));
-    if client.functions().contains(&name) {
+    if client.is_reserved_function(&name) {
         return Err(unsupported(&format!("a Python function with the name {name}, which SQL has"), "give it another"));
     }
     let lent = Box::pin(python::called(client, &function.name, function)).await?;

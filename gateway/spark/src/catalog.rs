@@ -80,18 +80,21 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             tables(client, &found).await
         }
         CatType::ListFunctions(asked) => {
-            let names = client.functions().into_iter().filter(|name| fits(name, asked.pattern.as_deref()));
-            functions(&names.collect::<Vec<_>>())
+            let mut names = client.functions(asked.db_name).await?;
+            names.retain(|name| fits(split_function(name).1, asked.pattern.as_deref()));
+            functions(&names.into_iter().collect::<Vec<_>>())
         }
         CatType::GetFunction(asked) => {
-            let name = function(&asked.function_name);
-            if !client.functions().contains(&name) {
-                let message = format!("there is no function {name}: spark.catalog.listFunctions() has all");
+            let Some(name) = find_function(client, &asked.function_name, asked.db_name.as_deref()).await? else {
+                let message =
+                    format!("there is no function {}: spark.catalog.listFunctions() has all", asked.function_name);
                 return Err(Fault::new(ErrorClass::InvalidJob, "sql-plan", message));
-            }
+            };
             functions(&[name])
         }
-        CatType::FunctionExists(asked) => one_flag(client.functions().contains(&function(&asked.function_name))),
+        CatType::FunctionExists(asked) => {
+            one_flag(find_function(client, &asked.function_name, asked.db_name.as_deref()).await?.is_some())
+        }
         CatType::CreateTable(made) => {
             let text = created(&made)?;
             run(client, &text).await?;
@@ -208,9 +211,21 @@ fn refreshed(message: &Bytes) -> Result<String, Fault> {
     decode(message)
 }
 
-/// The last part of a function's name: they are in no schema.
-fn function(called: &str) -> String {
-    parts(called).and_then(|mut parts| parts.pop()).unwrap_or_default().to_lowercase()
+/// The name that `SHOW FUNCTIONS` has for a function. Only a stored one is in a schema.
+async fn find_function(client: &Client, called: &str, schema: Option<&str>) -> Result<Option<String>, Fault> {
+    let mut qualifier = named(called, schema);
+    let name = qualifier.pop().unwrap_or_default().to_lowercase();
+    let names = client.functions(qualifier.last().cloned()).await?;
+    if qualifier.is_empty() && names.contains(&name) {
+        return Ok(Some(name));
+    }
+    Ok(names.into_iter().find(|listed| matches!(split_function(listed), (Some(_), own) if own == name)))
+}
+
+/// The schema, which only a stored function has, and the name within it.
+fn split_function(listed: &str) -> (Option<&str>, &str) {
+    let stored = listed.strip_prefix("spark_catalog.").and_then(|rest| rest.split_once('.'));
+    stored.map_or((None, listed), |(schema, name)| (Some(schema), name))
 }
 
 /// The statement that makes a table.
@@ -238,17 +253,19 @@ fn pairs<'a>(pairs: impl Iterator<Item = (&'a String, &'a String)>) -> String {
 }
 
 fn functions(names: &[String]) -> Result<Rows, Fault> {
-    let nothing = || texts(names.iter().map(|_| None));
+    let (schemas, names): (Vec<Option<&str>>, Vec<&str>) = names.iter().map(|name| split_function(name)).unzip();
     let mut namespaces = ListBuilder::new(StringBuilder::new());
-    names.iter().for_each(|_| namespaces.append(false));
+    for schema in &schemas {
+        namespaces.append_option(schema.map(|schema| [Some(schema)]));
+    }
     let namespaces: ArrayRef = Arc::new(namespaces.finish());
     rows([
-        ("name", texts(names.iter().cloned().map(Some))),
-        ("catalog", nothing()),
+        ("name", texts(names.iter().map(|name| Some((*name).to_owned())))),
+        ("catalog", texts(schemas.iter().map(|schema| schema.map(|_| CATALOG.to_owned())))),
         ("namespace", namespaces),
-        ("description", nothing()),
+        ("description", texts(names.iter().map(|_| None))),
         ("className", texts(names.iter().map(|_| Some(String::new())))),
-        ("isTemporary", flags(names.iter().map(|_| true))),
+        ("isTemporary", flags(schemas.iter().map(Option::is_none))),
     ])
 }
 

@@ -19,7 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_engine_base::dialect::EvalMode;
-use lake_engine_kafka::spark::avro_functions;
+use lake_engine_sql::resolver::builtin_functions;
 use lake_engine_warehouse::{Caller, Session, User, Warehouse};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::schemas::PUBLIC;
@@ -118,7 +118,6 @@ impl Client {
     ) -> Result<Self, EngineError> {
         let session = warehouse.session_of(caller, Language::Spark)?;
         session.answer_as_delta();
-        avro_functions().into_iter().for_each(|function| session.add_function(function));
         if warehouse.is_private() {
             session.allow_file_tables(super::files::table_options);
         }
@@ -302,13 +301,19 @@ impl Client {
         self.tables.lock()
     }
 
-    /// The names of all functions, in lower case.
-    pub(super) fn functions(&self) -> BTreeSet<String> {
+    /// The names that `SHOW FUNCTIONS` gives for a schema, or for the current one.
+    pub(super) async fn functions(&self, schema: Option<String>) -> Result<BTreeSet<String>, EngineError> {
+        let mut names = Box::pin(self.session.user_functions(schema.as_slice())).await?;
+        names.extend(self.session.system_functions());
+        Ok(names)
+    }
+
+    /// Whether a call of this name, in lower case, means a function that is not written in SQL.
+    pub(super) fn is_reserved_function(&self, name: &str) -> bool {
         let state = self.session.context().state_ref();
         let state = state.read();
-        let (scalar, window) = (state.scalar_functions().keys(), state.window_functions().keys());
-        let others = state.aggregate_functions().keys().chain(state.higher_order_functions().keys());
-        scalar.chain(window).chain(others).map(|name| name.to_lowercase()).collect()
+        let names = builtin_functions(&state);
+        names.iter().chain(state.scalar_functions().keys()).any(|known| known.to_lowercase() == name)
     }
 
     pub(super) fn is_aggregate(&self, function: &str) -> bool {

@@ -145,3 +145,22 @@ def test_a_shared_gateway_keeps_properties_and_follows_comments(shared_spark: Sp
     assert shared_spark.catalog.getTable("noted").description is None
     sql("ALTER TABLE noted UNSET TBLPROPERTIES (gone)")
     assert [tuple(row) for row in sql("SHOW TBLPROPERTIES noted").collect()] == [("team", "x")]
+
+
+def test_the_catalog_has_the_functions_that_sql_shows(spark: SparkSession) -> None:
+    catalog = spark.catalog
+    spark.sql("CREATE SCHEMA tariffs")
+    spark.sql("CREATE FUNCTION tariffs.taxed(net INT) RETURN net * 2")
+    spark.udf.register("myNegated", lambda value: -value, "int")
+    assert [function.name for function in catalog.listFunctions()] == [row[0] for row in spark.sql("SHOW FUNCTIONS").collect()]
+    for name in ("try_divide", "explode", "current_user", "myNegated", "tariffs.taxed"):
+        assert catalog.functionExists(name), name
+    for name in ("with_field", "spark_concat", "taxed", "tariffs.abs"):
+        assert not catalog.functionExists(name), name
+    stored = catalog.getFunction("tariffs.taxed")
+    assert (stored.name, stored.catalog, stored.namespace, stored.isTemporary) == ("taxed", "spark_catalog", ["tariffs"], False)
+    assert spark.sql("SHOW SYSTEM FUNCTIONS LIKE 'mynegated'").count() == 0
+    # SQL would cast the value, and never call the function.
+    with pytest.raises(PySparkException, match="give it another"):
+        spark.udf.register("double", lambda value: value * 2, "int")
+    spark.sql("DROP SCHEMA tariffs CASCADE")

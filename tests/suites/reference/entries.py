@@ -10,7 +10,7 @@ CASES = ROOT / "tests/sql/spark/reference"
 SPARK_NAMES = HERE / "spark.json"
 SALES = CASES / "sales.inc"
 SEPARATOR = " | "
-KEYS = ("dialect", "mode", "heading", "results", "syntax", "aliases", "unlisted", "module", "meaning", "spark")
+KEYS = ("dialect", "mode", "heading", "results", "syntax", "aliases", "module", "meaning", "spark")
 
 
 @dataclasses.dataclass

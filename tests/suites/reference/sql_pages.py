@@ -2,20 +2,14 @@
 import collections
 from typing import Any
 
-from entries import HERE, SALES, Entry, Record, Section, read_records
+from entries import SALES, Entry, Record, Section, read_records
 from markup import code, codes, link_to, table
-
-INTERNAL = HERE / "internal.txt"
-
-
-def internal_names() -> set[str]:
-    return {line for line in INTERNAL.read_text().split("\n") if line and not line.startswith("#")}
 
 
 def problems(sections: list[Section], listed: set[str], of_spark: set[str]) -> list[str]:
     """`listed` is what SHOW FUNCTIONS gives here, and `of_spark` what it gives in Spark."""
     found = []
-    counts = collections.Counter(internal_names())
+    counts: collections.Counter[str] = collections.Counter()
     for section in sections:
         for entry in section.entries:
             counts.update(entry.function_names)
@@ -23,17 +17,12 @@ def problems(sections: list[Section], listed: set[str], of_spark: set[str]) -> l
                       if (problem := entry_problem(section, entry, name, listed, of_spark))]
     found += [f"the function {name} has no entry" for name in sorted(listed - counts.keys())]
     found += [f"{name} has {count} entries" for name, count in counts.items() if count > 1]
-    found += [f"{INTERNAL.name}: {name} is no function" for name in sorted(internal_names() - listed)]
-    found += [f"{INTERNAL.name}: {name} is a function of Spark, and needs an entry" for name in sorted(internal_names() & of_spark)]
     return found
 
 
 def entry_problem(section: Section, entry: Entry, name: str, listed: set[str], of_spark: set[str]) -> str | None:
-    is_unlisted = name in entry.example.values("unlisted")
-    if name not in listed and not is_unlisted:
+    if name not in listed:
         return "has an entry, and SHOW FUNCTIONS lacks it"
-    if name in listed and is_unlisted:
-        return "is marked as unlisted, and SHOW FUNCTIONS has it"
     if name in of_spark and not section.is_from_spark and not entry.example.values("module"):
         return "is a function of Spark: move it to a file with '# results: spark'"
     if not entry.calls(name):
@@ -53,9 +42,6 @@ def functions(sections: list[Section], spark_names: dict[str, Any]) -> list[str]
         f"```sql\n{sales.sql}\n```",
         *entries_page(sections, "function"),
         "## Functions of Spark that Lake lacks", f"Of Spark {spark_names['version']}: {codes(lacking)}.",
-        "## Internal functions",
-        "`SHOW FUNCTIONS` also lists names that only plans use, or that have no use in this dialect. They can change in any release: "
-        f"{codes(sorted(internal_names()))}.",
     ]
 
 

@@ -57,14 +57,6 @@ pub fn evaluate_constant(session: &SessionState, expression: &ast::Expression) -
     resolver.evaluate(&value)
 }
 
-/// The names of the functions that are not written in SQL.
-pub fn builtin_functions(session: &SessionState) -> BTreeSet<String> {
-    let tree = ast::Tree::default();
-    let mut names: BTreeSet<String> = Resolver::new(session, &tree).function_names().map(str::to_owned).collect();
-    names.extend(session.table_functions().keys().cloned().chain(lake_job::MAKE_ROWS.map(str::to_owned)));
-    names
-}
-
 impl Resolver<'_> {
     /// The value of a variable, or of a field in one.
     pub(super) fn variable(&mut self, at: ExprId, parts: &[String]) -> Result<Option<NamedExpr>> {

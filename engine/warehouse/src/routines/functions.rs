@@ -6,9 +6,10 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, RecordBatch, StringArray};
 use chrono::Utc;
 use datafusion::prelude::SessionContext;
+use lake_engine_activity::identity;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_sql::resolver::builtin_functions;
+use lake_engine_sql::resolver::{builtin_functions, is_internal_function};
 use lake_engine_tables::catalog::{Edit, FunctionEdit, SqlFunction, function_exists, no_function};
 use lake_job::{Language, TableName};
 use lake_syntax::{CreateFunction, FunctionBody, FunctionStatement, Parser, parse_query, quote_name};
@@ -26,6 +27,33 @@ use crate::transaction::Sight;
 use crate::{Answer, view};
 
 impl Session {
+    /// The built-in functions that users may call.
+    pub fn system_functions(&self) -> BTreeSet<String> {
+        let (mut names, added) = (self.reserved_functions(), self.functions.lock());
+        names.retain(|name| !is_internal_function(name) && !added.contains_key(name));
+        names
+    }
+
+    /// The session's own functions, and the full names of those in the schema of `qualifier`, or else in the current one.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn user_functions(&self, qualifier: &[String]) -> Result<BTreeSet<String>> {
+        let (sight, schema) = (self.sight().await?, stored_name(qualifier, "", &self.schema()).schema);
+        let mut names: BTreeSet<String> = self.routines.lock().functions.keys().cloned().collect();
+        names.extend(sight.objects.functions.keys().filter(|name| name.schema == schema).map(full_name));
+        names.extend(
+            self.functions.lock().keys().filter(|name| !is_internal_function(name)).map(|name| name.to_lowercase()),
+        );
+        Ok(names)
+    }
+
+    /// The names that mean another function than one in SQL. Only the context of a query has those of [`identity`].
+    fn reserved_functions(&self) -> BTreeSet<String> {
+        let identities = identity::functions().map(|function| function.name().to_owned());
+        builtin_functions(&self.context.state()).into_iter().chain(identities).collect()
+    }
+
     /// `None` for a statement that is not about functions.
     pub(crate) fn parse_function_statement(&self, text: &str) -> Result<Option<Asked>> {
         if self.language != Language::Spark || matches!(Parser::head(text).function_statement(), Ok(None)) {
@@ -50,13 +78,9 @@ impl Session {
                 strings("function_desc", Box::pin(self.describe_function(name)).await?)
             }
             FunctionStatement::Show { has_builtin, has_user, schema, pattern } => {
-                let mut names = if *has_builtin { builtin_functions(&self.context.state()) } else { BTreeSet::new() };
+                let mut names = if *has_builtin { self.system_functions() } else { BTreeSet::new() };
                 if *has_user {
-                    let (sight, schema) =
-                        (self.sight().await?, stored_name(schema.as_slice(), "", &self.schema()).schema);
-                    names.extend(sight.objects.functions.keys().filter(|name| name.schema == schema).map(full_name));
-                    names.extend(self.routines.lock().functions.keys().cloned());
-                    names.extend(self.functions.lock().keys().cloned());
+                    names.extend(Box::pin(self.user_functions(schema.as_slice())).await?);
                 }
                 names.retain(|name| matches_pattern(name.rsplit('.').next().unwrap_or_default(), pattern.as_deref()));
                 strings("function", names.into_iter().collect())
@@ -95,8 +119,7 @@ impl Session {
         let is_ansi = EvalMode::from_config(&self.context.copied_config()) == EvalMode::Ansi;
         let function =
             SqlFunction { definition: text.to_owned(), schema: self.schema(), is_ansi, owner: self.owner(&sight) };
-        let is_builtin = builtin_functions(&self.context.state()).contains(&name.table);
-        if is_builtin && (create.is_temporary || create.name.len() == 1) {
+        if self.reserved_functions().contains(&name.table) && (create.is_temporary || create.name.len() == 1) {
             let message = format!("there is a built-in or Python function {}: choose another name", name.table);
             return Err(invalid("ROUTINE_ALREADY_EXISTS", message));
         }
@@ -170,7 +193,8 @@ impl Session {
 
     async fn describe_function(&self, parts: &[String]) -> Result<Vec<String>> {
         let (sight, name) = (self.sight().await?, self.function_name(parts));
-        if parts.len() == 1 && builtin_functions(&self.context.state()).contains(&name.table) {
+        let is_reserved = self.reserved_functions().iter().any(|known| known.to_lowercase() == name.table);
+        if parts.len() == 1 && is_reserved && !is_internal_function(&name.table) {
             return Ok(vec![format!("Function: {}", name.table)]);
         }
         let temporary = temporary_name(parts).ok().and_then(|name| self.routines.lock().functions.get(&name).cloned());

@@ -38,3 +38,24 @@ async fn two_scripts_of_one_session_have_their_own_variables() {
     assert_eq!(answer(one.unwrap()).await.unwrap(), ["2"]);
     assert_eq!(answer(other.unwrap()).await.unwrap(), ["11"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn functions_that_users_call_are_listed_and_described_and_internal_ones_are_not() {
+    let client = client(Language::Spark).await;
+    let listed = client.run("SHOW FUNCTIONS").await;
+    for name in ["abs", "cast", "current_user", "from_avro", "grouping_id", "reflect", "try_divide", "variant_explode"]
+    {
+        assert!(listed.iter().any(|own| own == name), "{name}");
+        assert_eq!(client.run(&format!("DESCRIBE FUNCTION `{name}`")).await, [format!("Function: {name}")]);
+    }
+    for name in ["spark_concat", "with_field"] {
+        assert!(!listed.iter().any(|own| own == name), "{name}");
+        assert!(client.error(&format!("DESCRIBE FUNCTION {name}")).await.to_string().contains("ROUTINE_NOT_FOUND"));
+    }
+    for name in ["is_member", "with_field"] {
+        let error = client.error(&format!("CREATE TEMPORARY FUNCTION {name}(a INT) RETURN a")).await;
+        assert!(error.to_string().contains("ROUTINE_ALREADY_EXISTS"), "{error}");
+    }
+    assert!(client.run("SHOW USER FUNCTIONS").await.is_empty());
+    assert_eq!(client.run("SELECT from_avro(X'0e', '\"int\"')").await, ["7"]);
+}

@@ -91,7 +91,8 @@ impl Connection {
     /// # Errors
     /// As [`Self::sibling_session`].
     pub fn function_names(&self, language: Language) -> Result<Vec<String>, Problem> {
-        let state = self.sibling_session(language)?.context().state();
+        let session = self.sibling_session(language)?;
+        let state = session.context().state();
         let mut names = match language {
             Language::Postgres => {
                 let scalar = lake_pg_values::all_functions().map(|function| function.signature.name.to_owned());
@@ -99,7 +100,7 @@ impl Connection {
                     .chain(state.aggregate_functions().keys().chain(state.window_functions().keys()).cloned())
                     .collect()
             }
-            Language::Spark | Language::DataFusion => lake_engine_sql::resolver::builtin_functions(&state),
+            Language::Spark | Language::DataFusion => session.system_functions(),
         };
         names.retain(|name: &String| name.starts_with(|first: char| first.is_ascii_lowercase()));
         Ok(names.into_iter().collect())

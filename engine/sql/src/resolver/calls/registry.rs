@@ -1,6 +1,6 @@
 //! Which functions there are, and whether they always give the same. Pure.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, LazyLock};
 
 use datafusion::error::{DataFusionError, Result};
@@ -18,8 +18,27 @@ pub(super) const NILADIC: [&str; 6] =
 
 /// Functions that only the resolver knows, because it replaces their calls.
 const REPLACED: &str = "assert_true bigint binary boolean collate collation curdate current_catalog current_database current_schema \
-    date decimal div double extract float forall ilike int like localtimestamp mod monotonically_increasing_id randn smallint \
-    spark_partition_id string time time_bucket timestamp tinyint try_divide try_mod uniform";
+    date decimal div double extract float forall ilike int java_method like localtimestamp make_map mod \
+    monotonically_increasing_id randn reflect smallint spark_partition_id string time time_bucket timestamp tinyint \
+    try_divide try_mod try_reflect uniform";
+
+/// Calls that the parser or the planning of a clause takes before any function is looked up.
+const SPECIAL_FORMS: &str =
+    "cast grouping_id safe_cast timediff try_cast unnest unnest_outer variant_explode variant_explode_outer";
+
+/// Functions that only plans call, or that have no use in this dialect.
+const INTERNAL: &str = "add_interval array_sort_by arrays_zip_named cast_interval ceil_to check_overflow \
+    collated_btrim collated_contains collated_endswith collated_find_in_set collated_locate collated_ltrim \
+    collated_replace collated_rtrim collated_split_part collated_startswith collated_substr_index collated_translate \
+    collation_key comparison_key converted decode_charset divide_interval drop_field encode_charset \
+    explicit_collation fields_by_name fields_by_position file_row_index filter_numbered fit_blanks floor_to \
+    from_ticks get_fields get_item get_json_objects implicit_collation in_days input_file_metadata interval_part \
+    items_by_keys lake_ml_aggregate lake_ml_array lake_ml_number lake_ml_vector like_pattern mode_from_above \
+    multiply_interval percentile_cont_from_above percentile_disc_from_above poisson_by_seed rand_by_seed \
+    randn_by_seed randstr_by_seed shuffle_by_seed split_entries time_floor timestamp_at timestamp_ntz_at \
+    timestamp_seconds_exact to_ticks transform_numbered try_add_interval try_cast_interval try_converted \
+    try_divide_interval try_from_ticks try_multiply_interval union_extract union_tag uuid_by_seed variant_values \
+    with_field";
 
 /// Names that people know from elsewhere, or that mean nothing here, each with what to write.
 const INSTEAD: [(&str, &str); 17] = [
@@ -47,6 +66,21 @@ static LEGACY: LazyLock<HashMap<String, Arc<ScalarUDF>>> = LazyLock::new(|| {
     let functions = lake_engine_functions::legacy::all().into_iter();
     functions.filter_map(|function| Some((function.aliases().first()?.clone(), function))).collect()
 });
+
+/// The names of the functions that are not written in SQL. Internal ones are among them, because plans of data frames call those by
+/// name, and a user's function must not take their place.
+pub fn builtin_functions(session: &SessionState) -> BTreeSet<String> {
+    let tree = Tree::default();
+    let mut names: BTreeSet<String> = Resolver::new(session, &tree).function_names().map(str::to_owned).collect();
+    names.extend(session.table_functions().keys().cloned());
+    names.extend(SPECIAL_FORMS.split(' ').chain(lake_job::MAKE_ROWS).map(str::to_owned));
+    names
+}
+
+/// Whether lists and hints leave a function out. The name of a Python function in a data frame has a `#`.
+pub fn is_internal_function(name: &str) -> bool {
+    name.contains('#') || INTERNAL.split(' ').any(|internal| internal == name)
+}
 
 /// Whether a query or an expression gives the same at any time: it reads no clock and has no random values.
 pub(crate) fn is_deterministic(session: &SessionState, tree: &Tree, root: NodeId) -> bool {
@@ -117,7 +151,7 @@ impl Resolver<'_> {
             let message = format!("{name} makes rows: write it as a whole column of SELECT, or in LATERAL VIEW");
             return self.error(at, "UNSUPPORTED_GENERATOR.NESTED_IN_EXPRESSIONS", message);
         }
-        let mut names: Vec<&str> = self.function_names().collect();
+        let mut names: Vec<&str> = self.function_names().filter(|known| !is_internal_function(known)).collect();
         names.sort_unstable();
         let hint = match INSTEAD.iter().find(|(unknown, _)| *unknown == name) {
             Some((_, instead)) => format!(": write {instead}"),
