@@ -104,6 +104,7 @@ pub use self::padding::fit_blanks;
 pub use self::pattern::legacy::legacy_pattern_prefix;
 pub use self::patterns::pattern_check;
 pub use self::seeded::BY_SEED;
+pub use self::shapes::{has_shape, shape_type_name};
 pub use self::shown_intervals::{show_intervals, with_calendar_intervals};
 pub use self::time_windows::micros as length_of_time;
 pub use self::time_windows::sliding_windows;

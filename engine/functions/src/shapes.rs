@@ -10,9 +10,9 @@ use arrow::buffer::NullBuffer;
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, Fields, Int32Type};
 use datafusion::common::cast::{as_int32_array, as_struct_array};
-use datafusion::common::{exec_datafusion_err, exec_err, internal_err, plan_err};
+use datafusion::common::{ScalarValue, exec_datafusion_err, exec_err, internal_err, plan_err};
 use datafusion::error::Result;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{Expr, ScalarUDF};
 use lake_engine_base::sql_type::sql_type;
 
 use self::wkb::{Order, Space};
@@ -50,6 +50,36 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     ]
 }
 
+/// Whether a type is a shape, or has one within it.
+pub fn has_shape(kind: &DataType) -> bool {
+    match kind {
+        DataType::Struct(own) => shape_name(kind).is_some() || own.iter().any(|field| has_shape(field.data_type())),
+        DataType::List(item)
+        | DataType::LargeList(item)
+        | DataType::FixedSizeList(item, _)
+        | DataType::Map(item, _) => has_shape(item.data_type()),
+        _ => false,
+    }
+}
+
+/// Spark's name for the type of a shape, such as `geometry(4326)`. The SRID is a part of the value here, so only the call that
+/// sets it has a known type.
+pub fn shape_type_name(value: &Expr, kind: &DataType) -> Option<String> {
+    let Expr::ScalarFunction(call) = value else { return None };
+    let srid = match (call.name().strip_prefix("spark_")?, call.args.as_slice()) {
+        ("st_geomfromwkb", [_]) => "0".to_owned(),
+        ("st_geogfromwkb", [_]) => WGS_84.to_string(),
+        ("st_geomfromwkb" | "st_setsrid", [_, Expr::Literal(ScalarValue::Int32(Some(srid)), _)]) => srid.to_string(),
+        ("st_geomfromwkb" | "st_setsrid", [_, srid]) if srid.any_column_refs() => "any".to_owned(),
+        _ => return None,
+    };
+    Some(format!("{}({srid})", shape_name(kind)?))
+}
+
+fn shape_name(kind: &DataType) -> Option<&'static str> {
+    [GEOMETRY, GEOGRAPHY].into_iter().find(|shape| *kind == DataType::Struct(fields(shape)))
+}
+
 fn fields(kind: &str) -> Fields {
     Fields::from(vec![
         Field::new("srid", DataType::Int32, true),
@@ -76,7 +106,7 @@ fn shape_type(kind: &DataType) -> Result<DataType> {
     if kind.is_null() {
         return Ok(DataType::Struct(fields(GEOMETRY)));
     }
-    if [GEOMETRY, GEOGRAPHY].into_iter().any(|shape| *kind == DataType::Struct(fields(shape))) {
+    if shape_name(kind).is_some() {
         return Ok(kind.clone());
     }
     plan_err!("it takes a geometry or geography, not {}: st_geomfromwkb makes one", sql_type(kind))

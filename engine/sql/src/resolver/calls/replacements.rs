@@ -7,7 +7,7 @@ use datafusion::error::Result;
 use datafusion::functions_nested::map::map_udf;
 use datafusion::logical_expr::{Expr, lit};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_functions::timestamp;
+use lake_engine_functions::{has_shape, shape_type_name, timestamp};
 use lake_syntax::{BinaryOp, LikeKind, NodeId};
 
 use super::arguments::{empty_struct, string_literal};
@@ -19,6 +19,10 @@ impl Resolver<'_> {
     pub(super) fn operator_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
         let result = match (name, arguments) {
             ("raise_error", [message]) => self.user_error(at, message),
+            ("typeof", [value]) if has_shape(&self.data_type(value)?) => {
+                let message = "typeof does not know the SRID of this geometry or geography: write st_srid(value)";
+                shape_type_name(value, &self.data_type(value)?).map(lit).ok_or_else(|| self.unsupported(at, message))
+            }
             ("mod", [left, right]) => self.binary(at, left.clone(), BinaryOp::Modulo, right.clone()),
             ("div", [left, right]) => self.binary(at, left.clone(), BinaryOp::IntegerDivide, right.clone()),
             ("equal_null", [left, right]) => self.binary(at, left.clone(), BinaryOp::NullSafeEq, right.clone()),
