@@ -74,6 +74,15 @@ async fn a_job_asks_the_model_that_it_has_trained_and_the_same_rows_give_the_sam
 }
 
 #[tokio::test]
+async fn a_model_learns_from_columns_that_its_query_takes_by_their_table() {
+    let folder = with_customers();
+    let query = "sql = \"SELECT c.orders, c.country, c.churned FROM customers AS c\"";
+    let kinds = exported("kinds", "SELECT kind FROM models.churn");
+    run_steps(&folder, &(CHURN.replace("from = \"customers\"", query) + &kinds), 1).await.unwrap();
+    assert_eq!(read(&folder, "kinds"), "kind\nrandom_forest\n");
+}
+
+#[tokio::test]
 async fn a_table_of_versions_without_onnx_gets_it_with_the_next_one() {
     let folder = with_customers();
     let first = CHURN.replace("name = \"churn\"", "name = \"trained\"");

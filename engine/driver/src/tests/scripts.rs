@@ -22,6 +22,13 @@ async fn a_dry_run_shows_the_columns_of_a_script_and_finds_mistakes_in_the_query
 }
 
 #[tokio::test]
+async fn a_script_may_leave_out_a_column_that_its_query_takes_by_its_table() {
+    let folder = folder();
+    let planned = dry_run(scripted(&folder, "SELECT n.word FROM numbers AS n")).await.unwrap();
+    assert_eq!(planned.steps[0].columns, ["id bigint"]);
+}
+
+#[tokio::test]
 async fn a_guarded_job_runs_no_script() {
     let (folder, guard) = (folder(), Guard::new("*", "").unwrap());
     let spill_directory = folder.path().join("spill");

@@ -92,6 +92,10 @@ pub fn plan(
 /// A table keeps its columns, so a name that comes from how an expression happens to be written would stay with it.
 fn check_names(table: &Table, columns: &Schema, language: Language) -> Result<()> {
     let TableInput::Sql { text, .. } = &table.input else { return Ok(()) };
+    // The table has the columns of the model or the script, and none of the query.
+    if table.model.is_some() || table.script.is_some() {
+        return Ok(());
+    }
     // A field of a column looks like a column of a table; but it is not one.
     let is_nameless = |found: &Unnamed| match &found.column {
         Some(column) => !columns.fields().iter().any(|field| field.name().eq_ignore_ascii_case(column)),
