@@ -24,6 +24,15 @@ PARAMETERS = ("path", "format", "schema", "mode", "partitionBy", "name", "tableN
 ATTRIBUTE_TYPES = {"rdd": "RDD", "sparkContext": "SparkContext", "_jsc": "JavaSparkContext", "_jsparkSession": "JavaSparkSession",
                    "_jdf": "JavaDataFrame", "dbutils": "DBUtils"}
 PUBLIC_TYPES = ("SparkContext", "RDD", "DBUtils")
+FRAME_CALLS = ("sql", "table", "range", "createDataFrame")
+# The gateway refuses the calls of these three tables by what they send. `scripts/test reference` compares them with its answers.
+STATE_REMEDY = "use udf, pandas_udf, arrow_udf, mapInPandas or applyInPandas"
+REFUSED_CALLS = {"copyFromLocalToFs": "only functions of a data frame are run here", "registerJavaFunction": "write it in Python",
+                 "registerJavaUDAF": "write it in Python", "transformWithState": STATE_REMEDY, "transformWithStateInPandas": STATE_REMEDY}
+LACKING_FUNCTIONS = ("counter_diff", "current_path", "from_protobuf", "input_file_block_length", "input_file_block_start",
+                     "timestamp_nanos", "to_protobuf", "try_variant_array_append", "try_variant_insert", "try_variant_set", "unix_nanos",
+                     "variant_array_append", "variant_delete", "variant_insert", "variant_set", "variant_strip_nulls")
+LACKING_TABLE_FUNCTIONS = ("collations", "python_worker_logs", "sql_keywords")
 
 
 class Instance(NamedTuple):
@@ -38,6 +47,19 @@ class JavaName(NamedTuple):
 class MlName(NamedTuple):
     """A module or class of pyspark.ml, or an object of that class."""
     name: str
+
+
+class SqlName(NamedTuple):
+    """The module pyspark.sql or a name in it, or `tvf` of a session or a name in that."""
+    name: str
+
+    def is_lacking(self) -> bool:
+        owner, _, name = self.name.rpartition(".")
+        return name in LACKING_TABLE_FUNCTIONS if owner == "tvf" else owner.endswith(".functions") and name in LACKING_FUNCTIONS
+
+
+class Frame:
+    """A data frame, or what one of its methods gives."""
 
 
 class Builder(NamedTuple):
@@ -76,6 +98,10 @@ class Scanner(ast.NodeVisitor):
             elif is_spark:
                 for name in (".".join(parts[:2]), ".".join(parts[:3]), parts[-1]):
                     self.add(node.lineno, "call", name=name)
+                if parts[1:2] == ["sql"]:
+                    self.bind(alias.asname or alias.name, SqlName(".".join(parts)))
+                if parts[-2:] == ["functions", "*"]:
+                    self.names.update({name: SqlName(".".join([*parts[:-1], name])) for name in LACKING_FUNCTIONS})
 
     visit_ImportFrom = visit_Import
 
@@ -104,7 +130,7 @@ class Scanner(ast.NodeVisitor):
 
     def visit_arg(self, node: ast.arg) -> None:
         kind = type_name(node.annotation)
-        self.bind(node.arg, Instance(kind) if kind in PUBLIC_TYPES else None)
+        self.bind(node.arg, Instance(kind) if kind in PUBLIC_TYPES else Frame() if kind == "DataFrame" else None)
 
     def visit_Assign(self, node: ast.Assign | ast.AnnAssign) -> None:
         whole = self.visit(node.value) if node.value else None
@@ -116,7 +142,8 @@ class Scanner(ast.NodeVisitor):
     def visit_Name(self, node: ast.Name) -> Any:
         if not isinstance(node.ctx, ast.Load):
             self.bind(node.id, None)
-        return self.names.get(node.id)
+        value = self.names.get(node.id)
+        return Frame() if value is None and node.id == "df" else value
 
     def visit_Constant(self, node: ast.Constant) -> str | None:
         return None if node.value is None else str(node.value)
@@ -157,6 +184,12 @@ class Scanner(ast.NodeVisitor):
             return JavaName(f"{owner.name}.{name}".lstrip("."))
         if isinstance(owner, MlName) or (variable == "pyspark" and name in ("ml", "mllib")):
             return MlName(f"{owner.name if isinstance(owner, MlName) else variable}.{name}")
+        if isinstance(owner, SqlName):
+            return SqlName(f"{owner.name}.{name}")
+        if name == "tvf" or (variable, name) == ("pyspark", "sql"):
+            return SqlName(name if name == "tvf" else "pyspark.sql")
+        if name == "dataSource" and is_session(node.value):
+            self.add(node.end_lineno or node.lineno, "call", name="SparkSession.dataSource")
         if name == "_jvm" or (name == "jvm" and type_name(node.value) == "_gateway"):
             return JavaName("")
         if isinstance(owner, Instance):
@@ -192,6 +225,7 @@ class Scanner(ast.NodeVisitor):
             return self.call_java(callee.name, line)
         if isinstance(callee, MlName):
             return self.call_ml(callee.name, line, {name[3:4].lower() + name[4:]: first} if is_setter(name) else keywords)
+        self.judge_call(line, owner, name, callee)
         if name in ("config", "set", "setConf", "setIfMissing"):
             self.setting(line, first, second)
         elif name in ("sql", "expr", "selectExpr", "table", "writeTo"):
@@ -209,7 +243,18 @@ class Scanner(ast.NodeVisitor):
         else:
             self.add(line, "call", name=name)
             self.add(line, "words", name=name.removesuffix("By"))
-        return callee if isinstance(callee, Instance) or name == "writeTo" else None
+        if isinstance(callee, Instance) or name == "writeTo":
+            return callee
+        makes_frame = name in FRAME_CALLS and isinstance(function, ast.Attribute) and is_session(function.value)
+        return Frame() if makes_frame or isinstance(owner, Frame) or name == "toDF" else None
+
+    def judge_call(self, line: int, owner: Any, name: str, callee: Any) -> None:
+        if name in REFUSED_CALLS:
+            self.refuse(line, f"{name}()", REFUSED_CALLS[name])
+        elif isinstance(callee, SqlName) and callee.is_lacking():
+            self.refuse(line, f"{callee.name}()", "there is no such SQL function")
+        elif isinstance(owner, Frame):
+            self.add(line, "call", name=f"DataFrame.{name}")
 
     def call_ml(self, name: str, line: int, params: dict[str, Any]) -> MlName | None:
         parts = name.split(".")
@@ -236,7 +281,7 @@ class Scanner(ast.NodeVisitor):
         self.refuse(line, f"_jvm.{name}", next(remedy for start, remedy in self.members.java_remedies.items() if name.startswith(start)))
         return None
 
-    def build(self, builder: Builder, name: str, line: int, arguments: list[Any], keywords: dict[str, Any]) -> Builder | None:
+    def build(self, builder: Builder, name: str, line: int, arguments: list[Any], keywords: dict[str, Any]) -> Builder | Frame | None:
         first, second, *_ = *arguments, *keywords.values(), None, None
         if name in ("format", "using"):
             return builder._replace(format=text(first).lower(), format_line=line)
@@ -245,6 +290,9 @@ class Scanner(ast.NodeVisitor):
             return builder._replace(options={**builder.options, **{key: (value, line) for key, value in given.items()}})
         if name in ("foreachBatch", "foreach"):
             return builder._replace(format=name.lower(), format_line=line)
+        if name == "changes":
+            self.add(line, "call", name="DataFrameReader.changes")
+            return Frame()
         if name not in (*FORMAT_CALLS, *TABLE_CALLS, "load", "save", "start"):
             return builder
         if name in FORMAT_CALLS or "format" in keywords or (len(arguments) > 1 and name != "insertInto"):
@@ -261,7 +309,7 @@ class Scanner(ast.NodeVisitor):
             self.path(line, builder.call, arguments[0] if arguments else keywords.get("path"))
         options = {**builder.options, **{key: (value, line) for key, value in given.items()}}
         self.finish(builder._replace(options=options), is_table=name in TABLE_CALLS)
-        return None
+        return Frame() if builder.call.startswith("spark.read") else None
 
     def finish(self, builder: Builder, is_table: bool) -> None:
         call, chosen = builder.call, known(builder.format)
@@ -279,6 +327,11 @@ class Scanner(ast.NodeVisitor):
         for path in value if isinstance(value, list) else [value]:
             if start := text(path).partition(UNKNOWN)[0]:
                 self.add(line, "path", call=call, name=start)
+
+
+def is_session(node: ast.expr) -> bool:
+    """By its name, because most programs get their session from another file."""
+    return type_name(node).lower().endswith(("spark", "session"))
 
 
 def is_setter(name: str) -> bool:

@@ -121,10 +121,11 @@ pub fn refused_calls() -> [(&'static str, &'static str, Fault); 6] {
 
 fn call_refusal(name: &str) -> Option<Fault> {
     let name = match name {
-        // A fact does not say whose call it is, and much besides PySpark has these names.
+        // Much besides PySpark has these names, so they count only behind their class.
         "zip" | "changes" | "dataSource" => return None,
         "pyspark.sql.datasource" => "dataSource",
         other => other,
     };
-    refused_calls().into_iter().find_map(|(_, call, fault)| (call == name).then_some(fault))
+    let is_named = |class: &str, call: &str| name == call || name.split_once('.') == Some((class, call));
+    refused_calls().into_iter().find_map(|(class, call, fault)| is_named(class, call).then_some(fault))
 }

@@ -39,6 +39,18 @@ spark._jvm.java.sql.DriverManager.getConnection(url)  # psycopg
 spark._jvm.org.apache.log4j.LogManager.getLogger("a").info("b")
 spark._jvm.org.apache.log4j.Level.toLevel("info")
 dbutils.fs.mount("a", "b")  # s3a://
+spark.udf.registerJavaFunction("f", "org.example.F")  # write it in Python
+spark.readStream.option("startingVersion", 1).changes("t")  # stream(
+self.spark.dataSource.register(Source)  # data source in Python
+spark.read.json("in").select("a").zip(other)  # by a key
+tf.data.Dataset.zip(config.dataSource, diff.changes(), current_path())
+from pyspark.sql import functions as F
+from pyspark.sql.functions import *
+from pyspark.sql.functions import unix_nanos as nanos, expr
+F.variant_set(F.col("v"), "$.a", expr("1"))  # variant_set
+nanos("t")  # unix_nanos
+current_path()  # no such SQL function
+spark.tvf.sql_keywords()  # no such SQL function
 sc = StandardScaler()
 sc.fit(rows)
 '''

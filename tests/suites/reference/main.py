@@ -40,15 +40,22 @@ def main(programs: pathlib.Path, action: str) -> None:
             refused_calls = rules["refused_calls"] + trials.refused_calls(spark)
             spark.stop()
             postgres = postgres_functions(gateway.ports["postgres"])
+        # Only the client of Spark Connect has some of these.
+        for call in refused_calls:
+            if call["name"] not in spark_names["classes"][call["class"]]:
+                spark_names["classes"][call["class"]].append(call["name"])
         refusals = check_lines(programs, folder, pyspark_pages.probes(spark_names))
     if problems := sql_pages.problems(sections, listed, set(spark_names["functions"])):
         sys.exit("\n".join([*problems, "tests/sql/README.md says how to write an entry"]))
+    by_gateway = pyspark_pages.gateway_refusals(spark_names, refused_calls, unknown, described)
+    if problems := pyspark_pages.problems(spark_names, refusals, by_gateway):
+        sys.exit("\n".join([*problems, "python/lake_spark/check_calls.py has the tables of lake check"]))
     pages = {
         "functions": sql_pages.functions(sections, spark_names),
         "statements": sql_pages.entries_page(read_sections("statements"), "statement"),
         "types": sql_pages.entries_page(read_sections("types"), "type"),
         "postgres-functions": sql_pages.postgres_functions(*postgres),
-        "pyspark-calls": pyspark_pages.calls(spark_names, refusals, refused_calls, unknown, described),
+        "pyspark-calls": pyspark_pages.calls(spark_names, refusals),
         "pyspark-options": pyspark_pages.options(rules, refusals),
         "pyspark-settings": pyspark_pages.settings(rules["settings"]),
     }

@@ -7,11 +7,13 @@ from markup import code, codes, prose, table
 
 # What `lake check` must see to know the class of an object. It judges the calls of other classes by their names.
 OWNERS = {"RDD": "df.rdd", "SparkContext": "sc", "DataFrameReader": "spark.read", "DataFrameWriter": "df.write",
-          "DataStreamReader": "spark.readStream", "DataStreamWriter": "df.writeStream"}
+          "DataStreamReader": "spark.readStream", "DataStreamWriter": "df.writeStream", "SparkSession": "spark", "DataFrame": "df",
+          "TableValuedFunction": "spark.tvf", "pyspark.sql.functions": "pyspark.sql.functions"}
 BUILDERS = {"spark.read": "load", "df.write": "save", "spark.readStream": "load", "df.writeStream": "start"}
 FORMATS = "avro binaryFile cloudFiles console csv delta iceberg jdbc json kafka memory noop orc parquet rate socket text xml".split()
 TABLE_FUNCTIONS = "TableValuedFunction"
-LACKING = "none: Lake has no such SQL function"
+FUNCTIONS = "pyspark.sql.functions"
+LACKING = "there is no such SQL function"
 OPTION_VERDICTS = {"honoured": "honoured", "no-effect": "no effect", "unknown": "ignored with a warning",
                    "only": "only `{value}`; otherwise {remedy}", "refused": "**refused**: {remedy}"}
 
@@ -31,21 +33,35 @@ def format_probe(builder: str, name: str) -> str:
 def probes(names: dict[str, Any]) -> list[str]:
     """A line of Python for each call and format."""
     lines = [call_probe(kind, member) for kind, members in names["classes"].items() for member in members]
+    lines += [call_probe(FUNCTIONS, name) for name in names["python_functions"]]
     lines += [ml_probe(module, kind) for module, kinds in names["ml"].items() for kind in kinds]
     return lines + [format_probe(builder, name) for builder in BUILDERS for name in FORMATS]
 
 
-def calls(names: dict[str, Any], refusals: dict[str, str], refused_calls: list[dict[str, str]], unknown: set[str],
-          in_sql: set[str]) -> list[str]:
-    """`refusals` has the findings of `lake check` by probe, and `unknown` the SQL functions that no data frame can call."""
-    by_gateway = {(call["class"], call["name"]): call["message"] for call in refused_calls}
-    by_gateway |= {(TABLE_FUNCTIONS, name): LACKING for name in names["classes"][TABLE_FUNCTIONS] if name not in in_sql}
+def gateway_refusals(names: dict[str, Any], refused_calls: list[dict[str, str]], unknown: set[str],
+                     in_sql: set[str]) -> dict[tuple[str, str], str]:
+    """Messages by class and name. `unknown` has the SQL functions that no data frame can call."""
+    found = {(call["class"], call["name"]): call["message"] for call in refused_calls}
+    found |= {(TABLE_FUNCTIONS, name): LACKING for name in names["classes"][TABLE_FUNCTIONS] if name not in in_sql}
+    return found | {(FUNCTIONS, name): LACKING for name, sent in names["python_functions"].items() if unknown & set(sent.split())}
+
+
+def problems(names: dict[str, Any], refusals: dict[str, str], by_gateway: dict[tuple[str, str], str]) -> list[str]:
+    """Where `lake check` and the gateway disagree. `refusals` has the findings of `lake check` by probe."""
+    functions = [(FUNCTIONS, name) for name in names["python_functions"]]
+    table_functions = [(TABLE_FUNCTIONS, name) for name in names["classes"][TABLE_FUNCTIONS]]
+    found = []
+    for kind, name in sorted({*by_gateway, *functions, *table_functions}):
+        expected, checked = remedy_of(by_gateway.get((kind, name))), remedy_of(refusals.get(call_probe(kind, name)))
+        if checked != expected:
+            found.append(f"{kind}.{name}: the gateway says {expected or 'nothing'}, and lake check says {checked or 'nothing'}")
+    return found
+
+
+def calls(names: dict[str, Any], refusals: dict[str, str]) -> list[str]:
     blocks = [f"The names are those of PySpark {names['version']}."]
-    for kind, members in names["classes"].items():
-        checked = {name: refusals.get(call_probe(kind, name)) for name in members}
-        blocks += verdicts(kind, checked | {name: message for (owner, name), message in by_gateway.items() if owner == kind})
-    functions = {name: LACKING if unknown & set(sent.split()) else None for name, sent in names["python_functions"].items()}
-    blocks += verdicts("pyspark.sql.functions", functions)
+    for kind, members in [*names["classes"].items(), (FUNCTIONS, names["python_functions"])]:
+        blocks += verdicts(kind, {name: refusals.get(call_probe(kind, name)) for name in members})
     for module, kinds in names["ml"].items():
         blocks += verdicts(f"pyspark.ml.{module}", {kind: refusals.get(ml_probe(module, kind)) for kind in kinds})
     return blocks
@@ -54,10 +70,14 @@ def calls(names: dict[str, Any], refusals: dict[str, str], refused_calls: list[d
 def verdicts(heading: str, messages: dict[str, str | None]) -> list[str]:
     by_remedy = collections.defaultdict(list)
     for name, message in messages.items():
-        by_remedy[message and re.split(" is not supported (?:by Lake|here): ", message)[-1]].append(name)
+        by_remedy[remedy_of(message)].append(name)
     served = by_remedy.pop(None, [])
     refused = [[codes(names), prose(remedy)] for remedy, names in by_remedy.items() if remedy]
     return [f"## {heading}", *([f"Served: {codes(served)}."] if served else []), *([table(["refused", "remedy"], refused)] if refused else [])]
+
+
+def remedy_of(message: str | None) -> str | None:
+    return message and re.split(" is not supported (?:by Lake|here): ", message)[-1]
 
 
 def options(rules: dict[str, Any], refusals: dict[str, str]) -> list[str]:
