@@ -15,6 +15,7 @@ use aws_lc_rs::{aead, cipher, hmac, rand};
 use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::ScalarUDF;
+use md5::{Digest as _, Md5};
 
 use super::arguments::{Kind, takes};
 use super::bytes::bytes;
@@ -48,8 +49,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let (keys, messages, names) = (bytes(call, 0)?, bytes(call, 1)?, call.texts_or(2, "SHA-256")?);
             call.write_bytes(|row| match names.get(row) {
                 Some(name) if keys.is_valid(row) && messages.is_valid(row) => {
-                    let key = hmac::Key::new(algorithm(name)?, keys.value(row));
-                    Ok(Some(hmac::sign(&key, messages.value(row)).as_ref().to_vec()))
+                    sign(name, keys.value(row), messages.value(row)).map(Some)
                 }
                 _ => Ok(None),
             })
@@ -57,15 +57,29 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     ]
 }
 
-fn algorithm(name: &str) -> Result<hmac::Algorithm> {
-    Ok(match name.to_ascii_uppercase().as_str() {
-        "SHA-1" => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
-        "SHA-224" => hmac::HMAC_SHA224,
-        "SHA-256" => hmac::HMAC_SHA256,
-        "SHA-384" => hmac::HMAC_SHA384,
-        "SHA-512" => hmac::HMAC_SHA512,
-        _ => return exec_err!("hmac does not know '{name}': write SHA-224, SHA-256, SHA-384, SHA-512 or SHA-1"),
-    })
+fn sign(name: &str, key: &[u8], message: &[u8]) -> Result<Vec<u8>> {
+    let algorithm = match name.to_ascii_uppercase().as_str() {
+        "MD5" => return Ok(sign_with_md5(key, message)),
+        "SHA-1" | "SHA1" => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
+        "SHA-224" | "SHA224" => hmac::HMAC_SHA224,
+        "SHA-256" | "SHA256" => hmac::HMAC_SHA256,
+        "SHA-384" | "SHA384" => hmac::HMAC_SHA384,
+        "SHA-512" | "SHA512" => hmac::HMAC_SHA512,
+        _ => return exec_err!("hmac does not know '{name}': write SHA-224, SHA-256, SHA-384, SHA-512, SHA-1 or MD5"),
+    };
+    Ok(hmac::sign(&hmac::Key::new(algorithm, key), message).as_ref().to_vec())
+}
+
+/// By RFC 2104, because `aws_lc_rs` has no MD5.
+fn sign_with_md5(key: &[u8], message: &[u8]) -> Vec<u8> {
+    const BLOCK_BYTES: usize = 64;
+    let mut block = if key.len() > BLOCK_BYTES { Md5::digest(key).to_vec() } else { key.to_vec() };
+    block.resize(BLOCK_BYTES, 0);
+    let hash = |pad: u8, bytes: &[u8]| {
+        let padded: Vec<u8> = block.iter().map(|byte| byte ^ pad).collect();
+        Md5::new_with_prefix(padded).chain_update(bytes).finalize().to_vec()
+    };
+    hash(0x5c, &hash(0x36, message))
 }
 
 #[derive(Debug, Clone, Copy)]
