@@ -125,12 +125,14 @@ pub(crate) fn facts(pairs: Vec<(&str, Html)>) -> Html {
 
 /// A few figures that say how things stand.
 pub(crate) fn tiles(figures: Vec<(String, String)>) -> Html {
-    let mut list = Html::default();
-    for (value, label) in figures {
-        let parts = [element("b", &[], &[text(value)]), element("span", &[], &[text(label)])];
-        list.push(&element("li", &[("class", "tile")], &parts));
-    }
+    let list: Html = figures.into_iter().map(|(value, label)| tile("tile", &value, &label)).collect();
     element("ul", &[("class", "tiles")], &[list])
+}
+
+/// One of them. Its class may add a colour: `tile bad`.
+pub(crate) fn tile(class: &str, value: &str, label: &str) -> Html {
+    let parts = [element("b", &[], &[text(value)]), element("span", &[], &[text(label)])];
+    element("li", &[("class", class)], &parts)
 }
 
 /// How full something is.

@@ -16,7 +16,7 @@ use crate::pages::frame::{Page, Place};
 use crate::pages::html::Column::{Number, Text};
 use crate::pages::html::{
     Cell, Html, ago, badge, count, dash, duration, element, heading, link, nowrap, optional, reason, search, span,
-    table, text, tiles, under,
+    table, text, tile, under,
 };
 use crate::pages::link::{self as to, linked_job, route};
 use crate::pages::schedules::when;
@@ -57,13 +57,17 @@ pub fn jobs(shown: &Jobs<'_>) -> Page {
     let remark = wanted.window.remark(rows.len(), total);
     let none = if all.is_empty() { "No job has run yet. Submit one with lake submit." } else { "No job matches." };
     let turns = wanted.window.turns("Pages of the list of jobs", route::JOBS, &[("text", wanted.text.clone())], total);
-    let those = |is_meant: fn(&Job<'_>) -> bool| count(all.values().filter(|job| is_meant(job)).count());
-    let figures = tiles(vec![
-        (count(all.len()), "jobs".to_owned()),
-        (those(|job| job.has_failed()), "failed last time".to_owned()),
-        (those(|job| job.is_stale()), "late or too old".to_owned()),
-        (those(|job| job.runs.iter().any(|(run, _)| !run.is_over())), "running or waiting".to_owned()),
-    ]);
+    let those = |class: &str, label: &str, is_meant: fn(&Job<'_>) -> bool| {
+        let number = all.values().filter(|job| is_meant(job)).count();
+        tile(if number == 0 { "tile" } else { class }, &count(number), label)
+    };
+    let tiles = [
+        tile("tile", &count(all.len()), "jobs"),
+        those("tile bad", "failed last time", |job| job.has_failed()),
+        those("tile warn", "late or too old", |job| job.is_stale()),
+        those("tile", "running or waiting", |job| job.runs.iter().any(|(run, _)| !run.is_over())),
+    ];
+    let figures = element("ul", &[("class", "tiles")], &tiles);
     let list = element("section", &[("id", "list")], &[heading("Jobs", remark), table("Jobs", rows, none), turns]);
     let body = [element("h1", &[], &[text("Jobs")]), figures, search(route::JOBS, "Name", &wanted.text), list];
     Page::top("Jobs".to_owned(), Place::Jobs, body.into_iter().collect())
@@ -161,7 +165,7 @@ impl Job<'_> {
 
     fn duration(&self, now_ms: u64) -> Html {
         let mut cell = optional(self.runs.first(), |(run, _)| nowrap(duration(took_ms(run, now_ms))));
-        if let Some(usual_ms) = usual_ms(&self.runs).filter(|_| !self.keeps_running()) {
+        if let Some(usual_ms) = usual_ms(&self.runs).filter(|_| self.runs.len() > 1 && !self.keeps_running()) {
             cell.push(&under("soft small", text(format!("usually {}", duration(usual_ms)))));
         }
         cell
