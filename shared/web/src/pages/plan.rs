@@ -11,7 +11,7 @@ use lake_record::{OperatorRecord, QueryRecord, StageRecord};
 pub(crate) use self::detail::plain;
 pub(crate) use self::text_form::parse;
 use crate::findings::work;
-use crate::pages::html::{Html, badge, cut, duration, element, scroll, section, share, text, under};
+use crate::pages::html::{Html, badge, cut, duration, element, meter, scroll, section, share, text, under};
 use crate::pages::state::WARN;
 
 /// A larger plan is cut off, and so is a deeper one.
@@ -63,9 +63,9 @@ pub(crate) fn section_of(plan: &[OperatorRecord]) -> Html {
         return Html::default();
     }
     let mut body = Vec::new();
-    if let Some(OperatorRecord { name, metrics, .. }) = costliest {
-        let (time, part) = (time(metrics.compute_ns), share(metrics.compute_ns, total_ns));
-        let words = format!("The costliest operator is {}, with {time}: {part} of the time of all.", work(name));
+    if let Some(operator) = costliest {
+        let (time, part) = (time(operator.metrics.compute_ns), share(operator.metrics.compute_ns, total_ns));
+        let words = format!("The costliest operator is {}, with {time}: {part} of the time of all.", title(operator));
         body.push(element("p", &[], &[text(words)]));
     }
     body.push(scroll("Plan", element("ul", &[("class", "plan")], &[items])));
@@ -125,7 +125,7 @@ impl Tree<'_> {
             figures.push_str(&format!(" · spilled {}", bytes(metrics.spilled_bytes)));
         }
         if *metrics != Default::default() {
-            parts.push(under("", text(figures)));
+            parts.push(meter(metrics.compute_ns, self.total_ns, &figures));
         }
         let class = if self.is_costliest(operator) { "operator costliest" } else { "operator" };
         element("div", &[("class", class)], &parts)
@@ -174,6 +174,15 @@ mod tests {
         assert_eq!(names, ["joining", "filtering rows", "reading files", "rows of stage 1"]);
         assert!(page.contains("is filtering rows, with 1.5 s: 75.0 %") && page.contains("spilled 2.0 KiB"), "{page}");
         assert_eq!((page.matches("<ul").count(), page.matches("COSTLIEST").count()), (3, 1));
+    }
+
+    #[test]
+    fn the_costliest_operator_is_named_as_on_its_card_and_each_has_its_share_as_a_bar() {
+        let plan = "AggregateExec: mode=Partial, gby=[], metrics=[elapsed_compute=3s]\n  \
+                    FilterExec, metrics=[elapsed_compute=1s]";
+        let page = section_of(&parse(plan)).into_string();
+        assert!(page.contains("The costliest operator is grouping each part,"), "{page}");
+        assert_eq!(page.matches("<progress").count(), 2);
     }
 
     #[test]
