@@ -72,7 +72,7 @@ pub struct JobData {
     pub query_state: QueryState,
     /// Another master led when it began: attempts of that time are not known.
     pub is_attached: bool,
-    /// Bytes its scans were expected to read.
+    /// Bytes its scans were expected to read. A scan of unknown size counts as 4 GiB.
     pub estimated_scan_bytes: u64,
     /// Why it failed.
     #[serde(skip_serializing_if = "Option::is_none")]

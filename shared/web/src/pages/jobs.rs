@@ -175,7 +175,9 @@ impl Job<'_> {
     fn freshness(&self, now_ms: u64) -> Html {
         let up_to_date_ms = |(run, steps): &(Arc<ApplicationSummary>, Arc<[StepRecord]>)| {
             let caught_up_at_ms = steps.iter().filter_map(|step| Some(step.rounds.as_ref()?.caught_up_at_ms)).min();
-            caught_up_at_ms.or((run.state == ApplicationState::Finished).then_some(run.ended_at_ms))
+            caught_up_at_ms
+                .filter(|at_ms| *at_ms > 0)
+                .or((run.state == ApplicationState::Finished).then_some(run.ended_at_ms))
         };
         let lag_ms = self.streams.iter().filter(|stream| stream.is_active()).map(|stream| stream.lag_ms).max();
         let streamed_ms = lag_ms.map(|lag_ms| now_ms.saturating_sub(lag_ms));

@@ -149,7 +149,6 @@ impl Query<'_> {
             ("Step", self.step()),
             ("Accepted", moment(self.query.accepted_at_ms)),
             ("Ended", moment(self.query.ended_at_ms)),
-            ("Expected to read", text(bytes(self.query.estimated_scan_bytes))),
         ]);
         element("section", &[("id", "summary")], &[list])
     }

@@ -126,7 +126,10 @@ fn words(rounds: &StepRounds, now_ms: u64) -> String {
             ago(rounds.committed_at_ms, now_ms)
         ),
     };
-    format!("{done}; up to date as of {}", ago(rounds.caught_up_at_ms, now_ms))
+    match rounds.caught_up_at_ms {
+        0 => format!("{done}; not caught up yet"),
+        at_ms => format!("{done}; up to date as of {}", ago(at_ms, now_ms)),
+    }
 }
 
 /// The inputs that a step is up to date with. The moment is that of all of them, because a round reads each to its end.
@@ -290,6 +293,8 @@ mod tests {
         let busy = StepRounds { commits: 3, rows_out: 1_200, committed_at_ms: 50_000, ..idle };
         let expected = "1,200 rows in 3 commits, the last 10.0 s ago; up to date as of 1.0 s ago";
         assert_eq!(words(&busy, 60_000), expected);
+        let failing = StepRounds { rounds: 2, ..StepRounds::default() };
+        assert_eq!(words(&failing, 60_000), "nothing new in 2 rounds; not caught up yet");
     }
 
     #[test]

@@ -75,8 +75,10 @@ impl Active {
     /// How many of the known steps are done, failed and running, and the tasks of the open ones.
     fn progress(&self, now_ms: u64) -> Html {
         let rounds = self.steps.iter().filter_map(|step| step.rounds.as_ref());
-        if let Some(caught_up_at_ms) = rounds.map(|rounds| rounds.caught_up_at_ms).min() {
-            return nowrap(format!("keeps running · lag {}", duration(now_ms.saturating_sub(caught_up_at_ms))));
+        match rounds.map(|rounds| rounds.caught_up_at_ms).min() {
+            Some(0) => return nowrap("keeps running · not caught up yet"),
+            Some(at_ms) => return nowrap(format!("keeps running · lag {}", duration(now_ms.saturating_sub(at_ms)))),
+            None => {}
         }
         let done = self.application.steps.len();
         let is_open = |table: &str| !self.application.steps.iter().any(|step| step.table == table);
