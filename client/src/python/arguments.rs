@@ -102,6 +102,12 @@ impl Submission {
             }
             "--no-wait" => self.cluster_options.push(name.to_owned()),
             "--output" | "--connect-timeout" => self.cluster_options.extend([name, value].map(str::to_owned)),
+            "--schedule" => {
+                return Err(usage(
+                    "the masters schedule only a job.toml: start a Python program from cron or Airflow, as \
+                     `lake help schedule` shows",
+                ));
+            }
             // Spark gives them no meaning for Python either.
             "--" | "--class" => {}
             _ => {
@@ -154,6 +160,12 @@ mod tests {
         ] {
             assert_eq!(find_program(&words(line)), expected, "{line}");
         }
+    }
+
+    #[test]
+    fn a_schedule_for_a_program_is_refused_with_what_to_use_instead() {
+        let fault = Submission::parse(&words("lake-submit --schedule job.py")).err().unwrap();
+        assert!(fault.message.contains("cron or Airflow"), "{fault}");
     }
 
     #[test]
