@@ -288,7 +288,7 @@ mod tests {
     fn every_example_is_accepted() {
         TokenOptions::command().debug_assert();
         for example in EXAMPLES.lines().skip(1) {
-            let words = example.split(" > ").next().unwrap().split_whitespace().skip(2);
+            let words = example.split(" > ").next().unwrap().split_whitespace().skip(3);
             let parsed = TokenOptions::try_parse_from(std::iter::once("lake-submit token").chain(words));
             assert!(parsed.is_ok(), "{example}: {parsed:?}");
         }
