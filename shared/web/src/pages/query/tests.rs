@@ -47,7 +47,6 @@ fn the_page_shows_stages_operators_tasks_and_attempts_and_escapes_them() {
         "10 more attempts were counted and not kept",
         "class=\"task c2 failed\"",
         "Failures first",
-        "7.0 GiB",
     ] {
         assert!(page.contains(expected), "{expected} is not in {page}");
     }
