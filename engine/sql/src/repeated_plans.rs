@@ -8,7 +8,7 @@ use std::sync::Arc;
 use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion, TreeNodeRewriter};
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, LogicalPlan, Projection};
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection};
 
 /// Larger parts are compared by their own parts. With [`MAX_CANDIDATES`] it keeps the search linear.
 const MAX_NODES: usize = 200;
@@ -101,6 +101,10 @@ fn shape(plan: &LogicalPlan) -> Option<u64> {
         plan,
         LogicalPlan::Projection(_) | LogicalPlan::Aggregate(_) | LogicalPlan::Window(_) | LogicalPlan::Distinct(_)
     ) {
+        return None;
+    }
+    // No projection may name this column: the analyzer takes it away when it resolves `grouping(…)`.
+    if plan.schema().has_column_with_unqualified_name(Aggregate::INTERNAL_GROUPING_ID) {
         return None;
     }
     let (mut hasher, mut nodes, mut has_stage) = (DefaultHasher::new(), vec![plan], false);

@@ -301,3 +301,15 @@ async fn the_last_value_of_a_key_wins_where_the_session_says_so() {
         assert_eq!(spark.answer(query).await.unwrap(), expected, "{query}");
     }
 }
+
+#[tokio::test]
+async fn a_repeated_cube_with_grouping_is_planned_for_a_cluster() {
+    let spark = Spark::new(None).await;
+    let cube =
+        "SELECT customer, grouping(customer) AS level, count(*) AS n FROM orders GROUP BY CUBE (customer, items)";
+    let query = spark_sql::query(&spark.session, &format!("{cube} INTERSECT ALL {cube} HAVING n > 1")).await.unwrap();
+    let cluster = session::for_cluster(&spark.session, 2);
+    let plan = crate::planning::physical_plan(&cluster, query.logical_plan()).await.unwrap();
+    let batches = collect(plan, spark.session.task_ctx()).await.unwrap();
+    assert_eq!(batches.iter().map(RecordBatch::num_rows).sum::<usize>(), 2);
+}
