@@ -235,7 +235,10 @@ pub fn rounds(step: &StepRounds) -> String {
             time(step.committed_at_ms)
         ),
     };
-    format!("{done}; has all that there was at {}", time(step.caught_up_at_ms))
+    match step.caught_up_at_ms {
+        0 => format!("{done}; has not caught up yet"),
+        at_ms => format!("{done}; has all that there was at {}", time(at_ms)),
+    }
 }
 
 /// A moment in seconds; a dash for 0.
@@ -360,6 +363,7 @@ mod tests {
     fn a_status_says_how_far_the_tables_of_a_job_that_keeps_running_are() {
         let idle = StepRounds { table: "a.b".to_owned(), rounds: 7, caught_up_at_ms: 2_000, ..StepRounds::default() };
         let busy = StepRounds { commits: 1, rows_out: 5, committed_at_ms: 1_000, ..idle.clone() };
+        assert!(rounds(&StepRounds { caught_up_at_ms: 0, ..busy.clone() }).ends_with("; has not caught up yet"));
         let status = ApplicationStatus { rounds: vec![idle, busy], ..status("RUNNING", None) };
         let document: Value = serde_json::from_str(&spark_status(&status)).unwrap();
         let read = "has all that there was at 1970-01-01T00:00:02Z";
