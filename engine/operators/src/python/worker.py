@@ -4,6 +4,7 @@ It reads from stdin and writes to stdout. Each message is a letter, the length o
 sends F (a function), B (rows) and E (no more rows). The answers are R (ready), B (rows), E (no more rows) and X (a failure). An F is
 followed by rows: for a function of columns each B has its answer, else the rows come and go as the function takes and gives them."""
 import contextlib
+import fcntl
 import importlib.util
 import inspect
 import itertools
@@ -17,7 +18,7 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NoReturn
 
 # What functions print must not get between the messages, and they must not read those.
@@ -26,6 +27,10 @@ SENT = os.fdopen(os.dup(1), "wb")
 with open(os.devnull, "r+b") as nothing:
     os.dup2(nothing.fileno(), 0)
 os.dup2(2, 1)
+# A usual batch then passes in one write. Python 3.9 lacks the constant, and the kernel may refuse the size.
+for pipe in (RECEIVED, SENT):
+    with contextlib.suppress(AttributeError, OSError):
+        fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, 512 << 10)
 
 # The client and the gateway cut longer messages, at the end, where the exception is.
 MOST_LETTERS = 700
@@ -287,12 +292,15 @@ def checked_row(row: Any, width: int) -> Any:
 
 
 def to_python(columns: list[pa.Array], rows: int) -> Any:
-    if not columns:
-        return itertools.repeat((), rows)
-    if all(column.type in UNCONVERTED or pa.types.is_string(column.type) or pa.types.is_decimal128(column.type) for column in columns):
-        return zip(*(column.to_pylist() for column in columns))
-    table = pa.table(columns, names=[f"_{at}" for at in range(len(columns))])
-    return conversion.ArrowTableToRowsConversion.convert(table, with_vectors(from_arrow_schema(table.schema, True)))
+    return zip(*map(column_to_python, columns)) if columns else itertools.repeat((), rows)
+
+
+def column_to_python(column: pa.Array) -> Iterable[Any]:
+    """The values as Spark's client makes them, without its `Row` around those of each row."""
+    if column.type in UNCONVERTED or pa.types.is_string(column.type) or pa.types.is_decimal128(column.type):
+        return column.to_pylist()
+    [field] = with_vectors(from_arrow_schema(pa.schema([("value", column.type)]), True))
+    return map(conversion.ArrowTableToRowsConversion._create_converter(field.dataType), column.to_pylist())
 
 
 def from_python(rows: list[Any], schema: pa.Schema) -> pa.RecordBatch:
