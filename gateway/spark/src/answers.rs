@@ -168,10 +168,11 @@ async fn name_function(client: &Client, function: &Function) -> Result<(), Fault
     }
     // An older one of this name is taken away before there is a new one.
     drop(client.named_functions().remove(&name));
-    if client.is_reserved_function(&name) {
+    let shadowing = lake_engine_sql::resolver::shadowing_name(&name);
+    if shadowing.is_none() && client.is_reserved_function(&name) {
         return Err(unsupported(&format!("a Python function with the name {name}, which SQL has"), "give it another"));
     }
-    let lent = Box::pin(python::called(client, &function.name, function)).await?;
+    let lent = Box::pin(python::called(client, shadowing.as_ref().unwrap_or(&function.name), function)).await?;
     client.named_functions().insert(name, lent);
     Ok(())
 }

@@ -160,7 +160,6 @@ def test_the_catalog_has_the_functions_that_sql_shows(spark: SparkSession) -> No
     stored = catalog.getFunction("tariffs.taxed")
     assert (stored.name, stored.catalog, stored.namespace, stored.isTemporary) == ("taxed", "spark_catalog", ["tariffs"], False)
     assert spark.sql("SHOW SYSTEM FUNCTIONS LIKE 'mynegated'").count() == 0
-    # SQL would cast the value, and never call the function.
     with pytest.raises(PySparkException, match="give it another"):
-        spark.udf.register("double", lambda value: value * 2, "int")
+        spark.udf.register("upper", str.upper)
     spark.sql("DROP SCHEMA tariffs CASCADE")

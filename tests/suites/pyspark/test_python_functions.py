@@ -1,7 +1,10 @@
 """Table functions in Python, and the names of the columns of other functions."""
+import datetime
+
 import pyarrow as pa
 import pytest
 from pyspark.errors import PySparkException
+from pyspark.sql import Row
 from pyspark.sql import functions as F
 from pyspark.sql.types import StructType
 from pyspark.sql.udtf import AnalyzeResult, OrderingColumn, PartitioningColumn, SelectedColumn, SkipRestOfInputTableException
@@ -63,6 +66,20 @@ def test_columns_have_the_capitals_and_keywords_of_their_calls(spark):
     minus = spark.udf.register("myMinus", lambda a, b: a - b, "long")
     frame = spark.range(3, 4).select(F.expr("MYMINUS(id, 1)"), minus(b="id", a=F.lit(1)))
     assert frame.first().asDict() == {"myMinus(id, 1)": 2, "myMinus(b => id, a => 1)": -2}
+
+
+def test_a_function_that_is_named_like_a_cast_is_called_by_its_handle_and_never_taken_for_the_cast(spark):
+    double = spark.udf.register("double", lambda value: value * 2, "long")
+    assert rows(spark.range(3, 4).select(double("id"), F.col("id").cast("double"))) == [(6, 3.0)]
+    with pytest.raises(PySparkException, match="register it under another"):
+        spark.sql("SELECT double(3)").collect()
+
+
+def test_arguments_are_the_values_that_a_client_collects(spark):
+    frame = spark.sql("SELECT TIMESTAMP_NTZ '2026-03-01 12:30:00' AS at, X'00ff' AS bytes, array(1, NULL) AS items, "
+                      "map('k', named_struct('n', 1)) AS entries, CAST(NULL AS STRUCT<n: INT>) AS missing, 7 AS n")
+    expected = (datetime.datetime(2026, 3, 1, 12, 30), b"\x00\xff", [1, None], {"k": Row(n=1)}, None, 7)
+    assert rows(frame.select(F.udf(lambda *values: repr(values))(*frame.columns))) == [(repr(expected),)]
 
 
 def test_a_function_in_the_argument_of_repeat_is_called_once_for_a_row(spark, tmp_path):

@@ -30,7 +30,7 @@ mod subqueries;
 mod transforms;
 
 pub(crate) use self::calls::is_deterministic;
-pub use self::calls::{builtin_functions, is_internal_function};
+pub use self::calls::{builtin_functions, is_internal_function, shadowing_name};
 pub use self::entry::{resolve_expression, resolve_job_query, resolve_query};
 pub use self::former_names::is_former_name;
 pub use self::routines::{StoredNodes, Variable, Variables, evaluate_constant};

@@ -22,6 +22,9 @@ impl Resolver<'_> {
         if !matches!(call.qualifier.join(".").to_lowercase().as_str(), "" | "builtin" | "system.builtin") {
             return Err(self.unknown_function(node, &format!("{}.{name}", call.qualifier.join("."))));
         }
+        if call.qualifier.is_empty() {
+            self.refuse_shadowed(node, name)?;
+        }
         if self.has_aggregate(name) || self.has_window_function(name) {
             return self.aggregate_call(node, call, scope.for_aggregate());
         }

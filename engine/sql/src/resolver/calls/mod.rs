@@ -21,4 +21,4 @@ mod windows;
 
 pub(super) use self::aggregates::Clauses;
 pub(crate) use self::registry::is_deterministic;
-pub use self::registry::{builtin_functions, is_internal_function};
+pub use self::registry::{builtin_functions, is_internal_function, shadowing_name};

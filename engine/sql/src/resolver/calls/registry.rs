@@ -82,6 +82,12 @@ pub fn is_internal_function(name: &str) -> bool {
     name.contains('#') || INTERNAL.split(' ').any(|internal| internal == name)
 }
 
+/// The name under which a session may have a user's function that is called like one that the resolver replaces. Calls of `name` are
+/// then refused, because data frames and other replacements mean the built-in by it.
+pub fn shadowing_name(name: &str) -> Option<String> {
+    REPLACED.split(' ').any(|known| known == name).then(|| format!("{name}#shadowing"))
+}
+
 /// Whether a query or an expression gives the same at any time: it reads no clock and has no random values.
 pub(crate) fn is_deterministic(session: &SessionState, tree: &Tree, root: NodeId) -> bool {
     let is_relative =
@@ -121,6 +127,14 @@ impl Resolver<'_> {
 
     pub(in crate::resolver) fn has_window_function(&self, name: &str) -> bool {
         self.session.window_functions().contains_key(name) && !self.session.scalar_functions().contains_key(name)
+    }
+
+    pub(super) fn refuse_shadowed(&self, at: NodeId, name: &str) -> Result<()> {
+        if shadowing_name(name).is_some_and(|own| self.session.scalar_functions().contains_key(&own)) {
+            let message = format!("a Python function has the name of the built-in {name}: register it under another");
+            return Err(self.unsupported(at, message));
+        }
+        Ok(())
     }
 
     pub(super) fn scalar_udf(&self, at: NodeId, name: &str) -> Result<Arc<ScalarUDF>> {
