@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ::hmac::{Hmac, KeyInit, Mac};
 use arrow::array::{Array, ArrayRef};
 use arrow::datatypes::DataType;
 use aws_lc_rs::aead::{AES_128_GCM, AES_192_GCM, AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -15,7 +16,7 @@ use aws_lc_rs::{aead, cipher, hmac, rand};
 use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::ScalarUDF;
-use md5::{Digest as _, Md5};
+use md5::Md5;
 
 use super::arguments::{Kind, takes};
 use super::bytes::bytes;
@@ -59,7 +60,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
 
 fn sign(name: &str, key: &[u8], message: &[u8]) -> Result<Vec<u8>> {
     let algorithm = match name.to_ascii_uppercase().as_str() {
-        "MD5" => return Ok(sign_with_md5(key, message)),
+        "MD5" => return sign_with_md5(key, message),
         "SHA-1" | "SHA1" => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
         "SHA-224" | "SHA224" => hmac::HMAC_SHA224,
         "SHA-256" | "SHA256" => hmac::HMAC_SHA256,
@@ -70,16 +71,10 @@ fn sign(name: &str, key: &[u8], message: &[u8]) -> Result<Vec<u8>> {
     Ok(hmac::sign(&hmac::Key::new(algorithm, key), message).as_ref().to_vec())
 }
 
-/// By RFC 2104, because `aws_lc_rs` has no MD5.
-fn sign_with_md5(key: &[u8], message: &[u8]) -> Vec<u8> {
-    const BLOCK_BYTES: usize = 64;
-    let mut block = if key.len() > BLOCK_BYTES { Md5::digest(key).to_vec() } else { key.to_vec() };
-    block.resize(BLOCK_BYTES, 0);
-    let hash = |pad: u8, bytes: &[u8]| {
-        let padded: Vec<u8> = block.iter().map(|byte| byte ^ pad).collect();
-        Md5::new_with_prefix(padded).chain_update(bytes).finalize().to_vec()
-    };
-    hash(0x5c, &hash(0x36, message))
+/// `aws_lc_rs` has no MD5.
+fn sign_with_md5(key: &[u8], message: &[u8]) -> Result<Vec<u8>> {
+    let Ok(signer) = Hmac::<Md5>::new_from_slice(key) else { return exec_err!("hmac cannot use this key") };
+    Ok(signer.chain_update(message).finalize().into_bytes().to_vec())
 }
 
 #[derive(Debug, Clone, Copy)]
