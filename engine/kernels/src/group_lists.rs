@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, BooleanArray, ListArray, UInt64Array};
+use arrow::array::{
+    Array, ArrayRef, BinaryViewArray, BooleanArray, LargeBinaryArray, LargeBinaryBuilder, ListArray, UInt64Array,
+};
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::{filter, take};
 use arrow::datatypes::{ArrowNativeType, Field};
 use arrow::error::ArrowError;
+use arrow::row::Rows;
 
 /// NULL for the rows that the `FILTER` of an aggregate leaves out, and for those that are NULL in `values`.
 pub fn selection(filter: Option<&BooleanArray>, values: Option<&ArrayRef>) -> Option<NullBuffer> {
@@ -52,6 +55,49 @@ pub fn flatten(lists: &ListArray, groups: &[usize]) -> Result<(ArrayRef, Vec<usi
     }
     let indices: ArrayRef = Arc::new(UInt64Array::from_iter_values(rows.flat_map(items).map(|item| item as u64)));
     Ok((take(lists.values(), &indices, None)?, item_groups))
+}
+
+/// A chunk, and a row in it.
+pub type Position = (usize, usize);
+
+/// For chunks with the group of each row: the offsets of one list for each of `count` groups, and their items in the order in
+/// which they came.
+///
+/// # Errors
+/// `OffsetOverflowError` for too many items.
+pub fn order_by_group(chunks: &[&[usize]], count: usize) -> Result<(OffsetBuffer<i32>, Vec<Position>), ArrowError> {
+    let (offsets, mut next) = group_offsets(chunks.iter().copied().flatten().copied(), count)?;
+    let mut items = vec![(0, 0); total(&offsets)];
+    for (chunk, groups) in chunks.iter().enumerate() {
+        for (row, group) in groups.iter().enumerate() {
+            items[next[*group]] = (chunk, row);
+            next[*group] += 1;
+        }
+    }
+    Ok((offsets, items))
+}
+
+/// The positions of all items, with those of each list sorted by their keys. Equal ones keep their order. The offsets begin at 0.
+pub fn sort_items(offsets: &OffsetBuffer<i32>, keys: &Rows) -> Vec<u32> {
+    let mut items: Vec<u32> = (0..).take(total(offsets)).collect();
+    for ends in offsets.windows(2) {
+        items[ends[0].as_usize()..ends[1].as_usize()].sort_by_key(|item| keys.row(*item as usize));
+    }
+    items
+}
+
+/// The items of each list as one value, with the delimiter between them. An empty list gives NULL, and no item may be NULL.
+pub fn join_items(offsets: &OffsetBuffer<i32>, items: &BinaryViewArray, delimiter: &[u8]) -> LargeBinaryArray {
+    let (mut joined, mut value) = (LargeBinaryBuilder::with_capacity(offsets.len(), 0), Vec::new());
+    for ends in offsets.windows(2) {
+        value.clear();
+        for item in ends[0].as_usize()..ends[1].as_usize() {
+            value.extend_from_slice(delimiter);
+            value.extend_from_slice(items.value(item));
+        }
+        joined.append_option(value.get(delimiter.len()..).filter(|_| ends[0] < ends[1]));
+    }
+    joined.finish()
 }
 
 /// Where the items of each of the first `count` groups begin: as offsets of lists, and as places to fill.

@@ -5,10 +5,11 @@
 //! keys, and reads thousands of groups back at once, however large they are.
 
 mod aggregator;
+mod batched;
 mod buckets;
 mod choices;
-mod chunked;
 mod lists;
+mod sorted_lists;
 mod table;
 #[cfg(test)]
 mod tests;

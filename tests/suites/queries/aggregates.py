@@ -16,7 +16,7 @@ PERCENTILES = ["0.0", "0.125", "0.25", "0.5", "0.75", "0.875", "1.0"]
 def grouped(made: Relations) -> Selection:
     alias, keys = made.alias(), [] if made.happens(12) else made.some(1, made.chance.choice([1, 1, 2]))
     forms = [distinct_count, count_if, chosen_by_value, chosen_by_struct, extreme_struct, first_value, mode, percentile, percentile,
-             correlation, collected, collected, mean]
+             correlation, collected, collected, joined, joined, bitmap_count, mean]
     calls = made.chance.choices(forms, k=made.chance.randint(1, 4))
     calls += [distinct_count] * (made.chance.randint(2, 3) if made.happens(25) else 0)
     results = [call(made, alias, sql(" FILTER (WHERE {})", made.test([alias]), plain="") if made.happens(35) else "")
@@ -106,6 +106,21 @@ def collected(made: Relations, alias: str, only: str | Sql) -> Column:
     if made.happens(20):
         return Column("id", translated("size({0})", "len({0})", items))
     return Column("s", translated("md5(array_join(CAST({0} AS array<string>), '|'))", "md5(array_to_string({0}, '|'))", items))
+
+
+def joined(made: Relations, alias: str, only: str | Sql) -> Column:
+    """The value is the last key, so rows that tie have the same one."""
+    value = f"{alias}.{made.chance.choice(['s', 'l'])}"
+    distinct = "DISTINCT " if made.happens(35) else ""
+    keys = made.order([value] if distinct else [f"{alias}.{made.chance.choice([*NUMBERS, 't', 'm'])}", value])
+    return Column("s", translated(f"md5(listagg({distinct}{value}, '|') WITHIN GROUP (ORDER BY {keys}){{0}})",
+                                  f"md5(string_agg({distinct}{value}, '|' ORDER BY {keys}){{0}})", only))
+
+
+def bitmap_count(made: Relations, alias: str, only: str | Sql) -> Column:
+    """Its state is an object, as those of sketches are, but its result is exact."""
+    position = f"abs({alias}.{made.chance.choice(INTEGERS)} % 30000)"
+    return Column("id", translated("bitmap_count(bitmap_construct_agg({0}){1})", "count(DISTINCT {0}){1}", position, only))
 
 
 def mean(made: Relations, alias: str, only: str | Sql) -> Column:

@@ -7,7 +7,7 @@ use std::mem;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, BooleanArray, ListArray, UInt64Array, new_empty_array};
-use arrow::buffer::{NullBuffer, OffsetBuffer};
+use arrow::buffer::NullBuffer;
 use arrow::compute::{cast, interleave, take};
 use arrow::datatypes::{ArrowNativeType, DataType, FieldRef};
 use arrow::row::{RowConverter, SortField};
@@ -17,6 +17,7 @@ use datafusion::common::{internal_err, resources_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{EmitTo, GroupsAccumulator};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
+use lake_kernels::group_lists::{flatten, order_by_group, selection, singletons};
 use lake_kernels::value_counts::ValueCounts;
 use lake_kernels::views::copy_strings;
 
@@ -52,26 +53,28 @@ impl ListAccumulator {
     pub(super) fn try_new(function: &AggregateFunctionExpr) -> Result<Option<Self>> {
         let (name, result) = (function.fun().name(), function.field());
         let (true, DataType::List(item)) = (is_list(function), result.data_type()) else { return Ok(None) };
-        let converter = || RowConverter::new(vec![SortField::new(item.data_type().clone())]);
         let is_set = function.is_distinct() || name == "spark_collect_set";
-        Ok(Some(Self {
-            item: Arc::clone(item),
-            ignores_nulls: name != "array_agg" || function.ignore_nulls(),
-            is_null_when_empty: name == "array_agg",
-            seen: is_set.then(converter).transpose()?.map(|converter| (converter, ValueCounts::default())),
-            chunks: Vec::new(),
-            chunk_bytes: 0,
-            groups: 0,
-        }))
+        let mut lists = if is_set { Self::sets(Arc::clone(item))? } else { Self::new(Arc::clone(item)) };
+        lists.ignores_nulls = name != "array_agg" || function.ignore_nulls();
+        lists.is_null_when_empty = name == "array_agg";
+        Ok(Some(lists))
     }
 
-    fn selected_rows(&self, values: &ArrayRef, filter: Option<&BooleanArray>) -> Vec<usize> {
-        let nulls = values.logical_nulls().filter(|_| self.ignores_nulls);
-        let is_selected = |row: &usize| {
-            nulls.as_ref().is_none_or(|nulls| nulls.is_valid(*row))
-                && filter.is_none_or(|filter| filter.is_valid(*row) && filter.value(*row))
-        };
-        (0..values.len()).filter(is_selected).collect()
+    /// Collects all values of each group in their order, NULL too.
+    pub(super) fn new(item: FieldRef) -> Self {
+        let chunks = Vec::new();
+        Self { item, ignores_nulls: false, is_null_when_empty: false, seen: None, chunks, chunk_bytes: 0, groups: 0 }
+    }
+
+    /// As [`Self::new`], each value once.
+    pub(super) fn sets(item: FieldRef) -> Result<Self> {
+        let converter = RowConverter::new(vec![SortField::new(item.data_type().clone())])?;
+        Ok(Self { seen: Some((converter, ValueCounts::default())), ..Self::new(item) })
+    }
+
+    /// NULL for the rows that are left out.
+    fn selection(&self, values: &ArrayRef, filter: Option<&BooleanArray>) -> Option<NullBuffer> {
+        selection(filter, self.ignores_nulls.then_some(values)).filter(|selected| selected.null_count() > 0)
     }
 
     /// `groups` has the group of each of `rows`.
@@ -95,25 +98,16 @@ impl ListAccumulator {
         Ok(cast(&take(values.as_ref(), &indices(rows), None)?, self.item.data_type())?)
     }
 
-    fn take_lists(&mut self, emit_to: EmitTo) -> Result<ListArray> {
+    pub(super) fn take_lists(&mut self, emit_to: EmitTo) -> Result<ListArray> {
         if emit_to != EmitTo::All {
             return internal_err!("lists are emitted all at once");
         }
-        let (chunks, mut lengths) = (mem::take(&mut self.chunks), vec![0_usize; mem::take(&mut self.groups)]);
-        chunks.iter().flat_map(|(_, groups)| groups).for_each(|group| lengths[*group] += 1);
-        let total: usize = lengths.iter().sum();
-        if i32::try_from(total).is_err() {
+        let chunks = mem::take(&mut self.chunks);
+        let groups: Vec<&[usize]> = chunks.iter().map(|(_, groups)| groups.as_slice()).collect();
+        let total: usize = groups.iter().map(|groups| groups.len()).sum();
+        let Ok((offsets, sources)) = order_by_group(&groups, mem::take(&mut self.groups)) else {
             return resources_err!("the arrays of one partition have {total} items; use more partitions");
-        }
-        let offsets = OffsetBuffer::<i32>::from_lengths(lengths);
-        let mut next: Vec<usize> = offsets.iter().map(|offset| offset.as_usize()).collect();
-        let mut sources = vec![(0, 0); total];
-        for (chunk, (_, groups)) in chunks.iter().enumerate() {
-            for (row, group) in groups.iter().enumerate() {
-                sources[next[*group]] = (chunk, row);
-                next[*group] += 1;
-            }
-        }
+        };
         let arrays: Vec<&dyn Array> = chunks.iter().map(|(values, _)| values.as_ref()).collect();
         let values = if total == 0 { new_empty_array(self.item.data_type()) } else { interleave(&arrays, &sources)? };
         Ok(ListArray::try_new(Arc::clone(&self.item), offsets, values, None)?)
@@ -131,7 +125,10 @@ impl GroupsAccumulator for ListAccumulator {
     ) -> Result<()> {
         let [values] = take_function_args("array_agg", values)?;
         self.groups = count;
-        let rows = self.selected_rows(values, filter);
+        let Some(selected) = self.selection(values, filter) else {
+            return self.append(values, &Vec::from_iter(0..values.len()), groups.to_vec());
+        };
+        let rows: Vec<usize> = selected.valid_indices().collect();
         self.append(values, &rows, rows.iter().map(|row| groups[*row]).collect())
     }
 
@@ -139,9 +136,8 @@ impl GroupsAccumulator for ListAccumulator {
         let [lists] = take_function_args("array_agg", states)?;
         let lists = as_list_array(lists)?;
         self.groups = count;
-        let (groups, rows): (Vec<usize>, Vec<usize>) =
-            items(lists.clone()).map(|(row, item)| (groups[row], item)).unzip();
-        self.append(lists.values(), &rows, groups)
+        let (values, groups) = flatten(lists, groups)?;
+        self.append(&values, &Vec::from_iter(0..values.len()), groups)
     }
 
     fn state(&mut self, emit_to: EmitTo) -> Result<Vec<ArrayRef>> {
@@ -157,9 +153,8 @@ impl GroupsAccumulator for ListAccumulator {
 
     fn convert_to_state(&self, values: &[ArrayRef], filter: Option<&BooleanArray>) -> Result<Vec<ArrayRef>> {
         let [values] = take_function_args("array_agg", values)?;
-        let (rows, mut lengths) = (self.selected_rows(values, filter), vec![0; values.len()]);
-        rows.iter().for_each(|row| lengths[*row] = 1);
-        let (offsets, values) = (OffsetBuffer::from_lengths(lengths), self.select(values, &rows)?);
+        let (_, offsets, values, _) = singletons(values, self.selection(values, filter).as_ref())?.into_parts();
+        let values = cast(&values, self.item.data_type())?;
         Ok(vec![Arc::new(ListArray::try_new(Arc::clone(&self.item), offsets, values, None)?)])
     }
 

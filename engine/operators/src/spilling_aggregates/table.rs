@@ -12,9 +12,10 @@ use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_plan::InputOrderMode;
 use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggregate_expressions, evaluate_group_by};
 
+use super::batched::BatchedAdapter;
 use super::choices::ChoiceAccumulator;
-use super::chunked::ChunkedAdapter;
 use super::lists::ListAccumulator;
+use super::sorted_lists::SortedLists;
 use crate::group_keys::Keys;
 use crate::spilling::evaluate;
 
@@ -181,6 +182,9 @@ pub(super) fn own_accumulator(call: &AggregateFunctionExpr) -> Result<Option<Box
     if let Some(lists) = ListAccumulator::try_new(call)? {
         return Ok(Some(Box::new(lists)));
     }
+    if let Some(lists) = SortedLists::try_new(call)? {
+        return Ok(Some(Box::new(lists)));
+    }
     Ok(ChoiceAccumulator::try_new(call)?.map(|choices| Box::new(choices) as _))
 }
 
@@ -192,5 +196,5 @@ fn create_accumulator(plan: &AggregateExec, call: &Arc<AggregateFunctionExpr>) -
     if call.groups_accumulator_supported() && !plan.group_expr().is_true_no_grouping() {
         return call.create_groups_accumulator();
     }
-    Ok(Box::new(ChunkedAdapter::new(Arc::clone(call))))
+    Ok(Box::new(BatchedAdapter::new(Arc::clone(call))?))
 }

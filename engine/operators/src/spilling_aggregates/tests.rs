@@ -40,6 +40,21 @@ async fn ordered_lists_of_many_groups_are_those_of_datafusion() {
 }
 
 #[tokio::test]
+async fn sorted_sets_and_lists_with_null_keys_are_those_of_datafusion() {
+    for call in [
+        "array_agg(DISTINCT pad ORDER BY pad DESC NULLS LAST)",
+        "string_agg(DISTINCT pad, '' ORDER BY pad) FILTER (WHERE n > 9)",
+        "array_agg(struct(pad, n) ORDER BY n DESC, pad NULLS FIRST, id)",
+        "array_agg(pad ORDER BY n, id) IGNORE NULLS",
+    ] {
+        let sql = format!("SELECT many, {call} FROM t GROUP BY many ORDER BY many");
+        for partitions in [1, 2] {
+            Fixture::new(11, partitions).await.compare(&sql, "AggregateExec").await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn spilling_keeps_the_order_of_lists_and_of_sorted_keys() {
     let fixture = Fixture::new(3, 1).await;
     let sorted = "(SELECT * FROM t ORDER BY part, id LIMIT 990)";

@@ -37,20 +37,30 @@ const CALLS: &[&str] = &[
     "last(CASE WHEN n > 90 THEN k END, true){}",
     "array_sort(collect_set(s){})",
     "array_sort(collect_list(n){})",
+    "collect_union(array(n, id % 3)){}",
+    "length(listagg(s, '-'){})",
+    "length(listagg(CAST(s AS binary)){})",
     "try_sum(n){}",
     "round(try_avg(n){}, 6)",
+];
+
+/// As [`CALLS`], of functions whose state is an object.
+const BATCHED_CALLS: &[&str] = &[
+    "approx_top_k(n, 3){}",
+    "bitmap_count(bitmap_construct_agg(n){})",
+    "md5(count_min_sketch(s, 0.5d, 0.5d, 1){})",
+    "hll_sketch_estimate(hll_sketch_agg(n){})",
+    "vector_sum(array(CAST(id AS float))){}",
 ];
 
 /// Ours that have an accumulator for each group, by the start of their names in plans. This list only gets shorter.
 const ROW_WISE: &[&str] = &[
     "spark_approx_top_k",
     "spark_bitmap_",
-    "spark_collect_union",
     "spark_count_min_sketch",
     "spark_histogram_numeric",
     "spark_hll_",
     "spark_kll_",
-    "spark_listagg",
     "spark_schema_of_variant_agg",
     "spark_theta_",
     "spark_tuple_",
@@ -84,7 +94,12 @@ async fn rows(session: &SessionContext, plan: Arc<dyn ExecutionPlan>) -> String 
 async fn groups_have_the_results_of_one_accumulator_each() {
     let folder = tempfile::tempdir().unwrap();
     let columns = |tail: &str| -> String {
-        CALLS.iter().enumerate().map(|(at, call)| format!(", {} AS c{at}", call.replace("{}", tail))).collect()
+        CALLS
+            .iter()
+            .chain(BATCHED_CALLS)
+            .enumerate()
+            .map(|(at, call)| format!(", {} AS c{at}", call.replace("{}", tail)))
+            .collect()
     };
     let oracle = spark(1, usize::MAX, folder.path());
     for (filter, rest) in [("", ""), (" FILTER (WHERE id % 3 > 0)", "WHERE id % 3 > 0")] {
@@ -112,6 +127,8 @@ async fn no_aggregate_falls_back_to_an_accumulator_for_each_group() {
         "count(DISTINCT s) + count(DISTINCT n)",
         "approx_count_distinct(n)",
         "stddev(n)",
+        "listagg(s, ',') WITHIN GROUP (ORDER BY n DESC, id)",
+        "listagg(DISTINCT s) || count(DISTINCT n)",
         "percentile_disc(0.5) WITHIN GROUP (ORDER BY n)",
         "percentile_disc(0.5) WITHIN GROUP (ORDER BY n DESC)",
         "percentile_cont(0.5) WITHIN GROUP (ORDER BY n DESC)",
