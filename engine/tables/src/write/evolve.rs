@@ -197,7 +197,6 @@ impl Before<'_> {
             let (now, was) = (partition_by.join(", "), self.partition_by.join(", "));
             differences.push(Difference::Repartitioned { now, was });
         }
-        differences.extend(renamed(&new, &gone));
         Ok(After { columns, partition_by, missing: Vec::new(), differences })
     }
 
@@ -372,17 +371,14 @@ fn fields_missing(table: &DataType, given: &DataType, path: &str, found: &mut Ve
     }
 }
 
-/// Pairs of a new and a missing column of one type.
+/// For each new column, the missing ones of its type.
 fn renamed(new: &[FieldRef], missing: &[&FieldRef]) -> Vec<Difference> {
-    let mut left = missing.to_vec();
-    let mut pairs = Vec::new();
-    for column in new.iter().filter(|column| !is_ours(column.name())) {
-        if let Some(at) = left.iter().position(|old| is_alike(old.data_type(), column.data_type())) {
-            let (new, old) = (column.name().clone(), left.remove(at).name().clone());
-            pairs.push(Difference::Renamed { new, old });
-        }
-    }
-    pairs
+    let suspect = |column: &FieldRef| {
+        let alike = missing.iter().filter(|old| is_alike(old.data_type(), column.data_type()));
+        let old: Vec<String> = alike.map(|old| old.name().clone()).collect();
+        (!old.is_empty()).then(|| Difference::Renamed { new: column.name().clone(), old })
+    };
+    new.iter().filter(|column| !is_ours(column.name())).filter_map(suspect).collect()
 }
 
 #[cfg(test)]

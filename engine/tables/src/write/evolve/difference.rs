@@ -19,8 +19,8 @@ pub enum Difference {
     Repartitioned { now: String, was: String },
     /// Changes of these columns make versions, and others did so far.
     Retracked { columns: String },
-    /// One column is new and one of its type is missing.
-    Renamed { new: String, old: String },
+    /// One column is new, and these of its type are missing and stay in the table.
+    Renamed { new: String, old: Vec<String> },
 }
 
 /// What those that read a column lose.
@@ -75,11 +75,19 @@ impl fmt::Display for Difference {
             Self::Retyped { column, was, .. } => write!(f, "column {column} was {was}"),
             Self::Repartitioned { now, was } => write!(f, "partitioned by [{now}], before by [{was}]"),
             Self::Retracked { columns } => write!(f, "'track' counts from this run on: {columns}"),
-            Self::Renamed { new, old } => write!(
-                f,
-                "column {new} is new and {old} is missing, both of one type: if it was renamed, write {new} AS {old} to go on \
-                 with one column"
-            ),
+            Self::Renamed { new, old } => match old.as_slice() {
+                [old] => write!(
+                    f,
+                    "column {new} is new and {old} is missing, both of one type: if it was renamed, write {new} AS {old} to go \
+                     on with one column"
+                ),
+                _ => write!(
+                    f,
+                    "column {new} is new and {} columns of its type are missing: if it was renamed, give it its old name with AS \
+                     to go on with one column",
+                    old.len()
+                ),
+            },
         }
     }
 }

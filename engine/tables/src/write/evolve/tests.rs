@@ -43,6 +43,15 @@ fn a_table_without_evolution_keeps_its_columns() {
 }
 
 #[test]
+fn a_rename_is_not_guessed_among_several_missing_columns() {
+    let table = fields(&[("a", NUMBER), ("name", TEXT), ("town", TEXT)]);
+    let given = fields(&[("a", NUMBER), ("city", TEXT)]);
+    let (_, differences) = shown(before(&table, RowsBefore::Stay).after(Evolution::AddColumns, &given, &[])).unwrap();
+    let warning = differences.last().unwrap();
+    assert!(warning.starts_with("column city is new and 2 columns of its type are missing"), "{warning}");
+}
+
+#[test]
 fn new_columns_come_last_and_missing_ones_stay() {
     let table = fields(&[("a", NUMBER), ("Town", TEXT), ("_run_id", TEXT)]);
     let given = fields(&[("city", DataType::Utf8View), ("A", DataType::Int32), ("n", DataType::UInt32)]);
@@ -168,7 +177,6 @@ fn a_table_that_is_filled_anew_gets_the_columns_of_the_query() {
         "column s struct<y bigint, x string> was struct<x string>",
         "column n bigint was int",
         "partitioned by [day], before by []",
-        "column day is new and old is missing, both of one type: if it was renamed, write day AS old to go on with one column",
     ];
     assert_eq!(differences, expected);
 }
