@@ -27,7 +27,7 @@ use lake_engine_testing::session;
 use url::Url;
 
 pub(crate) use self::fixture::{Lake, lake, lines, request};
-use super::scan::filter_only;
+use super::scan::exact_filter;
 use super::*;
 
 fn codec() -> Arc<dyn PhysicalExtensionCodec> {

@@ -1,6 +1,6 @@
 //! Columns in a compact form, in which rows are chosen before they are made Arrow's again. Pure.
 //!
-//! A [`Block`] has some thousand rows of one column. [`Marks`] are the rows of it that conditions have left, and [`gather`]
+//! A [`Block`] has some thousand rows of one column. [`Marks`] are the rows of it that conditions have left, and [`Block::gather`]
 //! makes an array of these alone.
 
 mod codes;
@@ -15,7 +15,7 @@ use arrow::array::{
     UInt16Array, UInt32Array,
 };
 use arrow::buffer::NullBuffer;
-use arrow::compute::{concat, filter, take};
+use arrow::compute::{filter, take};
 use arrow::datatypes::{
     ArrowPrimitiveType, DataType, Date32Type, Decimal128Type, Int8Type, Int16Type, Int32Type, Int64Type, TimeUnit,
     TimestampMicrosecondType,
@@ -24,7 +24,7 @@ use arrow::error::ArrowError;
 use hashbrown::HashMap;
 
 use self::codes::{Codes, Whole};
-pub use self::marks::{Marks, Rows};
+pub use self::marks::{Marks, Rows, WantedEntries};
 use crate::simd::bounds;
 use crate::views::compact_column;
 
@@ -33,15 +33,15 @@ const ROWS_PER_WORD: usize = 4;
 
 /// Calls a function with the Arrow type of whole numbers that `$kind` is stored as; `None` for other types.
 macro_rules! for_numbers {
-    ($kind:expr, $function:ident($argument:expr)) => {
+    ($kind:expr, $function:ident $arguments:tt) => {
         match $kind {
-            DataType::Int8 => $function::<Int8Type>($argument),
-            DataType::Int16 => $function::<Int16Type>($argument),
-            DataType::Int32 => $function::<Int32Type>($argument),
-            DataType::Int64 => $function::<Int64Type>($argument),
-            DataType::Date32 => $function::<Date32Type>($argument),
-            DataType::Timestamp(TimeUnit::Microsecond, _) => $function::<TimestampMicrosecondType>($argument),
-            DataType::Decimal128(_, _) => $function::<Decimal128Type>($argument),
+            DataType::Int8 => $function::<Int8Type> $arguments,
+            DataType::Int16 => $function::<Int16Type> $arguments,
+            DataType::Int32 => $function::<Int32Type> $arguments,
+            DataType::Int64 => $function::<Int64Type> $arguments,
+            DataType::Date32 => $function::<Date32Type> $arguments,
+            DataType::Timestamp(TimeUnit::Microsecond, _) => $function::<TimestampMicrosecondType> $arguments,
+            DataType::Decimal128(_, _) => $function::<Decimal128Type> $arguments,
             _ => None,
         }
     };
@@ -93,6 +93,16 @@ impl Block {
         Ok(Self { rows: array.len(), form })
     }
 
+    /// The rows of `array` as they are.
+    pub fn from_array(array: ArrayRef) -> Self {
+        Self { rows: array.len(), form: Form::Plain(array) }
+    }
+
+    /// The entries of `dictionary` at these indices, each of which it must have.
+    pub fn from_indices(dictionary: ArrayRef, indices: Vec<u32>) -> Self {
+        Self { rows: indices.len(), form: Form::Words { words: dictionary, codes: Codes::U32(indices.into()) } }
+    }
+
     /// How many rows it has.
     pub fn rows(&self) -> usize {
         self.rows
@@ -118,7 +128,7 @@ impl Block {
         }
     }
 
-    /// A short list that has the value of every row, if the block knows one. See [`Marks::keep_entries`].
+    /// A list that has the value of every row, if the block knows one. See [`Marks::keep_entries`].
     pub fn dictionary(&self) -> Option<ArrayRef> {
         match &self.form {
             Form::Words { words, .. } => Some(words.clone()),
@@ -126,7 +136,7 @@ impl Block {
                 let codes: Vec<u8> = (0..=u8::try_from(most - least).ok()?).collect();
                 let (rows, codes) = (Rows::All(codes.len()), Codes::U8(codes.into()));
                 let each = Numbers { kind: kind.clone(), least: *least, most: *most, codes, nulls: None };
-                for_numbers!(kind, widened(&[(&each, &rows)]))
+                for_numbers!(kind, widened(&each, &rows))
             }
             Form::Numbers(_) | Form::Plain(_) => None,
         }
@@ -139,15 +149,36 @@ impl Block {
         }
     }
 
-    fn take(&self, rows: &Rows) -> Result<ArrayRef, ArrowError> {
+    /// An array of these rows, which were chosen among as many as it has. A few rows do not keep the strings of all, which
+    /// joins would count.
+    ///
+    /// # Errors
+    /// Those of Arrow's `take`.
+    pub fn gather(&self, rows: &Rows) -> Result<ArrayRef, ArrowError> {
+        let array = self.take(rows)?;
+        if rows.count() * 2 > self.rows || array.data_type().is_primitive() {
+            Ok(array)
+        } else {
+            compact_column(&array)
+        }
+    }
+
+    /// As [`Self::gather`], for an array that is not kept.
+    ///
+    /// # Errors
+    /// Those of Arrow's `take`.
+    pub fn take(&self, rows: &Rows) -> Result<ArrayRef, ArrowError> {
         match (&self.form, rows) {
-            (Form::Numbers(numbers), _) => for_numbers!(&numbers.kind, widened(&[(numbers, rows)]))
+            (Form::Numbers(numbers), _) => for_numbers!(&numbers.kind, widened(numbers, rows))
                 .ok_or_else(|| ArrowError::ComputeError(format!("{} is no type of whole numbers", numbers.kind))),
             (Form::Words { words, codes: Codes::U8(codes) }, Rows::All(_)) => {
                 take(words.as_ref(), &UInt8Array::new(codes.clone(), None), None)
             }
             (Form::Words { words, codes: Codes::U16(codes) }, Rows::All(_)) => {
                 take(words.as_ref(), &UInt16Array::new(codes.clone(), None), None)
+            }
+            (Form::Words { words, codes: Codes::U32(codes) }, Rows::All(_)) => {
+                take(words.as_ref(), &UInt32Array::new(codes.clone(), None), None)
             }
             (Form::Words { words, codes }, _) => {
                 let mut places: Vec<u32> = Vec::with_capacity(rows.count());
@@ -169,30 +200,6 @@ impl Block {
             }
         }
     }
-}
-
-/// One array of some rows of each block. The blocks are of one column, and the rows were chosen among as many as each has.
-///
-/// # Errors
-/// When there is no block.
-pub fn gather(parts: &[(&Block, &Rows)]) -> Result<ArrayRef, ArrowError> {
-    let numbers: Option<Vec<(&Numbers, &Rows)>> =
-        parts.iter().map(|(block, rows)| Some((block.numbers()?, *rows))).collect();
-    if let Some(numbers) = &numbers
-        && let Some((first, _)) = numbers.first()
-        && let Some(array) = for_numbers!(&first.kind, widened(numbers))
-    {
-        return Ok(array);
-    }
-    if let [(block, rows)] = parts
-        && rows.count() * 2 > block.rows
-    {
-        return block.take(rows);
-    }
-    let arrays = parts.iter().map(|(block, rows)| block.take(rows)).collect::<Result<Vec<ArrayRef>, _>>()?;
-    let array = concat(&arrays.iter().map(|array| array.as_ref()).collect::<Vec<&dyn Array>>())?;
-    // Joins would count all buffers of the blocks.
-    compact_column(&array)
 }
 
 /// `None` when the values lie further apart than 64 bits can say.
@@ -239,35 +246,25 @@ fn words(texts: &StringViewArray) -> Result<Option<Form>, ArrowError> {
     Ok(Some(Form::Words { words: Arc::new(words.as_string_view().gc()), codes }))
 }
 
-fn widened<T>(parts: &[(&Numbers, &Rows)]) -> Option<ArrayRef>
+fn widened<T>(numbers: &Numbers, rows: &Rows) -> Option<ArrayRef>
 where
     T: ArrowPrimitiveType,
     T::Native: Whole,
 {
-    let kind = parts.first()?.0.kind.clone();
-    let mut values: Vec<T::Native> = Vec::with_capacity(parts.iter().map(|(_, rows)| rows.count()).sum());
-    for (numbers, rows) in parts {
-        numbers.codes.widen(numbers.least, rows, &mut values);
-    }
-    Some(Arc::new(PrimitiveArray::<T>::new(values.into(), nulls(parts)).with_data_type(kind)))
+    let mut values: Vec<T::Native> = Vec::with_capacity(rows.count());
+    numbers.codes.widen(numbers.least, rows, &mut values);
+    let nulls = numbers.nulls.as_ref().map(|nulls| take_nulls(nulls, rows));
+    Some(Arc::new(PrimitiveArray::<T>::new(values.into(), nulls).with_data_type(numbers.kind.clone())))
 }
 
-fn nulls(parts: &[(&Numbers, &Rows)]) -> Option<NullBuffer> {
-    if parts.iter().all(|(numbers, _)| numbers.nulls.is_none()) {
-        return None;
-    }
-    let mut valid = BooleanBufferBuilder::new(parts.iter().map(|(_, rows)| rows.count()).sum());
-    for (numbers, rows) in parts {
-        match (&numbers.nulls, rows) {
-            (None, _) => valid.append_n(rows.count(), true),
-            (Some(nulls), Rows::All(_)) => valid.append_buffer(nulls.inner()),
-            (Some(nulls), Rows::These(places)) => {
-                places.iter().for_each(|place| valid.append(nulls.is_valid(*place as usize)));
-            }
-            (Some(nulls), Rows::Runs(runs)) => {
-                runs.iter().for_each(|run| valid.append_buffer(&nulls.inner().slice(run.start, run.len())));
-            }
+fn take_nulls(nulls: &NullBuffer, rows: &Rows) -> NullBuffer {
+    match rows {
+        Rows::All(_) => nulls.clone(),
+        Rows::These(places) => places.iter().map(|place| nulls.is_valid(*place as usize)).collect(),
+        Rows::Runs(runs) => {
+            let mut valid = BooleanBufferBuilder::new(rows.count());
+            runs.iter().for_each(|run| valid.append_buffer(&nulls.inner().slice(run.start, run.len())));
+            NullBuffer::new(valid.finish())
         }
     }
-    Some(NullBuffer::new(valid.finish()))
 }

@@ -12,6 +12,7 @@ mod buckets;
 mod condition;
 mod joining;
 mod kept;
+mod key_filters;
 mod method;
 mod range_join;
 mod spilled;
@@ -40,6 +41,7 @@ use parking_lot::Mutex;
 use self::condition::{Join, marks_left};
 pub use self::joining::BroadcastTable;
 use self::joining::Joining;
+use self::key_filters::KeyFilters;
 
 type Plan = Arc<dyn ExecutionPlan>;
 type Batches = BoxStream<'static, Result<RecordBatch>>;
@@ -52,9 +54,11 @@ pub const MAX_BUILD_BYTES: usize = 1 << 30;
 /// # Errors
 /// Those of nodes that are made anew with other inputs.
 pub fn put(plan: Plan) -> Result<Plan> {
-    let changed = plan.transform_up(|node| {
+    // From the top, because the keys of a join pass only joins that are still DataFusion's.
+    let changed = plan.transform_down(|node| {
         if node.is::<HashJoinExec>() || node.is::<NestedLoopJoinExec>() || node.is::<CrossJoinExec>() {
-            return SpillingJoinExec::wrap(node, None).map(Transformed::yes);
+            let (node, key_filters) = KeyFilters::push_down(node)?;
+            return SpillingJoinExec::wrap(node, key_filters, None).map(Transformed::yes);
         }
         Ok(Transformed::no(node))
     });
@@ -74,7 +78,8 @@ pub fn share(plan: Plan, table_of: &mut TableOf<'_>) -> Result<Plan> {
         let join = node.downcast_ref::<SpillingJoinExec>().map(|ours| Arc::clone(&ours.join));
         let Some(join) = join.filter(|join| join.hash().is_some()) else { return Ok(Transformed::no(node)) };
         match table_of(&join.left).filter(|_| !marks_left(join.kind) && !join.is_partitioned()) {
-            Some(table) => SpillingJoinExec::wrap(Arc::clone(&join.node), Some(table)).map(Transformed::yes),
+            Some(table) => SpillingJoinExec::wrap(Arc::clone(&join.node), join.key_filters.clone(), Some(table))
+                .map(Transformed::yes),
             None => Ok(Transformed::no(node)),
         }
     });
@@ -108,8 +113,8 @@ struct SpillingJoinExec {
 }
 
 impl SpillingJoinExec {
-    fn wrap(node: Plan, table: Option<Arc<BroadcastTable>>) -> Result<Plan> {
-        let join = Arc::new(Join::new(node)?);
+    fn wrap(node: Plan, key_filters: KeyFilters, table: Option<Arc<BroadcastTable>>) -> Result<Plan> {
+        let join = Arc::new(Join { key_filters, ..Join::new(node)? });
         Ok(Arc::new(Self { join, table, shared: Mutex::new(None), metrics: ExecutionPlanMetricsSet::new() }))
     }
 
@@ -162,7 +167,11 @@ impl ExecutionPlan for SpillingJoinExec {
     }
 
     fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {
-        Self::wrap(Arc::clone(&self.join.node).replace_children(children, options)?, self.table.clone())
+        Self::wrap(
+            Arc::clone(&self.join.node).replace_children(children, options)?,
+            self.join.key_filters.clone(),
+            self.table.clone(),
+        )
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
@@ -171,7 +180,7 @@ impl ExecutionPlan for SpillingJoinExec {
 
     /// A recursive query runs its plan again and again.
     fn reset_state(self: Arc<Self>) -> Result<Plan> {
-        Self::wrap(Arc::clone(&self.join.node).reset_state()?, self.table.clone())
+        Self::wrap(Arc::clone(&self.join.node).reset_state()?, self.join.key_filters.clone(), self.table.clone())
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {

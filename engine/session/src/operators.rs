@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaWriteExec;
-use lake_engine_delta::scan::filter_only;
+use lake_engine_delta::scan::exact_filter;
 pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
 use lake_engine_operators::{
     bounded_batches, quick_aggregates, spilling_aggregates, spilling_joins, spilling_sorts, spilling_windows, yielding,
@@ -19,6 +19,6 @@ use crate::shared_rows;
 /// Those of nodes that are rebuilt over other inputs.
 pub fn substitute(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let plan = quick_aggregates::put(shared_rows::link(plan)?, |node| node.is::<DeltaWriteExec>())?;
-    let plan = filter_only::put(spilling_windows::put(spilling_aggregates::put(plan)?)?)?;
+    let plan = exact_filter::put(spilling_windows::put(spilling_aggregates::put(plan)?)?)?;
     bounded_batches::put(spilling_joins::put(yielding::put(spilling_sorts::put(plan)?)?)?)
 }

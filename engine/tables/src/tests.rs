@@ -3,8 +3,9 @@
 mod cached_queries;
 #[path = "../../delta/src/tests/fixture.rs"]
 mod fixture;
+mod scan_filters;
 
-use lake_engine_delta::scan::filter_only;
+use lake_engine_delta::scan::exact_filter;
 use lake_engine_delta::{
     Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, NewTable, Snapshot, WriteSpec, Written,
     commit, plan_gathered_write,

@@ -4,33 +4,31 @@
 //! lookups, which read a page each, load a row group when they have cost as much. All else goes to [`PlainScan`]. Rows come
 //! in the order of the files either way.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch};
-use arrow::datatypes::SchemaRef;
+use datafusion::common::internal_datafusion_err;
 use datafusion::datasource::listing::PartitionedFile;
-use datafusion::error::{DataFusionError, Result};
+use datafusion::error::Result;
+use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::MemoryReservation;
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_plan::coop::make_cooperative;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
-use lake_engine_base::EngineError;
 use lake_engine_base::column_cache::{Chunk, ColumnCache};
 use lake_engine_base::switches::Switches;
 use lake_engine_optimizer::workarounds::old_dates::has_old_bounds;
+use lake_engine_parquet::selection::BlockSource;
 use lake_engine_stores::read_ahead::Part;
-use lake_kernels::blocks::{Block, Rows, gather};
+use lake_kernels::blocks::{Block, Marks};
 use lake_proto::ErrorClass;
 use parquet::file::metadata::PageIndexPolicy;
 
-use super::conditions::{Conditions, Ranges, Selection};
+use super::blocks::{BlockScan, Filters};
+use super::conditions::{self, Ranges};
 use super::known::{Known, number};
 use super::layout::Layout;
 use super::plain::{Batches, Parts, PlainScan, read_files_ahead};
 use super::reader::{PREPARED_AT_ONCE, Reader};
 use super::readers::{Readers, explained, opened};
-use crate::columns::Mapping;
 
 /// The share of their bytes in percent that scans must have read of chunks before these are loaded.
 const READ_PERCENT: u64 = 75;
@@ -46,13 +44,7 @@ pub(super) struct CachedScan {
     plain: Arc<PlainScan>,
     /// What distinguishes the store from all others.
     origin: String,
-    /// Of the rows that it gives.
-    schema: SchemaRef,
-    /// The columns that are read of files, as indices into the layout's `file`.
-    read: Vec<usize>,
-    /// The same as a schema.
-    columns: SchemaRef,
-    conditions: Conditions,
+    blocks: Arc<BlockScan>,
 }
 
 enum Step {
@@ -65,33 +57,41 @@ enum Step {
 /// The columns of a row group.
 struct Group {
     chunks: Vec<Chunk>,
+    ranges: Ranges,
+    block_rows: usize,
+    /// The number of the current block.
+    block: usize,
     /// Stands for those that were loaded and that the cache did not keep.
     _memory: Option<MemoryReservation>,
+}
+
+impl BlockSource for Group {
+    fn advance(&mut self, rows: Range<usize>) -> bool {
+        self.block = rows.start / self.block_rows;
+        self.ranges.iter().all(|(column, (least, most))| {
+            let block = self.chunks.get(*column).and_then(|chunk| chunk.get(self.block));
+            block.is_none_or(|block| block.may_hold(*least, *most))
+        })
+    }
+
+    fn block(&mut self, column: usize, _: &Marks) -> Result<&Block> {
+        let block = self.chunks.get(column).and_then(|chunk| chunk.get(self.block));
+        block.ok_or_else(|| internal_datafusion_err!("a cached row group lacks a block"))
+    }
 }
 
 impl CachedScan {
     /// `None` for scans that do not use the cache.
     pub(super) fn new(plain: &PlainScan, origin: String) -> Option<Arc<Self>> {
         let PlainScan { reader, readers, context, .. } = plain;
-        let layout = &reader.layout;
-        let is_on = Switches::of(context.session_config().options()).cached_columns;
-        if !is_on || reader.limit.is_some() || layout.row_number.is_some() || layout.mapping == Mapping::Id {
-            return None;
-        }
+        let blocks =
+            reader.blocks.clone().filter(|_| Switches::of(context.session_config().options()).cached_columns)?;
         let cache = ColumnCache::of(context.memory_pool().as_ref())?;
-        let in_files = layout.file.fields().len();
-        let read: Vec<usize> = layout.projection.iter().copied().filter(|index| *index < in_files).collect();
-        let columns = Arc::new(layout.file.project(&read).ok()?);
-        if read.is_empty() || columns.fields().iter().any(|field| field.data_type().is_nested()) {
-            return None;
-        }
-        let schema = Arc::new(layout.source_schema().project(&layout.projection).ok()?);
-        let conditions = Conditions::new(reader.predicate.as_ref(), columns.clone());
         let (reader, readers, context) = (reader.clone(), readers.clone(), context.clone());
         let noting = readers.clone().noting(cache.clone());
         let plain =
             Arc::new(PlainScan { reader: reader.clone(), readers: noting, julian: None, context: context.clone() });
-        Some(Arc::new(Self { reader, context, cache, readers, plain, origin, schema, read, columns, conditions }))
+        Some(Arc::new(Self { reader, context, cache, readers, plain, origin, blocks }))
     }
 
     /// The rows of `files`, as [`PlainScan::rows`] gives them, but for some that the predicate is not true for.
@@ -139,7 +139,7 @@ impl CachedScan {
 
     async fn steps(self: Arc<Self>, file: PartitionedFile) -> Result<Vec<Step>> {
         let Some(known) = self.known(&file).await? else { return Ok(vec![Step::Plain(vec![file])]) };
-        let (known, ranges) = (Arc::new(known), self.conditions.ranges());
+        let (known, ranges) = (Arc::new(known), self.ranges());
         let mut steps = Vec::new();
         let mut plain: Vec<usize> = Vec::new();
         for group in known.groups().into_iter().filter(|group| known.may_hold(*group, &ranges)) {
@@ -161,9 +161,7 @@ impl CachedScan {
     /// `None` for a file that is new to this process, or that is better left to the plain reader.
     async fn known(&self, file: &PartitionedFile) -> Result<Option<Known>> {
         let meta = &file.object_meta;
-        let is_typed = (file.partition_values.iter().zip(&self.reader.layout.partitions))
-            .all(|(value, field)| value.data_type() == *field.data_type());
-        if !is_typed || !self.cache.knows(number(meta)) {
+        if !self.reader.has_typed_partitions(file) || !self.cache.knows(number(meta)) {
             return Ok(None);
         }
         // The store decides whether this job may read the file, and says whether it is still the same one.
@@ -181,7 +179,7 @@ impl CachedScan {
         }
         let int96 = &self.context.session_config().options().execution.parquet.coerce_int96;
         let version = format!("{:?} {found:?} {} {int96:?}", self.origin, self.block_rows());
-        Ok(Some(Known::new(file.clone(), footer, self.columns.clone(), &version)))
+        Ok(Some(Known::new(file.clone(), footer, self.blocks.columns.clone(), &version)))
     }
 
     /// Whether scans have read enough of the chunks that the cache lacks.
@@ -202,18 +200,21 @@ impl CachedScan {
             Step::Plain(files) => return Ok(self.plain.clone().in_turn(files)),
             Step::Cached(known, group) => (known, group),
         };
-        let ranges = self.conditions.ranges();
+        let ranges = self.ranges();
         if !known.may_hold(group, &ranges) {
             return Ok(stream::empty().boxed());
         }
-        match self.chunks(&known, group).await? {
-            Some(found) => Ok(self.batches(known, group, found, ranges).boxed()),
+        match self.chunks(&known, group, ranges).await? {
+            Some(found) => {
+                let values = known.file.partition_values.clone();
+                Ok(self.blocks.clone().batches(Box::new(found), known.rows(group), known.live(group), values))
+            }
             None => Ok(self.plain.clone().in_turn(vec![known.only(&[group])])),
         }
     }
 
     /// A chunk for each column; `None` when there is no room for those that the cache lacks.
-    async fn chunks(&self, known: &Known, group: usize) -> Result<Option<Group>> {
+    async fn chunks(&self, known: &Known, group: usize, ranges: Ranges) -> Result<Option<Group>> {
         let keys = known.keys(group);
         let mut chunks: Vec<Option<Chunk>> = keys.iter().map(|key| self.cache.get(key)).collect();
         let missing: Vec<usize> =
@@ -236,7 +237,7 @@ impl CachedScan {
         }
         self.reader.hits.add(keys.len() - missing.len());
         let chunks: Option<Vec<Chunk>> = chunks.into_iter().collect();
-        Ok(chunks.map(|chunks| Group { chunks, _memory: unkept }))
+        Ok(chunks.map(|chunks| Group { chunks, ranges, block_rows: self.block_rows(), block: 0, _memory: unkept }))
     }
 
     /// The blocks of the columns at these places; `None` when `memory` cannot grow to them, or they are not cut as those of other loads.
@@ -247,11 +248,12 @@ impl CachedScan {
         places: &[usize],
         memory: &MemoryReservation,
     ) -> Result<Option<Vec<Vec<Block>>>> {
-        let projection = places.iter().filter_map(|place| self.read.get(*place).copied()).collect();
+        let projection = places.iter().filter_map(|place| self.blocks.read.get(*place).copied()).collect();
         let layout = Arc::new(Layout { projection, ..self.reader.layout.as_ref().clone() });
-        let reader = Reader { layout, predicate: None, row_filter: None, ..self.reader.clone() };
+        let blocks = Some(BlockScan::new(&layout, Filters::default(), self.block_rows())?);
+        let reader = Reader { layout, blocks, exact: None, predicate: None, row_filter: None, ..self.reader.clone() };
         let mut batches = reader.scan(self.readers.renewed(), vec![known.whole(group)], None, &self.context)?;
-        let schema = self.columns.project(places)?;
+        let schema = self.blocks.columns.project(places)?;
         let mut loaded: Vec<Vec<Block>> = places.iter().map(|_| Vec::new()).collect();
         let rows = known.rows(group);
         let (mut left, mut bytes) = (rows, 0_usize);
@@ -276,67 +278,8 @@ impl CachedScan {
         Ok((left == 0).then_some(loaded))
     }
 
-    /// The rows of a row group that may be wanted. Those of several blocks come in one batch while it has room.
-    fn batches(
-        self: Arc<Self>,
-        known: Arc<Known>,
-        group: usize,
-        found: Group,
-        ranges: Ranges,
-    ) -> SendableRecordBatchStream {
-        let (size, live, schema) = (self.block_rows(), known.live(group), self.schema.clone());
-        let (scan, columns) = (self.clone(), found.chunks.clone());
-        let choose = move |index: usize| -> Option<(usize, Selection)> {
-            let blocks: Vec<&Block> = columns.iter().filter_map(|chunk| chunk.get(index)).collect();
-            let rows = blocks.first()?.rows();
-            let live = live.as_ref().map(|live| live.slice(index * size, rows));
-            Some((index, scan.conditions.rows(&blocks, &ranges, live.as_ref())?))
-        };
-        let mut chosen = (0..known.rows(group).div_ceil(size)).filter_map(choose).peekable();
-        let batches = std::iter::from_fn(move || {
-            let first = chosen.next()?;
-            let mut count = first.1.rows.count();
-            let mut parts = vec![first];
-            while count < size
-                && let Some(part) = chosen.next_if(|(_, next)| count + next.rows.count() <= size)
-            {
-                count += part.1.rows.count();
-                parts.push(part);
-            }
-            Some(self.batch(&known, &found, &parts))
-        });
-        make_cooperative(Box::pin(RecordBatchStreamAdapter::new(schema, stream::iter(batches))))
-    }
-
-    /// `parts` are the numbers of blocks with their chosen rows.
-    fn batch(&self, known: &Known, found: &Group, parts: &[(usize, Selection)]) -> Result<RecordBatch> {
-        let layout = &self.reader.layout;
-        let lacking = || DataFusionError::from(EngineError::internal("a cached row group lacks a column"));
-        let count: usize = parts.iter().map(|(_, selection)| selection.rows.count()).sum();
-        let mut chunks = found.chunks.iter().enumerate();
-        let mut columns: Vec<ArrayRef> = Vec::with_capacity(layout.projection.len());
-        for (position, index) in layout.projection.iter().enumerate() {
-            if let Some(partition) = index.checked_sub(layout.file.fields().len()) {
-                columns.push(known.file.partition_values.get(partition).ok_or_else(lacking)?.to_array_of_size(count)?);
-                continue;
-            }
-            let (place, chunk) = chunks.next().ok_or_else(lacking)?;
-            let is_exact = parts.iter().all(|(_, selection)| selection.is_exact.get(place) == Some(&true));
-            let placeholder = self.reader.placeholders.get(&position).filter(|_| is_exact);
-            if let Some(array) = placeholder.and_then(|placeholder| placeholder.get(count)) {
-                columns.push(array);
-                continue;
-            }
-            let blocks: Option<Vec<(&Block, &Rows)>> =
-                parts.iter().map(|(block, selection)| Some((chunk.get(*block)?, &selection.rows))).collect();
-            let array = gather(&blocks.ok_or_else(lacking)?)?;
-            // Scans that leave few rows, such as lookups, would not gain what it costs to fill one.
-            if let Some(placeholder) = placeholder.filter(|_| count * 2 > self.block_rows()) {
-                placeholder.fill(&array, self.block_rows())?;
-            }
-            columns.push(array);
-        }
-        Ok(RecordBatch::try_new(self.schema.clone(), columns)?)
+    fn ranges(&self) -> Ranges {
+        conditions::ranges(self.reader.predicate.as_ref(), &self.blocks.columns)
     }
 
     /// A block is a batch of the plain reader.

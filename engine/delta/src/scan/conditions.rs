@@ -1,145 +1,67 @@
-//! What of a scan's predicate is answered on cached columns. Pure.
-//!
-//! The node above the scan still filters. So a row may stay that the predicate is not true for, but never the other way round.
-//! Only where a [`Selection`] is exact does that node rely on it, also for row policies.
+//! Divides a scan's predicate into ranges, which skip blocks, and conditions on their rows. Pure.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::array::{AsArray, BooleanArray, RecordBatch};
-use arrow::buffer::BooleanBuffer;
-use arrow::datatypes::{Schema, SchemaRef};
+use arrow::datatypes::Schema;
 use datafusion::common::ScalarValue;
+use datafusion::error::Result;
 use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{
     BinaryExpr, CastExpr, Column, DynamicFilterPhysicalExpr, InListExpr, IsNotNullExpr, IsNullExpr, LikeExpr, Literal,
     NotExpr,
 };
-use datafusion::physical_expr::utils::{collect_columns, reassign_expr_columns, split_conjunction};
+use datafusion::physical_expr::utils::{collect_columns, conjunction, split_conjunction};
 use lake_engine_optimizer::comparisons::is_comparison;
-use lake_kernels::blocks::{Block, Marks, Rows};
+use lake_engine_parquet::selection::RowCondition;
 
-use super::reader::is_dynamic;
 use crate::widening::is_widening;
 
 /// The least and the greatest value that a wanted row may have, by the place of a column among those that are read.
 pub(super) type Ranges = BTreeMap<usize, (i128, i128)>;
 
-/// The parts of a predicate, over the columns that are read of files.
-pub(super) struct Conditions {
-    columns: SchemaRef,
-    ranges: Ranges,
-    of_one_column: Vec<OfOneColumn>,
-    /// Filters that joins and sorts fill in while they run. They skip whole blocks, as they skip pages of files.
-    dynamic: Vec<Arc<dyn PhysicalExpr>>,
-    /// No part can fail. One that can may stand behind its guard, which holds only while DataFusion sees that it leaves few
-    /// rows. So no single rows are taken away then.
-    is_plain: bool,
-    /// The places of the columns of conditions that are not evaluated here.
-    unapplied: Vec<usize>,
+/// A filter that only the scan applies. It may be a row policy.
+#[derive(Debug, Clone)]
+pub(super) struct ExactFilter {
+    /// It cannot fail. Its columns have the names of the files, and the positions of the scan's output.
+    pub(super) predicate: Arc<dyn PhysicalExpr>,
+    /// The positions that are read above it; `None` for all.
+    pub(super) output: Option<Arc<[usize]>>,
 }
 
-/// The rows of one block of each column that may be wanted.
-pub(super) struct Selection {
-    pub(super) rows: Rows,
-    /// For each place, whether these rows fulfil all fixed conditions that read its column.
-    pub(super) is_exact: Vec<bool>,
-}
-
-/// A condition that a dictionary can answer.
-struct OfOneColumn {
-    place: usize,
-    /// Of this column alone.
-    schema: SchemaRef,
-    condition: Arc<dyn PhysicalExpr>,
-}
-
-impl Conditions {
-    pub(super) fn new(predicate: Option<&Arc<dyn PhysicalExpr>>, columns: SchemaRef) -> Self {
-        let parts = predicate.map(split_conjunction).unwrap_or_default();
-        let (dynamic, fixed): (Vec<_>, Vec<_>) = parts.into_iter().cloned().partition(is_dynamic);
-        let (mut ranges, mut of_one_column, mut unapplied) = (Ranges::new(), Vec::new(), Vec::new());
-        for part in &fixed {
-            match compared(part, &columns) {
-                Some(range) => narrow(&mut ranges, range),
-                None => {
-                    if let Some(range) = listed(part, &columns) {
-                        narrow(&mut ranges, range);
-                    }
-                    match OfOneColumn::new(part, &columns) {
-                        Some(condition) => of_one_column.push(condition),
-                        None => unapplied.extend(
-                            collect_columns(part).iter().filter_map(|column| columns.index_of(column.name()).ok()),
-                        ),
-                    }
-                }
-            }
-        }
-        let is_plain = fixed.iter().all(|part| cannot_fail(part, &columns));
-        Self { columns, ranges, of_one_column, dynamic, is_plain, unapplied }
-    }
-
-    /// The ranges, with what dynamic filters know by now.
-    pub(super) fn ranges(&self) -> Ranges {
-        let mut ranges = self.ranges.clone();
-        for filter in &self.dynamic {
-            let filter = filter.downcast_ref::<DynamicFilterPhysicalExpr>();
-            let Some(current) = filter.and_then(|filter| filter.current().ok()) else { continue };
-            for range in split_conjunction(&current).into_iter().filter_map(|part| compared(part, &self.columns)) {
+/// The ranges of a predicate, with what its dynamic filters know by now.
+pub(super) fn ranges(predicate: Option<&Arc<dyn PhysicalExpr>>, columns: &Schema) -> Ranges {
+    let mut ranges = Ranges::new();
+    for part in predicate.map(split_conjunction).unwrap_or_default() {
+        let current = part.downcast_ref::<DynamicFilterPhysicalExpr>().and_then(|filter| filter.current().ok());
+        for part in split_conjunction(current.as_ref().unwrap_or(part)) {
+            if let Some(range) = compared(part, columns).or_else(|| listed(part, columns)) {
                 narrow(&mut ranges, range);
             }
         }
-        ranges
     }
-
-    /// The rows that may be wanted of `blocks`, one of each column; `None` when there is none. `ranges` are those of
-    /// [`Self::ranges`], and `live` has a bit for each row that is not deleted.
-    pub(super) fn rows(&self, blocks: &[&Block], ranges: &Ranges, live: Option<&BooleanBuffer>) -> Option<Selection> {
-        for (place, (least, most)) in ranges {
-            if blocks.get(*place).is_some_and(|block| !block.may_hold(*least, *most)) {
-                return None;
-            }
-        }
-        let mut marks = Marks::all(blocks.first()?.rows());
-        if let Some(live) = live {
-            marks.keep(live);
-        }
-        let mut unapplied = self.unapplied.clone();
-        if self.is_plain {
-            for (place, (least, most)) in &self.ranges {
-                if !blocks.get(*place).is_some_and(|block| marks.keep_between(block, *least, *most)) {
-                    unapplied.push(*place);
-                }
-            }
-            for part in &self.of_one_column {
-                match blocks.get(part.place).and_then(|block| Some((block, part.answers(block)?))) {
-                    Some((block, answers)) => marks.keep_entries(block, &answers),
-                    None => unapplied.push(part.place),
-                }
-            }
-        }
-        let is_exact = (0..blocks.len()).map(|place| self.is_plain && !unapplied.contains(&place)).collect();
-        Some(Selection { rows: marks.into_rows(), is_exact }).filter(|selection| selection.rows.count() > 0)
-    }
+    ranges
 }
 
-impl OfOneColumn {
-    fn new(condition: &Arc<dyn PhysicalExpr>, columns: &Schema) -> Option<Self> {
-        let used: Vec<Column> = collect_columns(condition).into_iter().collect();
-        let [column] = used.as_slice() else { return None };
-        let place = columns.index_of(column.name()).ok()?;
-        let schema = Arc::new(columns.project(&[place]).ok()?);
-        let condition = reassign_expr_columns(condition.clone(), &schema).ok()?;
-        Some(Self { place, schema, condition })
+/// The conditions for these parts of a conjunction, none of which can fail: the cheap ones, and the others.
+pub(super) fn row_conditions(parts: Vec<&Arc<dyn PhysicalExpr>>, columns: &Schema) -> Result<[Vec<RowCondition>; 2]> {
+    let (mut ranges, mut comparisons) = (Ranges::new(), BTreeMap::<usize, Vec<_>>::new());
+    let (mut cheap, mut costly) = (Vec::new(), Vec::new());
+    for part in parts {
+        if let Some(range) = compared(part, columns) {
+            narrow(&mut ranges, range);
+            comparisons.entry(range.0).or_default().push(part.clone());
+        } else if collect_columns(part).len() == 1 && !part.is::<LikeExpr>() {
+            cheap.push(RowCondition::new(part.clone(), columns)?);
+        } else {
+            costly.push(RowCondition::new(part.clone(), columns)?);
+        }
     }
-
-    /// For each entry of the block's dictionary. An error is left to the node above, which sees the same values.
-    fn answers(&self, block: &Block) -> Option<BooleanArray> {
-        let entries = RecordBatch::try_new(self.schema.clone(), vec![block.dictionary()?]).ok()?;
-        let answers = self.condition.evaluate(&entries).ok()?.into_array(entries.num_rows()).ok()?;
-        answers.as_boolean_opt().cloned()
+    for ((least, most), parts) in ranges.into_values().zip(comparisons.into_values()) {
+        cheap.insert(0, RowCondition::new(conjunction(parts), columns)?.with_range(least, most));
     }
+    Ok([cheap, costly])
 }
 
 /// The place of a column, and its least and greatest wanted value.

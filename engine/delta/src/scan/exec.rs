@@ -1,11 +1,12 @@
 //! The plan node that reads data files: an interior node over a work list. Edge.
 
+use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::common::Statistics;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::stats::Precision;
+use datafusion::common::{Statistics, internal_err};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
@@ -13,15 +14,17 @@ use datafusion::physical_expr::utils::{conjunction_opt, split_conjunction};
 use datafusion::physical_plan::filter_pushdown::{
     ChildPushdownResult, FilterPushdownPhase, FilterPushdownPropagation, PushedDown,
 };
-use datafusion::physical_plan::metrics::{BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet};
+use datafusion::physical_plan::metrics::{BaselineMetrics, Count, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::{StreamExt, TryStreamExt};
+use lake_engine_base::key_filter::KeyFilter;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, over_one_input, properties};
 use lake_engine_base::{flow, worklist};
 use serde::{Deserialize, Serialize};
 
-use super::filter_only::Placeholders;
+use super::blocks::{BlockScan, Filters};
+use super::conditions::ExactFilter;
 use super::layout::Layout;
 use super::pieces::Piece;
 use super::reader::{Reader, is_dynamic};
@@ -33,11 +36,13 @@ use crate::{Snapshot, wire};
 #[derive(Debug, Clone)]
 pub struct DeltaFilesScanExec {
     layout: Arc<Layout>,
-    /// Over the layout's source schema. Prunes row groups, pages and cached rows; the node that pushed it down still filters.
+    /// Over the layout's source schema. Prunes row groups, pages and blocks. Rows may stay that it is not true for.
     predicate: Option<Arc<dyn PhysicalExpr>>,
     /// Whether single rows may be left out while files are decoded: see [`super::row_filter::may_drop_rows`].
     may_drop_rows: bool,
-    placeholders: Placeholders,
+    /// These two are put in where the plan runs, and do not travel.
+    exact_filter: Option<ExactFilter>,
+    key_filters: Vec<KeyFilter>,
     limit: Option<usize>,
     statistics: Arc<Statistics>,
     /// Known where the scan was planned, unless it reads chosen files.
@@ -83,12 +88,13 @@ impl DeltaFilesScanExec {
         let properties = Arc::new(properties(layout.output.clone(), &input));
         let metrics = ExecutionPlanMetricsSet::new();
         let (statistics, may_drop_rows, limit) = (Arc::new(statistics), false, None);
-        let (placeholders, table) = Default::default();
+        let (exact_filter, key_filters, table) = Default::default();
         Self {
             layout,
             predicate,
             may_drop_rows,
-            placeholders,
+            exact_filter,
+            key_filters,
             limit,
             statistics,
             table,
@@ -138,13 +144,20 @@ impl DeltaFilesScanExec {
     }
 
     /// The same scan, with the same metrics.
-    pub(super) fn with_placeholders(&self, placeholders: Placeholders) -> Self {
-        Self { placeholders, ..self.clone() }
+    pub(super) fn with_exact_filter(&self, filter: ExactFilter) -> Self {
+        Self { exact_filter: Some(filter), ..self.clone() }
     }
 
-    /// Whether this condition on its output is a part of its predicate.
-    pub(super) fn has_conjunct(&self, condition: &Arc<dyn PhysicalExpr>) -> Result<bool> {
-        Ok(self.layout.output_to_source(condition)?.is_some_and(|own| self.conjuncts().contains(&&own)))
+    fn has_blocks(&self) -> bool {
+        self.layout.has_blocks() && self.limit.is_none()
+    }
+
+    fn block_scan(&self, dropped: Vec<Count>, context: &TaskContext) -> Result<Option<Arc<BlockScan>>> {
+        let inexact = self.predicate.as_ref().filter(|_| self.may_drop_rows);
+        let filters = Filters { exact: self.exact_filter.as_ref(), inexact, keys: &self.key_filters, dropped };
+        self.has_blocks()
+            .then(|| BlockScan::new(&self.layout, filters, context.session_config().batch_size()))
+            .transpose()
     }
 
     /// A new one for each task, which measures by itself.
@@ -194,11 +207,17 @@ impl ExecutionPlan for DeltaFilesScanExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let mut work = self.input.execute(partition, context.clone())?;
+        let baseline = BaselineMetrics::new(&self.metrics, partition);
+        // Rows that the scan drops for other operators still count as read.
+        let dropped = MetricBuilder::new(&self.metrics).counter("dropped_rows", partition);
+        let dropped = vec![baseline.output_rows().clone(), dropped];
         let reader = Reader {
             layout: self.layout.clone(),
             predicate: self.predicate.clone(),
             row_filter: self.row_filter(&context)?.map(Arc::new),
-            placeholders: self.placeholders.clone(),
+            exact: self.exact_filter.as_ref().map(|filter| filter.predicate.clone()),
+            blocks: self.block_scan(dropped.clone(), &context)?,
+            dropped,
             limit: self.limit,
             bytes: MetricBuilder::new(&self.metrics).counter(flow::READ_BYTES, partition),
             hits: MetricBuilder::new(&self.metrics).counter("cache_hits", partition),
@@ -216,7 +235,18 @@ impl ExecutionPlan for DeltaFilesScanExec {
             .try_flatten()
             .map(move |batch| batch.and_then(|batch| layout.rename(&batch)));
         let rows = RecordBatchStreamAdapter::new(self.layout.output.clone(), rows);
-        Ok(flow::metered(Box::pin(rows), BaselineMetrics::new(&self.metrics, partition)))
+        Ok(flow::metered(Box::pin(rows), baseline))
+    }
+
+    /// Takes a [`KeyFilter`].
+    fn with_new_state(&self, state: Arc<dyn Any + Send + Sync>) -> Option<Arc<dyn ExecutionPlan>> {
+        let filter = state.downcast_ref::<KeyFilter>()?;
+        if !self.has_blocks() || self.layout.stored_field(filter.column).is_none() {
+            return None;
+        }
+        let mut scan = self.clone();
+        scan.key_filters.push(filter.clone());
+        Some(Arc::new(scan))
     }
 
     fn metrics(&self) -> Option<MetricsSet> {
@@ -282,6 +312,9 @@ impl WireNode for DeltaFilesScanExec {
     const KIND: u8 = 1;
 
     fn to_bytes(&self, expressions: &Expressions<'_>) -> Result<Vec<u8>> {
+        if self.exact_filter.is_some() {
+            return internal_err!("a scan would lose the filter that it has taken over");
+        }
         // A filter that a join fills in while it runs cannot cross processes; it is only a shortcut.
         let fixed = self.conjuncts().into_iter().filter(|filter| !is_dynamic(filter));
         let blobs = fixed.map(|filter| expressions.encode(filter)).collect::<Result<Vec<_>>>()?;

@@ -5,12 +5,12 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
 
-use arrow::array::BooleanBufferBuilder;
 use arrow::buffer::BooleanBuffer;
 use arrow::datatypes::{DataType, SchemaRef};
 use datafusion::datasource::listing::PartitionedFile;
 use datafusion::datasource::physical_plan::parquet::{ParquetAccessPlan, RowGroupAccess};
 use lake_engine_base::column_cache::Key;
+use lake_engine_parquet::pruning::selected_rows;
 use object_store::ObjectMeta;
 use parquet::basic::ConvertedType;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
@@ -108,13 +108,7 @@ impl Known {
 
     /// A bit for each row that is not deleted; `None` when none is.
     pub(super) fn live(&self, group: usize) -> Option<BooleanBuffer> {
-        let RowGroupAccess::Selection(selection) = access(&self.file, group) else { return None };
-        let mut live = BooleanBufferBuilder::new(self.rows(group));
-        for run in selection.iter() {
-            live.append_n(run.row_count, !run.skip);
-        }
-        live.resize(self.rows(group));
-        Some(live.finish())
+        selected_rows(access(&self.file, group), self.rows(group))
     }
 
     /// The piece with these row groups alone.

@@ -144,6 +144,18 @@ impl Layout {
         files.get(index).or_else(|| self.partitions.get(index.checked_sub(files.len())?))
     }
 
+    /// The column of the files that stands at this position of the output.
+    pub(super) fn stored_field(&self, position: usize) -> Option<&FieldRef> {
+        self.file.fields().get(*self.projection.get(position)?)
+    }
+
+    /// Whether its rows can be made of blocks: it reads columns of files, by name, and none is nested.
+    pub(super) fn has_blocks(&self) -> bool {
+        let mut stored = (0..self.projection.len()).filter_map(|position| self.stored_field(position)).peekable();
+        let is_flat = stored.peek().is_some() && stored.all(|field| !field.data_type().is_nested());
+        is_flat && self.row_number.is_none() && self.mapping != Mapping::Id
+    }
+
     /// File columns and partition columns in one schema: what predicates are over.
     pub(super) fn source_schema(&self) -> Schema {
         Schema::new(self.file.fields().iter().chain(&self.partitions).cloned().collect::<Vec<_>>())

@@ -5,15 +5,18 @@
 //! what went wrong; `fields` finds a table's columns, and the fields inside them, in its files; `changes` plans what
 //! became of rows. `plain` says in which portions files are read, `row_filter` for which rows columns are decoded, and
 //! `used_fields` which fields of structs. `cached` reads row groups from the cache of columns, for which `known` has what footers
-//! say, `conditions` chooses rows, and `filter_only` spares the columns that only they read.
+//! say, and `decoding` from files without nested columns. Both give `blocks`, in which `conditions` choose rows, also in place of
+//! an `exact_filter` above the scan.
 
+mod blocks;
 mod cached;
 mod changes;
 mod conditions;
+mod decoding;
+pub mod exact_filter;
 mod exec;
 mod fields;
 pub mod file_columns;
-pub mod filter_only;
 mod known;
 mod layout;
 mod pieces;

@@ -1,7 +1,8 @@
-//! Opening pieces in the task that got them, through DataFusion's own Parquet reader. Edge.
+//! Opening pieces in the task that got them, through our decoder or DataFusion's Parquet reader. Edge.
 
 use std::sync::Arc;
 
+use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::ScalarValue;
 use datafusion::common::config::TableParquetOptions;
@@ -11,14 +12,14 @@ use datafusion::datasource::physical_plan::{FileGroup, FileScanConfigBuilder, Fi
 use datafusion::datasource::source::DataSourceExec;
 use datafusion::datasource::table_schema::TableSchema;
 use datafusion::error::DataFusionError;
+use datafusion::execution::TaskContext;
 use datafusion::execution::object_store::ObjectStoreUrl;
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::DynamicFilterTracking;
 use datafusion::physical_expr_adapter::{DefaultPhysicalExprAdapterFactory, PhysicalExprAdapterFactory};
 use datafusion::physical_plan::ExecutionPlan;
+use datafusion::physical_plan::filter::batch_filter;
 use datafusion::physical_plan::metrics::Count;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt, TryStreamExt, future, stream};
 use lake_engine_base::error::{BAD_FILE, damage};
 use lake_engine_base::{EngineError, Result};
@@ -30,9 +31,10 @@ use object_store::ObjectStore;
 use parquet::arrow::RowNumber;
 use url::Url;
 
+use super::blocks::{BlockScan, is_over};
 use super::cached::CachedScan;
+use super::decoding;
 use super::fields::FileFields;
-use super::filter_only::Placeholders;
 use super::layout::Layout;
 use super::pieces::{Footers, Piece, object_meta};
 use super::plain::{Batches, PlainScan};
@@ -53,11 +55,16 @@ type Located<T> = (Arc<dyn ObjectStore>, Url, T, Option<Julian>);
 #[derive(Clone)]
 pub(super) struct Reader {
     pub(super) layout: Arc<Layout>,
-    /// Over the layout's source schema. Rows may stay that it is not true for, but not beside a placeholder for their column.
+    /// Over the layout's source schema. Rows may stay that it is not true for.
     pub(super) predicate: Option<Arc<dyn PhysicalExpr>>,
     /// Stands in for the predicate while it leaves few rows.
     pub(super) row_filter: Option<Arc<RowFilter>>,
-    pub(super) placeholders: Placeholders,
+    /// Over the positions of the output. No row may stay that it is not true for.
+    pub(super) exact: Option<Arc<dyn PhysicalExpr>>,
+    /// `None` when only DataFusion's reader can make the rows.
+    pub(super) blocks: Option<Arc<BlockScan>>,
+    /// Each counts the rows that `exact` drops.
+    pub(super) dropped: Vec<Count>,
     /// Rows wanted at most.
     pub(super) limit: Option<usize>,
     /// Bytes read of data files; footers are not among them.
@@ -154,7 +161,50 @@ impl Reader {
         files: Vec<PartitionedFile>,
         julian: Option<Julian>,
         context: &Arc<TaskContext>,
-    ) -> Result<SendableRecordBatchStream> {
+    ) -> Result<Batches> {
+        // DataFusion's reader fetches later columns only for the rows of a lookup, and opens no file whose partition a join rules out.
+        let is_lookup = self.row_filter.as_ref().is_some_and(|filter| filter.is_worthwhile());
+        let options = &context.session_config().options().execution.parquet;
+        let has_defaults = options.pruning && options.enable_page_index && !options.pushdown_filters;
+        let is_stored = |blocks: &Arc<BlockScan>| self.predicate.iter().all(|part| is_over(part, &blocks.columns));
+        let Some(blocks) = self.blocks.clone().filter(|blocks| has_defaults && !is_lookup && is_stored(blocks)) else {
+            return self.scan_with_datafusion(readers, files, julian, context);
+        };
+        let (reader, context, predicate) = (Arc::new(self.clone()), context.clone(), self.pruning_predicate()?);
+        let open = move |file: PartitionedFile| {
+            let (reader, readers, context) = (reader.clone(), readers.clone(), context.clone());
+            let (blocks, predicate) = (blocks.clone(), predicate.clone());
+            async move {
+                if reader.has_typed_partitions(&file)
+                    && let Some(rows) = decoding::open(blocks, predicate, &readers, file.clone()).await?
+                {
+                    return Ok(rows);
+                }
+                reader.scan_with_datafusion(readers, vec![file], julian, &context).map_err(DataFusionError::from)
+            }
+        };
+        let location = self.layout.location.clone();
+        Ok(stream::iter(files).then(open).try_flatten().map_err(move |error| damaged(&location, error)).boxed())
+    }
+
+    /// Whether the partition values of the file need no cast.
+    pub(super) fn has_typed_partitions(&self, file: &PartitionedFile) -> bool {
+        let mut pairs = file.partition_values.iter().zip(&self.layout.partitions);
+        pairs.all(|(value, field)| value.data_type() == *field.data_type())
+    }
+
+    fn pruning_predicate(&self) -> Result<Option<Arc<dyn PhysicalExpr>>> {
+        let keep = |predicate| lossy_casts::keep(predicate, &self.layout.source_schema());
+        Ok(self.predicate.as_ref().map(keep).transpose()?)
+    }
+
+    fn scan_with_datafusion(
+        &self,
+        readers: Readers,
+        files: Vec<PartitionedFile>,
+        julian: Option<Julian>,
+        context: &Arc<TaskContext>,
+    ) -> Result<Batches> {
         let mut options = TableParquetOptions {
             global: context.session_config().options().execution.parquet.clone(),
             ..TableParquetOptions::default()
@@ -174,8 +224,8 @@ impl Reader {
         let row_filter = self.row_filter.clone().filter(|filter| filter.is_worthwhile());
         if let Some(filter) = &row_filter {
             source = source.with_predicate(filter.predicate.clone()).with_pushdown_filters(true);
-        } else if let Some(predicate) = &self.predicate {
-            source = source.with_predicate(lossy_casts::keep(predicate, &self.layout.source_schema())?);
+        } else if let Some(predicate) = self.pruning_predicate()? {
+            source = source.with_predicate(predicate);
         }
         let source: Arc<dyn FileSource> = Arc::new(source);
         let by_id = self.layout.mapping == Mapping::Id;
@@ -191,7 +241,7 @@ impl Reader {
             .build();
         let node = DataSourceExec::from_data_source(config);
         let rows = node.execute(0, context.clone())?;
-        let (schema, location) = (rows.schema(), self.layout.location.clone());
+        let (location, dropped) = (self.layout.location.clone(), self.dropped.clone());
         let measure = async move {
             if let Some(filter) = row_filter {
                 filter.measure(&node.metrics().unwrap_or_default());
@@ -199,7 +249,13 @@ impl Reader {
         };
         let end = stream::once(measure).filter_map(|()| future::ready(None));
         let rows = rows.map_err(move |error| damaged(&location, error)).chain(end);
-        Ok(Box::pin(RecordBatchStreamAdapter::new(schema, rows)))
+        let Some(exact) = self.exact.clone() else { return Ok(rows.boxed()) };
+        let filter = move |batch: RecordBatch| {
+            let kept = batch_filter(&batch, &exact)?;
+            dropped.iter().for_each(|count| count.add(batch.num_rows() - kept.num_rows()));
+            Ok(kept)
+        };
+        Ok(rows.map(move |batch| batch.and_then(&filter)).boxed())
     }
 }
 

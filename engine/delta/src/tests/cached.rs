@@ -140,11 +140,11 @@ async fn columns_that_only_the_filter_reads_get_placeholders_and_the_same_rows_s
         compare(&lake, &table, &format!("SELECT n FROM t WHERE {condition}"), 2).await;
     }
     let plan = lake.plan(DeltaTableProvider::new(table), "SELECT n FROM t WHERE k > 3").await;
-    let scan = filter_only::put(plan).unwrap().children()[0].clone();
+    let scan = exact_filter::put(plan).unwrap().children()[0].clone();
     let batches = collect(scan, lake.session.task_ctx()).await.unwrap();
     let keys = batches.last().unwrap().column_by_name("k").unwrap();
     let keys: &arrow::array::Int32Array = keys.as_any().downcast_ref().unwrap();
-    assert!(keys.len() > 1 && keys.iter().all(|key| key == Some(4)), "{keys:?}");
+    assert!(keys.len() > 1 && keys.iter().all(|key| key == Some(0)), "{keys:?}");
 }
 
 #[tokio::test]

@@ -60,6 +60,7 @@ async fn rows_are_decoded_after_their_conditions_while_few_stay() {
         ("k = 7 AND added IS NULL", 999, 999),
         ("k = 7 AND added = 'x'", 0, 0),
         ("k = 8 OR added = 'x'", 1_000, 1_000),
+        ("added IS NOT NULL", 0, 0),
         // The first row group shows that many stay.
         ("k < 50 OR k = 3", 49_999, 4_999 + 90_000),
         // Too few other columns for a try.

@@ -16,7 +16,7 @@ use url::Url;
 
 use super::{
     Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, NewTable, Snapshot, WriteSpec, Written,
-    codec, commit, decode_plan, encode_plan, filter_only, plan_gathered_write, session,
+    codec, commit, decode_plan, encode_plan, exact_filter, plan_gathered_write, session,
 };
 
 /// A warehouse in a temporary directory with a session of `tasks` partitions.
@@ -67,7 +67,7 @@ impl Lake {
         let codec = codec();
         let bytes = encode_plan(&plan, codec.as_ref()).unwrap();
         let plan = decode_plan(&bytes, &self.session.task_ctx(), codec.as_ref()).unwrap();
-        let plan = filter_only::put(plan).unwrap();
+        let plan = exact_filter::put(plan).unwrap();
         let mut batches = Vec::new();
         for partition in 0..plan.properties().partitioning.partition_count() {
             let mut stream = plan.execute(partition, self.session.task_ctx())?;

@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use arrow::array::BooleanArray;
 use arrow::buffer::{BooleanBuffer, ScalarBuffer};
 
 use super::{Block, Form};
@@ -37,6 +36,36 @@ impl Rows {
     }
 }
 
+/// The entries of a dictionary for which a condition is true.
+#[derive(Debug)]
+pub enum WantedEntries {
+    /// All from the first to the last of these, and no others.
+    Between(usize, usize),
+    /// 1 or 0 for each entry.
+    Scattered(Vec<u8>),
+    /// Every entry.
+    All,
+    /// No entry.
+    Empty,
+}
+
+impl WantedEntries {
+    /// `wanted` has a bit for each entry.
+    pub fn new(wanted: &BooleanBuffer) -> Self {
+        let mut runs = wanted.set_slices();
+        match (runs.next(), runs.next()) {
+            (None, _) => Self::Empty,
+            (Some((0, end)), _) if end == wanted.len() => Self::All,
+            (Some((first, end)), None) => Self::Between(first, end - 1),
+            (Some(_), Some(_)) => {
+                let mut marks = vec![1; wanted.len().next_multiple_of(8)];
+                keep_bits(&mut marks, wanted);
+                Self::Scattered(marks)
+            }
+        }
+    }
+}
+
 /// Which rows of a block are still wanted. A condition that a block's form cannot answer leaves all rows.
 #[derive(Debug)]
 pub struct Marks {
@@ -53,9 +82,32 @@ impl Marks {
 
     /// Keeps the rows whose bit is set.
     pub fn keep(&mut self, wanted: &BooleanBuffer) {
-        for (mark, is_wanted) in self.marks().iter_mut().zip(wanted.iter()) {
-            *mark &= u8::from(is_wanted);
+        keep_bits(self.marks(), wanted);
+    }
+
+    /// As [`Self::keep`], with a bit for each of `rows`.
+    pub fn keep_among(&mut self, rows: &Rows, wanted: &BooleanBuffer) {
+        let marks = self.marks();
+        let mut keep = |(row, is_wanted): (usize, bool)| {
+            if let Some(mark) = marks.get_mut(row) {
+                *mark &= u8::from(is_wanted);
+            }
+        };
+        match rows {
+            Rows::All(_) => self.keep(wanted),
+            Rows::These(places) => places.iter().map(|place| *place as usize).zip(wanted).for_each(&mut keep),
+            Rows::Runs(runs) => runs.iter().cloned().flatten().zip(wanted).for_each(&mut keep),
         }
+    }
+
+    /// How many rows are left.
+    pub fn count(&self) -> usize {
+        if self.marks.is_empty() { self.rows } else { memchr::memchr_iter(1, &self.marks).count() }
+    }
+
+    /// Whether one of these rows is left.
+    pub fn has_any(&self, rows: Range<usize>) -> bool {
+        self.marks.get(rows).is_none_or(|marks| memchr::memchr(1, marks).is_some())
     }
 
     /// Keeps the rows whose value is from `least` to `most`, as [`Block::may_hold`] counts. False when the block's form
@@ -74,27 +126,23 @@ impl Marks {
         true
     }
 
-    /// Keeps the rows for whose entry in [`Block::dictionary`] `answers` is true.
-    pub fn keep_entries(&mut self, block: &Block, answers: &BooleanArray) {
+    /// Keeps the rows whose entry in [`Block::dictionary`] is wanted.
+    pub fn keep_entries(&mut self, block: &Block, wanted: &WantedEntries) {
         let codes = match &block.form {
             Form::Words { codes, .. } => codes,
             Form::Numbers(numbers) => &numbers.codes,
             Form::Plain(_) => return,
         };
-        let wanted: Vec<u8> = answers.iter().map(|answer| u8::from(answer == Some(true))).collect();
-        let is_wanted = |answer: &u8| *answer == 1;
-        let Some((first, last)) = wanted.iter().position(is_wanted).zip(wanted.iter().rposition(is_wanted)) else {
-            return self.marks().fill(0);
-        };
-        if wanted.get(first..last).is_some_and(|between| between.contains(&0)) {
-            codes.keep_wanted(&wanted, self.marks());
-        } else if wanted.contains(&0) {
-            codes.keep_between(first as i128, last as i128, self.marks());
+        match wanted {
+            WantedEntries::Between(first, last) => codes.keep_between(*first as i128, *last as i128, self.marks()),
+            WantedEntries::Scattered(wanted) => codes.keep_wanted(wanted, self.marks()),
+            WantedEntries::All => {}
+            WantedEntries::Empty => self.marks().fill(0),
         }
     }
 
     /// The rows that are left.
-    pub fn into_rows(self) -> Rows {
+    pub fn to_rows(&self) -> Rows {
         let words: Vec<u64> = self.marks.as_chunks::<WORD>().0.iter().map(bits).collect();
         let count: usize = vectorize!(words.iter().map(|word| word.count_ones() as usize).sum());
         if words.is_empty() || count == self.rows {
@@ -124,6 +172,16 @@ impl Marks {
         }
         &mut self.marks
     }
+}
+
+/// The marks are whole words of eight.
+fn keep_bits(marks: &mut [u8], wanted: &BooleanBuffer) {
+    let bytes = wanted.sliced();
+    vectorize!(for (eight, byte) in marks.as_chunks_mut::<8>().0.iter_mut().zip(bytes.iter()) {
+        // Each byte keeps its own bit of eight copies, and the sum carries that to its top.
+        let own_bits = (u64::from(*byte) * 0x0101_0101_0101_0101) & 0x8040_2010_0804_0201;
+        *eight = (u64::from_le_bytes(*eight) & ((own_bits + 0x7f7f_7f7f_7f7f_7f7f) >> 7)).to_le_bytes();
+    });
 }
 
 /// A bit for each row that differs from the one before. A further word ends a run that reaches the last row.

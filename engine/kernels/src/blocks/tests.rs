@@ -2,7 +2,7 @@
 
 use arrow::array::{Decimal128Array, Int64Array};
 use arrow::compute::kernels::cmp;
-use arrow::compute::{CastOptions, cast_with_options};
+use arrow::compute::{CastOptions, cast_with_options, concat};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
@@ -54,7 +54,7 @@ fn arrays(values: &[Option<i64>]) -> Vec<ArrayRef> {
 fn chosen(wanted: &BooleanArray) -> Rows {
     let mut marks = Marks::all(wanted.len());
     marks.keep(wanted.values());
-    marks.into_rows()
+    marks.to_rows()
 }
 
 proptest! {
@@ -66,11 +66,11 @@ proptest! {
         let cut = cut.min(values.len());
         let rest = values.len() - cut;
         for array in arrays(&values) {
-            let whole = gather(&[(&Block::new(&array).unwrap(), &Rows::All(array.len()))]).unwrap();
+            let whole = Block::new(&array).unwrap().gather(&Rows::All(array.len())).unwrap();
             prop_assert_eq!(&whole, &array);
             let first = (Block::new(&array.slice(0, cut)).unwrap(), chosen(&wanted.slice(0, cut)));
             let second = (Block::new(&array.slice(cut, rest)).unwrap(), chosen(&wanted.slice(cut, rest)));
-            let found = gather(&[(&first.0, &first.1), (&second.0, &second.1)]).unwrap();
+            let found = concat(&[&first.0.gather(&first.1).unwrap(), &second.0.gather(&second.1).unwrap()]).unwrap();
             let expected = filter(&array, &wanted).unwrap();
             prop_assert_eq!(&found, &expected);
         }
@@ -83,7 +83,7 @@ proptest! {
         let kept = chosen(&wanted);
         prop_assert!(matches!(kept, Rows::Runs(_)));
         for array in arrays(&values) {
-            let found = gather(&[(&Block::new(&array).unwrap(), &kept)]).unwrap();
+            let found = Block::new(&array).unwrap().gather(&kept).unwrap();
             prop_assert_eq!(&found, &filter(&array, &wanted).unwrap());
         }
     }
@@ -98,7 +98,7 @@ proptest! {
         let mut marks = Marks::all(values.len());
         marks.keep_between(&block, least, most);
         prop_assert!(block.may_hold(least, most) || expected.count() == 0);
-        prop_assert_eq!(marks.into_rows(), expected);
+        prop_assert_eq!(marks.to_rows(), expected);
     }
 
     #[test]
@@ -110,8 +110,8 @@ proptest! {
             let one = arrow::array::Scalar::new(array.slice(row % array.len(), 1));
             for compare in [cmp::distinct, cmp::not_distinct] {
                 let mut marks = Marks::all(array.len());
-                marks.keep_entries(&block, &compare(&dictionary, &one).unwrap());
-                prop_assert_eq!(marks.into_rows(), chosen(&compare(&array, &one).unwrap()));
+                marks.keep_entries(&block, &WantedEntries::new(compare(&dictionary, &one).unwrap().values()));
+                prop_assert_eq!(marks.to_rows(), chosen(&compare(&array, &one).unwrap()));
             }
         }
     }
@@ -126,8 +126,8 @@ fn close_numbers_and_few_texts_take_a_byte_or_two_for_a_row() {
     for (array, most) in [(Arc::new(prices) as ArrayRef, 9_000), (texts(7), 10_000), (texts(300), 32_000)] {
         let block = Block::new(&array).unwrap();
         assert!(block.bytes() < most, "{} bytes of {}", block.bytes(), array.data_type());
-        assert_eq!(&gather(&[(&block, &Rows::All(8192))]).unwrap(), &array);
+        assert_eq!(&block.gather(&Rows::All(8192)).unwrap(), &array);
     }
-    let one = gather(&[(&Block::new(&texts(8192)).unwrap(), &Rows::These(vec![5_u32].into()))]).unwrap();
+    let one = Block::new(&texts(8192)).unwrap().gather(&Rows::These(vec![5_u32].into())).unwrap();
     assert!(one.get_array_memory_size() < 1_000, "one row holds the texts of all");
 }

@@ -9,6 +9,7 @@ use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode};
 
+use super::key_filters::KeyFilters;
 use super::range_join::RangeCondition;
 use super::{Plan, keeps_order, passes_order};
 
@@ -19,6 +20,8 @@ pub(super) struct Join {
     pub(super) right: Plan,
     pub(super) kind: JoinType,
     pub(super) ranges: Option<Arc<RangeCondition>>,
+    /// Those of [`Self::plain`] are empty, because it may have only a part of the left rows.
+    pub(super) key_filters: KeyFilters,
 }
 
 impl Join {
@@ -31,7 +34,7 @@ impl Join {
         let kind = kind.or(node.downcast_ref::<NestedLoopJoinExec>().map(NestedLoopJoinExec::join_type));
         let kind = kind.copied().unwrap_or(JoinType::Inner);
         let ranges = RangeCondition::find(&node).map(Arc::new);
-        Ok(Self { node, left, right, kind, ranges })
+        Ok(Self { node, left, right, kind, ranges, key_filters: KeyFilters::default() })
     }
 
     /// A join with the same condition, for sides that begin with the same columns. It has no projection and no limit, and

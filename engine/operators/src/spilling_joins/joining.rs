@@ -56,6 +56,8 @@ impl Joining {
         if found != expected {
             return internal_err!("the left side of a join has {found} partitions, expected {expected}");
         }
+        // A recursive query has left the keys of its last iteration.
+        join.key_filters.publish(&[]);
         let spilled = SpillMetrics::new(metrics, left_partition);
         let grace =
             GraceJoin { join: Arc::clone(join), context: Arc::clone(context), metrics: metrics.clone(), spilled };

@@ -24,6 +24,7 @@ use parking_lot::Mutex;
 
 use super::condition::Join;
 use super::kept::{compact, copy_bytes};
+use super::key_filters::KeySets;
 use super::{Batches, Plan, passes_order};
 use crate::side::Side;
 use crate::spill_files::{guaranteed_bytes, holding, max_batch_bytes, unlimited, value_bytes, with_schema};
@@ -141,6 +142,7 @@ pub(super) struct Table {
     /// All joins that are made from this one share its hash table, and its metrics.
     hashed: Option<HashJoinExec>,
     memory: MemoryReservation,
+    key_sets: KeySets,
     /// None without rows.
     row_bytes: Option<usize>,
     /// Until the table is built and the batches are dropped.
@@ -153,6 +155,8 @@ impl Table {
     pub(super) fn new(join: &Join, block: Block) -> Result<Arc<Self>> {
         let Block { schema, batches, memory, copy_bytes, .. } = block;
         let row_bytes = sampled_row_bytes(&batches);
+        let key_sets = join.key_filters.collect(&batches);
+        memory.grow(key_sets.iter().map(|(_, set)| set.bytes()).sum());
         let copy = memory.new_empty();
         if memory.size() > MAX_INLINE_BYTES {
             copy.grow(copy_bytes);
@@ -164,7 +168,7 @@ impl Table {
             Some(hash) => Some(hash.builder().reset_state().recompute_properties().with_new_children(sides)?.build()?),
             None => None,
         };
-        Ok(Arc::new(Self { left, hashed, memory, row_bytes, copy, starting: Mutex::new(()) }))
+        Ok(Arc::new(Self { left, hashed, memory, key_sets, row_bytes, copy, starting: Mutex::new(()) }))
     }
 }
 
@@ -180,6 +184,7 @@ pub(super) struct Probe {
 
 impl Probe {
     pub(super) fn new(join: &Join, table: Arc<Table>, context: &TaskContext) -> Result<Arc<Self>> {
+        join.key_filters.publish(&table.key_sets);
         let side = if join.hash().is_some_and(passes_order) { Side::sorted } else { Side::unsorted };
         let right = side(&join.right, join.probe_partitions());
         let sides: Vec<Plan> = vec![Arc::clone(&table.left), right.clone()];

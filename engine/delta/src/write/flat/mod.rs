@@ -1,10 +1,8 @@
 //! Our own writer of data files, for tables without nested columns that are compressed by Snappy
 //! ([decision 60](../../../../../docs/adr/0060-own-pages-for-flat-tables.md)). Edge.
 //!
-//! `file` makes the bytes of a file and `chunk` those of a column. `summary` has the statistics for the log.
+//! `lake_engine_parquet` makes the bytes of a file. `summary` has the statistics for the log.
 
-mod chunk;
-mod file;
 mod summary;
 
 use std::collections::HashMap;
@@ -16,6 +14,7 @@ use chrono::Utc;
 use datafusion::common::runtime::SpawnedTask;
 use deltalake_core::kernel::Add;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_parquet::encode::FileEncoder;
 use object_store::ObjectStore;
 use object_store::buffered::BufWriter;
 use object_store::path::Path;
@@ -24,7 +23,6 @@ use parquet::file::properties::WriterProperties;
 use tokio::io::AsyncWriteExt;
 use uuid::Uuid;
 
-use self::file::FileEncoder;
 use self::summary::summary;
 use super::uploads::{PART_BYTES, UPLOADS_PER_FILE};
 
@@ -84,8 +82,7 @@ impl FlatWriter {
             }
             let file = self.open.as_mut().ok_or_else(|| EngineError::internal("an open data file was lost"))?;
             file.encoder.write(&rows.slice(start, ROWS_AT_ONCE.min(rows.num_rows() - start))).map_err(unwritable)?;
-            let bytes = file.encoder.take();
-            if !bytes.is_empty() {
+            for bytes in file.encoder.take() {
                 file.upload.put(bytes).await?;
             }
             if file.encoder.bytes() as u64 >= self.series.file_bytes {
@@ -137,7 +134,9 @@ impl FlatWriter {
         });
         let rest = encoder.take();
         self.ending = Some(SpawnedTask::spawn(async move {
-            upload.put(rest).await?;
+            for bytes in rest {
+                upload.put(bytes).await?;
+            }
             upload.shutdown().await.map_err(EngineError::from)
         }));
         Ok(())

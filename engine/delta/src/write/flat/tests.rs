@@ -75,10 +75,10 @@ fn file_of(rows: &RecordBatch, slice_rows: usize, properties: WriterPropertiesBu
     for (turn, start) in (0..rows.num_rows()).step_by(slice_rows).enumerate() {
         let from = if turn.is_multiple_of(2) { &viewed } else { rows };
         encoder.write(&from.slice(start, slice_rows.min(rows.num_rows() - start))).unwrap();
-        file.extend_from_slice(&encoder.take());
+        file.extend_from_slice(&encoder.take().concat());
     }
     encoder.finish().unwrap();
-    file.extend_from_slice(&encoder.take());
+    file.extend_from_slice(&encoder.take().concat());
     assert_eq!(file.len(), encoder.bytes());
     Bytes::from(file)
 }

@@ -1,5 +1,8 @@
 //! The bytes of one Parquet file whose columns are not nested. Pure.
 
+mod chunk;
+mod segments;
+
 use std::mem;
 
 use arrow::array::RecordBatch;
@@ -17,12 +20,13 @@ use parquet::file::properties::WriterProperties;
 use parquet::file::statistics::Statistics;
 use parquet::file::writer::SerializedFileWriter;
 
-use super::chunk::Chunk;
+use self::chunk::Chunk;
+use self::segments::Segments;
 
 /// Encodes rows, and hands out the bytes of each row group that is full.
-pub(super) struct FileEncoder {
+pub struct FileEncoder {
     schema: SchemaRef,
-    file: SerializedFileWriter<Vec<u8>>,
+    file: SerializedFileWriter<Segments>,
     factory: ArrowRowGroupWriterFactory,
     /// Of the open row group; none while it has no rows.
     columns: Vec<Column>,
@@ -30,7 +34,7 @@ pub(super) struct FileEncoder {
     has_nan: Vec<bool>,
     rows: usize,
     /// The bounds that the footer lacks because of NaN, by the position of their column.
-    pub(super) omitted_bounds: Vec<(usize, Statistics)>,
+    pub omitted_bounds: Vec<(usize, Statistics)>,
 }
 
 enum Column {
@@ -42,8 +46,8 @@ enum Column {
 
 impl FileEncoder {
     /// The compression of the properties is Snappy.
-    pub(super) fn new(schema: SchemaRef, properties: WriterProperties) -> Result<Self> {
-        let writer = ArrowWriter::try_new(Vec::<u8>::new(), schema.clone(), Some(properties))?;
+    pub fn new(schema: SchemaRef, properties: WriterProperties) -> Result<Self> {
+        let writer = ArrowWriter::try_new(Segments::default(), schema.clone(), Some(properties))?;
         let (file, factory) = writer.into_serialized_writer()?;
         Ok(Self {
             schema,
@@ -57,7 +61,7 @@ impl FileEncoder {
     }
 
     /// Takes rows with the file's columns. Their texts may be views.
-    pub(super) fn write(&mut self, rows: &RecordBatch) -> Result<()> {
+    pub fn write(&mut self, rows: &RecordBatch) -> Result<()> {
         let mut start = 0;
         while start < rows.num_rows() {
             if self.rows == 0 {
@@ -86,17 +90,17 @@ impl FileEncoder {
     }
 
     /// About how large the file would be if it ended here. After [`Self::finish`] it is exact.
-    pub(super) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.file.bytes_written() + self.open_bytes()
     }
 
     /// The next bytes of the file, as far as they are final.
-    pub(super) fn take(&mut self) -> Bytes {
-        Bytes::from(mem::take(self.file.inner_mut()))
+    pub fn take(&mut self) -> Vec<Bytes> {
+        self.file.inner_mut().take().into()
     }
 
     /// Ends the file, whose last bytes are then to be taken.
-    pub(super) fn finish(&mut self) -> Result<ParquetMetaData> {
+    pub fn finish(&mut self) -> Result<ParquetMetaData> {
         if self.rows > 0 {
             self.end_row_group()?;
         }
@@ -140,8 +144,6 @@ impl FileEncoder {
     }
 
     fn end_row_group(&mut self) -> Result<()> {
-        let bytes = self.open_bytes();
-        self.file.inner_mut().reserve(bytes + bytes / 16);
         self.rows = 0;
         let mut group = self.file.next_row_group()?;
         for (index, (column, has_nan)) in mem::take(&mut self.columns).into_iter().zip(&self.has_nan).enumerate() {

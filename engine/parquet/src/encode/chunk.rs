@@ -9,14 +9,15 @@ use parquet::column::writer::ColumnCloseResult;
 use parquet::data_type::ByteArray;
 use parquet::errors::{ParquetError, Result};
 use parquet::file::metadata::{ColumnChunkMetaData, ColumnIndexBuilder, OffsetIndexBuilder, PageEncodingStats};
+use parquet::file::reader::Length;
 use parquet::file::statistics::{Statistics, ValueStatistics};
 use parquet::file::writer::{SerializedPageWriter, TrackedWrite};
 use parquet::schema::types::ColumnDescPtr;
 
+use super::segments::{ChunkBytes, Segments};
+
 /// A text that is a bound is cut to this length.
 const BOUND_BYTES: usize = 64;
-/// More than the header of a page has.
-const HEADER_BYTES: usize = 64;
 
 /// A column chunk that takes rows.
 pub(super) struct Chunk {
@@ -56,7 +57,7 @@ impl Chunk {
     }
 
     /// The bytes of the chunk, and its metadata with offsets into them.
-    pub(super) fn close(self) -> Result<(Bytes, ColumnCloseResult)> {
+    pub(super) fn close(self) -> Result<(ChunkBytes, ColumnCloseResult)> {
         let Self { encoder, mut pages } = self;
         let (last, dictionary) = encoder.finish();
         if let Some(last) = last {
@@ -101,10 +102,9 @@ impl Pages {
         Ok(())
     }
 
-    fn close(self, dictionary: Option<CompressedPage>) -> Result<(Bytes, ColumnCloseResult)> {
+    fn close(self, dictionary: Option<CompressedPage>) -> Result<(ChunkBytes, ColumnCloseResult)> {
         let dictionary_offset = dictionary.as_ref().map(|_| 0_i64);
-        let room = self.bytes + dictionary.as_ref().map_or(0, CompressedPage::compressed_size);
-        let mut sink = TrackedWrite::new(Vec::<u8>::with_capacity(room + HEADER_BYTES * (self.compressed.len() + 1)));
+        let mut sink = TrackedWrite::new(Segments::default());
         let mut offsets = OffsetIndexBuilder::new();
         let mut counts: Vec<PageEncodingStats> = Vec::new();
         let (mut uncompressed_bytes, mut data_offset) = (0_usize, None);
@@ -123,7 +123,7 @@ impl Pages {
                 offsets.append_offset_and_size(offset, i32::try_from(written.compressed_size)?);
             }
         }
-        let bytes = Bytes::from(sink.into_inner()?);
+        let bytes = ChunkBytes::from(sink.into_inner()?);
         let known = statistics(self.column.physical_type(), self.bounds.as_ref(), self.nulls);
         let metadata = ColumnChunkMetaData::builder(self.column)
             .set_compression(Compression::SNAPPY)
@@ -137,7 +137,7 @@ impl Pages {
             .set_statistics(known)
             .build()?;
         let closed = ColumnCloseResult {
-            bytes_written: bytes.len() as u64,
+            bytes_written: bytes.len(),
             rows_written: self.rows as u64,
             metadata,
             bloom_filter: None,

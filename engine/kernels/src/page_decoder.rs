@@ -1,0 +1,144 @@
+//! Decodes the data pages of a Parquet column that is not nested, some rows at a time. Pure.
+//!
+//! Indices into a dictionary stay indices, so a condition is answered once for each entry, and only the rows that it keeps are
+//! looked up. All errors are `ParquetError`, and mean that the page is damaged.
+
+mod hybrid;
+mod plain;
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, BooleanArray, UInt32Array};
+use arrow::buffer::{Buffer, NullBuffer};
+use arrow::compute::take;
+use arrow::error::{ArrowError, Result};
+
+use self::hybrid::HybridDecoder;
+pub use self::plain::{FixedType, PlainDecoder};
+use crate::simd::vectorize;
+
+/// The rows of one page that have not been read yet.
+pub struct PageDecoder {
+    /// `None` in a column without NULL.
+    levels: Option<HybridDecoder>,
+    values: Values,
+}
+
+enum Values {
+    Plain(PlainDecoder),
+    Decoded(ArrayRef),
+    Indices(HybridDecoder),
+    Booleans(HybridDecoder),
+}
+
+impl PageDecoder {
+    /// For the encoding `PLAIN`. `levels` are the definition levels, without their length.
+    pub fn plain(levels: Option<Buffer>, values: PlainDecoder) -> Self {
+        Self::new(levels, Values::Plain(values))
+    }
+
+    /// For a page of which all values that are not NULL are an array already.
+    pub fn decoded(levels: Option<Buffer>, values: ArrayRef) -> Self {
+        Self::new(levels, Values::Decoded(values))
+    }
+
+    /// For `RLE_DICTIONARY`, whose first byte is the width of an index. A page of nothing but NULL may lack it.
+    pub fn dictionary(levels: Option<Buffer>, values: &Buffer) -> Self {
+        let width = values.first().copied().unwrap_or(0);
+        Self::new(levels, Values::Indices(HybridDecoder::new(values.slice(values.len().min(1)), width)))
+    }
+
+    /// For booleans in the encoding `RLE`, whose first four bytes are their length.
+    pub fn booleans(levels: Option<Buffer>, values: &Buffer) -> Self {
+        Self::new(levels, Values::Booleans(HybridDecoder::new(values.slice(values.len().min(4)), 1)))
+    }
+
+    fn new(levels: Option<Buffer>, values: Values) -> Self {
+        Self { levels: levels.map(|levels| HybridDecoder::new(levels, 1)), values }
+    }
+
+    /// Whether it is read by [`Self::read_indices`], and not by [`Self::read_values`].
+    pub fn has_indices(&self) -> bool {
+        matches!(self.values, Values::Indices(_))
+    }
+
+    /// Passes over so many rows.
+    pub fn skip(&mut self, rows: usize) -> Result<()> {
+        let (count, _) = self.read_levels(rows)?;
+        match &mut self.values {
+            Values::Plain(values) => values.skip(count),
+            Values::Decoded(values) => split_off(values, count).map(drop),
+            Values::Indices(values) | Values::Booleans(values) => values.skip(count),
+        }
+    }
+
+    /// Fills `indices` with those of the next rows, for a dictionary of so many `entries`. NULL gets the index after the last entry.
+    /// Returns whether there is one.
+    pub fn read_indices(&mut self, indices: &mut [u32], entries: u32) -> Result<bool> {
+        let (count, nulls) = self.read_levels(indices.len())?;
+        let (Values::Indices(decoder), Some(present)) = (&mut self.values, indices.get_mut(..count)) else {
+            return Err(damaged("has no indices"));
+        };
+        decoder.read(present)?;
+        if count > 0 && vectorize!(present.iter().fold(0, |most, index| most.max(*index))) >= entries {
+            return Err(damaged("has an index beyond its dictionary"));
+        }
+        let Some(nulls) = nulls else { return Ok(false) };
+        let present = present.to_vec();
+        indices.fill(entries);
+        scatter(present, &nulls, indices);
+        Ok(true)
+    }
+
+    /// The values of the next rows.
+    pub fn read_values(&mut self, rows: usize) -> Result<ArrayRef> {
+        let (count, nulls) = self.read_levels(rows)?;
+        let present: ArrayRef = match &mut self.values {
+            Values::Plain(values) => values.read(count)?,
+            Values::Decoded(values) => split_off(values, count)?,
+            Values::Booleans(values) => Arc::new(BooleanArray::new(values.read_bits(count)?, None)),
+            Values::Indices(_) => return Err(damaged("has only indices")),
+        };
+        let Some(nulls) = nulls else { return Ok(present) };
+        let mut positions = vec![0; rows];
+        scatter(0.., &nulls, &mut positions);
+        take(&present, &UInt32Array::new(positions.into(), Some(nulls)), None)
+    }
+
+    /// How many of the next rows have a value, and which, unless all have one.
+    fn read_levels(&mut self, rows: usize) -> Result<(usize, Option<NullBuffer>)> {
+        let Some(levels) = &mut self.levels else { return Ok((rows, None)) };
+        let nulls = NullBuffer::new(levels.read_bits(rows)?);
+        Ok((rows - nulls.null_count(), Some(nulls).filter(|nulls| nulls.null_count() > 0)))
+    }
+}
+
+/// How many of the `rows` of a page with these definition levels are not NULL.
+pub fn count_values(levels: Buffer, rows: usize) -> Result<usize> {
+    Ok(HybridDecoder::new(levels, 1).read_bits(rows)?.count_set_bits())
+}
+
+/// Removes the first values, and returns them.
+fn split_off(values: &mut ArrayRef, count: usize) -> Result<ArrayRef> {
+    let rest = values.slice(count.min(values.len()), values.len().checked_sub(count).ok_or_else(truncated)?);
+    Ok(std::mem::replace(values, rest).slice(0, count))
+}
+
+/// Writes the values to the rows that are not NULL.
+fn scatter(values: impl IntoIterator<Item = u32>, nulls: &NullBuffer, rows: &mut [u32]) {
+    for (row, value) in nulls.valid_indices().zip(values) {
+        if let Some(slot) = rows.get_mut(row) {
+            *slot = value;
+        }
+    }
+}
+
+#[cold]
+fn damaged(problem: &str) -> ArrowError {
+    ArrowError::ParquetError(format!("a page {problem}"))
+}
+
+#[cold]
+fn truncated() -> ArrowError {
+    damaged("ends before its last value")
+}

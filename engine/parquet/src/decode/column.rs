@@ -1,0 +1,218 @@
+//! The blocks of one column chunk, across the borders of its pages. Pure.
+
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, UInt32Array, new_empty_array, new_null_array};
+use arrow::buffer::Buffer;
+use arrow::compute::{concat, take};
+use arrow::datatypes::DataType;
+use bytes::Bytes;
+use datafusion::error::{DataFusionError, Result};
+use lake_kernels::blocks::{Block, Marks};
+use lake_kernels::page_decoder::{FixedType, PageDecoder, PlainDecoder, count_values};
+use parquet::basic::Encoding;
+use parquet::column::page::{Page, PageReader};
+use parquet::errors::ParquetError;
+use parquet::schema::types::ColumnDescriptor;
+
+use super::byte_arrays;
+
+/// How a file stores the values of a column.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PhysicalType {
+    Fixed(FixedType),
+    ByteArray,
+}
+
+pub(super) struct ColumnDecoder {
+    pages: Box<dyn PageReader>,
+    physical: PhysicalType,
+    data_type: DataType,
+    is_nullable: bool,
+    dictionary: ArrayRef,
+    /// The same with NULL as a last entry. Looking rows up in it takes longer.
+    nullable_dictionary: Option<ArrayRef>,
+    /// The rows of the current page that have not been passed.
+    rows: Range<usize>,
+    page: CurrentPage,
+}
+
+enum CurrentPage {
+    None,
+    /// It is the next one of the reader, which has seen only its header.
+    Compressed,
+    Open(PageDecoder),
+}
+
+/// What a page gives to a block.
+enum Segment {
+    Unwanted,
+    Indices,
+    Values(ArrayRef),
+}
+
+impl ColumnDecoder {
+    pub(super) fn new(
+        pages: Box<dyn PageReader>,
+        column: &ColumnDescriptor,
+        physical: PhysicalType,
+        data_type: &DataType,
+    ) -> Self {
+        Self {
+            pages,
+            physical,
+            data_type: data_type.clone(),
+            is_nullable: column.max_def_level() > 0,
+            dictionary: new_empty_array(data_type),
+            nullable_dictionary: None,
+            rows: 0..0,
+            page: CurrentPage::None,
+        }
+    }
+
+    /// The block of these rows, which follow those of earlier calls. Rows that are not `wanted` may have any value.
+    pub(super) fn read(&mut self, rows: Range<usize>, wanted: &Marks) -> Result<Block> {
+        let (mut indices, mut segments, mut has_null) = (Vec::new(), Vec::new(), false);
+        let mut next = rows.start;
+        while next < rows.end {
+            self.seek_page(next)?;
+            let part = next..rows.end.min(self.rows.end);
+            let within = part.start - rows.start..part.end - rows.start;
+            next = part.end;
+            if !wanted.has_any(within.clone()) {
+                segments.push((within, Segment::Unwanted));
+                continue;
+            }
+            let entries = u32::try_from(self.dictionary.len()).map_err(ParquetError::from)?;
+            let page = self.seek_rows(part)?;
+            if page.has_indices() {
+                if indices.is_empty() {
+                    // At this crate's level of optimisation, `resize` writes one value at a time.
+                    indices = vec![0; rows.len()];
+                }
+                has_null |= page.read_indices(indices.get_mut(within.clone()).unwrap_or_default(), entries)?;
+                segments.push((within, Segment::Indices));
+            } else {
+                segments.push((within.clone(), Segment::Values(page.read_values(within.len())?)));
+            }
+        }
+        let dictionary = if has_null { self.nullable_dictionary()? } else { Arc::clone(&self.dictionary) };
+        if !indices.is_empty() && !segments.iter().any(|(_, segment)| matches!(segment, Segment::Values(_))) {
+            return Ok(Block::from_indices(dictionary, indices));
+        }
+        join_segments(segments, &dictionary, &indices.into()).map(Block::from_array)
+    }
+
+    /// Goes on to the page that has the row.
+    fn seek_page(&mut self, row: usize) -> Result<()> {
+        while row >= self.rows.end {
+            if matches!(std::mem::replace(&mut self.page, CurrentPage::None), CurrentPage::Compressed) {
+                self.pages.skip_next_page()?;
+            }
+            // The reader panics at a header that has the fields of another type of page.
+            let header = catch_unwind(AssertUnwindSafe(|| self.pages.peek_next_page()));
+            let header = header.map_err(|_| damaged("has a page whose header cannot be read"))??;
+            let header = header.ok_or_else(|| damaged("has fewer rows than its row group"))?;
+            if header.is_dict {
+                self.read_dictionary()?;
+                continue;
+            }
+            let count = header.num_levels.or(header.num_rows).unwrap_or(0);
+            (self.rows, self.page) = (self.rows.end..self.rows.end.saturating_add(count), CurrentPage::Compressed);
+        }
+        Ok(())
+    }
+
+    /// The decoder of the current page, from which the caller must read exactly these rows.
+    fn seek_rows(&mut self, rows: Range<usize>) -> Result<&mut PageDecoder> {
+        if matches!(self.page, CurrentPage::Compressed) {
+            self.page = CurrentPage::Open(self.open_page()?);
+        }
+        let CurrentPage::Open(page) = &mut self.page else { return Err(damaged("lacks a page")) };
+        if rows.start > self.rows.start {
+            page.skip(rows.start - self.rows.start)?;
+        }
+        self.rows.start = rows.end;
+        Ok(page)
+    }
+
+    fn read_dictionary(&mut self) -> Result<()> {
+        match self.pages.get_next_page()? {
+            Some(Page::DictionaryPage { buf, num_values, .. }) if self.rows.end == 0 => {
+                self.dictionary = self.plain(None, buf, num_values as usize)?.read_values(num_values as usize)?;
+                Ok(())
+            }
+            _ => Err(damaged("has a dictionary that is not its first page")),
+        }
+    }
+
+    fn nullable_dictionary(&mut self) -> Result<ArrayRef> {
+        let entries = match self.nullable_dictionary.take() {
+            Some(entries) => entries,
+            None => concat(&[&self.dictionary, &new_null_array(&self.data_type, 1)])?,
+        };
+        Ok(Arc::clone(self.nullable_dictionary.insert(entries)))
+    }
+
+    fn open_page(&mut self) -> Result<PageDecoder> {
+        let page = self.pages.get_next_page()?.filter(|page| page.num_values() as usize == self.rows.len());
+        let page = page.ok_or_else(|| damaged("has other pages than its index"))?;
+        let bytes = page.buffer();
+        let levels = self.locate_levels(&page).filter(|levels| levels.end <= bytes.len());
+        let levels = levels.ok_or_else(|| damaged("has a page whose levels cannot be read"))?;
+        let values = bytes.slice(levels.end..);
+        let levels = self.is_nullable.then(|| Buffer::from(bytes.slice(levels)));
+        match page.encoding() {
+            Encoding::PLAIN => self.plain(levels, values, self.rows.len()),
+            Encoding::PLAIN_DICTIONARY | Encoding::RLE_DICTIONARY => {
+                Ok(PageDecoder::dictionary(levels, &values.into()))
+            }
+            Encoding::RLE if self.data_type == DataType::Boolean => Ok(PageDecoder::booleans(levels, &values.into())),
+            other => Err(damaged(&format!("has a page in {other}, which the footer does not name"))),
+        }
+    }
+
+    /// Where the definition levels are. The values follow them.
+    fn locate_levels(&self, page: &Page) -> Option<Range<usize>> {
+        match page {
+            Page::DataPage { .. } if !self.is_nullable => Some(0..0),
+            Page::DataPage { buf, def_level_encoding: Encoding::RLE, .. } => {
+                Some(size_of::<u32>()..size_of::<u32>() + u32::from_le_bytes(*buf.first_chunk()?) as usize)
+            }
+            Page::DataPageV2 { rep_levels_byte_len: start, def_levels_byte_len: length, .. } => {
+                Some(*start as usize..*start as usize + *length as usize)
+            }
+            Page::DataPage { .. } | Page::DictionaryPage { .. } => None,
+        }
+    }
+
+    fn plain(&self, levels: Option<Buffer>, values: Bytes, rows: usize) -> Result<PageDecoder> {
+        if let PhysicalType::Fixed(fixed) = self.physical {
+            return Ok(PageDecoder::plain(levels, PlainDecoder::new(values.into(), fixed, self.data_type.clone())));
+        }
+        let count = levels.clone().map_or(Ok(rows), |levels| count_values(levels, rows))?;
+        Ok(PageDecoder::decoded(levels, byte_arrays::decode(values, count, &self.data_type)?))
+    }
+}
+
+fn join_segments(
+    segments: Vec<(Range<usize>, Segment)>,
+    dictionary: &ArrayRef,
+    indices: &UInt32Array,
+) -> Result<ArrayRef> {
+    let mut arrays = Vec::with_capacity(segments.len());
+    for (rows, segment) in segments {
+        arrays.push(match segment {
+            Segment::Unwanted => new_null_array(dictionary.data_type(), rows.len()),
+            Segment::Indices => take(dictionary, &indices.slice(rows.start, rows.len()), None)?,
+            Segment::Values(values) => values,
+        });
+    }
+    Ok(concat(&arrays.iter().map(AsRef::as_ref).collect::<Vec<&dyn Array>>())?)
+}
+
+fn damaged(problem: &str) -> DataFusionError {
+    ParquetError::General(format!("a column {problem}")).into()
+}
