@@ -57,7 +57,10 @@ make_python() {
         return 0
     fi
     rm -rf "$venv"
-    python3 -m venv "$venv"
+    # Tests start Python many hundred times. Distributions build it with profile-guided optimisation, and pyenv does not.
+    local python=python3 version='import ensurepip, sys; print(sys.version_info[:2])'
+    if [ "$(/usr/bin/python3 -c "$version" 2>/dev/null)" = "$(python3 -c "$version")" ]; then python=/usr/bin/python3; fi
+    "$python" -m venv "$venv"
     # shellcheck disable=SC2086 # a list of words
     "$venv/bin/pip" install --quiet $wanted
     "$venv/bin/pip" install --quiet --no-deps "$delta"

@@ -6,10 +6,21 @@ import sys
 from collections import Counter
 from decimal import Decimal
 
-import pyarrow as pa
-import pyarrow.dataset as ds
-import pyarrow.fs as fs
-from deltalake import DeltaTable, QueryBuilder, write_deltalake
+
+class OptionalImports:
+    """Hides packages that pyarrow loads when it finds them. They would be four fifths of the time of a call."""
+
+    def find_spec(self, name: str, *_: object) -> None:
+        if name in ("numpy", "pandas"):
+            raise ModuleNotFoundError(name)
+
+
+sys.meta_path.insert(0, OptionalImports())
+
+import pyarrow as pa  # noqa: E402
+import pyarrow.dataset as ds  # noqa: E402
+import pyarrow.fs as fs  # noqa: E402
+from deltalake import DeltaTable, QueryBuilder, write_deltalake  # noqa: E402
 
 
 def options(url):
