@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::{EngineError, Result, author};
@@ -16,6 +15,7 @@ use lake_engine_session::runner::{Masters, is_over};
 use lake_engine_session::session;
 use lake_engine_stores::{Guard, Stores};
 use lake_job::Pipeline;
+use lake_macros::async_impl;
 use lake_proto::channel::Way;
 use lake_proto::places::Places;
 use lake_proto::program::heartbeat_runtime;
@@ -317,7 +317,7 @@ struct AtMaster {
     reads: Mutex<BTreeMap<String, ReadSet>>,
 }
 
-#[async_trait]
+#[async_impl]
 impl Commits for AtMaster {
     async fn permit(&self, table: &str, inputs: &str) -> Result<u64> {
         let request = v1::PermitCommitRequest {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use chrono::Utc;
 use datafusion::logical_expr::ScalarUDF;
 use lake_engine_connectors::source::script::Python;
@@ -10,6 +9,7 @@ use lake_engine_session::runner::local::LocalRunner;
 use lake_engine_session::session::{self, Resources};
 use lake_engine_stores::{Guard, Stores, parse_url};
 use lake_job::Pipeline;
+use lake_macros::async_impl;
 use lake_proto::Fault;
 use lake_proto::v1::{StepProgress, StepRecord};
 use lake_telemetry::lineage::Catalogue;
@@ -87,7 +87,7 @@ fn with_warehouse(guard: Guard, root: &str) -> Guard {
 /// No other driver has the run, as far as this process can know.
 pub(super) struct Alone;
 
-#[async_trait]
+#[async_impl]
 impl Commits for Alone {
     async fn permit(&self, _table: &str, _inputs: &str) -> lake_engine_base::Result<u64> {
         Ok(0)

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use arrow::array::{Array, AsArray, BooleanArray, RecordBatch};
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::stats::Precision;
 use datafusion::common::{Column, DFSchema, Statistics};
@@ -19,6 +18,7 @@ use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result, worklist};
 use lake_engine_stores::Stores;
 use lake_job::{FileFormat, FilesSource, ParseMode, RESCUED};
+use lake_macros::async_impl;
 
 use super::csv::SourceMemory;
 use super::exec::{FilesScanExec, Scan, ScanSpec};
@@ -335,7 +335,7 @@ impl FilesProvider {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for FilesProvider {
     fn schema(&self) -> SchemaRef {
         self.table.clone()

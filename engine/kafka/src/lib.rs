@@ -25,7 +25,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Statistics;
 use datafusion::common::stats::Precision;
@@ -36,6 +35,7 @@ use lake_engine_base::as_of::Wanted;
 use lake_engine_base::{EngineError, Result, worklist};
 use lake_engine_stores::Stores;
 use lake_job::{BinariesIn, KafkaSource, RESCUED, TopicStart};
+use lake_macros::async_impl;
 use tokio::sync::OnceCell;
 
 use self::client::Client;
@@ -273,7 +273,7 @@ impl KafkaProvider {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for KafkaProvider {
     fn schema(&self) -> SchemaRef {
         self.schema.clone()

@@ -30,7 +30,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use ballista_core::config::BallistaConfig;
 use datafusion::catalog::{Session as PlanningSession, TableProvider};
 use datafusion::error::Result as PlanResult;
@@ -39,6 +38,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::{EngineError, Result, worklist};
 use lake_engine_stores::{Holders, Stores};
 use lake_job::{PostgresSource, Relation};
+use lake_macros::async_impl;
 
 use self::describe::Described;
 pub use self::describe::get;
@@ -199,7 +199,7 @@ impl PostgresProvider {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for PostgresProvider {
     fn schema(&self) -> SchemaRef {
         self.schema.clone()

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use datafusion::catalog::TableProvider;
 use datafusion::catalog::streaming::StreamingTable;
 use datafusion::error::DataFusionError;
@@ -24,6 +23,7 @@ use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use lake_engine_base::batches::shaped;
 use lake_engine_base::{EngineError, Result, memory};
 use lake_engine_warehouse::Session;
+use lake_macros::async_impl;
 use tokio::sync::watch;
 
 use crate::batches::Output;
@@ -179,7 +179,7 @@ impl PartitionStream for Reader {
 #[derive(Debug)]
 struct GrowingTable(StreamingTable);
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for GrowingTable {
     fn schema(&self) -> SchemaRef {
         self.0.schema()

@@ -11,7 +11,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use datafusion::catalog::{
     CatalogProvider, CatalogProviderList, MemoryCatalogProviderList, SchemaProvider, TableProvider,
@@ -23,6 +22,7 @@ use lake_engine_activity::Caller;
 use lake_engine_base::{Result, older_versions};
 use lake_engine_tables::catalog::{User, View, is_audit_table};
 use lake_job::{Language, TableName};
+use lake_macros::async_impl;
 use lake_syntax::{Plan, Query};
 use parking_lot::Mutex;
 
@@ -407,7 +407,7 @@ struct Schema {
     own: Option<Arc<dyn SchemaProvider>>,
 }
 
-#[async_trait]
+#[async_impl]
 impl SchemaProvider for Schema {
     fn table_names(&self) -> Vec<String> {
         self.own.as_ref().map(|own| own.table_names()).unwrap_or_default()

@@ -5,13 +5,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::catalog::{SchemaProvider, TableProvider};
 use datafusion::config::ConfigOptions;
 use datafusion::error::DataFusionError;
 use lake_engine_base::{Result, older_versions};
 use lake_engine_delta::{DeltaTableProvider, Wanted, as_it_was, schemas_since};
 use lake_job::{Language, TableName};
+use lake_macros::async_impl;
 
 use super::delta_lake::feed_key;
 use super::names::Names;
@@ -92,7 +92,7 @@ impl Older {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl SchemaProvider for Older {
     fn table_names(&self) -> Vec<String> {
         Vec::new()

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use arrow::array::RecordBatch;
-use async_trait::async_trait;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::object_store::ObjectStoreExt as _;
 use datafusion::object_store::path::Path;
@@ -28,6 +27,7 @@ use lake_engine_session::runner::{Query, QueryRunner, fresh_query_id};
 use lake_engine_session::scan_location::scan_location;
 use lake_engine_session::session::{for_cluster, for_workers};
 use lake_engine_stores::{Stores, if_there};
+use lake_macros::async_impl;
 use lake_proto::ErrorClass;
 use lake_proto::v1::StageProgress;
 use parking_lot::Mutex;
@@ -127,7 +127,7 @@ impl Warehouse {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl QueryRunner for Placement {
     fn cores(&self) -> usize {
         self.workers.as_ref().map_or_else(|| self.local.cores(), QueryRunner::cores)

@@ -77,7 +77,7 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl SparkConnectService for Service {
     type ExecutePlanStream = Responses;
     type ReattachExecuteStream = Responses;

@@ -182,7 +182,7 @@ fn without_transaction(transaction: Option<&Bytes>) -> Result<(), Fault> {
     }
 }
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl FlightSqlService for Service {
     type FlightService = Self;
 

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
@@ -10,6 +9,7 @@ use axum::{Extension, Form};
 use lake_gateway_base::credentials::Credentials;
 use lake_gateway_base::login::{Proof, Users};
 use lake_http::{Remote, caller, is_from_tls};
+use lake_macros::async_impl;
 use lake_oidc::Subject;
 use lake_oidc::web::{BEGIN, Daemon};
 use lake_proto::Fault;
@@ -72,7 +72,7 @@ impl Pages {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl Daemon for Pages {
     async fn begin_session(&self, subject: Subject, remote: Remote, headers: &HeaderMap) -> Result<String, Fault> {
         let users = self.users.as_ref().ok_or_else(|| Fault::internal("a sign-on without a provider"))?;

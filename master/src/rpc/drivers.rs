@@ -122,7 +122,7 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl Drivers for Service {
     type RunQueryStream = Answers<v1::QueryEvent>;
     type FetchResultStream = Answers<v1::ResultChunk>;

@@ -6,7 +6,7 @@ use tonic::{Request, Response, Status};
 
 use super::Service;
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl HistoryFiles for Service {
     async fn offer(&self, request: Request<v1::HistoryFileList>) -> Result<Response<v1::HistoryFileList>, Status> {
         Ok(Response::new(v1::HistoryFileList { files: self.master.history.missing(request.into_inner().files)? }))

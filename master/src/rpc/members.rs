@@ -7,7 +7,7 @@ use tonic::{Request, Response, Status};
 use super::{Service, invalid};
 use crate::security::Admitted;
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl Members for Service {
     async fn list(&self, _request: Request<v1::MembersRequest>) -> Result<Response<v1::MemberList>, Status> {
         self.master.raft.check_leader()?;

@@ -31,7 +31,7 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl Pages for Service {
     async fn get(&self, request: Request<v1::PageRequest>) -> Result<Response<v1::PageResponse>, Status> {
         let v1::PageRequest { path_and_query: path, relay_id } = request.into_inner();

@@ -26,7 +26,7 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl Security for Service {
     async fn enroll(&self, request: Request<v1::KeyRequest>) -> Result<Response<v1::Certified>, Status> {
         Ok(self.certify(request)?)

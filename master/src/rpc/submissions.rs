@@ -150,7 +150,7 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl Submissions for Service {
     type WatchStream = Answers<v1::WatchUpdate>;
     type LogsStream = Answers<v1::LogChunk>;

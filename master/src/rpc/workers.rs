@@ -65,7 +65,7 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
+#[lake_macros::async_impl]
 impl Workers for Service {
     type AttachStream = Answers<v1::MasterMessage>;
 

@@ -2,10 +2,10 @@
 
 mod bearer;
 
-use async_trait::async_trait;
 use axum::http::HeaderMap;
 use lake_engine_tables::catalog::Groups;
 use lake_http::Remote;
+use lake_macros::async_impl;
 use lake_oidc::web::{BEGIN, Daemon};
 use lake_oidc::{Settings, Subject};
 use lake_proto::{ErrorClass, Fault};
@@ -16,7 +16,7 @@ use crate::gate::cookie;
 use crate::master::Master;
 use crate::security::Recorded;
 
-#[async_trait]
+#[async_impl]
 impl Daemon for Master {
     async fn begin_session(&self, subject: Subject, remote: Remote, headers: &HeaderMap) -> Result<String, Fault> {
         let session = self.security.begin_session(&self.sign_on(subject, remote).await?)?;

@@ -5,7 +5,6 @@ use std::slice::from_ref;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef, TimeUnit};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::error::Result;
@@ -16,6 +15,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::union::UnionExec;
 use lake_job::change;
+use lake_macros::async_impl;
 
 use super::provider::DeltaTableProvider;
 use crate::feed::{AFTER, BEFORE, COMMIT_VERSION, COMMITTED, DELETE, Feed, INSERT};
@@ -119,7 +119,7 @@ fn made_of(field: &FieldRef) -> Result<Expr> {
     })
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for ChangesProvider {
     fn schema(&self) -> SchemaRef {
         self.schema.clone()

@@ -4,7 +4,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::DFSchema;
 use datafusion::error::Result;
@@ -16,6 +15,7 @@ use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::redaction::Redaction;
 use lake_engine_base::worklist;
 use lake_engine_stores::Stores;
+use lake_macros::async_impl;
 use url::Url;
 
 use super::exec::{DeltaFilesScanExec, ScannedFiles};
@@ -238,7 +238,7 @@ fn enough(files: Vec<&LiveFile>, limit: usize) -> Vec<&LiveFile> {
     files.into_iter().take(count).collect()
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for DeltaTableProvider {
     fn schema(&self) -> SchemaRef {
         self.columns.scan.clone()

@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::{EngineError, Result};
+use lake_macros::async_impl;
 use lake_proto::v1::StepRecord;
 use lake_proto::{ErrorClass, StepState};
 use parking_lot::Mutex;
@@ -81,7 +81,7 @@ impl Staging {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl Commits for Staging {
     async fn permit(&self, table: &str, inputs: &str) -> Result<u64> {
         self.permits.lock().insert(table.to_owned(), inputs.to_owned());

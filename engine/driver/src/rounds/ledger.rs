@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use lake_engine_base::Result;
 use lake_engine_base::read_set::ReadSet;
+use lake_macros::async_impl;
 use lake_proto::StepState;
 use lake_proto::host::now_ms;
 use lake_proto::v1::{StepRecord, StepRounds};
@@ -100,7 +100,7 @@ impl Ledger {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl Commits for Ledger {
     async fn permit(&self, table: &str, inputs: &str) -> Result<u64> {
         // Noted first: the answer may be lost together with this round.
@@ -156,7 +156,7 @@ mod tests {
         is_killed: AtomicBool,
     }
 
-    #[async_trait]
+    #[async_impl]
     impl Commits for Masters {
         async fn permit(&self, _table: &str, _inputs: &str) -> Result<u64> {
             match self.is_killed.load(Ordering::Relaxed) {

@@ -1,10 +1,10 @@
 //! What merges cost: the plans that their steps run.
 
 use arrow::array::RecordBatch;
-use async_trait::async_trait;
 use datafusion::physical_plan::{SendableRecordBatchStream, displayable};
 use datafusion::prelude::SessionConfig;
 use lake_engine_session::runner::{Query, QueryRunner};
+use lake_macros::async_impl;
 use lake_proto::v1::{RowChanges, StageProgress};
 
 use super::tables::rows;
@@ -16,7 +16,7 @@ struct Noting {
     plans: Mutex<Vec<String>>,
 }
 
-#[async_trait]
+#[async_impl]
 impl QueryRunner for Noting {
     fn cores(&self) -> usize {
         self.runner.cores()

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use async_trait::async_trait;
 use lake_engine_base::EngineError;
+use lake_macros::async_impl;
 use lake_proto::v1::RowChanges;
 
 use super::tables::rows;
@@ -275,7 +275,7 @@ impl Losing {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl Commits for Losing {
     async fn permit(&self, _table: &str, _inputs: &str) -> lake_engine_base::Result<u64> {
         Ok(0)

@@ -1,7 +1,7 @@
 //! Tables that another run writes while a step is under way.
 
-use async_trait::async_trait;
 use lake_job::Trigger;
+use lake_macros::async_impl;
 use lake_proto::v1::{RowChanges, StepRounds};
 
 use super::tables::rows;
@@ -17,7 +17,7 @@ impl Meanwhile {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl Commits for Meanwhile {
     async fn permit(&self, _table: &str, _inputs: &str) -> lake_engine_base::Result<u64> {
         Ok(0)

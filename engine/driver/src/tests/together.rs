@@ -165,7 +165,7 @@ struct AtFirstPermit {
     other: Arc<dyn Commits>,
 }
 
-#[async_trait::async_trait]
+#[lake_macros::async_impl]
 impl Commits for AtFirstPermit {
     async fn permit(&self, _table: &str, _inputs: &str) -> lake_engine_base::Result<u64> {
         self.other.check().map(|()| 0)

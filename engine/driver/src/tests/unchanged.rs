@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use async_trait::async_trait;
+use lake_macros::async_impl;
 
 use super::*;
 
@@ -169,7 +169,7 @@ async fn a_table_that_was_made_anew_is_another_one_at_the_same_version() {
 /// The masters of a driver after one that was lost while it committed.
 struct Unsettled;
 
-#[async_trait]
+#[async_impl]
 impl Commits for Unsettled {
     async fn permit(&self, _table: &str, _inputs: &str) -> lake_engine_base::Result<u64> {
         Ok(0)

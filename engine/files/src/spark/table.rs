@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use arrow::array::{AsArray, RecordBatch};
 use arrow::datatypes::{Field, Fields, Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::stats::Precision;
 use datafusion::common::{DFSchema, Statistics};
@@ -16,6 +15,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::union::UnionExec;
 use lake_engine_base::{EngineError, Result, worklist};
+use lake_macros::async_impl;
 
 use super::listing::ListedFile;
 use super::scan::{ColumnSource, FilePiece, SparkScan, file_url};
@@ -157,7 +157,7 @@ impl FileTable {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for FileTable {
     fn schema(&self) -> SchemaRef {
         self.schema.clone()

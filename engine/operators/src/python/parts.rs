@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::tree_node::{Transformed, TreeNode as _, TreeNodeRecursion};
 use datafusion::error::{DataFusionError, Result as DataFusionResult};
@@ -28,6 +27,7 @@ use futures::StreamExt as _;
 use lake_engine_base::batches::{plain_columns, shaped};
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input};
 use lake_engine_base::{EngineError, Result};
+use lake_macros::async_impl;
 use prost::Message as _;
 use tokio::sync::mpsc::Sender;
 use tokio::time::timeout;
@@ -57,7 +57,7 @@ struct Table {
     function: Arc<Ready>,
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for Table {
     fn schema(&self) -> SchemaRef {
         self.function.columns.clone()

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
@@ -13,6 +12,7 @@ use datafusion::physical_expr::expressions::{Column, Literal};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 use lake_job::change;
+use lake_macros::async_impl;
 
 use super::rows::Clock;
 use crate::PostgresProvider;
@@ -48,7 +48,7 @@ impl CopyProvider {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for CopyProvider {
     fn schema(&self) -> SchemaRef {
         self.schema.clone()

@@ -7,7 +7,6 @@ use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use datafusion::catalog::Session;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchemaRef, Statistics, internal_datafusion_err};
@@ -24,6 +23,7 @@ use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, Phy
 use lake_engine_base::wire_node::only_input;
 use lake_engine_sql::collapse::{MAX_INLINED_NODES, count_nodes};
 use lake_engine_sql::long_chains::nest_unions;
+use lake_macros::async_impl;
 
 /// Filters that may become one.
 const MAX_FILTERS: usize = 32;
@@ -153,7 +153,7 @@ impl UserDefinedLogicalNodeCore for Barrier {
 
 struct BarrierPlanner;
 
-#[async_trait]
+#[async_impl]
 impl ExtensionPlanner for BarrierPlanner {
     async fn plan_extension(
         &self,

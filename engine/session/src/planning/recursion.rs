@@ -11,7 +11,6 @@ use arrow::array::{BooleanArray, RecordBatch};
 use arrow::compute::filter_record_batch;
 use arrow::datatypes::SchemaRef;
 use arrow::row::{RowConverter, SortField};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
 use datafusion::common::{Column, TableReference};
@@ -30,6 +29,7 @@ use lake_engine_base::EngineError;
 use lake_engine_base::batches::shaped;
 use lake_engine_base::config::is_for_cluster;
 use lake_engine_sql::recursion::max_level;
+use lake_macros::async_impl;
 
 use super::physical_plan;
 use crate::operators;
@@ -78,7 +78,7 @@ impl fmt::Debug for Recursion {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for Recursion {
     fn schema(&self) -> SchemaRef {
         self.query.schema.inner().clone()

@@ -4,7 +4,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::datasource::provider_as_source;
@@ -16,6 +15,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::prelude::SessionContext;
 use lake_engine_unnest::shared_rows::{SharedId, as_shared};
+use lake_macros::async_impl;
 
 use super::{columns, physical_plan};
 use crate::shared_rows::SharedRowsExec;
@@ -57,7 +57,7 @@ impl fmt::Debug for SharedTable {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for SharedTable {
     fn schema(&self) -> SchemaRef {
         self.schema.clone()

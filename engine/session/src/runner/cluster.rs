@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use arrow::array::RecordBatch;
-use async_trait::async_trait;
 use ballista_core::extension::SessionConfigHelperExt;
 use datafusion::error::DataFusionError;
 use datafusion::physical_plan::SendableRecordBatchStream;
@@ -17,6 +16,7 @@ use lake_engine_base::program_activity::Action;
 use lake_engine_base::redaction::{self, Redaction};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
+use lake_macros::async_impl;
 use lake_proto::channel::{MAX_MESSAGE_BYTES, Way};
 use lake_proto::masters::{Masters, Turn};
 use lake_proto::v1::query_event::Event;
@@ -279,7 +279,7 @@ fn whole(tasks: u32, results: &BTreeMap<u32, TaskResult>) -> Result<()> {
     Err(EngineError::internal(format!("{tasks} tasks were planned but {found} answered")))
 }
 
-#[async_trait]
+#[async_impl]
 impl QueryRunner for ClusterRunner {
     fn cores(&self) -> usize {
         self.cores.load(Ordering::Relaxed)

@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use arrow::array::RecordBatch;
-use async_trait::async_trait;
 use datafusion::execution::TaskContext;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, SendableRecordBatchStream, execute_stream};
@@ -14,6 +13,7 @@ use futures::TryStreamExt;
 use lake_engine_base::memory::Account;
 use lake_engine_base::redaction::Redaction;
 use lake_engine_base::{EngineError, Result};
+use lake_macros::async_impl;
 use lake_proto::v1::StageProgress;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -42,7 +42,7 @@ impl LocalRunner {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl QueryRunner for LocalRunner {
     fn cores(&self) -> usize {
         self.cores

@@ -1,8 +1,8 @@
 //! Rows are added, or replace all rows of the table: nothing that is there has to be read. Edge.
 
-use async_trait::async_trait;
 use lake_engine_base::Result;
 use lake_engine_delta::Change;
+use lake_macros::async_impl;
 
 use super::target::Target;
 use super::{Mode, Rows, Uncommitted, Writer};
@@ -14,7 +14,7 @@ pub(super) struct Plain {
     pub(super) change: fn() -> Change,
 }
 
-#[async_trait]
+#[async_impl]
 impl Mode for Plain {
     fn verb(&self) -> &'static str {
         self.verb

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use arrow::array::AsArray;
 use arrow::datatypes::{Int32Type, Int64Type};
-use async_trait::async_trait;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::execution::session_state::SessionState;
 use datafusion::functions_aggregate::expr_fn::count;
@@ -21,6 +20,7 @@ use lake_engine_delta::{
 use lake_engine_session::planning::physical_plan;
 use lake_engine_session::session;
 use lake_job::{Origin, TableName};
+use lake_macros::async_impl;
 
 use super::expectations::Conditions;
 use super::hiding::{self, Gone, MOST_HIDDEN};
@@ -34,7 +34,7 @@ pub(super) struct ReplaceWhere<'a> {
     pub(super) origin: Option<&'a Origin>,
 }
 
-#[async_trait]
+#[async_impl]
 impl Mode for ReplaceWhere<'_> {
     fn verb(&self) -> &'static str {
         "replaces a part of"

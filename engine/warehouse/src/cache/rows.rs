@@ -8,7 +8,6 @@ use std::sync::Arc;
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::compute::cast;
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use datafusion::catalog::streaming::StreamingTable;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::internal_err;
@@ -23,6 +22,7 @@ use datafusion::physical_plan::streaming::PartitionStream;
 use datafusion::physical_plan::{ExecutionPlan, SpillManager, execute_stream};
 use futures::{TryStreamExt as _, stream};
 use lake_engine_session::{operators, planning};
+use lake_macros::async_impl;
 use tokio::sync::OnceCell;
 
 use crate::view::Behind;
@@ -77,7 +77,7 @@ impl fmt::Debug for CachedTable {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for CachedTable {
     fn schema(&self) -> SchemaRef {
         self.rows.schema()

@@ -5,7 +5,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::Column;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -23,6 +22,7 @@ use lake_engine_session::session::{for_workers, is_for_cluster};
 use lake_engine_session::{leakproof, planning, security_barrier, shared_rows};
 use lake_engine_sql::limits::PlanSize;
 use lake_job::{Language, TableName};
+use lake_macros::async_impl;
 use lake_proto::ErrorClass;
 
 use super::Planned;
@@ -142,7 +142,7 @@ impl fmt::Debug for Behind {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for Behind {
     fn schema(&self) -> SchemaRef {
         self.schema.clone()

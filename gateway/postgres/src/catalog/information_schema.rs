@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use arrow::array::ArrayRef;
 use arrow::datatypes::Field;
-use async_trait::async_trait;
 use datafusion::catalog::SchemaProvider;
 use datafusion::datasource::TableProvider;
 use datafusion::error::Result;
 use lake_engine_warehouse::{EntryKind, Right, Scope};
+use lake_macros::async_impl;
 use pgwire::api::Type;
 
 use super::columns::{maybe_numbers, maybe_texts, numbers, provider, same, texts, view};
@@ -159,7 +159,7 @@ impl InformationSchema {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl SchemaProvider for InformationSchema {
     fn table_names(&self) -> Vec<String> {
         RELATIONS.iter().map(|(name, _)| (*name).to_owned()).collect()

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, DurationSecondArray, RecordBatch};
-use async_trait::async_trait;
 use datafusion::catalog::SchemaProvider;
 use datafusion::datasource::TableProvider;
 use datafusion::error::Result;
 use datafusion_pg_catalog::pg_catalog::PG_CATALOG_TABLES;
+use lake_macros::async_impl;
 use lake_pg_values::zone_offsets;
 
 use super::activity::pg_stat_activity;
@@ -50,7 +50,7 @@ pub(crate) fn names() -> impl Iterator<Item = &'static str> {
     PG_CATALOG_TABLES.iter().copied().chain(own)
 }
 
-#[async_trait]
+#[async_impl]
 impl SchemaProvider for PgCatalog {
     fn table_names(&self) -> Vec<String> {
         names().map(str::to_owned).collect()

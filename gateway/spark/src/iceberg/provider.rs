@@ -7,7 +7,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::datasource::MemTable;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
@@ -25,6 +24,7 @@ use lake_engine_warehouse::{User, Warehouse};
 use lake_gateway_base::apart::{self, apart};
 use lake_gateway_base::held::Held;
 use lake_job::TableName;
+use lake_macros::async_impl;
 use url::Url;
 
 use super::catalogs::RestOptions;
@@ -124,7 +124,7 @@ impl fmt::Debug for IcebergProvider {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for IcebergProvider {
     fn schema(&self) -> SchemaRef {
         self.columns.clone()

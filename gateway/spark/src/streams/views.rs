@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use bytes::Bytes;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_warehouse::TreeStatement;
 use lake_gateway_base::schemas::PUBLIC;
+use lake_macros::async_impl;
 use lake_proto::Fault;
 use lake_spark_proto::CreateDataFrameViewCommand;
 
@@ -76,7 +76,7 @@ pub(super) async fn view_of_table(
 #[derive(Debug)]
 struct Unreadable(SchemaRef);
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for Unreadable {
     fn schema(&self) -> SchemaRef {
         self.0.clone()

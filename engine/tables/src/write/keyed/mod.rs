@@ -21,7 +21,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
-use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, ident, lit};
@@ -32,6 +31,7 @@ use lake_engine_delta::{Change, Check, CheckKind, Snapshot, WriteSpec, Written, 
 use lake_engine_keyed::decision::{ABSENT, Outcome, Plan};
 use lake_engine_keyed::exec::Decisions;
 use lake_job::{AUDIT, Condition, Keyed, Missing, NullKeys, RESCUED, Table, TableInput};
+use lake_macros::async_impl;
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 
@@ -91,7 +91,7 @@ pub(super) struct ByKeys<'a, R> {
     pub(super) rule: R,
 }
 
-#[async_trait]
+#[async_impl]
 impl<R: Rule> Mode for ByKeys<'_, R> {
     fn verb(&self) -> &'static str {
         R::VERB

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use async_trait::async_trait;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::datasource::MemTable;
 use datafusion::logical_expr::{Expr, TableType};
@@ -12,6 +11,7 @@ use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use futures::TryStreamExt as _;
 use lake_engine_base::batches::shaped;
 use lake_engine_base::{EngineError, Result};
+use lake_macros::async_impl;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 
@@ -61,7 +61,7 @@ impl MemorySink {
     }
 }
 
-#[async_trait]
+#[async_impl]
 impl TableProvider for MemorySink {
     fn schema(&self) -> SchemaRef {
         self.columns.clone()
