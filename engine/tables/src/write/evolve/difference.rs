@@ -4,6 +4,9 @@ use std::fmt;
 
 use serde::Serialize;
 
+/// Missing columns that the warning about a rename lists.
+const MAX_NAMED: usize = 5;
+
 /// What is different about the columns of a table and a query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Difference {
@@ -83,9 +86,10 @@ impl fmt::Display for Difference {
                 ),
                 _ => write!(
                     f,
-                    "column {new} is new and {} columns of its type are missing: if it was renamed, give it its old name with AS \
-                     to go on with one column",
-                    old.len()
+                    "column {new} is new and {} columns of its type are missing, such as {}: if it was renamed, give it its old \
+                     name with AS to go on with one column",
+                    old.len(),
+                    old.get(..MAX_NAMED).unwrap_or(old).join(", ")
                 ),
             },
         }

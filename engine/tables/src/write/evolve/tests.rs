@@ -48,7 +48,10 @@ fn a_rename_is_not_guessed_among_several_missing_columns() {
     let given = fields(&[("a", NUMBER), ("city", TEXT)]);
     let (_, differences) = shown(before(&table, RowsBefore::Stay).after(Evolution::AddColumns, &given, &[])).unwrap();
     let warning = differences.last().unwrap();
-    assert!(warning.starts_with("column city is new and 2 columns of its type are missing"), "{warning}");
+    assert!(
+        warning.starts_with("column city is new and 2 columns of its type are missing, such as name, town:"),
+        "{warning}"
+    );
 }
 
 #[test]
