@@ -101,8 +101,8 @@ impl RowGroupRequest<'_> {
         for ((chunk, leaf), field) in self.chunks.into_iter().zip(leaves).zip(schema.fields()) {
             let decoder = match chunk.zip(*leaf) {
                 Some((chunk, (_, physical))) => {
-                    let column = chunk.metadata.column_descr_ptr();
-                    Some(ColumnDecoder::new(chunk.into_pages(&mut parts)?, &column, physical, field.data_type()))
+                    let (column, rows) = (chunk.metadata.column_descr_ptr(), chunk.rows);
+                    Some(ColumnDecoder::new(chunk.into_pages(&mut parts)?, rows, &column, physical, field.data_type()))
                 }
                 None => None,
             };
@@ -137,6 +137,10 @@ impl BlockSource for RowGroupDecoder {
             (None, None) => Block::from_array(new_null_array(field.data_type(), self.rows.len())),
         };
         Ok(slot.insert(block))
+    }
+
+    fn finish(&mut self) -> Result<()> {
+        self.columns.iter_mut().filter_map(|(decoder, _)| decoder.as_mut()).try_for_each(ColumnDecoder::finish)
     }
 }
 

@@ -33,6 +33,14 @@ pub trait BlockSource: Send {
     /// # Errors
     /// `ParquetError` for a damaged page.
     fn block(&mut self, column: usize, wanted: &Marks) -> Result<&Block>;
+
+    /// Follows the last block.
+    ///
+    /// # Errors
+    /// `ParquetError` when the pages of a column do not add up to the row group.
+    fn finish(&mut self) -> Result<()> {
+        Ok(())
+    }
 }
 
 /// A condition that cannot fail, whatever values it gets.
@@ -192,5 +200,13 @@ impl RowSelector {
             }
         }
         Ok(SelectedRows { arrays, count, dropped: live - count })
+    }
+
+    /// Follows the last block.
+    ///
+    /// # Errors
+    /// As [`BlockSource::finish`].
+    pub fn finish(&mut self) -> Result<()> {
+        self.source.finish()
     }
 }

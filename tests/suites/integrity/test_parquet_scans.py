@@ -1,5 +1,6 @@
 """Filters and joins over Parquet files of other writers give DuckDB's rows, from the files and from the column cache."""
 import random
+import re
 
 import duckdb
 import pyarrow.parquet
@@ -18,7 +19,9 @@ COLUMNS = {
     "small": "(n - 500)::SMALLINT",
     "k": "(n - 500)::INT",
     "wide": "(n - 500) * 9007199254741",
-    "x": "((n - 500) / 8)::DOUBLE",
+    "x": "CASE n % 50 WHEN 0 THEN 'NaN' WHEN 1 THEN '-0.0' WHEN 2 THEN '0' ELSE ((n - 500) / 8)::TEXT END::DOUBLE",
+    "f": "((n - 500) / 8)::FLOAT",
+    "bytes": "encode('b' || n)",
     "flag": "n % 2 = 0",
     "d9": "((n - 500) / 4)::DECIMAL(9, 2)",
     "d18": "((n - 500) * 1000003 / 4)::DECIMAL(18, 2)",
@@ -57,7 +60,7 @@ def condition(oracle, chance):
 
     def value():
         [row] = oracle.sql(f"SELECT {name}::TEXT, typeof({name}) FROM t WHERE id >= {chance.randrange(ROWS)} LIMIT 1").fetchall()
-        kind = {"VARCHAR": "STRING", "TIMESTAMP WITH TIME ZONE": "TIMESTAMP"}.get(row[1], row[1])
+        kind = {"VARCHAR": "STRING", "BLOB": "BINARY", "TIMESTAMP WITH TIME ZONE": "TIMESTAMP"}.get(row[1], row[1])
         return f"CAST({'NULL' if row[0] is None else repr(row[0])} AS {kind})"
     return chance.choice([
         lambda: f"{name} {chance.choice(['<', '>=', '<>', '='])} {value()}",
@@ -79,7 +82,15 @@ def query(oracle, chance):
 
 
 def sorted_rows(table):
-    return table.sort_by("id").to_pylist()
+    """As text, in which NaN equals itself."""
+    return [list(map(str, row.values())) for row in table.sort_by("id").to_pylist()]
+
+
+def scan_metric(spark, name):
+    """Of a join by whose keys DataFusion's reader would drop no row."""
+    sql = f"SELECT t.* FROM t JOIN (VALUES {', '.join(f'({key}L)' for key in range(0, ROWS, 100))}) v(other) ON id = other"
+    [(number, thousands)] = re.findall(rf"{name}=([\d.]+)( K)?", str(spark.sql(f"EXPLAIN ANALYZE {sql}").collect()))
+    return float(number) * (1000 if thousands else 1)
 
 
 @pytest.fixture
@@ -100,6 +111,7 @@ def test_scans_keep_the_rows_that_duckdb_keeps(project, spark, seed):
     write_files(oracle, chance, folder)
     spark.sql(f"CONVERT TO DELTA parquet.`{folder}`")
     spark.sql("ALTER TABLE t SET TBLPROPERTIES ('delta.enableDeletionVectors' = 'true', 'delta.columnMapping.mode' = 'name')")
+    assert scan_metric(spark, "dropped_rows") > ROWS // 2
     swap = [f"ALTER TABLE t RENAME COLUMN {old} TO {new}" for old, new in [("word", "was"), ("line", "word"), ("was", "line")]]
     for changes in [[], ["DELETE FROM t WHERE id % 97 = 3 OR id BETWEEN 6000 AND 6400"], swap]:
         for change in changes:
@@ -107,4 +119,5 @@ def test_scans_keep_the_rows_that_duckdb_keeps(project, spark, seed):
             oracle.execute(change)
         for sql in (query(oracle, chance) for _ in range(QUERIES)):
             assert sorted_rows(spark.sql(sql).toArrow()) == sorted_rows(oracle.sql(sql).to_arrow_table()), sql
+    assert any(scan_metric(spark, "cache_hits") for _ in range(3))
     assert len(list(folder.glob("**/*.parquet"))) == 3, "the files of the other writers were rewritten"

@@ -153,6 +153,9 @@ impl RowGroup {
         let rows = self.unread.start..self.unread.end.min(self.unread.start.saturating_add(size));
         self.unread.start = rows.end;
         let selected = self.selector.select(rows, &self.scan.gathered)?;
+        if self.unread.is_empty() {
+            self.selector.finish()?;
+        }
         self.scan.dropped.iter().for_each(|count| count.add(selected.dropped));
         if selected.count == 0 {
             return Ok(None);

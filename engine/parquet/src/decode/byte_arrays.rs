@@ -1,7 +1,7 @@
 //! Strings and binary values in the encoding `PLAIN`, by the reader of `parquet`. Pure.
 //!
 //! That reader checks a whole page for UTF-8 at once, and its views point into the page. Safe code would have to copy the values
-//! or check each, which takes up to three times as long. Its decoder is private, so it gets a file of one page.
+//! or check each. Its decoder is private, so it gets a file of one page.
 
 use std::sync::Arc;
 

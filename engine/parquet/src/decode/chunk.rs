@@ -18,7 +18,7 @@ pub(super) struct ChunkRequest<'a> {
     pub(super) ranges: Vec<Range<u64>>,
     /// When `ranges` lack some pages, whose headers then cannot be read.
     locations: Option<Vec<PageLocation>>,
-    rows: usize,
+    pub(super) rows: usize,
 }
 
 impl<'a> ChunkRequest<'a> {

@@ -34,6 +34,7 @@ pub(super) struct ColumnDecoder {
     dictionary: ArrayRef,
     /// The same with NULL as a last entry. Looking rows up in it takes longer.
     nullable_dictionary: Option<ArrayRef>,
+    group_rows: usize,
     /// The rows of the current page that have not been passed.
     rows: Range<usize>,
     page: CurrentPage,
@@ -56,6 +57,7 @@ enum Segment {
 impl ColumnDecoder {
     pub(super) fn new(
         pages: Box<dyn PageReader>,
+        group_rows: usize,
         column: &ColumnDescriptor,
         physical: PhysicalType,
         data_type: &DataType,
@@ -67,6 +69,7 @@ impl ColumnDecoder {
             is_nullable: column.max_def_level() > 0,
             dictionary: new_empty_array(data_type),
             nullable_dictionary: None,
+            group_rows,
             rows: 0..0,
             page: CurrentPage::None,
         }
@@ -93,7 +96,11 @@ impl ColumnDecoder {
                     indices = vec![0; rows.len()];
                 }
                 has_null |= page.read_indices(indices.get_mut(within.clone()).unwrap_or_default(), entries)?;
-                segments.push((within, Segment::Indices));
+                // Each segment lists the strings of the dictionary, and they are counted once for each.
+                match segments.last_mut() {
+                    Some((earlier, Segment::Indices)) => earlier.end = within.end,
+                    _ => segments.push((within, Segment::Indices)),
+                }
             } else {
                 segments.push((within.clone(), Segment::Values(page.read_values(within.len())?)));
             }
@@ -103,6 +110,11 @@ impl ColumnDecoder {
             return Ok(Block::from_indices(dictionary, indices));
         }
         join_segments(segments, &dictionary, &indices.into()).map(Block::from_array)
+    }
+
+    /// Reads the remaining headers. A wrong count in that of a skipped page has shifted all later rows, and only the sum shows it.
+    pub(super) fn finish(&mut self) -> Result<()> {
+        if self.rows.end == 0 { Ok(()) } else { self.seek_page(self.group_rows - 1) }
     }
 
     /// Goes on to the page that has the row.
@@ -120,7 +132,10 @@ impl ColumnDecoder {
                 continue;
             }
             let count = header.num_levels.or(header.num_rows).unwrap_or(0);
-            (self.rows, self.page) = (self.rows.end..self.rows.end.saturating_add(count), CurrentPage::Compressed);
+            if count > self.group_rows - self.rows.end {
+                return Err(damaged("has more rows than its row group"));
+            }
+            (self.rows, self.page) = (self.rows.end..self.rows.end + count, CurrentPage::Compressed);
         }
         Ok(())
     }

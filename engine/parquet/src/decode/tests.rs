@@ -64,6 +64,7 @@ fn read(
             batches.push(RecordBatch::try_new(schema.clone(), selected.arrays)?);
         }
     }
+    selector.finish()?;
     Ok(concat_batches(&schema, &batches)?)
 }
 
@@ -114,14 +115,17 @@ proptest! {
     #[test]
     fn a_damaged_page_gives_valid_arrays_or_an_error_of_parquet(
         values in values(), properties in properties(), column in 0..16_usize, changes in any::<[(usize, u8); 24]>(),
+        wanted in prop_oneof![Just(vec![true]), runs(any::<bool>())],
+        index in prop::sample::select(vec![PageIndexPolicy::Skip, PageIndexPolicy::Optional]),
     ) {
         let rows = every_type(&values).project(&[column]).unwrap();
         let file = write(&rows, properties);
-        let (footer, all) = (footer(&file, PageIndexPolicy::Skip), BooleanArray::from(vec![true; values.len()]));
+        let footer = footer(&file, index);
+        let wanted = BooleanArray::from(wanted.into_iter().cycle().take(values.len()).collect::<Vec<bool>>());
         for (position, byte) in changes {
             let mut bytes = file.to_vec();
             bytes[4 + position % usize::try_from(footer.row_group(0).compressed_size()).unwrap()] = byte;
-            match read(&bytes.into(), &footer, rows.schema(), &all, 100) {
+            match read(&bytes.into(), &footer, rows.schema(), &wanted, 100) {
                 Ok(found) => found.column(0).to_data().validate_full().unwrap(),
                 Err(error) => prop_assert!(lake_engine_base::error::damage(&error).is_some(), "{error}"),
             }
@@ -170,4 +174,20 @@ fn a_header_of_another_type_of_page_is_an_error() {
     let footer = footer(&file, PageIndexPolicy::Skip);
     let error = read(&bytes.into(), &footer, rows.schema(), &vec![true].into(), 1).unwrap_err();
     assert!(error.to_string().contains("header cannot be read"), "{error}");
+}
+
+#[test]
+fn a_wrong_count_in_a_skipped_page_is_an_error() {
+    let rows = every_type(&Vec::from_iter((0..30).map(Some))).project(&[3]).unwrap();
+    let properties = WriterProperties::builder().set_dictionary_enabled(false);
+    let file = write(&rows, properties.set_write_batch_size(10).set_data_page_row_count_limit(10));
+    let wanted = BooleanArray::from(Vec::from_iter((0..30).map(|row| row == 15)));
+    // Thrift writes the number doubled, after the headers of its struct and its field.
+    let position = file.windows(3).position(|bytes| bytes == [0x2c, 0x15, 20]).unwrap() + 2;
+    for (count, problem) in [(9, "fewer rows"), (11, "more rows")] {
+        let mut bytes = file.to_vec();
+        bytes[position] = 2 * count;
+        let error = read(&bytes.into(), &footer(&file, PageIndexPolicy::Skip), rows.schema(), &wanted, 20).unwrap_err();
+        assert!(error.to_string().contains(problem), "{error}");
+    }
 }

@@ -10,6 +10,7 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::flow;
 use lake_engine_sql::spark_sql;
 
+use super::scan_filters::dropped_rows;
 use crate::tests::*;
 
 /// Those that the queries 1, 3, 6, 12, 14 and 19 of TPC-H have for single columns of `lineitem`, and one that widens a column.
@@ -26,7 +27,7 @@ const CONDITIONS: [&str; 7] = [
 
 /// What the scans of a plan that has run gave and read.
 fn scanned(plan: &Arc<dyn ExecutionPlan>) -> (u64, u64) {
-    let own = flow::read(plan.as_ref()).map_or((0, 0), |read| (read.rows, read.bytes));
+    let own = flow::read(plan.as_ref()).map_or((0, 0), |read| (read.rows - dropped_rows(plan) as u64, read.bytes));
     plan.children().into_iter().map(scanned).fold(own, |sum, below| (sum.0 + below.0, sum.1 + below.1))
 }
 
@@ -57,7 +58,7 @@ async fn items(lake: &Lake) -> Arc<dyn TableProvider> {
 }
 
 #[tokio::test]
-async fn from_the_second_query_on_scans_give_only_the_wanted_rows_in_both_versions() {
+async fn scans_of_files_and_of_the_cache_give_only_the_wanted_rows_in_both_versions() {
     let lake = lake(1);
     let table = items(&lake).await;
     let (config, runtime) = (session::local_config(1), lake.session.runtime_env());
@@ -66,10 +67,10 @@ async fn from_the_second_query_on_scans_give_only_the_wanted_rows_in_both_versio
         speaking.register_table("t", table.clone()).unwrap();
         for condition in CONDITIONS {
             let sql = format!("SELECT note FROM t WHERE {condition}");
-            let (wanted, _, _) = measure(speaking, &sql).await;
+            let (wanted, given_first, _) = measure(speaking, &sql).await;
             assert!((1..9_000).contains(&wanted), "version {version}: {condition}");
             let (found, given, _) = measure(speaking, &sql).await;
-            assert_eq!((found, given), (wanted, wanted), "version {version}: {condition}");
+            assert_eq!([given_first, found, given], [wanted; 3], "version {version}: {condition}");
         }
     }
 }

@@ -47,7 +47,7 @@ impl Tables {
     }
 }
 
-fn dropped_rows(plan: &Arc<dyn ExecutionPlan>) -> usize {
+pub(super) fn dropped_rows(plan: &Arc<dyn ExecutionPlan>) -> usize {
     let own = plan.metrics().and_then(|metrics| metrics.sum_by_name("dropped_rows"));
     own.map_or(0, |rows| rows.as_usize()) + plan.children().into_iter().map(dropped_rows).sum::<usize>()
 }
