@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::common::tree_node::{Transformed, TreeNode};
-use datafusion::common::{ScalarValue, plan_err};
+use datafusion::common::{DFSchema, ScalarValue, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::{AggregateFunction, WindowFunction};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
@@ -22,6 +22,7 @@ use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 use self::accumulator::{DistinctRows, OneGroup, state_item};
 use self::sorted::{SORTING, SortedDistinct};
 use super::summed_sums::SameTypes;
+use super::window_frames::normalize_zero;
 
 mod accumulator;
 mod sorted;
@@ -93,7 +94,9 @@ impl OptimizerRule for DistinctAggregates {
         match &plan {
             LogicalPlan::Aggregate(aggregate) => {
                 let replaced = replace_calls(plan.clone(), |node| match node {
-                    Expr::AggregateFunction(call) => replace_in_aggregate(call, aggregate),
+                    Expr::AggregateFunction(call) => {
+                        Ok(join_zeros(call, aggregate.input.schema())? | replace_in_aggregate(call, aggregate)?)
+                    }
                     _ => Ok(false),
                 })?;
                 if !replaced.transformed {
@@ -103,8 +106,8 @@ impl OptimizerRule for DistinctAggregates {
                 let grouped_twice = SameTypes::default().rewrite(plan, config)?;
                 Ok(if grouped_twice.transformed { grouped_twice } else { replaced })
             }
-            LogicalPlan::Window(_) => replace_calls(plan, |node| match node {
-                Expr::WindowFunction(call) => replace_in_window(call),
+            LogicalPlan::Window(window) => replace_calls(plan.clone(), |node| match node {
+                Expr::WindowFunction(call) => replace_in_window(call, window.input.schema()),
                 _ => Ok(false),
             }),
             _ => Ok(Transformed::no(plan)),
@@ -123,6 +126,18 @@ fn replace_calls(plan: LogicalPlan, replace: impl Fn(&mut Expr) -> Result<bool>)
         })?;
         Ok(rewritten.update_data(|expression| name.restore(expression)))
     })
+}
+
+/// Functions that remove duplicates themselves take `0.0` and `-0.0` for two values.
+fn join_zeros(call: &mut AggregateFunction, schema: &DFSchema) -> Result<bool> {
+    let AggregateFunction { func, params } = call;
+    let compares_bits = params.distinct && HONOUR_DISTINCT.contains(&func.name());
+    let Some(value) = params.args.first_mut().filter(|_| compares_bits) else { return Ok(false) };
+    // A list of distinct values may only be sorted by these very values.
+    for key in params.order_by.iter_mut().filter(|key| key.expr == *value) {
+        normalize_zero(&mut key.expr, schema)?;
+    }
+    normalize_zero(value, schema)
 }
 
 fn replace_in_aggregate(call: &mut AggregateFunction, aggregate: &Aggregate) -> Result<bool> {
@@ -158,8 +173,11 @@ fn replace_in_aggregate(call: &mut AggregateFunction, aggregate: &Aggregate) -> 
     Ok(true)
 }
 
-fn replace_in_window(call: &mut WindowFunction) -> Result<bool> {
+fn replace_in_window(call: &mut WindowFunction, schema: &DFSchema) -> Result<bool> {
     let WindowFunction { fun: WindowFunctionDefinition::AggregateUDF(inner), params } = call else { return Ok(false) };
+    if params.distinct && HONOUR_DISTINCT.contains(&inner.name()) {
+        return params.args.first_mut().map_or(Ok(false), |value| normalize_zero(value, schema));
+    }
     if !params.distinct || is_right_as_it_is(inner.name()) {
         return Ok(false);
     }

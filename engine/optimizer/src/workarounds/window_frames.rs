@@ -95,18 +95,20 @@ fn replace_function(call: &mut WindowFunction) -> bool {
     true
 }
 
-/// Whether a key was changed. The sum of `-0.0` and `0.0` is `0.0`.
+/// Whether a key was changed.
 fn add_zero(call: &mut WindowFunction, schema: &DFSchema) -> Result<bool> {
-    let mut is_added = false;
-    for key in &mut call.params.partition_by {
-        let Some(kind) = key.get_type(schema).ok().filter(DataType::is_floating) else { continue };
-        let zero = lit(ScalarValue::new_zero(&kind)?);
-        if !matches!(&*key, Expr::BinaryExpr(sum) if sum.op == Operator::Plus && *sum.right == zero) {
-            *key = std::mem::take(key) + zero;
-            is_added = true;
-        }
+    call.params.partition_by.iter_mut().try_fold(false, |is_added, key| Ok(is_added | normalize_zero(key, schema)?))
+}
+
+/// Adds `0.0` to a floating-point value, which makes `0.0` of `-0.0`. Returns whether that was still to be done.
+pub(super) fn normalize_zero(value: &mut Expr, schema: &DFSchema) -> Result<bool> {
+    let Some(kind) = value.get_type(schema).ok().filter(DataType::is_floating) else { return Ok(false) };
+    let zero = lit(ScalarValue::new_zero(&kind)?);
+    if matches!(&*value, Expr::BinaryExpr(sum) if sum.op == Operator::Plus && *sum.right == zero) {
+        return Ok(false);
     }
-    Ok(is_added)
+    *value = std::mem::take(value) + zero;
+    Ok(true)
 }
 
 /// The calls of one node share one order of the rows. `PARTITION BY x` and `ORDER BY x` no longer have the same.
