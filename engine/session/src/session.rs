@@ -43,7 +43,7 @@ use lake_engine_optimizer::workarounds::window_calls::WindowCalls;
 use lake_engine_optimizer::workarounds::window_frames::WindowFrames;
 use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
 use lake_engine_optimizer::workarounds::{
-    chance_rows, late_conditions, lossy_casts, null_safe_joins, sorted_unions, summed_sums, zoned_times,
+    chance_rows, late_conditions, lossy_casts, null_safe_joins, sorted_offsets, sorted_unions, summed_sums, zoned_times,
 };
 use lake_engine_sql::long_chains::GroupConjuncts;
 use lake_engine_sql::postgres;
@@ -184,6 +184,7 @@ pub fn builder(
     ])));
     let mut physical_rules = lake_engine_optimizer::workarounds::dynamic_filters::guarded(crate::join_order::rules());
     physical_rules.insert(0, Arc::new(PaddedConstants));
+    sorted_offsets::guard(&mut physical_rules);
     sorted_unions::guard(&mut physical_rules);
     let config = config.with_extension(Arc::new(SparkExpressionPlanner(spark_expression)));
     let mut builder = SessionStateBuilder::new()

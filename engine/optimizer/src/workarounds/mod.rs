@@ -18,6 +18,7 @@ pub mod ordered_aggregates;
 pub mod padded_constants;
 pub mod peer_frames;
 pub mod short_times;
+pub mod sorted_offsets;
 pub mod sorted_unions;
 pub mod struct_fields;
 pub mod summed_sums;
