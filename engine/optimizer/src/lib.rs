@@ -4,6 +4,7 @@
 //!
 //! Never here: the order of rules, or tests that need all of them. `lake-engine-session` has both.
 
+pub mod barrier;
 pub mod clock_changes;
 pub mod comparisons;
 pub mod rules;

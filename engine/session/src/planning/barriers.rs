@@ -8,19 +8,15 @@ use std::fmt;
 use std::sync::Arc;
 
 use datafusion::catalog::Session;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
-use datafusion::common::{DFSchemaRef, Statistics, internal_datafusion_err};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::{DFSchemaRef, internal_datafusion_err};
 use datafusion::error::Result;
 use datafusion::execution::session_state::SessionState;
-use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::logical_expr::physical_planning_context::PhysicalPlanningContext;
 use datafusion::logical_expr::{self, Expr, Extension, LogicalPlan, UserDefinedLogicalNodeCore};
-use datafusion::physical_expr::PhysicalExprRef;
-use datafusion::physical_plan::{
-    ChildStats, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs,
-};
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, PhysicalPlanner};
-use lake_engine_base::wire_node::only_input;
+use lake_engine_optimizer::barrier::BarrierKind;
 use lake_engine_sql::collapse::{MAX_INLINED_NODES, count_nodes};
 use lake_engine_sql::long_chains::nest_unions;
 use lake_macros::async_impl;
@@ -40,12 +36,7 @@ pub(super) async fn create_physical_plan(state: &SessionState, query: &LogicalPl
     }
     let optimized = nest_unions(state.optimize(&with_barriers(query.clone())?)?)?;
     let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(BarrierPlanner)]);
-    let plan = planner.create_physical_plan(&optimized, state).await?;
-    let opened = plan.transform_up(|node| match node.downcast_ref::<BarrierExec>() {
-        Some(barrier) => Ok(Transformed::yes(Arc::clone(&barrier.0))),
-        None => Ok(Transformed::no(node)),
-    });
-    opened.data()
+    BarrierKind::Expressions.remove_from(planner.create_physical_plan(&optimized, state).await?)
 }
 
 fn step_input(node: &LogicalPlan) -> Option<&LogicalPlan> {
@@ -165,60 +156,6 @@ impl ExtensionPlanner for BarrierPlanner {
         _: &PhysicalPlanningContext,
     ) -> Result<Option<Plan>> {
         let input = inputs.first().filter(|_| node.as_any().is::<Barrier>());
-        Ok(input.map(|input| Arc::new(BarrierExec(Arc::clone(input))) as Plan))
-    }
-}
-
-#[derive(Debug)]
-struct BarrierExec(Plan);
-
-impl DisplayAs for BarrierExec {
-    fn fmt_as(&self, _: DisplayFormatType, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl ExecutionPlan for BarrierExec {
-    fn name(&self) -> &'static str {
-        "BarrierExec"
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.0.properties()
-    }
-
-    fn children(&self) -> Vec<&Plan> {
-        vec![&self.0]
-    }
-
-    fn maintains_input_order(&self) -> Vec<bool> {
-        vec![true]
-    }
-
-    fn benefits_from_input_partitioning(&self) -> Vec<bool> {
-        vec![false]
-    }
-
-    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
-        vec![ChildStats::At(partition)]
-    }
-
-    fn statistics_from_inputs(&self, inputs: &[Arc<Statistics>], _: &StatisticsArgs) -> Result<Arc<Statistics>> {
-        Ok(inputs.first().cloned().unwrap_or_else(|| Arc::new(Statistics::new_unknown(&self.0.schema()))))
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&PhysicalExprRef) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
-    }
-
-    fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
-        Ok(Arc::new(Self(only_input(self.name(), &children)?)))
-    }
-
-    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        self.0.execute(partition, context)
+        Ok(input.map(|input| BarrierKind::Expressions.insert_above(Arc::clone(input))))
     }
 }
