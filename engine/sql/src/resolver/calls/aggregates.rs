@@ -172,7 +172,10 @@ impl Resolver<'_> {
             let message = format!("{name} always ignores NULL: leave out RESPECT NULLS");
             return Err(self.error(at, UNSUPPORTED_SYNTAX, message));
         }
-        let arguments = self.coerce_arguments::<AggregateUDF>(at, name, &function, arguments)?;
+        let mut arguments = self.coerce_arguments::<AggregateUDF>(at, name, &function, arguments)?;
+        if name == "collect_set" || (is_distinct && matches!(name, "array_agg" | "collect_list")) {
+            arguments = arguments.into_iter().map(|value| self.set_element(value)).collect::<Result<_>>()?;
+        }
         if self.dialect.mode == EvalMode::Legacy
             && matches!(function.name(), "sum" | "avg")
             && let [DataType::Decimal128(precision, _)] = self.argument_types(&arguments)?.as_slice()

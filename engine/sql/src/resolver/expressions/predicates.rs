@@ -41,6 +41,15 @@ impl Resolver<'_> {
         self.normalized(self.collation_key(value, collation)?, &data_type)
     }
 
+    /// The value as Spark puts it into a set: with one zero and one NaN, at any depth.
+    pub(in crate::resolver) fn set_element(&mut self, value: Expr) -> Result<Expr> {
+        if !self.is_postgres() && has_several_forms(&self.data_type(&value)?) {
+            self.kernel("comparison_key", vec![value])
+        } else {
+            Ok(value)
+        }
+    }
+
     fn normalized(&self, value: Expr, data_type: &DataType) -> Result<Expr> {
         if data_type.is_nested() && has_several_forms(data_type) {
             self.kernel("comparison_key", vec![value])
