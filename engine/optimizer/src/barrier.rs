@@ -1,4 +1,6 @@
 //! A node that physical rules do not know, so they move no filter or projection through it. Pure.
+//!
+//! Never here: where barriers go.
 
 use std::fmt;
 use std::sync::Arc;

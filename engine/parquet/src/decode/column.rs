@@ -92,7 +92,6 @@ impl ColumnDecoder {
             let page = self.seek_rows(part)?;
             if page.has_indices() {
                 if indices.is_empty() {
-                    // At this crate's level of optimisation, `resize` writes one value at a time.
                     indices = vec![0; rows.len()];
                 }
                 has_null |= page.read_indices(indices.get_mut(within.clone()).unwrap_or_default(), entries)?;

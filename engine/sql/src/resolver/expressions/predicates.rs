@@ -43,7 +43,9 @@ impl Resolver<'_> {
 
     /// The value as Spark puts it into a set: with one zero and one NaN, at any depth.
     pub(in crate::resolver) fn set_element(&mut self, value: Expr) -> Result<Expr> {
-        if !self.is_postgres() && has_several_forms(&self.data_type(&value)?) {
+        let data_type = self.data_type(&value)?;
+        // The key would sort the entries of a map, whose order Spark keeps.
+        if !self.is_postgres() && has_several_forms(&data_type) && !contains_map(&data_type) {
             self.kernel("comparison_key", vec![value])
         } else {
             Ok(value)
@@ -226,5 +228,13 @@ fn has_several_forms(data_type: &DataType) -> bool {
         DataType::List(item) => has_several_forms(item.data_type()),
         DataType::Struct(fields) => fields.iter().any(|field| has_several_forms(field.data_type())),
         other => matches!(other, DataType::Map(..) | DataType::Float32 | DataType::Float64),
+    }
+}
+
+fn contains_map(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::List(item) => contains_map(item.data_type()),
+        DataType::Struct(fields) => fields.iter().any(|field| contains_map(field.data_type())),
+        other => matches!(other, DataType::Map(..)),
     }
 }
