@@ -5,6 +5,7 @@ import pathlib
 import shutil
 import subprocess
 import tempfile
+import time
 import unittest
 
 BENCH = pathlib.Path(__file__).resolve().parents[2] / "scripts/bench"
@@ -40,6 +41,22 @@ class BrokenProgram(unittest.TestCase):
     def test_a_cluster_that_cannot_start_leaves_no_master_behind(self):
         _, figures = self.bench("latency", "lake-worker", "false")
         self.assertIn("ended before it listened", figures["latency"]["failure"])
-        running = subprocess.run(["grep", "-lsF", "-f", "-", *pathlib.Path("/proc").glob("[0-9]*/cmdline")],
-                                 input=str(self.folder), capture_output=True, text=True)
-        self.assertEqual(running.stdout, "")
+        self.assertEqual(self.running(self.folder), "")
+
+    def test_sigterm_ends_the_daemons(self):
+        data = self.folder / "data"
+        with subprocess.Popen([BENCH, "--sections", "idle", "--data", data, "--json", data / "figures.json"],
+                              stdout=subprocess.DEVNULL) as bench:
+            deadline = time.monotonic() + 60
+            # The section rests for some seconds once its master and both workers run.
+            while (daemons := len(self.running(data / "idle-").split())) < 3 and time.monotonic() < deadline:
+                time.sleep(0.1)
+            bench.terminate()
+        self.assertGreaterEqual(daemons, 3)
+        self.assertEqual(bench.returncode, 130)
+        self.assertEqual(self.running(data), "")
+
+    def running(self, path):
+        """A line for each process whose arguments name the path."""
+        return subprocess.run(["grep", "-lsF", "-f", "-", *pathlib.Path("/proc").glob("[0-9]*/cmdline")],
+                              input=str(path), capture_output=True, text=True).stdout
