@@ -8,8 +8,8 @@ from typing import Any, Self
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 IMAGE = "lake-test/packages"
-# What a user of wheels and of services has. Services that packages start are started, as on a host.
-RECIPE = """FROM debian:bookworm-slim
+# What a user of PySpark, of wheels and of services has. Services that packages start are started, as on a host.
+RECIPE = """FROM lake-python:4.3
 RUN apt-get update && apt-get install -y --no-install-recommends python3-venv systemd && rm -rf /var/lib/apt/lists/* \\
     && rm -f /usr/sbin/policy-rc.d && useradd --create-home user
 """
@@ -28,14 +28,14 @@ def run(*command: object, check: bool = True, **options: Any) -> subprocess.Comp
 
 def make_image() -> None:
     """The image of all places, on the base that docker/base/build makes of Debian's packages."""
-    run(ROOT / "docker/base/build", "debian")
+    run(ROOT / "docker/base/build", "python")
     with tempfile.TemporaryDirectory() as folder:
         (pathlib.Path(folder) / "Dockerfile").write_text(RECIPE)
         run("docker", "build", "--quiet", "-t", IMAGE, folder)
 
 
 class Place:
-    """A container without a network but its own loopback, with the package and the example in it."""
+    """A container without a network but its own loopback, with the package and the examples in it."""
 
     def __init__(self, package: pathlib.Path, systemd: bool = False) -> None:
         command = ["/lib/systemd/systemd", "--unit=basic.target"] if systemd else ["sleep", "infinity"]
@@ -45,6 +45,7 @@ class Place:
         try:
             run("docker", "cp", package, f"{self.id}:/srv/")
             run("docker", "cp", ROOT / "examples/retail", f"{self.id}:/srv/retail")
+            run("docker", "cp", ROOT / "examples/pyspark/visits.py", f"{self.id}:/srv/")
             self.root("rm -rf /srv/retail/warehouse; chown -R user: /srv/retail")
             if self.root("command -v cc gcc clang cargo", check=False).stdout:
                 sys.exit("the container has a compiler: it shows nothing")
