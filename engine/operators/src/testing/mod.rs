@@ -19,6 +19,9 @@ use tempfile::TempDir;
 use crate::spilling::Plan;
 
 pub(crate) const AMPLE: usize = 1 << 30;
+/// For DataFusion's own aggregates, which count a shared buffer once for each value that points into it. That sum reaches
+/// hundreds of megabytes for a table of 300 KB.
+const UNBOUNDED: usize = 1 << 44;
 /// A pool of this size is taken by another query.
 pub(crate) const FULL: usize = 256 << 10;
 
@@ -70,7 +73,7 @@ impl Fixture {
 
     /// Asserts DataFusion's rows with ample memory and with none, and that `operator` spills only with none.
     pub(crate) async fn compare(&self, sql: &str, operator: &str) {
-        let expected = self.run(&self.plan(sql).await, AMPLE).await.unwrap();
+        let expected = self.run(&self.plan(sql).await, UNBOUNDED).await.unwrap();
         for memory in [AMPLE, FULL] {
             let plan = substitute(self.plan(sql).await);
             let rows = self.run(&plan, memory).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
