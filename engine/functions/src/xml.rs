@@ -17,6 +17,7 @@ use super::function::{function, gives};
 use super::json::{gives_schema, read, takes_schema};
 
 mod element;
+pub(crate) mod events;
 mod schema;
 mod write;
 

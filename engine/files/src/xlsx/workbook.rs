@@ -5,6 +5,7 @@ use std::io::{BufReader, Read};
 
 use bytes::Bytes;
 use lake_engine_base::memory;
+use quick_xml::XmlVersion;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesStart, Event};
 
@@ -140,7 +141,9 @@ pub(super) fn attribute(element: &BytesStart<'_>, name: &[u8]) -> Result<Option<
     for attribute in element.attributes().with_checks(false) {
         let attribute = attribute.map_err(|error| format!("its XML is damaged: {error}"))?;
         if attribute.key.local_name().as_ref() == name {
-            let value = attribute.unescape_value().map_err(|error| format!("its XML is damaged: {error}"))?;
+            let value = attribute
+                .normalized_value(XmlVersion::Implicit1_0)
+                .map_err(|error| format!("its XML is damaged: {error}"))?;
             return Ok(Some(value.into_owned()));
         }
     }

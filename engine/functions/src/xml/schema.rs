@@ -24,20 +24,21 @@ pub(super) fn of(element: &Element, has_attributes: bool) -> String {
 }
 
 fn kind(element: &Element, has_attributes: bool) -> DataType {
-    // For each name the types of what has it.
-    let mut found: BTreeMap<String, Vec<DataType>> = BTreeMap::new();
+    // By each name in lower case: its first spelling, and the types of the nodes that have it.
+    let mut found: BTreeMap<String, (String, Vec<DataType>)> = BTreeMap::new();
+    let mut add = |name: String, kind| found.entry(name.to_lowercase()).or_insert((name, Vec::new())).1.push(kind);
     for (name, value) in element.attributes.iter().filter(|_| has_attributes) {
-        found.entry(format!("{ATTRIBUTE}{name}")).or_default().push(plain(value));
+        add(format!("{ATTRIBUTE}{name}"), plain(value));
     }
     for child in &element.children {
-        found.entry(child.name.clone()).or_default().push(kind(child, has_attributes));
+        add(child.name.clone(), kind(child, has_attributes));
     }
-    let text = plain(&element.text);
     if found.is_empty() {
-        return text;
+        return plain(&element.content());
     }
-    if !text.is_null() {
-        found.entry(TEXT.to_owned()).or_default().push(text);
+    let mut found: BTreeMap<_, _> = found.into_values().collect();
+    for text in element.text_nodes() {
+        found.entry(TEXT.to_owned()).or_default().push(plain(text));
     }
     let field = |(name, kinds): (String, Vec<DataType>)| {
         let is_array = kinds.len() > 1;

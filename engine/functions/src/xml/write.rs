@@ -6,7 +6,6 @@ use arrow::datatypes::DataType;
 use datafusion::common::{exec_err, not_impl_err};
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
-use quick_xml::escape::{escape, partial_escape};
 
 use super::{ATTRIBUTE, TEXT};
 use crate::call::{Call, range};
@@ -84,7 +83,7 @@ impl Column {
                 if values.is_valid(row) {
                     begin(name, depth, text);
                     text.push('>');
-                    text.push_str(&partial_escape(values.value(row)));
+                    write_content(values.value(row), text);
                     end(name, text);
                 }
             }
@@ -125,7 +124,7 @@ fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: Dept
             text.push(' ');
             text.push_str(field.strip_prefix(ATTRIBUTE).unwrap_or(field));
             text.push_str("=\"");
-            text.push_str(&escape(value));
+            write_attribute_value(value, text);
             text.push('"');
         }
     }
@@ -133,7 +132,7 @@ fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: Dept
     let start = text.len();
     for (field, column) in fields.iter().filter(|(field, _)| !is_attribute(field)) {
         if field == TEXT {
-            text.push_str(&partial_escape(column.text(row).unwrap_or_default()));
+            write_content(column.text(row).unwrap_or_default(), text);
         } else {
             column.write(field, row, Depth { level: depth.level + 1, ..depth }, text);
         }
@@ -162,4 +161,33 @@ fn end(name: &str, text: &mut String) {
     text.push_str("</");
     text.push_str(name);
     text.push('>');
+}
+
+/// Escapes what Spark escapes. A parser would read a plain carriage return as a line feed.
+fn write_content(value: &str, text: &mut String) {
+    for (at, character) in value.char_indices() {
+        match character {
+            '&' => text.push_str("&amp;"),
+            '<' => text.push_str("&lt;"),
+            // Only `]]>` is forbidden.
+            '>' if at == 0 || text.ends_with(']') => text.push_str("&gt;"),
+            '\r' => text.push_str("&#xd;"),
+            _ => text.push(character),
+        }
+    }
+}
+
+/// Escapes what Spark escapes. A parser would read plain tabs and line breaks as spaces.
+fn write_attribute_value(value: &str, text: &mut String) {
+    for character in value.chars() {
+        match character {
+            '&' => text.push_str("&amp;"),
+            '<' => text.push_str("&lt;"),
+            '"' => text.push_str("&quot;"),
+            '\t' => text.push_str("&#x9;"),
+            '\n' => text.push_str("&#xa;"),
+            '\r' => text.push_str("&#xd;"),
+            _ => text.push(character),
+        }
+    }
 }

@@ -1,0 +1,81 @@
+//! Parses the supported part of XPath 1.0. Pure.
+
+use datafusion::common::plan_datafusion_err;
+use datafusion::error::Result;
+
+/// `a/b`, `//b`, `a/*`, `a/b/text()` or `a/@id`, and the sum or count of one.
+pub(super) struct Path {
+    pub(super) aggregate: Option<Aggregate>,
+    pub(super) steps: Vec<Step>,
+    pub(super) target: Target,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Aggregate {
+    Sum,
+    Count,
+}
+
+pub(super) struct Step {
+    /// `None` for `*`.
+    pub(super) name: Option<String>,
+    /// Whether it follows `//`.
+    pub(super) is_descendant: bool,
+}
+
+/// The kind of nodes that a path selects.
+#[derive(PartialEq)]
+pub(super) enum Target {
+    Element,
+    Text,
+    Attribute(String),
+}
+
+impl Path {
+    /// # Errors
+    /// For any other expression of XPath.
+    pub(super) fn parse(path: &str) -> Result<Self> {
+        let unsupported = || {
+            plan_datafusion_err!(
+                "the path '{path}' is not supported: write names, as in 'a/b/text()', 'a/@id' or 'sum(a/b)'"
+            )
+        };
+        let argument = |name: &str| path.trim().strip_prefix(name)?.strip_prefix('(')?.strip_suffix(')');
+        let (aggregate, location) = match (argument("sum"), argument("count")) {
+            (Some(location), _) => (Some(Aggregate::Sum), location),
+            (None, Some(location)) => (Some(Aggregate::Count), location),
+            (None, None) => (None, path.trim()),
+        };
+        // A document has the value of its root element.
+        let location = if location == "." { "*" } else { location };
+        let (mut steps, mut target, mut is_descendant) = (Vec::new(), Target::Element, false);
+        for (at, part) in location.split('/').enumerate() {
+            if target != Target::Element {
+                return Err(unsupported());
+            }
+            match part {
+                "" => {
+                    is_descendant = at > 0;
+                    continue;
+                }
+                "." => continue,
+                "text()" if !is_descendant => target = Target::Text,
+                "*" => steps.push(Step { name: None, is_descendant }),
+                _ => match part.strip_prefix('@') {
+                    Some(name) if is_name(name) && !is_descendant => target = Target::Attribute(name.to_owned()),
+                    None if is_name(part) => steps.push(Step { name: Some(part.to_owned()), is_descendant }),
+                    _ => return Err(unsupported()),
+                },
+            }
+            is_descendant = false;
+        }
+        if steps.is_empty() || is_descendant { Err(unsupported()) } else { Ok(Self { aggregate, steps, target }) }
+    }
+}
+
+/// Numbers, `..`, `-a` and axes such as `child::a` consist of the characters of names, too.
+fn is_name(part: &str) -> bool {
+    part.starts_with(|first: char| first.is_alphabetic() || first == '_')
+        && part.chars().all(|character| character.is_alphanumeric() || "_-.:".contains(character))
+        && !part.contains("::")
+}

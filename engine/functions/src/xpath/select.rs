@@ -1,0 +1,103 @@
+//! Finds the nodes of a path in one pass over a document. Pure.
+
+use datafusion::error::Result;
+use quick_xml::events::{BytesStart, Event};
+use quick_xml::name::QName;
+use quick_xml::{Reader, XmlVersion};
+
+use super::path::{Path, Step, Target};
+use crate::xml::events::{characters, malformed};
+
+/// The string values of the selected nodes, in document order.
+///
+/// # Errors
+/// For a text that is no XML.
+pub(super) fn select(path: &Path, xml: &str) -> Result<Vec<String>> {
+    let mut reader = Reader::from_str(xml);
+    reader.config_mut().expand_empty_elements = true;
+    let mut values: Vec<String> = Vec::new();
+    // For the document and each open element, flag `n` says whether the first `n` steps can lead to it.
+    let mut states: Vec<Vec<bool>> = vec![(0..=path.steps.len()).map(|count| count == 0).collect()];
+    // The indices in `values` of the selected nodes that have not ended.
+    let mut open: Vec<usize> = Vec::new();
+    let mut has_root = false;
+    loop {
+        let event = reader.read_event().map_err(|error| malformed(&error))?;
+        let state = states.last().map(Vec::as_slice).unwrap_or_default();
+        if let Some(part) = characters(&event)? {
+            if path.target == Target::Text && is_selected(state) && open.is_empty() {
+                open.push(values.len());
+                values.push(String::new());
+            }
+            for index in &open {
+                values.get_mut(*index).into_iter().for_each(|value| value.push_str(&part));
+            }
+            continue;
+        }
+        // Any markup ends a text node, also a comment.
+        if path.target == Target::Text {
+            open.clear();
+        }
+        match &event {
+            Event::Eof if !has_root => return Err(malformed(&"it has no element")),
+            Event::Eof if states.len() > 1 => return Err(malformed(&"an element is not closed")),
+            Event::Eof => return Ok(values),
+            Event::Start(element) => {
+                let state = advance(path, state, element.name());
+                match &path.target {
+                    Target::Element if is_selected(&state) => {
+                        open.push(values.len());
+                        values.push(String::new());
+                    }
+                    Target::Attribute(name) if is_selected(&state) => values.extend(attributes(element, name)?),
+                    _ => {}
+                }
+                states.push(state);
+                has_root = true;
+            }
+            Event::End(_) => {
+                if is_selected(state) {
+                    open.pop();
+                }
+                states.pop();
+            }
+            _ => {}
+        }
+    }
+}
+
+fn is_selected(state: &[bool]) -> bool {
+    state.last() == Some(&true)
+}
+
+/// The state of an element from that of its parent. It matches the next step, or is skipped by a `//`.
+fn advance(path: &Path, parent: &[bool], name: QName<'_>) -> Vec<bool> {
+    // Spark ignores the prefixes of a document, except where the whole path is `//name`.
+    let is_exact = matches!(&*path.steps, [only] if only.is_descendant) && path.target == Target::Element;
+    let matches = |step: &Step| match &step.name {
+        Some(wanted) if is_exact => name.as_ref() == wanted.as_bytes(),
+        Some(wanted) => has_name(name, wanted),
+        None => true,
+    };
+    let matched = path.steps.iter().zip(parent).map(|(step, is_reached)| *is_reached && matches(step));
+    let skipped = path.steps.iter().zip(parent).map(|(step, is_reached)| *is_reached && step.is_descendant);
+    [false].into_iter().chain(matched).zip(skipped.chain([false])).map(|(a, b)| a || b).collect()
+}
+
+fn has_name(name: QName<'_>, wanted: &str) -> bool {
+    name.as_ref() == wanted.as_bytes() || name.local_name().as_ref() == wanted.as_bytes()
+}
+
+/// The values of the attributes of this name. Those with different prefixes are sorted by them, as in Spark.
+fn attributes(element: &BytesStart<'_>, wanted: &str) -> Result<Vec<String>> {
+    let mut found = Vec::new();
+    for attribute in element.attributes() {
+        let attribute = attribute.map_err(|error| malformed(&error))?;
+        if has_name(attribute.key, wanted) && attribute.key.as_namespace_binding().is_none() {
+            let value = attribute.normalized_value(XmlVersion::Implicit1_0).map_err(|error| malformed(&error))?;
+            found.push((attribute.key.into_inner(), value.into_owned()));
+        }
+    }
+    found.sort();
+    Ok(found.into_iter().map(|(_, value)| value).collect())
+}
