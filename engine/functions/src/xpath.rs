@@ -9,6 +9,7 @@ use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
 
 use self::path::{Aggregate, Path, Target};
+use self::select::{Nodes, select};
 use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::function::{function, gives};
@@ -58,47 +59,47 @@ fn numeric<T: ArrowPrimitiveType>(names: &str, narrow: fn(f64) -> T::Native) -> 
 /// Gives the converted nodes of a row. An empty document or path counts as NULL.
 fn evaluator<T>(
     call: &Call<'_>,
-    convert: impl Fn(&Path, Vec<String>) -> T,
+    convert: impl Fn(&Path, &Nodes) -> T,
 ) -> Result<impl FnMut(usize) -> Result<Option<T>>> {
     let (documents, paths) = (call.texts(0)?, call.texts(1)?);
     let mut last = Last::new();
     Ok(move |row: usize| match (documents.get(row), paths.get(row)) {
         (Some(document), Some(path)) if !document.is_empty() && !path.is_empty() => {
             let path = last.get(path, Path::parse)?;
-            Ok(Some(convert(path, select::select(path, document)?)))
+            Ok(Some(convert(path, &select(path, document)?)))
         }
         _ => Ok(None),
     })
 }
 
 /// An element has NULL as its value.
-fn to_list(path: &Path, nodes: Vec<String>) -> Result<Vec<Option<String>>> {
+fn to_list(path: &Path, nodes: &Nodes) -> Result<Vec<Option<String>>> {
     if path.aggregate.is_some() {
         return plan_err!("xpath gives nodes, and a sum or count is a number: call xpath_double");
     }
-    Ok(nodes.into_iter().map(|value| (path.target != Target::Element).then_some(value)).collect())
+    Ok(nodes.values().map(|value| (path.target != Target::Element).then(|| value.to_owned())).collect())
 }
 
-fn to_string(path: &Path, nodes: Vec<String>) -> String {
+fn to_string(path: &Path, nodes: &Nodes) -> String {
     match path.aggregate {
         Some(_) => to_number(path, nodes).to_string().replace("inf", "Infinity"),
-        None => nodes.into_iter().next().unwrap_or_default(),
+        None => nodes.values().next().unwrap_or_default().to_owned(),
     }
 }
 
-fn to_boolean(path: &Path, nodes: Vec<String>) -> bool {
+fn to_boolean(path: &Path, nodes: &Nodes) -> bool {
     match path.aggregate {
         Some(_) => to_number(path, nodes).abs() > 0.0,
-        None => !nodes.is_empty(),
+        None => nodes.values().next().is_some(),
     }
 }
 
-fn to_number(path: &Path, nodes: Vec<String>) -> f64 {
-    let mut numbers = nodes.iter().map(|value| parse_number(value));
+fn to_number(path: &Path, nodes: &Nodes) -> f64 {
+    let mut numbers = nodes.values().map(parse_number);
     match path.aggregate {
         // `Iterator::sum` starts at -0.0.
         Some(Aggregate::Sum) => numbers.fold(0.0, |sum, number| sum + number),
-        Some(Aggregate::Count) => nodes.len() as f64,
+        Some(Aggregate::Count) => numbers.len() as f64,
         None => numbers.next().unwrap_or(f64::NAN),
     }
 }

@@ -1,5 +1,7 @@
 //! An element of XML, and the JSON value that it is for a type. Pure.
 
+use std::cell::LazyCell;
+
 use arrow::datatypes::{DataType, Field, Fields};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -83,19 +85,26 @@ impl Element {
         self.texts.iter().map(|(_, text)| text.as_str()).filter(|text| !text.trim().is_empty())
     }
 
-    /// All between its tags. As in Spark, the tags of children are written again and nothing is escaped.
+    /// Everything between its tags. As in Spark, the tags of children are written again and nothing is escaped.
     pub(super) fn content(&self) -> String {
-        let (mut content, mut texts) = (String::new(), self.texts.iter().peekable());
+        let mut content = String::new();
+        self.write_content(&mut content);
+        content
+    }
+
+    fn write_content(&self, content: &mut String) {
+        let mut texts = self.texts.iter().peekable();
         for (index, child) in self.children.iter().enumerate() {
             while let Some((_, text)) = texts.next_if(|(before, _)| *before == index) {
                 content.push_str(text);
             }
             content.extend(["<", &child.name]);
             content.extend(child.attributes.iter().flat_map(|(name, value)| [" ", name, "=\"", value, "\""]));
-            content.extend([">", &child.content(), "</", &child.name, ">"]);
+            content.push('>');
+            child.write_content(content);
+            content.extend(["</", &child.name, ">"]);
         }
         content.extend(texts.map(|(_, text)| text.as_str()));
-        content
     }
 
     /// What it is for a type. An element of which there is one is an array of one where an array is wanted.
@@ -136,9 +145,9 @@ impl Element {
             };
         }
         // Case counts only where it tells two fields apart.
-        let is_unique = || fields.iter().filter(|other| equal_ignoring_case(other.name(), name)).count() == 1;
-        let matches =
-            |found: &str, wanted: &str| found == wanted || (equal_ignoring_case(found, wanted) && is_unique());
+        let is_unique =
+            LazyCell::new(|| fields.iter().filter(|other| equal_ignoring_case(other.name(), name)).count() == 1);
+        let matches = |found: &str, wanted: &str| found == wanted || (equal_ignoring_case(found, wanted) && *is_unique);
         let attribute = name.strip_prefix(ATTRIBUTE).filter(|_| has_attributes);
         let attribute = attribute.and_then(|name| self.attributes.iter().find(|(found, _)| matches(found, name)));
         if let Some((_, value)) = attribute {
@@ -164,6 +173,9 @@ impl Element {
 }
 
 fn equal_ignoring_case(left: &str, right: &str) -> bool {
+    if left.is_ascii() && right.is_ascii() {
+        return left.eq_ignore_ascii_case(right);
+    }
     left.chars().flat_map(char::to_lowercase).eq(right.chars().flat_map(char::to_lowercase))
 }
 

@@ -54,7 +54,7 @@ fn plain(text: &str) -> DataType {
         "" => DataType::Null,
         text if text.parse::<i64>().is_ok() => DataType::Int64,
         text if double(text).is_some() => DataType::Float64,
-        "true" | "false" => DataType::Boolean,
+        text if text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false") => DataType::Boolean,
         text if text.len() == DATE && written::date(text).is_some() => DataType::Date32,
         text if text.len() > DATE && written::local(text).is_some() => timestamp(),
         _ => DataType::Utf8,

@@ -129,15 +129,17 @@ fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: Dept
         }
     }
     text.push('>');
-    let start = text.len();
+    let mut has_children = false;
     for (field, column) in fields.iter().filter(|(field, _)| !is_attribute(field)) {
         if field == TEXT {
             write_content(column.text(row).unwrap_or_default(), text);
         } else {
+            let start = text.len();
             column.write(field, row, Depth { level: depth.level + 1, ..depth }, text);
+            has_children |= text.len() > start;
         }
     }
-    if text.get(start..).is_some_and(|inside| inside.ends_with('>')) {
+    if has_children {
         indent(depth, text);
     }
     end(name, text);

@@ -1,5 +1,7 @@
 //! Finds the nodes of a path in one pass over a document. Pure.
 
+use std::ops::Range;
+
 use datafusion::error::Result;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::name::QName;
@@ -8,48 +10,78 @@ use quick_xml::{Reader, XmlVersion};
 use super::path::{Path, Step, Target};
 use crate::xml::events::{characters, malformed};
 
-/// The string values of the selected nodes, in document order.
+/// Selected nodes in document order. Nested elements share their text, which copies would multiply by the depth.
+#[derive(Default)]
+pub(super) struct Nodes {
+    text: String,
+    ranges: Vec<Range<usize>>,
+    /// The indices of the nodes that have not ended, the innermost last.
+    open: Vec<usize>,
+}
+
+impl Nodes {
+    pub(super) fn values(&self) -> impl ExactSizeIterator<Item = &str> {
+        self.ranges.iter().map(|range| self.text.get(range.clone()).unwrap_or_default())
+    }
+
+    fn start(&mut self) {
+        self.open.push(self.ranges.len());
+        self.ranges.push(self.text.len()..self.text.len());
+    }
+
+    fn append(&mut self, characters: &str) {
+        if !self.open.is_empty() {
+            self.text.push_str(characters);
+        }
+    }
+
+    fn end(&mut self) {
+        if let Some(range) = self.open.pop().and_then(|index| self.ranges.get_mut(index)) {
+            range.end = self.text.len();
+        }
+    }
+}
+
+/// Also takes a fragment with several root elements, which Spark refuses.
 ///
 /// # Errors
 /// For a text that is no XML.
-pub(super) fn select(path: &Path, xml: &str) -> Result<Vec<String>> {
+pub(super) fn select(path: &Path, xml: &str) -> Result<Nodes> {
     let mut reader = Reader::from_str(xml);
     reader.config_mut().expand_empty_elements = true;
-    let mut values: Vec<String> = Vec::new();
+    let mut nodes = Nodes::default();
     // For the document and each open element, flag `n` says whether the first `n` steps can lead to it.
     let mut states: Vec<Vec<bool>> = vec![(0..=path.steps.len()).map(|count| count == 0).collect()];
-    // The indices in `values` of the selected nodes that have not ended.
-    let mut open: Vec<usize> = Vec::new();
     let mut has_root = false;
     loop {
         let event = reader.read_event().map_err(|error| malformed(&error))?;
         let state = states.last().map(Vec::as_slice).unwrap_or_default();
         if let Some(part) = characters(&event)? {
-            if path.target == Target::Text && is_selected(state) && open.is_empty() {
-                open.push(values.len());
-                values.push(String::new());
+            if path.target == Target::Text && is_selected(state) && nodes.open.is_empty() {
+                nodes.start();
             }
-            for index in &open {
-                values.get_mut(*index).into_iter().for_each(|value| value.push_str(&part));
-            }
+            nodes.append(&part);
             continue;
         }
         // Any markup ends a text node, also a comment.
         if path.target == Target::Text {
-            open.clear();
+            nodes.end();
         }
         match &event {
             Event::Eof if !has_root => return Err(malformed(&"it has no element")),
             Event::Eof if states.len() > 1 => return Err(malformed(&"an element is not closed")),
-            Event::Eof => return Ok(values),
+            Event::Eof => return Ok(nodes),
             Event::Start(element) => {
                 let state = advance(path, state, element.name());
                 match &path.target {
-                    Target::Element if is_selected(&state) => {
-                        open.push(values.len());
-                        values.push(String::new());
+                    Target::Element if is_selected(&state) => nodes.start(),
+                    Target::Attribute(name) if is_selected(&state) => {
+                        for value in attributes(element, name)? {
+                            nodes.start();
+                            nodes.append(&value);
+                            nodes.end();
+                        }
                     }
-                    Target::Attribute(name) if is_selected(&state) => values.extend(attributes(element, name)?),
                     _ => {}
                 }
                 states.push(state);
@@ -57,7 +89,7 @@ pub(super) fn select(path: &Path, xml: &str) -> Result<Vec<String>> {
             }
             Event::End(_) => {
                 if is_selected(state) {
-                    open.pop();
+                    nodes.end();
                 }
                 states.pop();
             }
@@ -81,7 +113,12 @@ fn advance(path: &Path, parent: &[bool], name: QName<'_>) -> Vec<bool> {
     };
     let matched = path.steps.iter().zip(parent).map(|(step, is_reached)| *is_reached && matches(step));
     let skipped = path.steps.iter().zip(parent).map(|(step, is_reached)| *is_reached && step.is_descendant);
-    [false].into_iter().chain(matched).zip(skipped.chain([false])).map(|(a, b)| a || b).collect()
+    [false]
+        .into_iter()
+        .chain(matched)
+        .zip(skipped.chain([false]))
+        .map(|(matched, skipped)| matched || skipped)
+        .collect()
 }
 
 fn has_name(name: QName<'_>, wanted: &str) -> bool {
