@@ -34,6 +34,12 @@ pub fn resident_bytes(pid: u32) -> Option<u64> {
     proc_bytes(&status, "VmRSS:")
 }
 
+/// As [`resident_bytes`], without pages of files: all drivers share the program's code, and the kernel can drop it.
+pub(crate) fn anonymous_bytes(pid: u32) -> Option<u64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    proc_bytes(&status, "RssAnon:").or_else(|| proc_bytes(&status, "VmRSS:"))
+}
+
 /// Closes memory and environment of this process to others of its user, such as scripts of jobs.
 ///
 /// # Errors

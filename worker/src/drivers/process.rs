@@ -101,7 +101,7 @@ impl Process {
                 }
                 _ = look.tick(), if limit.is_some() && found_over.is_none() => {
                     counted.measure();
-                    let found = host::resident_bytes(self.pid).unwrap_or(0);
+                    let found = host::anonymous_bytes(self.pid).unwrap_or(0);
                     if limit.is_some_and(|limit| found > limit) {
                         found_over = Some(found);
                         self.signal_group(Signal::KILL);

@@ -187,6 +187,18 @@ async fn a_driver_over_its_memory_is_killed_and_the_reason_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pages_of_a_mapped_file_do_not_count_against_a_driver() {
+    let host = host();
+    // Twice the least overhead, for several measurements.
+    let script = "truncate -s 128M code; exec python3 -c \"import mmap, time; file = open('code'); \
+                  pages = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ); pages.find(b'x'); time.sleep(1)\"";
+    host.drivers.launch(LaunchDriver { memory_bytes: 512, ..launch("driver-1", 1, script) });
+    host.started().await;
+    let exited = host.exited().await;
+    assert_eq!((exited.exit_code, exited.failure), (Some(0), None));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_failed_start_is_reported_and_a_stopping_worker_starts_nothing() {
     let mut host = host();
     host.drivers.launch(launch("../driver", 1, "exit 0"));
