@@ -183,7 +183,9 @@ def cancel_races_commit(arguments, scratch):
         for number in range(runs):
             driver = cluster.detached(*options(scratch, number))
             wait_for("the commit", lambda: point.fired()[number:])
-            timer = threading.Timer(chance.uniform(0, 0.8), cluster.cancel, [driver])
+            # The window grows while cancels win, so both outcomes occur on a host of any speed.
+            window = 0.8 * 1.5 ** (len(killed) - len(finished))
+            timer = threading.Timer(chance.uniform(0, window), cluster.cancel, [driver])
             timer.start()
             status = cluster.ended(driver)
             timer.join()
