@@ -123,7 +123,6 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
         Work::Function(function) => name_function(client, &function).await,
         Work::Pipeline(asked) => Box::pin(pipelines::answer(client, operation, *asked)).await,
         Work::Stream(asked) => Box::pin(pipelines::answer_stream(client, operation, *asked)).await,
-        Work::Nothing => Ok(()),
     }
 }
 

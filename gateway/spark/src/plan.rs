@@ -44,17 +44,9 @@ pub(super) enum Work {
         lent: Vec<(String, Lendable)>,
     },
     /// The same with data frames in the text, which is a query.
-    Query {
-        query: Query,
-        relation: Bytes,
-    },
+    Query { query: Query, relation: Bytes },
     /// A temporary view.
-    View {
-        name: String,
-        is_global: bool,
-        replaces: bool,
-        query: Query,
-    },
+    View { name: String, is_global: bool, replaces: bool, query: Query },
     /// Rows are written into a table.
     Save(Save),
     /// `df.mergeInto(…)`
@@ -69,7 +61,6 @@ pub(super) enum Work {
     Pipeline(Box<PipelineCommand>),
     /// `df.writeStream`, or about what that has begun.
     Stream(Box<CommandType>),
-    Nothing,
 }
 
 /// A data frame, as rows or printed.
@@ -282,8 +273,11 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
             let CreateDataFrameViewCommand { input, name, is_global, replace: replaces } = view;
             Ok(Work::View { name, is_global, replaces, query: translator.translate(input.as_ref()).await? })
         }
-        // Clients send these when they end. There is nothing to clean up.
-        Some(CommandType::MlCommand(_)) => Ok(Work::Nothing),
+        // Python sends one at exit and ignores the error. After a success it would not wait for the end of the stream, and
+        // could deadlock: the interpreter stops grpc's thread while that holds the call's lock.
+        Some(CommandType::MlCommand(_)) => {
+            Err(unsupported("pyspark.ml", "a plain Connect client has none, so start the program with lake submit"))
+        }
         Some(CommandType::CheckpointCommand(wanted)) => {
             translator.translate(wanted.relation.as_ref()).await.map(Work::Keep)
         }
