@@ -1,4 +1,4 @@
-//! Aggregates. `stddev`, `max` and most others are DataFusion's, some under a second name. Pure.
+//! Aggregates. `max` and many others are DataFusion's, some under a second name. Pure.
 
 use std::sync::Arc;
 
@@ -29,12 +29,16 @@ mod percentile;
 mod product;
 mod sketched;
 mod sliding;
+mod sliding_states;
+mod statistics;
 mod summary;
 mod top;
 mod total;
+mod variance;
 mod variant_schema;
 mod vectors;
 
+pub use self::statistics::replace_statistic;
 pub use self::total::{checked_sum, is_wide_decimal, rounded_average, try_average, try_sum};
 
 pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
@@ -44,8 +48,8 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
     let functions = vec![
         also(bool_and_udaf(), &["every"]),
         also(bool_or_udaf(), &["any", "some"]),
-        also(stddev_udaf(), &["std"]),
-        also(var_samp_udaf(), &["variance"]),
+        replace_statistic(also(stddev_udaf(), &["std"])),
+        replace_statistic(also(var_samp_udaf(), &["variance"])),
         // Over a window, they are the window functions of these names.
         also(first_value_udaf(), &["first"]),
         also(last_value_udaf(), &["last"]),

@@ -91,7 +91,7 @@ mod xor_shift;
 mod xpath;
 mod zone_names;
 
-pub use self::aggregates::{checked_sum, is_wide_decimal, rounded_average, try_average, try_sum};
+pub use self::aggregates::{checked_sum, is_wide_decimal, replace_statistic, rounded_average, try_average, try_sum};
 pub use self::arrays::sides as map_sides;
 pub use self::collations::Collation;
 pub use self::column_patterns::ColumnPattern;

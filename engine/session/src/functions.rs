@@ -13,7 +13,7 @@ use lake_engine_optimizer::workarounds::{
     distinct_aggregates, float_extremes, null_xor, padded_constants, struct_fields, window_calls, window_frames,
     zoned_times,
 };
-use lake_engine_sql::{overflow, spark};
+use lake_engine_sql::{overflow, replace_statistic, spark};
 
 /// By their names in plans. Every process that decodes plans must know them.
 pub fn functions() -> BallistaFunctionRegistry {
@@ -49,6 +49,9 @@ fn create_all() -> BallistaFunctionRegistry {
     }
     for function in spark.higher_order {
         functions.higher_order_functions.entry(function.name().to_owned()).or_insert(function);
+    }
+    for function in functions.aggregate_functions.values_mut() {
+        *function = replace_statistic(function.clone());
     }
     let aggregates = spark.aggregate.into_iter().chain(float_extremes::functions()).chain(window_frames::functions());
     for function in aggregates.chain([models::train(), models::mllib::aggregate_function()]).chain(models::drifts()) {

@@ -46,10 +46,10 @@ use lake_engine_optimizer::workarounds::{
     chance_rows, late_conditions, lossy_casts, null_safe_joins, sorted_offsets, sorted_unions, summed_sums, zoned_times,
 };
 use lake_engine_sql::long_chains::GroupConjuncts;
-use lake_engine_sql::postgres;
 use lake_engine_sql::spark;
 use lake_engine_sql::spark_sql;
 use lake_engine_sql::version1::{Correlated, CountedSets, LongUnions, MarkedRows, NestedCoalesce};
+use lake_engine_sql::{overflow, postgres, replace_statistic};
 use lake_engine_stores::Stores;
 use lake_job::Language;
 use lake_proto::{QueryId, v1};
@@ -132,7 +132,7 @@ pub fn session_in(
             Ok(postgres::session(config, time_zone, |config| builder(config, runtime, stores, moment)))
         }
         Language::DataFusion => Ok(SessionContext::new_with_state(
-            clock_changes::resolved(builder(config, runtime, stores, moment)).build(),
+            clock_changes::resolved(overflow::wrapping(builder(config, runtime, stores, moment))).build(),
         )),
         Language::Spark => spark_at(config, runtime, stores, moment, time_zone),
     }
@@ -205,8 +205,10 @@ pub fn builder(
     *functions = std::mem::take(functions).into_iter().map(large_values::reserving).collect();
     functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));
     functions.extend(models::mllib::scalar_functions());
-    builder.aggregate_functions().get_or_insert_default().extend(models::drifts());
-    builder.aggregate_functions().get_or_insert_default().push(models::mllib::aggregate_function());
+    let aggregates = builder.aggregate_functions().get_or_insert_default();
+    *aggregates = std::mem::take(aggregates).into_iter().map(replace_statistic).collect();
+    aggregates.extend(models::drifts());
+    aggregates.push(models::mllib::aggregate_function());
     builder.relation_planners().get_or_insert_default().insert(0, Arc::new(KeylessTables));
     builder.relation_planners().get_or_insert_default().push(Arc::new(CountedSets));
     builder.relation_planners().get_or_insert_default().push(Arc::new(LongUnions));

@@ -28,4 +28,4 @@ pub mod token_cursor;
 pub mod trees;
 pub mod version1;
 
-pub use lake_engine_functions::{interval_units, variant_type};
+pub use lake_engine_functions::{interval_units, replace_statistic, variant_type};

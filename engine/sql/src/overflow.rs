@@ -32,6 +32,11 @@ pub fn checked(mut builder: SessionStateBuilder) -> SessionStateBuilder {
     builder.with_optimizer_rule(Arc::new(Sums(EvalMode::Ansi)))
 }
 
+/// The session in which integers wrap around. Only its sums and averages of doubles over a frame that moves are ours.
+pub fn wrapping(builder: SessionStateBuilder) -> SessionStateBuilder {
+    builder.with_optimizer_rule(Arc::new(Sums(EvalMode::Legacy)))
+}
+
 /// Every process that decodes plans must know them.
 pub fn functions() -> [Arc<ScalarUDF>; 5] {
     let [add, subtract, multiply, negate] =

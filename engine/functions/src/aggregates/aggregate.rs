@@ -19,6 +19,7 @@ use crate::function::{Names, known_by_name};
 
 type Types<T> = Box<dyn Fn(&[DataType]) -> T + Send + Sync>;
 type StartGroups = Box<dyn Fn(AccumulatorArgs<'_>) -> Result<Option<Box<dyn GroupsAccumulator>>> + Send + Sync>;
+type StartSliding = fn() -> Box<dyn Accumulator>;
 type Empty = Box<dyn Fn(&DataType) -> Result<ScalarValue> + Send + Sync>;
 
 pub(super) struct Aggregate {
@@ -30,6 +31,7 @@ pub(super) struct Aggregate {
     state: Types<Vec<DataType>>,
     start: Start,
     start_groups: StartGroups,
+    start_sliding: Option<StartSliding>,
     empty: Empty,
 }
 
@@ -67,6 +69,7 @@ impl Aggregate {
             state: Box::new(state),
             start: Arc::new(start),
             start_groups: Box::new(|_| Ok(None)),
+            start_sliding: None,
             empty: Box::new(ScalarValue::try_new_null),
         }
     }
@@ -86,6 +89,12 @@ impl Aggregate {
         start: impl Fn(AccumulatorArgs<'_>) -> Result<Option<Box<dyn GroupsAccumulator>>> + Send + Sync + 'static,
     ) -> Self {
         self.start_groups = Box::new(start);
+        self
+    }
+
+    /// `start` makes the accumulator for a frame that moves, which is otherwise computed anew for each row.
+    pub(super) fn with_sliding(mut self, start: StartSliding) -> Self {
+        self.start_sliding = Some(start);
         self
     }
 
@@ -149,7 +158,10 @@ impl AggregateUDFImpl for Aggregate {
     }
 
     fn create_sliding_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
-        sliding(self.start.clone(), arguments)
+        match self.start_sliding {
+            Some(start) => Ok(start()),
+            None => sliding(self.start.clone(), arguments),
+        }
     }
 
     fn state_fields(&self, arguments: StateFieldsArgs<'_>) -> Result<Vec<FieldRef>> {

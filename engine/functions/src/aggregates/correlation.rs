@@ -1,71 +1,50 @@
-//! `corr(y, x)`, added up as Spark does, so that a perfect correlation is 1. Pure.
+//! Correlation, covariance and linear regression, added up as Spark does, so that a perfect correlation is 1. Pure.
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, Float64Array};
 use arrow::datatypes::DataType;
-use datafusion::common::cast::as_float64_array;
-use datafusion::common::{ScalarValue, internal_err};
-use datafusion::error::Result;
-use datafusion::logical_expr::function::AccumulatorArgs;
-use datafusion::logical_expr::{Accumulator, AggregateUDF};
+use datafusion::logical_expr::AggregateUDF;
 
 use super::aggregate::{Aggregate, gives};
 use super::fixed_states::{FixedState, FixedStates};
+use super::sliding_states::SlidingStates;
 use crate::arguments::{Kind, takes};
 
 pub(super) fn correlation() -> Arc<AggregateUDF> {
-    let start = |_: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> { Ok(Box::new(Pairs::default())) };
     let state = |_: &[DataType]| vec![DataType::Float64; 6];
-    Aggregate::new("corr", takes(2, &[Kind::Double, Kind::Double]), gives(DataType::Float64), state, start)
-        .with_groups(|_| Ok(Some(FixedStates::<Pairs, 6>::groups(Pairs::correlation))))
-        .build()
+    Aggregate::new("corr", takes(2, &[Kind::Double, Kind::Double]), gives(DataType::Float64), state, |_| {
+        Ok(FixedStates::<Pairs, 6>::one_group(Pairs::correlation))
+    })
+    .with_groups(|_| Ok(Some(FixedStates::<Pairs, 6>::groups(Pairs::correlation))))
+    .with_sliding(|| SlidingStates::<Pairs, 6>::accumulator(Pairs::correlation))
+    .build()
 }
 
 /// How many pairs there are, their means, and the sums of the products of the distances from these.
 #[derive(Debug, Clone, Copy, Default)]
-struct Pairs {
+pub(super) struct Pairs {
     count: f64,
-    mean_x: f64,
-    mean_y: f64,
+    pub(super) mean_x: f64,
+    pub(super) mean_y: f64,
     /// Of both distances.
-    both: f64,
-    square_x: f64,
-    square_y: f64,
+    pub(super) both: f64,
+    pub(super) square_x: f64,
+    pub(super) square_y: f64,
 }
 
 impl Pairs {
-    /// Takes back what [`Self::add`] has done.
-    fn remove(&mut self, x: f64, y: f64) {
-        let count = self.count - 1.0;
-        if count <= 0.0 {
-            *self = Self::default();
-            return;
-        }
-        let (to_x, to_y) = (x - self.mean_x, y - self.mean_y);
-        self.mean_x -= to_x / count;
-        self.mean_y -= to_y / count;
-        self.both -= (x - self.mean_x) * to_y;
-        self.square_x -= (x - self.mean_x) * to_x;
-        self.square_y -= (y - self.mean_y) * to_y;
-        self.count = count;
-    }
-
     /// Where one side is always the same, nothing is correlated.
-    fn correlation(&self) -> Option<f64> {
+    pub(super) fn correlation(&self) -> Option<f64> {
         let spread = (self.square_x * self.square_y).sqrt();
         (self.count > 1.0 && spread != 0.0).then(|| self.both / spread)
     }
 
-    /// Pairs of which one side is NULL do not count.
-    fn each(&mut self, columns: &[ArrayRef], change: fn(&mut Self, f64, f64)) -> Result<()> {
-        let [x, y] = columns else { return internal_err!("corr takes two numbers") };
-        for pair in as_float64_array(x)?.iter().zip(as_float64_array(y)?.iter()) {
-            if let (Some(x), Some(y)) = pair {
-                change(self, x, y);
-            }
-        }
-        Ok(())
+    pub(super) fn sample_covariance(&self) -> Option<f64> {
+        (self.count > 1.0).then_some(self.both / (self.count - 1.0))
+    }
+
+    pub(super) fn population_covariance(&self) -> Option<f64> {
+        (self.count > 0.0).then_some(self.both / self.count)
     }
 }
 
@@ -105,37 +84,47 @@ impl FixedState<6> for Pairs {
     }
 }
 
-/// For one group, whose rows can leave a moving frame.
-impl Accumulator for Pairs {
-    fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
-        self.each(columns, Self::add)
+/// The functions of a regression take `y` before `x`.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Regression(Pairs);
+
+impl Regression {
+    /// `None` without rows.
+    pub(super) fn pairs(&self) -> Option<&Pairs> {
+        (self.0.count > 0.0).then_some(&self.0)
     }
 
-    fn retract_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
-        self.each(columns, Self::remove)
+    pub(super) fn slope(&self) -> Option<f64> {
+        let Pairs { count, both, square_x, .. } = self.0;
+        (square_x != 0.0).then_some((both / count) / (square_x / count))
     }
 
-    fn supports_retract_batch(&self) -> bool {
-        true
+    pub(super) fn intercept(&self) -> Option<f64> {
+        Some(self.0.mean_y - self.slope()? * self.0.mean_x)
     }
 
-    fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
-        let parts = states.iter().map(|part| as_float64_array(part)).collect::<Result<Vec<&Float64Array>>>()?;
-        let Ok(parts) = <[&Float64Array; 6]>::try_from(parts) else { return internal_err!("its state is six numbers") };
-        (0..parts[0].len()).for_each(|row| self.merge(&Self::from_parts(parts.map(|part| part.value(row)))));
-        Ok(())
+    pub(super) fn r_squared(&self) -> Option<f64> {
+        let Pairs { count, both, square_x, square_y, .. } = self.0;
+        let [covariance, variance_x, variance_y] = [both, square_x, square_y].map(|sum| sum / count);
+        (square_x != 0.0 && square_y != 0.0).then_some(covariance * covariance / (variance_x * variance_y))
+    }
+}
+
+impl FixedState<6> for Regression {
+    fn add(&mut self, y: f64, x: f64) {
+        self.0.add(x, y);
     }
 
-    fn state(&mut self) -> Result<Vec<ScalarValue>> {
-        Ok(self.to_parts().map(ScalarValue::from).into())
+    fn merge(&mut self, other: &Self) {
+        self.0.merge(&other.0);
     }
 
-    fn evaluate(&mut self) -> Result<ScalarValue> {
-        Ok(ScalarValue::Float64(self.correlation()))
+    fn to_parts(self) -> [f64; 6] {
+        self.0.to_parts()
     }
 
-    fn size(&self) -> usize {
-        size_of_val(self)
+    fn from_parts(parts: [f64; 6]) -> Self {
+        Self(Pairs::from_parts(parts))
     }
 }
 
@@ -144,21 +133,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pairs_that_are_put_together_or_taken_back_count_as_the_others_alone() {
+    fn merged_pairs_have_the_correlation_of_all_rows() {
         let of = |numbers: &[(f64, f64)]| {
             let mut pairs = Pairs::default();
             numbers.iter().for_each(|(x, y)| pairs.add(*x, *y));
             pairs
         };
         let numbers = [(1.0, 2.0), (2.0, 1.0), (4.0, 5.0), (3.0, 9.0), (8.0, 7.0)];
-        let ScalarValue::Float64(Some(expected)) = of(&numbers).evaluate().unwrap() else { panic!("no number") };
         let mut merged = of(&numbers[..2]);
         merged.merge(&of(&numbers[2..]));
-        let mut taken = of(&[&[(100.0, -7.0)][..], &numbers].concat());
-        taken.remove(100.0, -7.0);
-        for mut pairs in [merged, taken] {
-            let ScalarValue::Float64(Some(found)) = pairs.evaluate().unwrap() else { panic!("no number") };
-            assert!((found - expected).abs() < 1e-9, "{found} is not {expected}");
-        }
+        let (found, expected) = (merged.correlation().unwrap(), of(&numbers).correlation().unwrap());
+        assert!((found - expected).abs() < 1e-9, "{found} is not {expected}");
     }
 }

@@ -20,11 +20,11 @@ pub(super) fn moment(names: &str, measure: fn(&Moments) -> Option<f64>) -> Arc<A
 }
 
 pub(super) fn skewness(moments: &Moments) -> Option<f64> {
-    (moments.second > 0.0).then(|| moments.count.sqrt() * moments.third / moments.second.powf(1.5))
+    (moments.second != 0.0).then(|| moments.count.sqrt() * moments.third / moments.second.powf(1.5))
 }
 
 pub(super) fn kurtosis(moments: &Moments) -> Option<f64> {
-    (moments.second > 0.0).then(|| moments.count * moments.fourth / (moments.second * moments.second) - 3.0)
+    (moments.second != 0.0).then(|| moments.count * moments.fourth / (moments.second * moments.second) - 3.0)
 }
 
 /// Count, mean, and the sums of the second to fourth powers of the distances from the mean.
@@ -39,7 +39,8 @@ pub(super) struct Moments {
 
 impl Moments {
     fn of(value: f64) -> Self {
-        Self { count: 1.0, mean: value, ..Self::default() }
+        let distance = if value.is_finite() { 0.0 } else { f64::NAN };
+        Self { count: 1.0, mean: value, second: distance, third: distance, fourth: distance }
     }
 
     /// Those of both together (Pébay 2008, equations 2.1 to 2.5).

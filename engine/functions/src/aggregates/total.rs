@@ -21,7 +21,6 @@ use datafusion::logical_expr::{
 };
 
 use self::finish::{COUNTED, Finish, Measure};
-use self::moving::Moving;
 pub use self::wide::is_wide_decimal;
 use self::wide::{WideSum, WideSums};
 use super::sliding::sliding;
@@ -177,7 +176,7 @@ impl AggregateUDFImpl for Total {
             );
         }
         if *arguments.return_type() == DataType::Float64 && !arguments.is_distinct {
-            return Ok(Box::new(Moving::new(self.measure)));
+            return Ok(moving::accumulator(self.measure));
         }
         self.one(arguments, |function, arguments| function.create_sliding_accumulator(arguments))
     }

@@ -10,7 +10,6 @@ pub mod float_extremes;
 pub mod late_conditions;
 mod lead_ignoring_nulls;
 pub mod lossy_casts;
-mod moving_spread;
 pub mod null_safe_joins;
 pub mod null_xor;
 pub mod old_dates;

@@ -1,8 +1,7 @@
 //! Aggregates over frames that grow or move, and partitions by floating-point numbers. Pure.
 //!
 //! DataFusion takes the results of a running `min`, `max` or `count` for sorted, also where they begin with NULL or the frame
-//! moves, and leaves out an `ORDER BY`. It subtracts the values that leave the frame of a variance, so that a NaN or the rounding
-//! error of a very large value stays. And it puts `0.0` and `-0.0` into two partitions.
+//! moves, and leaves out an `ORDER BY`. And it puts `0.0` and `-0.0` into two partitions.
 
 use std::sync::Arc;
 
@@ -12,8 +11,6 @@ use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::functions_aggregate::count::count_udaf;
 use datafusion::functions_aggregate::min_max::{max_udaf, min_udaf};
-use datafusion::functions_aggregate::stddev::{stddev_pop_udaf, stddev_udaf};
-use datafusion::functions_aggregate::variance::{var_pop_udaf, var_samp_udaf};
 use datafusion::logical_expr::expr::{Sort, WindowFunction};
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::function::AccumulatorArgs;
@@ -23,22 +20,11 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
-use super::moving_spread::{MovingSpread, Spread};
-
 /// The functions; every process that decodes plans must know them.
-pub fn functions() -> [Arc<AggregateUDF>; 7] {
-    let functions = [
-        (min_udaf(), None),
-        (max_udaf(), None),
-        (count_udaf(), None),
-        (var_samp_udaf(), Some(Spread::SampleVariance)),
-        (var_pop_udaf(), Some(Spread::Variance)),
-        (stddev_udaf(), Some(Spread::SampleDeviation)),
-        (stddev_pop_udaf(), Some(Spread::Deviation)),
-    ];
-    functions.map(|(inner, spread)| {
+pub fn functions() -> [Arc<AggregateUDF>; 3] {
+    [min_udaf(), max_udaf(), count_udaf()].map(|inner| {
         let (name, signature) = (name_in_plans(inner.name()), Signature::any(1, Volatility::Immutable));
-        Arc::new(AggregateUDF::from(Framed { name, signature, inner, spread }))
+        Arc::new(AggregateUDF::from(Framed { name, signature, inner }))
     })
 }
 
@@ -135,7 +121,6 @@ struct Framed {
     name: String,
     signature: Signature,
     inner: Arc<AggregateUDF>,
-    spread: Option<Spread>,
 }
 
 impl AggregateUDFImpl for Framed {
@@ -168,10 +153,7 @@ impl AggregateUDFImpl for Framed {
     }
 
     fn create_sliding_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
-        match self.spread {
-            Some(spread) => Ok(Box::new(MovingSpread::new(spread))),
-            None => self.inner.create_sliding_accumulator(arguments),
-        }
+        self.inner.create_sliding_accumulator(arguments)
     }
 
     fn reverse_expr(&self) -> ReversedUDAF {

@@ -179,11 +179,7 @@ impl Resolver<'_> {
         let is_exact = value.data_type().is_integer() || value.data_type() == Type::Numeric;
         if !is_exact {
             let value = self.convert(at, value, &Type::Float8)?;
-            let greatest = self.aggregate(at, "max", vec![value.clone()], clauses)?.expr;
-            let spread =
-                self.aggregate(at, if name == "variance" { "var_samp" } else { name }, vec![value], clauses)?;
-            // DataFusion gives 0 for any single value. The difference is NaN for one that is not finite.
-            return Ok(Typed::new(spread.expr + (greatest.clone() - greatest), spread.arrow));
+            return self.aggregate(at, if name == "variance" { "var_samp" } else { name }, vec![value], clauses);
         }
         // The square would be the product of two draws.
         if value.expr.is_volatile() {
