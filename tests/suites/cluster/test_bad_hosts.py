@@ -129,6 +129,7 @@ def test_a_result_that_the_driver_cannot_fetch_is_made_elsewhere(
     assert cluster.daemons[0].metric("lake_master_queries_total") == 2
 
 
+@pytest.mark.fault_points
 def test_lost_input_of_the_writing_stage_is_made_again(
     start_cluster: StartCluster, project: Project, source: str
 ) -> None:
@@ -180,6 +181,7 @@ def test_a_worker_that_does_not_reach_the_store_is_excluded(
     assert exclusions(cluster) == ["store", None]
 
 
+@pytest.mark.fault_points
 def test_a_slow_task_is_overtaken_without_a_setting(
     start_cluster: StartCluster, project: Project, source: str
 ) -> None:

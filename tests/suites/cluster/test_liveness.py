@@ -41,6 +41,7 @@ def worker_of(cluster: Cluster, driver: int) -> Daemon:
     return next(worker for worker in cluster.workers if driver in descendants(worker.process.pid))
 
 
+@pytest.mark.fault_points
 def test_a_query_outlives_the_silence_of_its_worker_and_of_the_master(
         start_cluster: StartCluster, project: Project, job: pathlib.Path) -> None:
     point = Point(project.folder / "points", "task-before-rows", "stop")
@@ -71,6 +72,7 @@ def test_a_death_is_noticed_without_the_timeout(start_cluster: StartCluster) -> 
     wait_for_states(cluster, "LOST")
 
 
+@pytest.mark.fault_points
 def test_a_worker_is_lost_after_the_timeout_and_its_driver_commits_nothing(
         start_cluster: StartCluster, project: Project, job: pathlib.Path) -> None:
     point = Point(project.folder / "points", "driver-before-commit", "stop")
@@ -89,6 +91,7 @@ def test_a_worker_is_lost_after_the_timeout_and_its_driver_commits_nothing(
 
 @pytest.mark.parametrize("stop, attempts, losses, state, launches", [
     (signal.SIGTERM, 2, 4, "FINISHED", 5), (signal.SIGKILL, 2, 5, "FAILED", 5), (signal.SIGKILL, 1, 1, "FAILED", 1)])
+@pytest.mark.fault_points
 def test_drains_use_up_no_attempt_but_a_driver_under_which_each_worker_dies_is_stopped(
         start_cluster: StartCluster, project: Project, job: pathlib.Path, stop: int, attempts: int, losses: int,
         state: str, launches: int) -> None:

@@ -233,6 +233,7 @@ def test_a_running_reader_follows_its_input_over_two_handovers_and_a_new_leader(
     processes.wait_for("the removal of the copies", lambda: not any((cluster.work_dir(1) / "shuffle").iterdir()))
 
 
+@pytest.mark.fault_points
 def test_another_peer_takes_an_output_that_the_first_cannot_write(hosts: Hosts, tmp_path: pathlib.Path) -> None:
     hosts.add("127.0.0.1", "127.0.0.1")
     slow, cluster = hosts.relays[0], hosts.cluster

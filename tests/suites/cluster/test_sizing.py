@@ -5,6 +5,7 @@ import signal
 from collections.abc import Callable
 
 import pyarrow
+import pytest
 from deltalake import DeltaTable, write_deltalake
 from project import Project
 
@@ -25,6 +26,7 @@ def write_events(project: Project) -> None:
         write_deltalake(project.folder / "events", pyarrow.table(columns), mode="append")
 
 
+@pytest.mark.fault_points
 def test_later_stages_and_steps_use_a_worker_that_has_joined(start_cluster: Callable[..., Cluster], project: Project) -> None:
     write_events(project)
     project.job(f"""

@@ -196,6 +196,7 @@ def test_tables_of_jobs(lake, tmp_path, publish):
         assert assert_same_rows(tmp_path / "w/db/total", ["n"]) == [(number + 1,)]
 
 
+@pytest.mark.fault_points
 def test_100_kills_around_commits(lake, tmp_path):
     folder, choose = tmp_path / "w/db/t", random.Random(52).choice
     (tmp_path / "w").mkdir()

@@ -27,6 +27,7 @@ def test_the_command_that_a_client_sends_at_exit_is_refused(shared_spark):
         shared_spark.client.execute_command(command)
 
 
-def test_clients_exit_without_a_deadlock_or_a_traceback(shared_spark, run):
-    done = run(sys.executable, "-c", EXITS, f"sc://{shared_spark.client._builder.endpoint}")
+def test_clients_exit_without_a_deadlock_or_a_traceback(shared_spark, run, tmp_path):
+    (tmp_path / "exits.py").write_text(EXITS)
+    done = run(sys.executable, "exits.py", f"sc://{shared_spark.client._builder.endpoint}")
     assert done.returncode == 0 and "Traceback" not in done.stderr, done.stderr

@@ -52,6 +52,7 @@ def test_a_shared_gateway_warns_where_it_reads_unlike_spark(shared_spark, tmp_pa
 
 
 @pytest.mark.parametrize(("point", "expected"), [("files-shown", [0, 1]), ("files-replaced", [2, 3])])
+@pytest.mark.fault_points
 def test_a_killed_overwrite_shows_old_rows_or_new_ones(spark, submit, tmp_path, point, expected):
     def overwrite():
         spark.range(2).selectExpr("id", "1 AS day").write.parquet("out", "overwrite", "day")

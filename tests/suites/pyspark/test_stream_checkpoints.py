@@ -31,6 +31,7 @@ def as_spark(batch, end, is_committed=True):
 
 @pytest.mark.parametrize(("sink", "point"), [("delta", "stream-offsets-written"), ("delta", "stream-sink-written"),
                                              ("parquet", "files-shown"), ("parquet", "stream-sink-written")])
+@pytest.mark.fault_points
 def test_a_killed_batch_is_written_once(submit, tmp_path, sink, point):
     put(tmp_path / "in/0.csv", "1\n2\n")
     assert submit(PROGRAM, sink).stdout == "[1, 2]\n"
@@ -42,6 +43,7 @@ def test_a_killed_batch_is_written_once(submit, tmp_path, sink, point):
     assert len(list((tmp_path / "checkpoint/lake-state").iterdir())) == 1
 
 
+@pytest.mark.fault_points
 def test_files_of_a_first_batch_that_was_killed_are_not_read(submit, spark, tmp_path):
     put(tmp_path / "in/0.csv", "1\n")
     fault = processes.Point(tmp_path / "fault", "files-shown", "kill")
