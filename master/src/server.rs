@@ -105,7 +105,16 @@ pub async fn start(config: &Config) -> Result<Server, Fault> {
     }
 
     let mut servers = JoinSet::new();
-    servers.spawn(serve_grpc(Arc::clone(&master), peers, grpc));
+    // A new cluster has no tokens yet, so it would refuse callers on this host for good. They wait in the listen queue instead.
+    let (tokens_left, wait_for_tokens) = tokio::sync::oneshot::channel::<()>();
+    let is_new_cluster = config.is_alone() && master.security.check_certificates().is_err();
+    let serving = Box::pin(serve_grpc(Arc::clone(&master), peers, grpc));
+    servers.spawn(async move {
+        if is_new_cluster && wait_for_tokens.await.is_err() {
+            return Ok(());
+        }
+        serving.await
+    });
     let pages = web::router(Arc::clone(&master), hosts.clone());
     servers.spawn(serve_http(pages, http, certificate.clone(), master.stop.clone()));
     if let Some(listener) = rest {
@@ -138,6 +147,7 @@ pub async fn start(config: &Config) -> Result<Server, Fault> {
     }
     server.master.security.check_certificates()?;
     server.master.security.leave_tokens(grpc_address.port());
+    tokens_left.send(()).ok();
     server.sign_in_link = server.master.security.invite()?.map(|secret| link(config, http_address, &secret));
     say_protection(config, grpc_address.port());
     Ok(server)

@@ -4,8 +4,10 @@ import json
 import os
 import pathlib
 import pty
+import socket
 import subprocess
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from project import PROGRAMS, TIMEOUT_SECONDS, Project
@@ -66,6 +68,23 @@ def on_terminal(project: Project, *command: object) -> str:
             while part := shown.read(4096):
                 printed += part
     return printed.decode()
+
+
+def test_a_new_master_answers_only_when_it_has_left_its_token(project: Project, port: int) -> None:
+    def has_answer() -> bool:
+        with contextlib.suppress(ConnectionRefusedError), socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS) as connection:
+            connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+            return bool(connection.recv(1))
+        return False
+
+    def has_token_at_first_answer() -> bool:
+        waiter(TIMEOUT_SECONDS, 0.002)("an answer", has_answer)
+        return (project.folder / f"config/lake/local/{port}.token").exists()
+
+    with ThreadPoolExecutor() as threads:
+        found = threads.submit(has_token_at_first_answer)
+        with master(project, port):
+            assert found.result()
 
 
 def test_a_waiting_submission_takes_the_token_of_a_master_that_starts_meanwhile(project: Project, port: int) -> None:
