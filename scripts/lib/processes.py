@@ -18,7 +18,7 @@ from waiting import waiter
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "lake"
 TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", CACHE / "target"))
-BIN = TARGET / "debug"
+BIN = pathlib.Path(os.environ.get("LAKE_BIN", TARGET / "debug")).absolute()
 ENDED = ["FINISHED", "FAILED", "KILLED", "ERROR"]
 
 wait_for = waiter(30, 0.01)

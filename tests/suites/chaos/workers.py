@@ -181,9 +181,10 @@ def slow_disk(arguments, scratch):
 def task_over_memory(arguments, scratch):
     """a sort of more than the workers' memory: it spills or names what was exhausted; the workers live"""
     figures = Figures()
-    _, expected = clean(arguments, scratch, scale=1)
+    # Rows with even keys would be divided among so many tasks that each sort fits.
+    _, expected = clean(arguments, scratch, 1, "skew.toml")
     with Cluster(scratch / "cluster", memory="512m") as cluster:
-        client = cluster.client(*options(arguments, scratch / "small", 1), "--driver-memory", "128m")
+        client = cluster.client(*options(arguments, scratch / "small", 1, "skew.toml"), "--driver-memory", "128m")
         peak = 0
         while client.poll() is None:
             peak = max(peak, *(worker.resident_mb() for worker in cluster.workers))

@@ -90,12 +90,13 @@ def test_a_query_goes_around_a_closed_port(start_hosts, submit, match):
 def test_a_full_disk_is_spared_in_later_queries(start_hosts, submit):
     cluster = start_hosts(2, share=0.5)
     cluster.add_hosts(disk="128k")
-    failures = []
-    for _ in range(2):
-        query = submit(cluster, WINDOW, deploy_mode="client")
-        query.verify()
-        failures.append(failed_tasks(query))
-    assert failures[0] > 0 and failures[1] == 0
+    first = submit(cluster, WINDOW, deploy_mode="client")
+    # An exclusion ends after a minute, so no table is checked before both queries have run.
+    first.process.wait(TIMEOUT_SECONDS)
+    second = submit(cluster, WINDOW, deploy_mode="client")
+    second.verify()
+    first.verify()
+    assert failed_tasks(first) > 0 and failed_tasks(second) == 0
 
 
 def test_hosts_that_all_are_cut_off_are_named_or_work_alone(start_hosts, submit):
