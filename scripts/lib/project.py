@@ -10,7 +10,7 @@ from deltalake import DeltaTable, QueryBuilder
 
 import processes
 
-PROGRAMS = pathlib.Path(os.environ.get("LAKE_BIN", processes.BIN)).absolute()
+PROGRAMS = processes.BIN
 TIMEOUT_SECONDS = 180
 
 

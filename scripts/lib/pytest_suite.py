@@ -1,6 +1,5 @@
 """Starts a suite whose tests are written for pytest."""
 import os
-import pathlib
 import subprocess
 import sys
 
@@ -14,7 +13,7 @@ def run_suite(name: str, usage: str, programs: list[str]) -> None:
     if options[:1] in (["-h"], ["--help"]):
         print(usage.strip())
         return
-    need_programs(pathlib.Path(os.environ.get("LAKE_BIN", BIN)), programs)
+    need_programs(BIN, programs)
     if "LAKE_TEST_PYTHON" not in os.environ:
         subprocess.run(["bash", "-euc", ". scripts/lib/prepare.sh"], cwd=ROOT, check=True)
     python = os.environ.get("LAKE_TEST_PYTHON", str(CACHE / "python/bin/python"))

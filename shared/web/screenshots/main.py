@@ -1,5 +1,4 @@
 """Pictures of every page of a small cluster; shared/web/screenshots/run runs it."""
-import os
 import pathlib
 import sys
 import tempfile
@@ -12,7 +11,7 @@ import places  # noqa: E402 (found by the line above)
 from processes import BIN, ENDED, Cluster, Gateway, Point  # noqa: E402
 from visitor import LOOKS, Visitor  # noqa: E402
 
-PROGRAMS = pathlib.Path(os.environ.get("LAKE_BIN", BIN))
+PROGRAMS = BIN
 RETAIL = ROOT / "examples/retail/job.toml"
 FAILING = """
 [job]

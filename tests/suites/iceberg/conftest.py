@@ -15,7 +15,7 @@ sys.path[:0] = [str(ROOT / "python"), str(ROOT / "scripts/lib")]
 import lake_spark  # noqa: E402
 import processes  # noqa: E402
 
-PROGRAMS = pathlib.Path(os.environ.get("LAKE_BIN", processes.BIN)).absolute()
+PROGRAMS = processes.BIN
 
 for variable in [name for name in os.environ if name.startswith(("SPARK_", "PYSPARK_", "LAKE_SPARK", "AWS_"))]:
     del os.environ[variable]

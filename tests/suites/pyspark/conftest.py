@@ -16,7 +16,7 @@ sys.path[:0] = [str(ROOT / "python"), str(ROOT / "scripts/lib")]
 import lake_spark  # noqa: E402
 import processes  # noqa: E402
 
-PROGRAMS = pathlib.Path(os.environ.get("LAKE_BIN", processes.BIN)).absolute()
+PROGRAMS = processes.BIN
 TIMEOUT_SECONDS = 180
 
 for variable in list(os.environ):
