@@ -35,7 +35,8 @@ def build():
 
 def unit_tests(crate):
     """The program that has the unit tests of a crate."""
-    built = run(["cargo", "test", "--locked", "--workspace", "--lib", "--no-run", "--message-format", "json"], cwd=ROOT,
+    package = crate.replace("_", "-")
+    built = run(["cargo", "test", "--locked", "--package", package, "--lib", "--no-run", "--message-format", "json"], cwd=ROOT,
                 env={**os.environ, "CARGO_TARGET_DIR": str(TARGET)}, capture_output=True).stdout
     artifacts = (json.loads(line) for line in built.splitlines())
     return next(artifact["executable"] for artifact in artifacts

@@ -29,7 +29,7 @@ def unit(figures: Figures, what: str, crate: str, tests: str, variable: str, cas
 def late_and_repeated(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
     """random changes in any order and any runs, with lost drivers, quarantines and merges at once: the tables of the rules"""
     figures = Figures()
-    unit(figures, "in memory", "delta", "keyed::", "LAKE_HISTORIES", arguments.seeds, arguments.seed)
+    unit(figures, "in memory", "keyed", "tests::", "LAKE_HISTORIES", arguments.seeds, arguments.seed)
     unit(figures, "whole jobs", "driver", "tests::chance::", "LAKE_CASES", max(1, arguments.seeds // 50), arguments.seed)
     return figures
 
