@@ -25,6 +25,7 @@ mod frequent;
 mod histogram;
 mod joined;
 mod moments;
+mod pair_sums;
 mod percentile;
 mod product;
 mod sketched;

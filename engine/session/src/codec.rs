@@ -32,7 +32,7 @@ use crate::security_barrier::SecurityBarrierExec;
 use crate::shared_rows::SharedRowsExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 19;
+pub const VERSION: u32 = 20;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 

@@ -24,8 +24,8 @@ pub(super) fn correlation() -> Arc<AggregateUDF> {
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Pairs {
     count: f64,
-    pub(super) mean_x: f64,
-    pub(super) mean_y: f64,
+    mean_x: f64,
+    mean_y: f64,
     /// Of both distances.
     pub(super) both: f64,
     pub(super) square_x: f64,

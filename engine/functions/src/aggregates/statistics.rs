@@ -16,6 +16,7 @@ use datafusion::logical_expr::{
 
 use super::correlation::{Pairs, Regression};
 use super::fixed_states::{FixedState, FixedStates};
+use super::pair_sums::PairSums;
 use super::sliding_states::SlidingStates;
 use super::variance::Variance;
 
@@ -27,6 +28,7 @@ pub fn replace_statistic(function: Arc<AggregateUDF>) -> Arc<AggregateUDF> {
     let variance = Statistic::<Variance, 3>::build;
     let pairs = Statistic::<Pairs, 6>::build;
     let regression = Statistic::<Regression, 6>::build;
+    let sums = Statistic::<PairSums, 3>::build;
     match function.name() {
         "var" => variance(function, Variance::sample),
         "var_pop" => variance(function, Variance::population),
@@ -38,8 +40,8 @@ pub fn replace_statistic(function: Arc<AggregateUDF>) -> Arc<AggregateUDF> {
         "regr_slope" => regression(function, Regression::slope),
         "regr_intercept" => regression(function, Regression::intercept),
         "regr_r2" => regression(function, Regression::r_squared),
-        "regr_avgx" => regression(function, |state| Some(state.pairs()?.mean_x)),
-        "regr_avgy" => regression(function, |state| Some(state.pairs()?.mean_y)),
+        "regr_avgx" => sums(function, PairSums::mean_x),
+        "regr_avgy" => sums(function, PairSums::mean_y),
         "regr_sxx" => regression(function, |state| Some(state.pairs()?.square_x)),
         "regr_syy" => regression(function, |state| Some(state.pairs()?.square_y)),
         "regr_sxy" => regression(function, |state| Some(state.pairs()?.both)),
