@@ -257,6 +257,8 @@ services:
       AIRFLOW__SCHEDULER__TASK_INSTANCE_HEARTBEAT_TIMEOUT: ${AIRFLOW_HEARTBEAT_TIMEOUT:-60}
       # The same after a crash of all of Airflow, its scheduler included.
       AIRFLOW__SCHEDULER__ORPHANED_TASKS_CHECK_INTERVAL: ${AIRFLOW_HEARTBEAT_TIMEOUT:-60}
+      # After a restart, the scheduler starts tasks before the API server listens. With the default of 5, that can cost them a try.
+      AIRFLOW__WORKERS__EXECUTION_API_RETRIES: "10"
       AIRFLOW__DATABASE__SQL_ALCHEMY_CONN: postgresql+psycopg2://${CRM_USER:-lake}:${CRM_PASSWORD}@postgres:5432/airflow
     secrets: [lake-submit, lake-netrc]
     volumes:
