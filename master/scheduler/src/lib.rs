@@ -35,6 +35,7 @@ mod fused_stages;
 mod handle;
 mod join_filters;
 mod kept_joins;
+mod kept_stages;
 mod launch;
 mod layout;
 mod leftovers;

@@ -32,7 +32,7 @@ use crate::operators::operators;
 use crate::settings::SchedulerSettings;
 use crate::stage_plan::{Read, Shape, StagePlan};
 use crate::uncuttable::{divided, gathered, is_uncuttable};
-use crate::{fused_stages, kept_joins, range_sorts, sealed, shared_stages, stated_orders};
+use crate::{fused_stages, kept_joins, kept_stages, range_sorts, sealed, shared_stages, stated_orders};
 
 /// What planning needs and can be shared by all queries.
 pub(crate) struct Planner {
@@ -141,11 +141,13 @@ fn cut(
     let plan = if has_large_sort { range_sorts::sort_in_writers(plan)? } else { plan };
     let plan = stated_orders::state(gathered(plan)?)?;
     let (plan, config) = kept_joins::keep(plan, config)?;
+    let plan = kept_stages::keep(plan)?;
     let writers =
         DefaultDistributedPlanner::new().plan_query_stages(&job, plan, config.options()).map_err(EngineError::from)?;
     let mut plans: join_filters::Stages = BTreeMap::new();
     for writer in &writers {
-        plans.insert(writer.stage_id(), sealed::open(kept_joins::open(writer.clone())?)?);
+        // In this order: the sides of joins are within hidden plans.
+        plans.insert(writer.stage_id(), kept_joins::open(sealed::open(writer.clone())?)?);
     }
     let switches = Switches::of(config.options());
     let mut filters = match has_join_filters(request) {

@@ -2,6 +2,7 @@
 //!
 //! While Ballista's planner cuts the query, a leaf of one partition stands in the place of such a join. The join had several
 //! partitions, so whatever reads it whole does that through an exchange, and the leaf ends up in a stage of one task.
+//! [`crate::kept_stages`] hides plans behind the same kind of leaf.
 
 use std::fmt;
 use std::sync::Arc;
@@ -37,8 +38,7 @@ pub(crate) fn seal(
             return Ok(Transformed::no(node));
         }
         outside = outside.saturating_sub(estimated_scan_bytes(&node));
-        let leaf: Arc<dyn ExecutionPlan> = Arc::new(SealedExec(Arc::new(CoalescePartitionsExec::new(node))));
-        Ok(Transformed::yes(leaf))
+        Ok(Transformed::yes(leaf(Arc::new(CoalescePartitionsExec::new(node)))))
     })?;
     let must_be_whole = sealed.data.exists(|node| {
         // Ballista's planner refuses a large `NOT IN`.
@@ -48,12 +48,17 @@ pub(crate) fn seal(
     Ok((outside >= least_bytes && !must_be_whole).then_some(sealed.data))
 }
 
-/// The plan of a stage with the joins back in their places.
+/// Hides a plan until [`open`].
+pub(crate) fn leaf(plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
+    Arc::new(SealedExec(plan))
+}
+
+/// The plan of a stage with all hidden plans back in their places, also those within others.
 ///
 /// # Errors
 /// As [`seal`].
 pub(crate) fn open(stage: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let opened = stage.transform_up(|node| match node.downcast_ref::<SealedExec>() {
+    let opened = stage.transform_down(|node| match node.downcast_ref::<SealedExec>() {
         Some(sealed) => Ok(Transformed::yes(Arc::clone(&sealed.0))),
         None => Ok(Transformed::no(node)),
     })?;

@@ -3,13 +3,16 @@
 import dataclasses
 import itertools
 import json
+import sys
 from collections.abc import Iterator
 from typing import Any
 
 import duckdb
+import pyarrow
 import pytest
 from deltalake import DeltaTable, write_deltalake
 from project import PROGRAMS, Project
+from pyspark.sql import SparkSession
 
 import processes
 
@@ -35,6 +38,23 @@ JOINS = {
     "not_in_large": f"SELECT d FROM keys WHERE d NOT IN (SELECT k FROM {FACTS} f WHERE k IS NOT NULL)",
     "not_in_random": f"SELECT * FROM {FACTS} f WHERE k NOT IN (SELECT d FROM keys WHERE d > 100 + random())",
     "exploding": "SELECT a.id, count(*) AS n FROM peers a JOIN peers b ON a.team = b.team AND a.id > b.id + 4000 GROUP BY 1",
+}
+LIMITS = {
+    "limit": f"SELECT id, k FROM {FACTS} f ORDER BY id DESC LIMIT 200",
+    "hidden_key": f"SELECT id, k FROM (SELECT *, id % 99 AS o FROM {FACTS} f) g ORDER BY o, id LIMIT 200",
+    "offset": f"SELECT id, k FROM {FACTS} f ORDER BY id DESC OFFSET 7900",
+    "both": f"SELECT id, k FROM {FACTS} f ORDER BY id DESC LIMIT 200 OFFSET 50",
+    "groups": f"SELECT max(id) AS id, k FROM {FACTS} f GROUP BY k ORDER BY 1 LIMIT 200",
+}
+# Each reads the rows `q` in a stage that is not the last.
+ABOVE_LIMITS = {
+    "groups": "SELECT id % 3 AS g, count(*) AS n, min(id) AS m FROM q GROUP BY 1",
+    "window": "SELECT id, count(*) OVER (PARTITION BY k % 3 ORDER BY id) AS n FROM q",
+    "join": "SELECT id, count(*) OVER (PARTITION BY d) AS n FROM q LEFT JOIN keys ON k = d",
+    "large_join": f"SELECT q.id, count(*) AS n FROM q FULL JOIN {FACTS} g ON q.k = g.k GROUP BY 1",
+    "union": "SELECT id, count(*) AS n FROM (SELECT id FROM q UNION ALL SELECT d FROM keys) u GROUP BY 1",
+    "sort": "SELECT id, count(*) OVER (PARTITION BY k) AS n FROM (SELECT * FROM q ORDER BY id % 7, id LIMIT 20) r",
+    "rank": "SELECT n % 3 AS g, min(id) AS m FROM (SELECT id, rank() OVER (ORDER BY id % 7) AS n FROM q) r GROUP BY 1",
 }
 Stage = dict[str, Any]
 
@@ -117,6 +137,7 @@ def lake(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lake]:
             memory="1g",
             programs=PROGRAMS,
             shares_work_dir=False,
+            wrap=lambda _, command: [*command, "--python", sys.executable],
         ) as cluster,
     ):
         for name, sql in TABLES.items():
@@ -173,6 +194,37 @@ def test_workers_sort_an_export_and_its_order_holds(lake: Lake) -> None:
     assert (
         lake.oracle.sql(f"FROM '{path}'").fetchall() == lake.oracle.sql(sql).fetchall()
     )
+
+
+@pytest.mark.parametrize("above", ABOVE_LIMITS)
+@pytest.mark.parametrize("limit", LIMITS)
+def test_a_subquery_keeps_its_limit(lake: Lake, limit: str, above: str) -> None:
+    sql = f"WITH q AS ({LIMITS[limit]}) {ABOVE_LIMITS[above]}"
+    assert len(lake.table(f"{above}_of_{limit}", sql)) > 1
+
+
+def test_a_small_sort_keeps_its_order_in_a_partitioned_table(lake: Lake) -> None:
+    sql = f"SELECT id, id % 5 AS part FROM {FACTS} f ORDER BY id"
+    assert len(lake.table("merged", sql, partition_by=["part"])) > 1
+    files = lake.files("out.merged", "id")
+    assert len(files) >= 5 and all(ids == sorted(ids) for ids in files)
+
+
+def test_a_function_below_a_shuffle_gets_all_rows_in_order(lake: Lake) -> None:
+    def summary(batches):
+        ids = pyarrow.Table.from_batches(batches)["id"].to_pylist()
+        yield pyarrow.record_batch({"n": [len(ids)], "is_sorted": [ids == sorted(ids)]})
+
+    folder = lake.project.folder
+    options = ["--master", lake.cluster.url, "--cluster-above=0", "--python", sys.executable]
+    with (
+        processes.Gateway(folder / "gateway", folder / "warehouse", *options, programs=PROGRAMS) as gateway,
+        SparkSession.builder.remote(f"sc://{gateway.ports['connect']}").create() as spark,
+    ):
+        spark.table("raw.facts").createTempView("facts")
+        rows = spark.sql(FACTS).orderBy("id").coalesce(1)
+        found = rows.mapInArrow(summary, "n long, is_sorted boolean").distinct().collect()
+    assert found == lake.oracle.sql(f"SELECT count(*), true FROM {FACTS}").fetchall()
 
 
 def test_sorted_strings_are_sent_once(lake: Lake) -> None:

@@ -8,6 +8,7 @@ mod cluster;
 mod faults;
 mod fused_stages;
 mod join_filters;
+mod kept_stages;
 mod leaders;
 mod plans;
 mod protocol;
