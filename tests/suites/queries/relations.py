@@ -237,7 +237,8 @@ class Relations(Values):
         alias, columns = self.alias(), self.some(0 if self.happens(40) else 2, 7)
         order = f" ORDER BY {self.order(columns)}" if columns else ""
         values = select_list(self.only(alias, columns))
-        return relation(f"SELECT {{}} FROM {{}} {alias}{order}{self.limit()}", values, self.any(depth))
+        tail = f" OFFSET {self.chance.choice([1, 30, 1000])}" if self.happens(20) else self.limit()
+        return relation(f"SELECT {{}} FROM {{}} {alias}{order}{tail}", values, self.any(depth))
 
     def limit(self) -> str:
         offset = f" OFFSET {self.chance.choice([1, 30, 1000])}" if self.happens(20) else ""
