@@ -50,7 +50,8 @@ pub(crate) fn seal(
 
 /// Hides a plan until [`open`].
 pub(crate) fn leaf(plan: Arc<dyn ExecutionPlan>) -> Arc<dyn ExecutionPlan> {
-    Arc::new(SealedExec(plan))
+    // `open` does not look again at the root of what it has opened.
+    if plan.is::<SealedExec>() { plan } else { Arc::new(SealedExec(plan)) }
 }
 
 /// The plan of a stage with all hidden plans back in their places, also those within others.
@@ -111,5 +112,20 @@ impl ExecutionPlan for SealedExec {
     /// The planner decides by them which side of a join all tasks read.
     fn statistics_from_inputs(&self, _: &[Arc<Statistics>], _: &StatisticsArgs) -> Result<Arc<Statistics>> {
         StatisticsContext::new().compute(self.0.as_ref(), &StatisticsArgs::new())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::datatypes::Schema;
+    use datafusion::physical_plan::empty::EmptyExec;
+
+    use super::*;
+
+    #[test]
+    fn leaves_within_leaves_are_opened() {
+        let inner = leaf(leaf(Arc::new(EmptyExec::new(Arc::new(Schema::empty())))));
+        let opened = open(leaf(Arc::new(CoalescePartitionsExec::new(inner)))).unwrap();
+        assert!(opened.is::<CoalescePartitionsExec>() && opened.children()[0].is::<EmptyExec>());
     }
 }
