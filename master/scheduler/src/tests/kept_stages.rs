@@ -9,7 +9,7 @@ const QUERIES: [&str; 2] = [
 
 #[tokio::test]
 async fn a_subquery_keeps_its_limit_and_offset_when_it_is_cut() {
-    let mut cluster = Cluster::start(&[1, 1]).await;
+    let cluster = Cluster::start(&[1, 1]).await;
     for (limit, ranks) in [("LIMIT 5", "n <= 5"), ("OFFSET 5", "n > 5"), ("LIMIT 5 OFFSET 3", "n BETWEEN 4 AND 8")] {
         for query in QUERIES {
             let sql = format!("WITH q AS (SELECT * FROM orders ORDER BY id DESC {limit}) {query}");
