@@ -10,12 +10,14 @@ import sys
 import tempfile
 from typing import Any
 
+import postgres_page
 import processes
 import psycopg
 import pyspark_pages
 import sql_pages
 import trials
 from entries import ROOT, SPARK_NAMES, read_sections
+from postgres_examples import verified_examples
 from pyspark.errors import PySparkException
 from pyspark.sql.connect.functions.builtin import _invoke_function, lit
 from pyspark.sql.connect.session import SparkSession
@@ -39,7 +41,7 @@ def main(programs: pathlib.Path, action: str) -> None:
             unknown = unknown_functions(spark, sent - described)
             refused_calls = rules["refused_calls"] + trials.refused_calls(spark)
             spark.stop()
-            postgres = postgres_functions(gateway.ports["postgres"])
+            postgres = postgres_blocks(f"postgresql://reference@{gateway.ports['postgres']}/lake", folder)
         # Only the client of Spark Connect has some of these.
         for call in refused_calls:
             if call["name"] not in spark_names["classes"][call["class"]]:
@@ -54,7 +56,7 @@ def main(programs: pathlib.Path, action: str) -> None:
         "functions": sql_pages.functions(sections, spark_names),
         "statements": sql_pages.entries_page(read_sections("statements"), "statement"),
         "types": sql_pages.entries_page(read_sections("types"), "type"),
-        "postgres-functions": sql_pages.postgres_functions(*postgres),
+        "postgres-functions": postgres,
         "pyspark-calls": pyspark_pages.calls(spark_names, refusals),
         "pyspark-options": pyspark_pages.options(rules, refusals),
         "pyspark-settings": pyspark_pages.settings(rules["settings"]),
@@ -78,12 +80,16 @@ def unknown_functions(spark: SparkSession, doubtful: set[str]) -> set[str]:
     return unknown
 
 
-def postgres_functions(address: str) -> tuple[list[str], dict[str, str]]:
-    """The rows of lake_functions(), and the kind of each function that PostgreSQL has."""
-    with psycopg.connect(f"postgresql://reference@{address}/lake", autocommit=True) as connection:
+def postgres_blocks(gateway_url: str, folder: pathlib.Path) -> list[str]:
+    with psycopg.connect(gateway_url, autocommit=True) as connection:
         own = [row[0] for row in connection.execute("SELECT * FROM lake_functions()")]
         kinds: list[Any] = connection.execute("SELECT proname, max(prokind) FROM pg_proc GROUP BY proname").fetchall()
-    return own, dict(kinds)
+    functions = postgres_page.classify(own, dict(kinds))
+    with processes.Postgres(folder / "postgres") as server:
+        examples = verified_examples(gateway_url, server.url)
+    if problems := postgres_page.problems(functions, examples):
+        sys.exit("\n".join([*problems, "the examples are in tests/suites/reference/postgres_examples.sql"]))
+    return postgres_page.blocks(functions, examples)
 
 
 def check_lines(programs: pathlib.Path, folder: pathlib.Path, lines: list[str]) -> dict[str, str]:

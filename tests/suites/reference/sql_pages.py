@@ -67,18 +67,3 @@ def result(example: Record) -> str:
 
 def values(rows: list[str]) -> str:
     return "; ".join(codes(row.replace(" (ntz)", "").split(" | ")) for row in rows)
-
-
-def postgres_functions(rows: list[str], kinds: dict[str, str]) -> list[str]:
-    """`rows` are those of lake_functions(), and `kinds` has `prokind` for the names in pg_proc."""
-    declared = collections.defaultdict(list)
-    for name, bracket, rest in (row.partition("(") for row in rows):
-        if bracket:
-            declared[name].append(f"({rest}")
-    bare = [name for name in rows if name in kinds and name not in declared]
-    return [
-        "## Functions with their signatures", table(["function", "signatures"], ([code(name), codes(own)] for name, own in declared.items())),
-        "## Aggregates", codes(name for name in bare if kinds[name] == "a"),
-        "## Window functions", codes(name for name in bare if kinds[name] == "w"),
-        "## System information and other functions", codes(name for name in bare if kinds[name] not in "aw"),
-    ]
