@@ -7,8 +7,6 @@ from typing import NamedTuple
 import psycopg
 
 SALES = "CREATE TABLE sales AS SELECT * FROM (VALUES (1, 'Graz', 10), (2, 'Graz', 30), (3, 'Linz', 20)) AS sales (id, city, amount)"
-# PostgreSQL 15 lacks these, so only the page holds their results.
-WITHOUT_ORACLE = {"any_value"}
 
 
 class Example(NamedTuple):
@@ -20,7 +18,8 @@ class Example(NamedTuple):
 def verified_examples(gateway_url: str, postgres_url: str) -> dict[str, Example]:
     queries = read_queries()
     found = run_queries(gateway_url, queries)
-    expected = run_queries(postgres_url, {name: sql for name, sql in queries.items() if name not in WITHOUT_ORACLE})
+    # PostgreSQL 15 lacks any_value. The values of its example are all equal, so their minimum is the answer.
+    expected = run_queries(postgres_url, queries, "CREATE AGGREGATE any_value(text) (sfunc = text_smaller, stype = text)")
     if differences := [f"PostgreSQL: {example}\nLake:       {found[name]}" for name, example in expected.items() if example != found[name]]:
         sys.exit("\n".join(differences))
     return found
@@ -29,14 +28,19 @@ def verified_examples(gateway_url: str, postgres_url: str) -> dict[str, Example]
 def read_queries() -> dict[str, str]:
     """By the name of their function."""
     lines = pathlib.Path(__file__).with_suffix(".sql").read_text().splitlines()
-    parts = (line.partition(" -- ") for line in lines if line and not line.startswith("--"))
-    return {name or re.findall(r"(\w+)\(", sql)[0]: sql for sql, _, name in parts}
+    queries: dict[str, str] = {}
+    for sql, _, comment in (line.partition(" -- ") for line in lines if line and not line.startswith("--")):
+        name = comment or re.findall(r"(\w+)\(", sql)[0]
+        if name in queries:
+            sys.exit(f"{name} has two examples: remove one, or name its function in a comment")
+        queries[name] = sql
+    return queries
 
 
-def run_queries(url: str, queries: dict[str, str]) -> dict[str, Example]:
+def run_queries(url: str, queries: dict[str, str], *setup: str) -> dict[str, Example]:
     with psycopg.connect(url, autocommit=True) as connection:
-        connection.execute("SET timezone = 'UTC'")
-        connection.execute(SALES)
+        for statement in ["SET timezone = 'UTC'", SALES, *setup]:
+            connection.execute(statement)
         return {name: run_query(connection, sql) for name, sql in queries.items()}
 
 
