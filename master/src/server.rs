@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use lake_engine_stores::ClusterProfiles;
+use lake_engine_stores::{ClusterProfiles, Profiles};
 use lake_http::{Certificate, Hosts, Limits, host_of, own_host_name};
 use lake_proto::{ErrorClass, Fault};
 use lake_raft::{PeersService, Raft, RaftThread, Role, Starting};
@@ -63,7 +63,7 @@ pub async fn start(config: &Config) -> Result<Server, Fault> {
     let (grpc_address, http_address) = (local(&grpc)?, local(&http)?);
     let rest_address = rest.as_ref().map(local).transpose()?;
     check_place(config, grpc_address).await?;
-    let profiles = config.profiles_file.as_deref().map(ClusterProfiles::read).transpose()?.unwrap_or_default();
+    let profiles = config.profiles_file.as_deref().map(read_profiles).transpose()?.unwrap_or_default();
     let webhook = alerts::webhook_of_cluster(config.alert_url_file.as_deref())?;
 
     let keys = Keys::open(config).await?;
@@ -318,6 +318,15 @@ async fn bind(config: &Config, port: u16, flag: &str) -> Result<TcpListener, Fau
         let message = format!("{address} cannot be bound: {error}; choose another {flag} or --host");
         Fault::new(ErrorClass::Resource, "bind", message)
     })
+}
+
+fn read_profiles(file: &Path) -> Result<ClusterProfiles, Fault> {
+    let name = file.display().to_string();
+    let text = std::fs::read_to_string(file).map_err(|error| {
+        Fault::new(ErrorClass::InvalidJob, "config", format!("--profiles-file {name} cannot be read: {error}"))
+    })?;
+    let (storage, connections) = lake_job_file::parse_profiles(&name, &text)?;
+    Ok(ClusterProfiles::new(Profiles { storage, connections }))
 }
 
 fn local(listener: &TcpListener) -> Result<SocketAddr, Fault> {

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use chrono::NaiveDate;
-use lake_job::{Endpoint, Errors, LoadOptions, Pipeline, Start, Test};
+use lake_job::{Endpoint, Pipeline, Start, Test};
+use lake_job_file::{Errors, LoadOptions};
 use lake_proto::written::Written;
 use lake_proto::{ErrorClass, Fault};
 
@@ -36,8 +37,8 @@ fn read(options: &Options, load_options: &LoadOptions) -> Result<Pipeline, Faile
         Err("this job is in no file, and has no others beside it: write the SQL into it".to_owned())
     };
     let read = match &options.text {
-        Some(text) => lake_job::parse(&path(options).display().to_string(), text, load_options, &no_file),
-        None => lake_job::load(path(options), load_options),
+        Some(text) => lake_job_file::parse(&path(options).display().to_string(), text, load_options, &no_file),
+        None => lake_job_file::load(path(options), load_options),
     };
     let mut pipeline = read.map_err(failed)?;
     // With another one the same submission would be refused as a different one.
@@ -54,14 +55,14 @@ pub(super) fn written(options: &Options, pipeline: &Pipeline) -> Option<Written>
         return None;
     }
     let load = load_options(options).ok()?;
-    let (file, text) = (path(options).display().to_string(), lake_job::without_comments(&text_of(path(options))?));
+    let (file, text) = (path(options).display().to_string(), lake_job_file::without_comments(&text_of(path(options))?));
     let files = RefCell::new(BTreeMap::new());
     let keep = |named: &Path| -> Result<String, String> {
         let content = text_of(named).ok_or_else(String::new)?;
         files.borrow_mut().insert(named.display().to_string(), content.clone());
         Ok(content)
     };
-    let mut again = lake_job::parse(&file, &text, &load, &keep).ok()?;
+    let mut again = lake_job_file::parse(&file, &text, &load, &keep).ok()?;
     again.parent_run.clone_from(&pipeline.parent_run);
     // A file may have changed since it was read first.
     if again != *pipeline {
@@ -82,7 +83,10 @@ pub(super) fn endpoints(options: &Options, pipeline: &Pipeline) -> Vec<Endpoint>
     if !text_of(path(options)).is_some_and(|text| text.contains("endpoint")) {
         return Vec::new();
     }
-    load_options(options).ok().and_then(|load| lake_job::load_endpoints(path(options), &load).ok()).unwrap_or_default()
+    load_options(options)
+        .ok()
+        .and_then(|load| lake_job_file::load_endpoints(path(options), &load).ok())
+        .unwrap_or_default()
 }
 
 /// A pipe cannot be read a second time.
@@ -92,7 +96,7 @@ fn text_of(file: &Path) -> Option<String> {
 
 /// The tests of `options.job`, or everything that is wrong with it.
 pub(super) fn tests(options: &Options) -> Result<Vec<Test>, Failed> {
-    lake_job::load_tests(path(options), &load_options(options)?).map_err(failed)
+    lake_job_file::load_tests(path(options), &load_options(options)?).map_err(failed)
 }
 
 fn path(options: &Options) -> &Path {
@@ -104,7 +108,7 @@ fn path(options: &Options) -> &Path {
 pub(super) fn of_tables(job: &Path, params: &[(String, String)]) -> Result<Pipeline, Failed> {
     let options = LoadOptions::new(chrono::Utc::now().date_naive(), working_directory()?);
     let default_warehouse = crate::options::default_warehouse();
-    lake_job::load(job, &LoadOptions { params: params.to_vec(), default_warehouse, ..options }).map_err(failed)
+    lake_job_file::load(job, &LoadOptions { params: params.to_vec(), default_warehouse, ..options }).map_err(failed)
 }
 
 /// What the paths of a command line are relative to.

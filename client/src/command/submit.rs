@@ -422,7 +422,7 @@ fn waiting_note(master: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use lake_job::LoadOptions;
+    use lake_job_file::LoadOptions;
 
     use super::*;
 
@@ -439,7 +439,7 @@ mod tests {
         let is_named = |version: &str| {
             let table = "[[table]]\nname = \"t\"\nmode = \"append\"\nsql = \"SELECT 1 AS a\"\n";
             let text = format!("[job]\nname = \"j\"\n{version}\n[warehouse]\nroot = \"/w\"\n{table}");
-            has_older_language(&lake_job::parse("job.toml", &text, &options, &|_| Err(String::new())).unwrap())
+            has_older_language(&lake_job_file::parse("job.toml", &text, &options, &|_| Err(String::new())).unwrap())
         };
         assert_eq!(["", "version = 1", "version = 2"].map(is_named), [true, true, false]);
     }

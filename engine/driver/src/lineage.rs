@@ -320,7 +320,7 @@ fn column(field: &arrow::datatypes::Field) -> Column {
 
 #[cfg(test)]
 mod tests {
-    use lake_job::{LoadOptions, parse};
+    use lake_job_file::{LoadOptions, parse};
 
     use super::*;
 

@@ -35,7 +35,8 @@ use chrono::{DateTime, NaiveDate, TimeDelta};
 use lake_engine_session::runner::local::LocalRunner;
 use lake_engine_session::session;
 use lake_engine_stores::{Guard, Stores};
-use lake_job::{LoadOptions, Pipeline};
+use lake_job::Pipeline;
+use lake_job_file::LoadOptions;
 use lake_proto::v1::{ExpectationResult, StepProgress, StepRecord};
 use lake_proto::{ErrorClass, Fault, LOG_FILTER};
 use tempfile::TempDir;
@@ -68,7 +69,7 @@ fn job_with(folder: &TempDir, keys: &str, change: impl FnOnce(&mut LoadOptions))
     );
     let mut options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
     change(&mut options);
-    lake_job::parse("job.toml", &text, &options, &|_| Err("there is no such file".to_owned())).unwrap()
+    lake_job_file::parse("job.toml", &text, &options, &|_| Err("there is no such file".to_owned())).unwrap()
 }
 
 /// One run, at as many seconds after 1970 began as its number.

@@ -115,7 +115,7 @@ async fn look_at_ages(run: &Run, index: usize, table: &Table, target: &Snapshot)
 #[cfg(test)]
 mod tests {
     use chrono::NaiveDate;
-    use lake_job::LoadOptions;
+    use lake_job_file::LoadOptions;
 
     use super::*;
 
@@ -155,7 +155,7 @@ mode = "append"
     fn only_a_step_that_reads_changes_of_a_database_itself_follows_its_log() {
         let folder = tempfile::tempdir().unwrap();
         let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
-        let pipeline = lake_job::parse("job.toml", JOB, &options, &|_| Err(String::new())).unwrap();
+        let pipeline = lake_job_file::parse("job.toml", JOB, &options, &|_| Err(String::new())).unwrap();
         let following = pipeline.tables.iter().filter(|table| follows_log(&pipeline, table));
         assert_eq!(following.map(|table| table.name.to_string()).collect::<Vec<_>>(), ["bronze.changes"]);
     }

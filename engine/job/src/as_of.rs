@@ -15,7 +15,7 @@ const PIN: &str = "pin_";
 const TIMES: [&str; 4] = ["%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%dT%H:%M", "%Y-%m-%dT%H:%M:%S%.f"];
 
 /// What messages say of a text that is no moment.
-pub(crate) const TIME_RULE: &str = "a time such as '2026-12-01 08:00'";
+pub const TIME_RULE: &str = "a time such as '2026-12-01 08:00'";
 
 /// The version of a table that is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,13 +33,13 @@ pub enum AsOf {
 
 impl AsOf {
     /// The version with the number in `text`.
-    pub(crate) fn version(text: &str) -> Option<Self> {
+    pub fn version(text: &str) -> Option<Self> {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         text.parse().ok().filter(|_| is_number).map(Self::Version)
     }
 
     /// The version at a day or time, in the job's time zone unless it ends in `Z` or an offset.
-    pub(crate) fn time(text: &str) -> Option<Self> {
+    pub fn time(text: &str) -> Option<Self> {
         let text = text.trim();
         let local = |text: &str| TIMES.iter().find_map(|format| NaiveDateTime::parse_from_str(text, format).ok());
         let midnight = || NaiveDate::parse_from_str(text, "%Y-%m-%d").ok().map(|day| day.and_time(NaiveTime::MIN));

@@ -87,7 +87,7 @@ fn path(text: &str, folder: &Path) -> Result<String, String> {
 }
 
 /// The path without `.` and `..`, by its text alone.
-pub(crate) fn normal(path: &Path) -> PathBuf {
+pub fn normal(path: &Path) -> PathBuf {
     let mut normal = PathBuf::new();
     for component in path.components() {
         match component {

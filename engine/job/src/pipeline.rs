@@ -255,7 +255,7 @@ impl Pipeline {
 }
 
 /// Whose SQL jobs of this version are written in.
-pub(crate) fn language(version: u32) -> Language {
+pub fn language(version: u32) -> Language {
     if version == Pipeline::FIRST_VERSION { Language::DataFusion } else { Language::Spark }
 }
 

@@ -34,18 +34,18 @@ pub use self::chains::unchained;
 pub use self::columns::{MAKE_ROWS, Unnamed};
 pub use self::depth::{MAX_TYPE_DEPTH, check_depth};
 pub use self::doubled_quotes::drop_doubled_quotes;
-pub(crate) use self::models::MODELS;
+pub use self::models::MODELS;
 pub use self::models::{ASK_MODELS, DRIFT, DRIFT_BY_FEATURE, PREDICT};
-pub(crate) use self::older::older_of;
+pub use self::older::older_of;
 pub use self::older::{older, with_older};
 use self::reads::Reads;
 pub use self::spark::{as_of, parser_error, spark_expression, spark_query};
 pub use self::spark_columns::unnamed_columns_of;
 pub use self::stars::{EVERY_COLUMN, EVOLVING_MERGE};
 pub use self::streams::{stream_of, streamed};
-pub(crate) use self::values::named_values;
+pub use self::values::named_values;
 use crate::as_of::AsOf;
-use crate::errors::Code;
+use crate::code::Code;
 
 const QUERY_IN_CONDITION: &str = "expected a condition over the columns of a row, found a query: make it a column of the \
                                   table's query, as in 'lake help quality#rules-across-rows-and-tables'";
@@ -64,11 +64,13 @@ pub enum Language {
 
 /// Why a text is not what it should be.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Problem {
-    pub(crate) code: Code,
-    pub(crate) message: String,
+pub struct Problem {
+    /// The kind of the mistake.
+    pub code: Code,
+    /// What was expected, and what was found.
+    pub message: String,
     /// Line and column in the text, 1-based; `None` = the text as a whole.
-    pub(crate) position: Option<(u64, u64)>,
+    pub position: Option<(u64, u64)>,
 }
 
 impl Problem {
@@ -83,15 +85,15 @@ impl Problem {
 
 /// A table that a query names.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Reference {
+pub struct Reference {
     /// Parts of the name: `["bronze", "customers"]`.
-    pub(crate) parts: Vec<String>,
+    pub parts: Vec<String>,
     /// Line and column in the text, 1-based.
-    pub(crate) position: (u64, u64),
+    pub position: (u64, u64),
     /// Only its new rows are read.
-    pub(crate) is_stream: bool,
+    pub is_stream: bool,
     /// The version that is read; `None` = the newest one.
-    pub(crate) as_of: Option<AsOf>,
+    pub as_of: Option<AsOf>,
 }
 
 impl Reference {
@@ -116,7 +118,7 @@ impl Reference {
 ///
 /// # Errors
 /// What is wrong with the text.
-pub(crate) fn query_reads(language: Language, text: &str) -> Result<Vec<Reference>, Problem> {
+pub fn query_reads(language: Language, text: &str) -> Result<Vec<Reference>, Problem> {
     match language {
         Language::DataFusion => relations(query(text)?.as_ref()),
         Language::Spark => spark::reads(&lake_syntax::parse_query(text)?, text),
@@ -234,7 +236,7 @@ fn expect_end(parser: &mut Parser<'_>) -> Result<(), Problem> {
 ///
 /// # Errors
 /// What is wrong with the text.
-pub(crate) fn check_expression(language: Language, text: &str) -> Result<(), Problem> {
+pub fn check_expression(language: Language, text: &str) -> Result<(), Problem> {
     match language {
         Language::DataFusion | Language::Postgres => expression(text).map(|_| ()),
         Language::Spark => spark::expression(text).map(|_| ()),
@@ -272,7 +274,7 @@ fn expression(text: &str) -> Result<Expr, Problem> {
 ///
 /// # Errors
 /// What is wrong with the text.
-pub(crate) fn check_postgres_query(text: &str) -> Result<(), Problem> {
+pub fn check_postgres_query(text: &str) -> Result<(), Problem> {
     let dialect = PostgreSqlDialect {};
     let tokens = Tokenizer::new(&dialect, text).tokenize_with_location();
     let tokens = tokens.map_err(|error| not_sql(error.message, error.location))?;

@@ -2,12 +2,11 @@
 //! drivers and workers, which keep them in memory. Edge.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use lake_engine_base::{EngineError, Result};
 use lake_job::{ConnectionProfile, KafkaProfile, Setting, StorageProfile};
+use lake_proto::ErrorClass;
 use lake_proto::places::{Places, Right};
-use lake_proto::{ErrorClass, Fault};
 
 use super::{Access, Profiles, Stores};
 
@@ -16,17 +15,9 @@ use super::{Access, Profiles, Stores};
 pub struct ClusterProfiles(Profiles);
 
 impl ClusterProfiles {
-    /// Reads the file of `--profiles-file`.
-    ///
-    /// # Errors
-    /// `invalid-job` when it cannot be read, or has something else.
-    pub fn read(file: &Path) -> Result<Self> {
-        let named = file.display().to_string();
-        let text = std::fs::read_to_string(file).map_err(|error| {
-            EngineError::invalid("config", format!("--profiles-file {named} cannot be read: {error}"))
-        })?;
-        let (storage, connections) = lake_job::parse_profiles(&named, &text).map_err(Fault::from)?;
-        Ok(Self(Profiles { storage, connections }))
+    /// The profiles of `--profiles-file`.
+    pub fn new(profiles: Profiles) -> Self {
+        Self(profiles)
     }
 
     /// What an application may use that may use these places, for [`Stores::with_cluster`]. It has secrets: it is for encrypted
@@ -138,7 +129,6 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let secret = folder.path().join("password");
         std::fs::write(&secret, "hunter2\n").unwrap();
-        let file = folder.path().join("profiles.toml");
         let text = format!(
             "[connection.sales]\nkind = \"postgres\"\nurl = \"postgres://lake@crm/sales\"\n\
              password = {{ file = \"{0}\" }}\n[connection.lost]\nkind = \"postgres\"\n\
@@ -146,8 +136,8 @@ mod tests {
              [connection.events]\nkind = \"clickhouse\"\nurl = \"http://ch:8123\"\n",
             secret.display()
         );
-        std::fs::write(&file, text).unwrap();
-        let cluster = ClusterProfiles::read(&file).unwrap();
+        let (storage, connections) = lake_job_file::parse_profiles("profiles.toml", &text).unwrap();
+        let cluster = ClusterProfiles::new(Profiles { storage, connections });
         assert!(!format!("{cluster:?}").contains("hunter2"));
         let stores = |connection: &str, places: &Places| {
             Stores::new(job(connection)).with_cluster(&cluster.with_secrets(places)).unwrap()

@@ -20,7 +20,8 @@ use datafusion::logical_expr::{ColumnarValue, ScalarFunctionImplementation, Vola
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_driver::{Resources, Stop, run_local};
-use lake_job::{AsOf, Language, LoadOptions};
+use lake_job::{AsOf, Language};
+use lake_job_file::LoadOptions;
 use lake_proto::Fault;
 use lake_proto::channel::Way;
 use lake_proto::{ErrorClass, MASTER_SEARCH};
@@ -62,7 +63,7 @@ async fn a_job_that_reads_a_view_is_refused_because_it_is_one() {
              [[table]]\nname = \"gold.copy\"\nfrom = \"{read}\"\nmode = \"overwrite\"\n"
         );
         let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), directory.path());
-        let job = lake_job::parse("job.toml", &text, &options, &|_| Err(String::new()));
+        let job = lake_job_file::parse("job.toml", &text, &options, &|_| Err(String::new()));
         let job = job.unwrap_or_else(|errors| panic!("{errors}"));
         let (cores, memory_bytes, spill_directory) = (1, 256 << 20, directory.path().join("spill"));
         let (progress, _watched) = watch::channel(Vec::new());
@@ -541,7 +542,7 @@ async fn a_renamed_table_is_read_under_its_new_name_by_everyone_and_by_jobs() {
                     [[table]]\nname = \"gold.copy\"\nfrom = \"gold.sales\"\nmode = \"overwrite\"\n\
                     [[table]]\nname = \"gold.backup\"\nfrom = \"gold.copy\"\nmode = \"overwrite\"\n";
         let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), client.directory.path());
-        let job = lake_job::parse("job.toml", text, &options, &|_| Err(String::new()));
+        let job = lake_job_file::parse("job.toml", text, &options, &|_| Err(String::new()));
         let job = job.unwrap_or_else(|errors| panic!("{errors}"));
         let (cores, memory_bytes, spill_directory) = (1, 256 << 20, client.directory.path().join("spill"));
         let (progress, _watched) = watch::channel(Vec::new());

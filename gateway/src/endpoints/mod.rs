@@ -29,7 +29,8 @@ use lake_gateway_base::login::Users;
 use lake_gateway_base::{apart, compute};
 use lake_gateway_postgres::types::Zone;
 use lake_http::{Remote, prefix, status_of};
-use lake_job::{Endpoint, LoadOptions, PathPart};
+use lake_job::{Endpoint, PathPart};
+use lake_job_file::LoadOptions;
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -103,7 +104,7 @@ pub(crate) fn read(jobs: &[String]) -> Result<Vec<Endpoint>, Fault> {
     let options = LoadOptions::new(Utc::now().date_naive(), here);
     let mut all: Vec<Endpoint> = Vec::new();
     for job in jobs {
-        for endpoint in lake_job::load_endpoints(Path::new(job), &options)? {
+        for endpoint in lake_job_file::load_endpoints(Path::new(job), &options)? {
             if let Some(other) = all.iter().find(|other| other.has_path_of(&endpoint)) {
                 let (path, one, two) = (endpoint.written_path(), &other.origin, &endpoint.origin);
                 let message = format!("two endpoints are at '{path}': {one} and {two}; give one of them another path");

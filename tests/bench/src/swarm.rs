@@ -99,8 +99,9 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
 /// What `lake-submit` would send of this job.
 fn pipeline(job: &Path) -> anyhow::Result<Vec<u8>> {
     let today = chrono::Utc::now().date_naive();
-    let options = lake_job::LoadOptions::new(today, std::env::current_dir()?);
-    let pipeline = lake_job::load(job, &options).map_err(|errors| anyhow::anyhow!("{}: {errors}", job.display()))?;
+    let options = lake_job_file::LoadOptions::new(today, std::env::current_dir()?);
+    let pipeline =
+        lake_job_file::load(job, &options).map_err(|errors| anyhow::anyhow!("{}: {errors}", job.display()))?;
     Ok(serde_json::to_vec(&pipeline)?)
 }
 

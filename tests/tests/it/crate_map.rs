@@ -39,10 +39,17 @@ fn daemons_do_not_link_the_parts_of_others() {
 }
 
 #[test]
+fn a_change_to_the_reader_of_job_toml_compiles_no_crate_of_the_engine() {
+    for name in map().into_keys().filter(|name| name.starts_with("engine-")) {
+        assert!(!reachable(name).contains("job-file"), "{name} links job-file");
+    }
+}
+
+#[test]
 fn tests_of_the_engine_wait_for_no_crate_above_their_own() -> Result<()> {
     for package in packages()?.iter().filter(|package| short_name(package).starts_with("engine-")) {
         let name = short_name(package);
-        let below = &reachable(name) | &reachable("engine-testing");
+        let below = &(&reachable(name) | &reachable("engine-testing")) | &reachable("job-file");
         for used in our_dependencies(package, Some("dev")) {
             assert!(below.contains(used) || TEST_EDGES.contains(&(name, used)), "the tests of {name} use {used}");
         }

@@ -12,7 +12,7 @@ const CRATES: [&str; 8] = ["cli", "proto", "shared", "master", "engine", "worker
 const TESTS: [&str; 5] = ["testing", "tests", "tests.rs", "simulation.rs", "bench"];
 const DOCUMENTS: [&str; 2] = ["docs/errors.md", "docs/job-toml.md"];
 /// Where codes are the names of an enum's variants.
-const JOB_CODES: &str = "engine/job/src/errors.rs";
+const JOB_CODES: &str = "engine/job/src/code.rs";
 /// The codes by which another crate than the one that gives them decides.
 const SHARED_CODES: &str = "proto/src/codes.rs";
 /// Functions that take a code first.

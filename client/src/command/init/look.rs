@@ -16,7 +16,8 @@ use lake_engine_driver::dry_run;
 use lake_engine_files::{self as files, FilesProvider};
 use lake_engine_session::session::{local_config, runtime, session};
 use lake_engine_stores::{Profiles, RetryLimit, Stores};
-use lake_job::{FilesSource, LoadOptions, RESCUED, SourceInput};
+use lake_job::{FilesSource, RESCUED, SourceInput};
+use lake_job_file::LoadOptions;
 use lake_proto::{ErrorClass, Fault};
 
 use super::looked::{Column, Kind, Looked, Written};
@@ -122,7 +123,7 @@ impl<'a> Files<'a> {
 
 fn parsed(path: &str, text: &str) -> Result<lake_job::Pipeline, Fault> {
     let options = LoadOptions::new(chrono::Utc::now().date_naive(), "/");
-    lake_job::parse(path, text, &options, &|_| Err("no SQL file is named".to_owned())).map_err(Fault::from)
+    lake_job_file::parse(path, text, &options, &|_| Err("no SQL file is named".to_owned())).map_err(Fault::from)
 }
 
 fn stores() -> Arc<Stores> {

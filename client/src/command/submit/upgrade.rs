@@ -4,7 +4,8 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
-use lake_job::{Pipeline, with_version};
+use lake_job::Pipeline;
+use lake_job_file::with_version;
 use lake_proto::{ErrorClass, Fault};
 
 use super::{Run, interrupted};

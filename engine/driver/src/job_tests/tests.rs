@@ -1,5 +1,5 @@
 use chrono::NaiveDate;
-use lake_job::{LoadOptions, parse_tests};
+use lake_job_file::{LoadOptions, parse_tests};
 
 use super::*;
 

@@ -14,7 +14,7 @@ fn exporting(folder: &TempDir, keys: &str) -> Pipeline {
          [[export]]\nname = \"partner\"\n{keys}\n"
     );
     let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
-    lake_job::parse("job.toml", &text, &options, &|_| Err("there is no such file".to_owned())).unwrap()
+    lake_job_file::parse("job.toml", &text, &options, &|_| Err("there is no such file".to_owned())).unwrap()
 }
 
 #[tokio::test]

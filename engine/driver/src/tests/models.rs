@@ -31,7 +31,7 @@ async fn run_steps(folder: &TempDir, steps: &str, run_number: i64) -> lake_engin
          schema = {{ id = \"bigint\", orders = \"int\", country = \"string\", churned = \"int\" }}\n{steps}\n"
     );
     let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
-    let pipeline = lake_job::parse("job.toml", &text, &options, &|_| Err(String::new()));
+    let pipeline = lake_job_file::parse("job.toml", &text, &options, &|_| Err(String::new()));
     run_job(folder, pipeline.unwrap_or_else(|errors| panic!("{errors}")), run_number, Arc::new(Alone)).await.0
 }
 

@@ -32,7 +32,7 @@ fn pipeline(folder: &TempDir, version: u32, tables: &str) -> Pipeline {
     let zone = if version == 1 { "" } else { "time_zone = \"Europe/Berlin\"\n" };
     let text = format!("[job]\nname = \"j\"\nversion = {version}\n{zone}[warehouse]\nroot = \"lake\"\n{tables}\n");
     let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
-    let pipeline = lake_job::parse("job.toml", &text, &options, &|_| Err(String::new()));
+    let pipeline = lake_job_file::parse("job.toml", &text, &options, &|_| Err(String::new()));
     pipeline.unwrap_or_else(|errors| panic!("{errors}"))
 }
 

@@ -24,7 +24,7 @@ impl Job<'_> {
         let text = format!("[job]\nname = \"j\"\nversion = {version}\n[warehouse]\nroot = \"lake\"\n{body}\n");
         let mut options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
         change(&mut options);
-        lake_job::parse("job.toml", &text, &options, &|_| Err(String::new()))
+        lake_job_file::parse("job.toml", &text, &options, &|_| Err(String::new()))
             .unwrap_or_else(|errors| panic!("{errors}"))
     }
 

@@ -20,7 +20,7 @@ fn text(sql: &str, more: &str) -> String {
 
 fn read(folder: &TempDir, text: &str) -> Pipeline {
     let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
-    let pipeline = lake_job::parse("job.toml", text, &options, &|_| Err(String::new()));
+    let pipeline = lake_job_file::parse("job.toml", text, &options, &|_| Err(String::new()));
     pipeline.unwrap_or_else(|errors| panic!("{errors}"))
 }
 

@@ -17,7 +17,8 @@ async fn each_run_appends_what_the_web_server_has() {
         server.url
     );
     let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder.path());
-    let pipeline = lake_job::parse("job.toml", &text, &options, &|_| Err("there is no such file".to_owned())).unwrap();
+    let pipeline =
+        lake_job_file::parse("job.toml", &text, &options, &|_| Err("there is no such file".to_owned())).unwrap();
     for run_number in 1..=2 {
         run_job(&folder, pipeline.clone(), run_number, Arc::new(Alone)).await.0.unwrap();
     }

@@ -1,5 +1,5 @@
 use chrono::NaiveDate;
-use lake_job::LoadOptions;
+use lake_job_file::LoadOptions;
 use tempfile::TempDir;
 
 use super::*;
@@ -24,7 +24,7 @@ fn job(folder: &TempDir, queries: &[(&str, &str)]) -> Pipeline {
         text.push_str(&format!("[[table]]\nname = \"{table}\"\nmode = \"overwrite\"\nsql = \"{sql}\"\n"));
     }
     let options = LoadOptions::new(NaiveDate::default(), folder.path());
-    lake_job::parse("job.toml", &text, &options, &|_| Err(String::new())).unwrap()
+    lake_job_file::parse("job.toml", &text, &options, &|_| Err(String::new())).unwrap()
 }
 
 async fn results(pipeline: &Pipeline, most_rows: u64) -> Vec<Upgraded> {
@@ -118,7 +118,7 @@ async fn a_table_that_follows_changes_is_compared_with_a_run_over_everything() {
              from = \"stream(raw.sales)\"\n"
         );
         let options = LoadOptions::new(NaiveDate::default(), folder.path());
-        let pipeline = lake_job::parse("job.toml", &text, &options, &|_| Err(String::new())).unwrap();
+        let pipeline = lake_job_file::parse("job.toml", &text, &options, &|_| Err(String::new())).unwrap();
         let mut shortened = pipeline.clone();
         shortened.tables.truncate(tables);
         let spill = folder.path().join(format!("spill-{number}"));

@@ -37,7 +37,7 @@ pub enum ContractType {
 
 impl ContractType {
     /// Whether the name of a field with this character needs no backticks.
-    pub(crate) fn is_of_word(character: char) -> bool {
+    pub fn is_of_word(character: char) -> bool {
         character.is_alphanumeric() || character == '_'
     }
 

@@ -71,7 +71,7 @@ impl WriteMode {
     }
 
     /// Whether a row replaces the older one with its key, which is lost then.
-    pub(crate) const fn updates_rows(&self) -> bool {
+    pub const fn updates_rows(&self) -> bool {
         match self {
             Self::Merge(_) => true,
             Self::Append | Self::Overwrite | Self::ReplaceWhere { .. } | Self::Scd2(_) => false,
@@ -111,7 +111,7 @@ impl WriteMode {
     }
 
     /// Lets rows stay that the input lacks, because it is no full snapshot.
-    pub(crate) fn keep_missing(&mut self) {
+    pub fn keep_missing(&mut self) {
         match self {
             Self::Merge(merge) => merge.missing = Missing::Keep,
             Self::Scd2(scd2) => scd2.missing = Missing::Keep,

@@ -34,7 +34,7 @@ impl ParamType {
     }
 
     /// Some value of this type.
-    pub(crate) const fn sample(self) -> &'static str {
+    pub const fn sample(self) -> &'static str {
         match self {
             Self::String => "a",
             Self::Int | Self::Float => "1",
@@ -64,7 +64,7 @@ impl ParamType {
     }
 
     /// The type in SQL, which both languages of jobs know.
-    pub(crate) const fn sql(self) -> &'static str {
+    pub const fn sql(self) -> &'static str {
         match self {
             Self::String => "STRING",
             Self::Int => "BIGINT",

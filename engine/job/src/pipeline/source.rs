@@ -67,7 +67,7 @@ impl SourceInput {
     }
 
     /// Why it cannot give rows again that it once had, as the end of a sentence; `None` when it can.
-    pub(crate) const fn forgets(&self) -> Option<&'static str> {
+    pub const fn forgets(&self) -> Option<&'static str> {
         match self {
             Self::Postgres(_) => Some("has only the newest rows"),
             Self::Http(_) => Some("may have only the newest rows"),

@@ -14,7 +14,7 @@ pub const DRIFT_BY_FEATURE: &str = "drift_by_feature";
 /// All functions that ask a model, which they take first.
 pub const ASK_MODELS: [&str; 3] = [PREDICT, DRIFT, DRIFT_BY_FEATURE];
 /// The schema of the tables that have models.
-pub(crate) const MODELS: &str = "models";
+pub const MODELS: &str = "models";
 
 /// The table of the model that an expression asks; `None` for all other expressions.
 ///

@@ -24,7 +24,7 @@ pub fn older(name: &ObjectName) -> Option<(Vec<String>, AsOf)> {
 ///
 /// # Errors
 /// When what follows `AS OF` is no version or no time.
-pub(crate) fn older_of(from: &str) -> Result<Option<(String, AsOf)>, Problem> {
+pub fn older_of(from: &str) -> Result<Option<(String, AsOf)>, Problem> {
     if !from.contains(['@', ' ']) {
         return Ok(None);
     }
@@ -141,7 +141,7 @@ fn is_space(token: &TokenWithSpan) -> bool {
 mod tests {
     use super::super::query_reads;
     use super::*;
-    use crate::errors::Code;
+    use crate::code::Code;
 
     fn reads(language: Language, text: &str) -> Vec<String> {
         let shown = |read: &super::super::Reference| match read.as_of {

@@ -10,7 +10,7 @@ use super::models::{ASK_MODELS, model_table, unnamed_model};
 use super::reads::Reads;
 use super::{Problem, QUERY_IN_CONDITION, Reference, not_sql, statement};
 use crate::as_of::{AsOf, TIME_RULE};
-use crate::errors::Code;
+use crate::code::Code;
 
 /// The one query in `text`, in the language of Spark.
 ///

@@ -7,7 +7,7 @@ use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 use super::{Language, dialect};
 
 /// The bytes of each `:name` and its name, in the order of the text. None in a text that the language cannot read.
-pub(crate) fn named_values(language: Language, text: &str) -> Vec<(Range<usize>, String)> {
+pub fn named_values(language: Language, text: &str) -> Vec<(Range<usize>, String)> {
     let tokens = Tokenizer::new(dialect(language), text).with_unescape(false).tokenize_with_location();
     let tokens = tokens.unwrap_or_default();
     let (mut found, mut before): (Vec<_>, Option<&Token>) = (Vec::new(), None);

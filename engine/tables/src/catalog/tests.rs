@@ -2,7 +2,7 @@
 
 use chrono::NaiveDate;
 use lake_engine_stores::{Guard, Profiles};
-use lake_job::LoadOptions;
+use lake_job_file::LoadOptions;
 
 use super::*;
 
@@ -10,7 +10,7 @@ fn job(folder: &std::path::Path) -> Pipeline {
     let text = "[job]\nname = \"j\"\n[warehouse]\nroot = \"lake\"\n\
                 [[table]]\nname = \"gold.t\"\nmode = \"append\"\nsql = \"SELECT 1 AS n\"\n";
     let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), folder);
-    lake_job::parse("job.toml", text, &options, &|_| Err("there is no such file".to_owned())).unwrap()
+    lake_job_file::parse("job.toml", text, &options, &|_| Err("there is no such file".to_owned())).unwrap()
 }
 
 #[tokio::test]

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use lake_job::{ConnectionProfile, FilesSource, LoadOptions, Pipeline, SourceInput, TableName};
+use lake_job::{ConnectionProfile, FilesSource, Pipeline, SourceInput, TableName};
+use lake_job_file::LoadOptions;
 use lake_proto::Fault;
 use ring::digest::{SHA256, digest};
 use serde_json::Value;
@@ -66,7 +67,7 @@ impl Job {
             // `${` begins a parameter there.
             step.map(|step| step.query.replace("${", "$${")).ok_or_else(|| "there is no such query".to_owned())
         };
-        let mut pipeline = lake_job::parse(FILE, &self.text(), options, &query)?;
+        let mut pipeline = lake_job_file::parse(FILE, &self.text(), options, &query)?;
         for source in &mut pipeline.sources {
             if let Some(files) = self.sources.files.get(&source.name) {
                 source.input = SourceInput::Files(files.clone());

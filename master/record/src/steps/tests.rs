@@ -1,4 +1,4 @@
-use lake_job::LoadOptions;
+use lake_job_file::LoadOptions;
 
 use super::*;
 
@@ -37,7 +37,7 @@ sql = "SELECT a.*, b.* FROM crm_customers a CROSS JOIN landing b"
 
 fn pipeline() -> Pipeline {
     let today = "2026-11-21".parse().unwrap();
-    lake_job::parse("job.toml", JOB, &LoadOptions::new(today, "/"), &|_| Err("no file".to_owned())).unwrap()
+    lake_job_file::parse("job.toml", JOB, &LoadOptions::new(today, "/"), &|_| Err("no file".to_owned())).unwrap()
 }
 
 fn recorded(table: &str, outcome: &str) -> v1::StepRecord {

@@ -1,6 +1,7 @@
 //! The jobs whose runs are shown.
 
-use lake_job::{LoadOptions, Pipeline, parse};
+use lake_job::Pipeline;
+use lake_job_file::{LoadOptions, parse};
 
 pub(crate) const RETAIL: &str = r#"
 [job]

@@ -1,5 +1,6 @@
 use lake_job::syntax::{Expr, ExprId, Plan, Query};
-use lake_job::{LoadOptions, Pipeline, SourceInput, TableInput};
+use lake_job::{Pipeline, SourceInput, TableInput};
+use lake_job_file::LoadOptions;
 
 use super::*;
 
@@ -41,7 +42,7 @@ fn source(columns: Vec<Column>) -> Source {
 
 fn parsed(text: &str) -> Pipeline {
     let options = LoadOptions::new(chrono::NaiveDate::default(), "/jobs");
-    lake_job::parse("job.toml", text, &options, &|_| Err(String::new()))
+    lake_job_file::parse("job.toml", text, &options, &|_| Err(String::new()))
         .unwrap_or_else(|errors| panic!("{errors}\n{text}"))
 }
 

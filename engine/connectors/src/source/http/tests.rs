@@ -15,7 +15,8 @@ use lake_engine_stores::http::client;
 use lake_engine_stores::http::requests::get;
 use lake_engine_stores::{Guard, Profiles};
 use lake_engine_testing::http::{Server, json, status};
-use lake_job::{LoadOptions, SourceInput};
+use lake_job::SourceInput;
+use lake_job_file::LoadOptions;
 use lake_proto::ErrorClass;
 use tempfile::TempDir;
 
@@ -29,7 +30,7 @@ fn source(url: &str, keys: &str) -> HttpSource {
          [[table]]\nname = \"t\"\nfrom = \"api\"\nmode = \"append\"\n"
     );
     let options = LoadOptions::new(NaiveDate::from_ymd_opt(2026, 1, 1).unwrap(), "/jobs");
-    let pipeline = lake_job::parse("job.toml", &text, &options, &|_| Err("there is no such file".to_owned()));
+    let pipeline = lake_job_file::parse("job.toml", &text, &options, &|_| Err("there is no such file".to_owned()));
     match pipeline.unwrap_or_else(|errors| panic!("{errors}")).sources.remove(0).input {
         SourceInput::Http(http) => *http,
         other => panic!("{other:?}"),

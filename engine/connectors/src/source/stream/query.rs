@@ -257,7 +257,8 @@ mod tests {
     use datafusion::prelude::SessionContext;
     use lake_engine_base::new_rows::reference;
     use lake_engine_sql::spark_sql;
-    use lake_job::{LoadOptions, Merge, Missing, Origin, TableName, WriteMode};
+    use lake_job::{Merge, Missing, Origin, TableName, WriteMode};
+    use lake_job_file::LoadOptions;
 
     use super::*;
 
@@ -266,7 +267,7 @@ mod tests {
         let text = "[job]\nname = \"j\"\n[warehouse]\nroot = \"/lake\"\n[[table]]\nname = \"t\"\nmode = \"append\"\n\
                     sql = \"\"\"SELECT *\nFROM stream(bronze.orders),\n stream(b.landing)\"\"\"\n";
         let options = LoadOptions::new(NaiveDate::MIN, Path::new("/"));
-        let pipeline = lake_job::parse("job.toml", text, &options, &|_| Err(String::new())).unwrap();
+        let pipeline = lake_job_file::parse("job.toml", text, &options, &|_| Err(String::new())).unwrap();
         Table { mode, ..pipeline.tables[0].clone() }
     }
 

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use chrono::NaiveDate;
-use lake_job::{LoadOptions, Pipeline, TableName, keep_steps};
+use lake_job::{Pipeline, TableName, keep_steps};
+use lake_job_file::LoadOptions;
 use lake_proto::written::{Written, attached};
 use lake_proto::{ErrorClass, Fault, StepState, v1};
 use lake_record::{ApplicationRecord, ApplicationSummary};
@@ -92,7 +93,7 @@ pub fn with_params(
         let text = written.files.get(&file.display().to_string()).cloned();
         text.ok_or_else(|| "the run did not use this file; submit the job with --param".to_owned())
     };
-    let pipeline = lake_job::parse(&written.file, &written.text, &options, &kept)?;
+    let pipeline = lake_job_file::parse(&written.file, &written.text, &options, &kept)?;
     // A parameter may be a part of the job's name.
     let job_name = if pipeline.name == before.name { summary.job_name.clone() } else { pipeline.name.clone() };
     let name = if summary.name == summary.job_name { job_name.clone() } else { summary.name.clone() };
@@ -160,7 +161,8 @@ fn left(record: &ApplicationRecord, pipeline: &Pipeline) -> BTreeSet<TableName> 
 
 #[cfg(test)]
 mod tests {
-    use lake_job::{Read, parse};
+    use lake_job::Read;
+    use lake_job_file::parse;
     use lake_record::{ApplicationState, StepRecord, written_in};
 
     use super::*;

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use chrono::NaiveDate;
-use lake_job::{BranchName, LoadOptions, Start};
+use lake_job::{BranchName, Start};
+use lake_job_file::LoadOptions;
 use lake_proto::{DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, Fault, quantity, v1};
 use serde::Deserialize;
 use serde_json::Value;
@@ -86,7 +87,7 @@ pub fn create(body: &[u8], fresh_id: String, today: NaiveDate) -> Result<Created
     }
     let no_files =
         |_: &std::path::Path| Err("a job that comes by REST has no files: write the query in 'sql'".to_owned());
-    let mut pipeline = lake_job::parse("job.toml", &text, &load, &no_files)?;
+    let mut pipeline = lake_job_file::parse("job.toml", &text, &load, &no_files)?;
     if let Some(branch) = branch {
         pipeline = pipeline.on_branch(branch);
         pipeline.check_branch_has_steps()?;

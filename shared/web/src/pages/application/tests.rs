@@ -1,4 +1,4 @@
-use lake_job::{LoadOptions, parse};
+use lake_job_file::{LoadOptions, parse};
 use lake_proto::{ErrorClass, Fault, Role};
 use lake_record::ViolatingRows;
 

@@ -1,6 +1,7 @@
 use std::sync::Arc;
 
-use lake_job::{LoadOptions, Pipeline, parse};
+use lake_job::Pipeline;
+use lake_job_file::{LoadOptions, parse};
 
 use super::*;
 use crate::pages::fixture::{self, summary};

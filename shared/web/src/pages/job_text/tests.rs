@@ -1,4 +1,5 @@
-use lake_job::{LoadOptions, Script, TableInput, WriteMode, parse};
+use lake_job::{Script, TableInput, WriteMode};
+use lake_job_file::{LoadOptions, parse};
 
 use super::*;
 
