@@ -17,7 +17,7 @@ import urllib.request
 from collections.abc import Iterable, Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "scripts/lib"))
+sys.path.insert(0, str(ROOT / "tests/harness/python"))
 
 from processes import Daemon  # noqa: E402 (found by the line above)
 

@@ -5,7 +5,7 @@ import tempfile
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-sys.path[:0] = [str(ROOT / "scripts/lib"), str(ROOT / "tests/src/browser")]
+sys.path[:0] = [str(ROOT / "tests/harness/python"), str(ROOT / "tests/harness/rust/browser")]
 
 import places  # noqa: E402 (found by the line above)
 from processes import BIN, ENDED, Cluster, Gateway, Point  # noqa: E402

@@ -1,5 +1,5 @@
 //! Reads a page as far as tests here need it. Whether Prometheus is content is for `promtool` to say, on pages of real daemons
-//! (tests/tests/it/metrics.rs).
+//! (tests/integration/metrics.rs).
 
 use std::collections::BTreeMap;
 
