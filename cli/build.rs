@@ -15,7 +15,10 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
     println!("cargo::rerun-if-env-changed=LAKE_PACK_RELOCATIONS");
     if env::var("TARGET").is_ok_and(|target| target == TARGET) && !is_another_linker_asked_for() && rust_brings_one() {
-        println!("cargo::rustc-link-arg-bins=-Wl,--icf=all");
+        // A debug build is linked often, and tests start it thousands of times. Folding would slow the one, and a million
+        // relocations the other.
+        let is_debug = env::var("PROFILE").is_ok_and(|profile| profile == "debug");
+        println!("cargo::rustc-link-arg-bins={}", if is_debug { "-no-pie" } else { "-Wl,--icf=all" });
         if env::var("LAKE_PACK_RELOCATIONS").is_ok_and(|wanted| wanted == "true") {
             println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");
         }

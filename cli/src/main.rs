@@ -48,6 +48,8 @@ Commands:
 'lake help TOPIC' prints a page of the manual, such as 'lake help start'. 'lake help topics' lists them.";
 
 fn main() -> ExitCode {
+    #[cfg(any(feature = "failpoints", debug_assertions))]
+    lake_proto::point::arm();
     let arguments: Vec<OsString> = std::env::args_os().collect();
     let this = arguments.first().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     name_process(&this);

@@ -23,7 +23,7 @@ fn the_page_has_every_command_and_option() {
     let mut commands = String::new();
     describe("lake", &lake, &mut commands);
 
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/cli.md");
+    let path = Path::new(".").join("../docs/cli.md");
     let page = fs::read_to_string(&path).unwrap();
     let (head, rest) = page.split_once(BEGIN).expect("docs/cli.md has no place for the commands");
     let (_, tail) = rest.split_once(END).expect("docs/cli.md has no end of the commands");

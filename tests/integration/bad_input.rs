@@ -204,7 +204,7 @@ fn a_variable_that_is_not_set_is_named() -> Result<()> {
 
 #[test]
 fn a_postgres_server_that_goes_in_mid_read_is_unavailable_and_nothing_is_committed() -> Result<()> {
-    let mut server = Postgres::start()?;
+    let server = Postgres::start()?;
     let workspace = Workspace::new()?;
     let job = workspace.job("gone", CRM)?;
     let submit = Submit::local().env("CRM_URL", &server.url()).arg(&job);
@@ -213,7 +213,7 @@ fn a_postgres_server_that_goes_in_mid_read_is_unavailable_and_nothing_is_committ
     gate.wait_for_visitors(1)?;
     // The gate falls with the server.
     std::mem::forget(gate);
-    server.crash()?;
+    server.crash();
     let status = process.wait(lake_tests::DEADLINE)?;
     assert_eq!(status.code(), Some(6), "{}", process.stderr());
     assert!(process.stderr().contains("error[unavailable/"), "{}", process.stderr());

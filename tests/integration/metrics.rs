@@ -14,7 +14,7 @@ use lake_tests::{DEADLINE, wait_for};
 fn promtool(arguments: &[&str], input: &str) -> Result<String> {
     let mut command = Command::new("promtool");
     command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().context("cannot run promtool: scripts/test installs it (Debian: prometheus)")?;
+    let mut child = command.spawn().context("cannot run promtool: scripts/test --ci installs it")?;
     let mut stdin = child.stdin.take().context("no stdin")?;
     stdin.write_all(input.as_bytes())?;
     drop(stdin);

@@ -119,7 +119,7 @@ mod tests {
     #[test]
     fn both_schemas_are_those_of_the_types() {
         for (file, generated) in [("src/schema.json", checked()), ("../../docs/job.schema.json", published())] {
-            let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
+            let path = Path::new(".").join(file);
             if std::env::var_os("LAKE_WRITE_SCHEMA").is_some() {
                 std::fs::write(&path, &generated).unwrap();
             }

@@ -8,10 +8,13 @@ import subprocess
 import sys
 from collections.abc import Callable
 
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 INSTALLED_BY = {
     "cargo": "a Rust toolchain of rust-version in Cargo.toml or newer (rustup)",
     "cc": "apt-get install build-essential",
+    "chromium": "apt-get install chromium",
     "curl": "apt-get install curl",
+    "docker-engine": "one that answers `docker info`",
     "ip": "apt-get install iproute2",
     "java": "apt-get install default-jre-headless",
     "jdbc": "apt-get install default-jdk-headless libpostgresql-jdbc-java",
@@ -20,17 +23,24 @@ INSTALLED_BY = {
     "odbc": "apt-get install unixodbc odbc-postgresql",
     "openssl": "apt-get install openssl",
     "postgresql": "apt-get install postgresql",
-    "protoc": "apt-get install protobuf-compiler",
     "python3-venv": "apt-get install python3-venv",
+    "root": "run it with sudo",
+    "spark-golden-files": "see scripts/test spark-sql --help",
     "unshare": "apt-get install util-linux",
     "xxd": "apt-get install xxd",
 }
-FOR_BUILDING = ["cargo", "cc", "protoc"]
+FOR_BUILDING = ["cargo", "cc"]
 
 
 def is_there(name: str) -> bool:
     if name == "postgresql":
         return any(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres")) and shutil.which("psql") is not None
+    if name == "root":
+        return os.geteuid() == 0
+    if name == "docker-engine":
+        return is_there("docker") and subprocess.run(["timeout", "10", "docker", "info"], capture_output=True).returncode == 0
+    if name == "spark-golden-files":
+        return (ROOT.parent / "shared/suites/spark-sql/run").exists()
     if name == "jdbc":
         return shutil.which("javac") is not None and pathlib.Path("/usr/share/java/postgresql.jar").exists()
     if name == "odbc":
@@ -86,10 +96,10 @@ def python_with(python: pathlib.Path, modules: list[str], packages: list[str]) -
     subprocess.run([python, "-m", "pip", "install", "--quiet", *packages], check=True)
 
 
-def prepare_test_python() -> None:
+def prepare_test_python(packages: str = "packages") -> None:
     """Makes the environment of the tests, with PySpark's client and delta-spark, unless LAKE_TEST_PYTHON names another."""
     if "LAKE_TEST_PYTHON" not in os.environ:
-        subprocess.run(["bash", "-euc", ". scripts/lib/prepare.sh"], cwd=pathlib.Path(__file__).parents[3], check=True)
+        subprocess.run([ROOT / "scripts/lib/prepare", packages, "python"], check=True)
 
 
 def run_main(main: Callable[[], None]) -> None:

@@ -17,7 +17,8 @@ from waiting import waiter
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "lake"
-TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", CACHE / "target"))
+TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", CACHE / "target")).absolute()
+OPTIMISED = TARGET / "optimised/release"
 BIN = pathlib.Path(os.environ.get("LAKE_BIN", TARGET / "debug")).absolute()
 ENDED = ["FINISHED", "FAILED", "KILLED", "ERROR"]
 
@@ -29,15 +30,13 @@ def run(command, **options):
 
 
 def build():
-    run(["cargo", "build", "--locked", "--workspace", "--bins"], cwd=ROOT,
-        env={**os.environ, "CARGO_TARGET_DIR": str(TARGET)})
+    run([ROOT / "scripts/cargo", "build", "--workspace", "--bins"])
 
 
 def unit_tests(crate):
     """The program that has the unit tests of a crate."""
     package = crate.replace("_", "-")
-    built = run(["cargo", "test", "--locked", "--package", package, "--lib", "--no-run", "--message-format", "json"], cwd=ROOT,
-                env={**os.environ, "CARGO_TARGET_DIR": str(TARGET)}, capture_output=True).stdout
+    built = run([ROOT / "scripts/cargo", "build", "--package", package, "--tests", "--message-format", "json"], capture_output=True).stdout
     artifacts = (json.loads(line) for line in built.splitlines())
     return next(artifact["executable"] for artifact in artifacts
                 if artifact.get("executable") and artifact["target"]["name"] == crate)

@@ -1,22 +1,23 @@
 """Starts a suite whose tests are written for pytest."""
 import os
-import subprocess
 import sys
 
-from needs import need_programs
+from needs import need_programs, prepare_test_python
 from processes import BIN, CACHE, ROOT
+
+BROWSER_SUITES = ["console", "rights"]
 
 
 def run_suite(name: str, usage: str, programs: list[str]) -> None:
-    """Replaces this process with pytest, which gets the options of the command line."""
+    """Replaces this process with pytest, which gets the options of the command line. The first may name a file of the suite."""
     options = sys.argv[1:]
     if options[:1] in (["-h"], ["--help"]):
         print(usage.strip())
         return
     need_programs(BIN, programs)
-    if "LAKE_TEST_PYTHON" not in os.environ:
-        subprocess.run(["bash", "-euc", ". scripts/lib/prepare.sh"], cwd=ROOT, check=True)
+    prepare_test_python("more-packages" if name in BROWSER_SUITES else "packages")
     python = os.environ.get("LAKE_TEST_PYTHON", str(CACHE / "python/bin/python"))
     (folder,) = (run.parent for run in ROOT.glob(f"tests/*/{name}/run"))
-    os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
-    os.execv(python, [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", str(folder), *options])
+    tests = folder / options.pop(0) if options and options[0].startswith("test_") else folder
+    os.environ.update(LAKE_BIN=str(BIN), PYTHONDONTWRITEBYTECODE="1")
+    os.execv(python, [python, "-m", "pytest", "-q", "-rfEs", "-p", "no:cacheprovider", str(tests), *options])

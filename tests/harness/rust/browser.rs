@@ -36,7 +36,11 @@ impl Browser {
         let directory = tempfile::Builder::new().prefix("lake-browser-").tempdir()?;
         let mut command = Command::new(&python);
         // -B: the scripts are in the checkout, where nothing is to be left.
-        command.arg("-B").arg(project()?.join("tests/harness/rust/browser/main.py")).arg(scenario).arg(arguments.to_string());
+        command
+            .arg("-B")
+            .arg(project()?.join("tests/harness/rust/browser/main.py"))
+            .arg(scenario)
+            .arg(arguments.to_string());
         command.env("TMPDIR", directory.path()).current_dir(directory.path());
         let process = Process::start("browser", command, directory.path())?;
         Ok(Self { process, scenario: scenario.to_owned(), _directory: directory })

@@ -41,7 +41,8 @@ sql = "SELECT bucket, count(*) AS numbers FROM bronze.numbers GROUP BY bucket"
 /// # Errors
 /// When the test crate is not inside it.
 pub fn project() -> Result<PathBuf> {
-    Ok(Path::new(env!("CARGO_MANIFEST_DIR")).parent().context("the test crate has no parent folder")?.to_owned())
+    // Tests start in the folder of their crate. The path at compile time is that of the mirror of scripts/cargo.
+    Ok(std::env::current_dir()?.parent().context("the test crate has no parent folder")?.to_owned())
 }
 
 /// job.toml of an example.

@@ -1,49 +1,35 @@
-//! A real PostgreSQL server of the distribution, with a data directory of its own, on a free port.
+//! A real PostgreSQL server for a job to read, with gates that stop a read in its middle.
 
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use anyhow::{Context, Result};
-use rustix::process::Signal;
-use tempfile::TempDir;
+use anyhow::Result;
+use lake_test_postgres::Server;
 
-use crate::process::{Process, signal};
+use crate::process::Process;
 use crate::{DEADLINE, wait_for};
 
 const USER: &str = "postgres";
+/// It is the same in a URL, so a test can search any output for it.
 const PASSWORD: &str = "lake-test-password";
-const PORT_ATTEMPTS: usize = 5;
 
 /// The server, ended when dropped.
 pub struct Postgres {
-    process: Option<Process>,
-    port: u16,
-    programs: PathBuf,
-    directory: TempDir,
+    server: Server,
 }
 
 impl Postgres {
     /// Starts a server with an empty database `crm`; every connection needs a password.
     ///
     /// # Errors
-    /// When PostgreSQL is not installed or does not start.
+    /// When the database cannot be made.
     pub fn start() -> Result<Self> {
-        let programs = programs()?;
-        let directory = tempfile::Builder::new().prefix("lake-postgres-").tempdir()?;
-        let data = directory.path().join("data");
-        let password = directory.path().join("password");
-        std::fs::write(&password, PASSWORD)?;
-        give_away(directory.path())?;
-        let mut initdb = unprivileged(&programs.join("initdb"));
-        initdb.arg("-D").arg(&data).arg("--pwfile").arg(&password);
-        initdb.args(["-U", USER, "-A", "scram-sha-256", "-E", "UTF8", "--locale=C", "--no-sync"]);
-        checked(initdb.current_dir(directory.path()).output()?, "initdb")?;
-        let mut server = Self { process: None, port: 0, programs, directory };
-        server.launch()?;
-        server.psql("postgres", "CREATE DATABASE crm")?;
-        Ok(server)
+        let server = Server::start_with(|_| vec!["full_page_writes=off", "wal_level=logical"]);
+        server.psql("postgres", &format!("ALTER ROLE {USER} PASSWORD '{PASSWORD}'"));
+        let postgres = Self { server };
+        postgres.psql("postgres", "CREATE DATABASE crm")?;
+        Ok(postgres)
     }
 
     /// URL of the database `crm`.
@@ -53,7 +39,7 @@ impl Postgres {
 
     /// The same with another password.
     pub fn url_with_password(&self, password: &str) -> String {
-        format!("postgres://{USER}:{password}@127.0.0.1:{}/crm", self.port)
+        format!("postgres://{USER}:{password}@127.0.0.1:{}/crm", self.server.port())
     }
 
     /// Runs SQL with psql and returns what it prints, unaligned, tuples only.
@@ -75,14 +61,8 @@ impl Postgres {
     }
 
     /// Ends the server at once, as a crash would.
-    ///
-    /// # Errors
-    /// When it does not end.
-    pub fn crash(&mut self) -> Result<()> {
-        let mut process = self.process.take().context("the server is not running")?;
-        // SIGQUIT is PostgreSQL's immediate shutdown: its children end too, nothing is flushed.
-        signal(process.pid(), Signal::QUIT)?;
-        process.wait(Duration::from_secs(30)).map(drop)
+    pub fn crash(&self) {
+        self.server.crash();
     }
 
     /// Makes the function `gate(bigint)`, which gives its argument back as soon as the gate is open, and closes the
@@ -112,7 +92,7 @@ impl Postgres {
         let mut command = self.psql_command("crm");
         command.env("PGAPPNAME", &name);
         command.args(["-c", &format!("SELECT pg_advisory_lock({key})"), "-c", "SELECT pg_sleep(86400)"]);
-        let keeper = Process::start(&name, command, self.directory.path())?;
+        let keeper = Process::start(&name, command, &self.server.data().with_file_name("gates"))?;
         let gate = Gate { server: self, key, name, keeper: Some(keeper) };
         let held = format!(
             "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND granted AND mode = 'ExclusiveLock' AND objid = {key}"
@@ -124,45 +104,10 @@ impl Postgres {
     }
 
     fn psql_command(&self, database: &str) -> Command {
-        let mut command = Command::new(self.programs.join("psql"));
+        let mut command = Command::new(self.server.program("psql"));
         command.args(["-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-h", "127.0.0.1", "-U", USER, "-d", database]);
-        command.arg("-p").arg(self.port.to_string()).env("PGPASSWORD", PASSWORD);
+        command.arg("-p").arg(self.server.port().to_string()).env("PGPASSWORD", PASSWORD);
         command
-    }
-
-    fn launch(&mut self) -> Result<()> {
-        let mut last = None;
-        for _ in 0..PORT_ATTEMPTS {
-            // PostgreSQL cannot choose a port itself; somebody else may take this one first.
-            let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
-            match self.launch_on(port) {
-                Ok(()) => return Ok(()),
-                Err(error) => last = Some(error),
-            }
-        }
-        Err(last.unwrap_or_else(|| anyhow::anyhow!("no free port")))
-    }
-
-    fn launch_on(&mut self, port: u16) -> Result<()> {
-        let folder = self.directory.path();
-        let mut command = unprivileged(&self.programs.join("postgres"));
-        command.arg("-D").arg(folder.join("data")).arg("-p").arg(port.to_string()).arg("-k").arg(folder);
-        let settings = ["listen_addresses=127.0.0.1", "fsync=off", "full_page_writes=off", "max_connections=200"];
-        for setting in settings.into_iter().chain(["wal_level=logical"]) {
-            command.args(["-c", setting]);
-        }
-        command.current_dir(folder);
-        let mut process = Process::start("postgres", command, folder)?;
-        self.port = port;
-        let ready = wait_for("PostgreSQL to be ready", Duration::from_secs(60), || {
-            if !process.is_running() {
-                return Some(Err(anyhow::anyhow!("PostgreSQL has ended: {}", process.stderr())));
-            }
-            self.psql("postgres", "SELECT 1").ok().map(|_| Ok(()))
-        });
-        ready??;
-        self.process = Some(process);
-        Ok(())
     }
 }
 
@@ -213,41 +158,6 @@ impl Drop for Gate<'_> {
         // The server may be gone, and the gate with it.
         let _ = self.release();
     }
-}
-
-impl Drop for Postgres {
-    fn drop(&mut self) {
-        if self.process.is_some() && self.crash().is_err() {
-            eprintln!("PostgreSQL on port {} could not be ended", self.port);
-        }
-    }
-}
-
-/// The newest installed server.
-fn programs() -> Result<PathBuf> {
-    let root = Path::new("/usr/lib/postgresql");
-    let versions = std::fs::read_dir(root).context("PostgreSQL is not installed: scripts/test installs it")?;
-    let number = |path: &PathBuf| path.file_name().and_then(|name| name.to_str()?.parse::<u32>().ok());
-    let folders = versions.filter_map(|entry| Some(entry.ok()?.path()));
-    let newest = folders.filter(|path| path.join("bin/postgres").is_file()).max_by_key(number);
-    Ok(newest.context("no PostgreSQL server under /usr/lib/postgresql: scripts/test installs it")?.join("bin"))
-}
-
-/// PostgreSQL refuses to run as root: it then runs as the user that its package has made.
-fn unprivileged(program: &Path) -> Command {
-    if !rustix::process::geteuid().is_root() {
-        return Command::new(program);
-    }
-    let mut command = Command::new("setpriv");
-    command.args(["--reuid", USER, "--regid", USER, "--clear-groups", "--"]).arg(program);
-    command
-}
-
-fn give_away(directory: &Path) -> Result<()> {
-    if !rustix::process::geteuid().is_root() {
-        return Ok(());
-    }
-    checked(Command::new("chown").args(["-R", USER]).arg(directory).output()?, "chown").map(drop)
 }
 
 fn checked(output: Output, what: &str) -> Result<String> {

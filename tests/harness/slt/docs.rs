@@ -1,15 +1,15 @@
 //! The examples of `docs/sql.md` are the queries of `tests/sql/spark/examples`.
 
 use anyhow::{Context, Result, bail, ensure};
-use lake_tests::fixture::files_below;
+use lake_tests::fixture::{files_below, project};
 use sqllogictest::{DefaultColumnType, ExpectedError, QueryExpect};
 
+use crate::rows;
 use crate::script::Record;
-use crate::{rows, tests_folder};
 
 /// Compares the page with the files, or rewrites it if `LAKE_WRITE_DOCS` is set.
 pub(crate) fn check() -> Result<()> {
-    let path = tests_folder().join("../docs/sql.md");
+    let path = project()?.join("docs/sql.md");
     let page = std::fs::read_to_string(&path)?;
     let (introduction, _) = page.split_once("\n### ").context("docs/sql.md has no examples")?;
     let current = format!("{introduction}{}", examples()?);
@@ -21,7 +21,7 @@ pub(crate) fn check() -> Result<()> {
 }
 
 fn examples() -> Result<String> {
-    let mut files = files_below(&tests_folder().join("sql/spark/examples"), ".slt");
+    let mut files = files_below(&project()?.join("tests/sql/spark/examples"), ".slt");
     files.sort();
     let (mut page, mut heading) = (String::new(), None);
     for file in files {

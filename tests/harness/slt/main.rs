@@ -9,11 +9,10 @@ mod rows;
 mod script;
 mod self_tests;
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
-use lake_tests::fixture::files_below;
+use lake_tests::fixture::{files_below, project};
 use sqllogictest::Runner;
 use sqllogictest::harness::{self, Arguments, Trial};
 
@@ -22,7 +21,7 @@ use self::deployment::{Deployment, Mode};
 use self::script::Script;
 
 fn main() -> Result<ExitCode> {
-    let folder = tests_folder().join("sql");
+    let folder = project()?.join("tests/sql");
     let mut files = files_below(&folder, ".slt");
     ensure!(!files.is_empty(), "no .slt file below {}", folder.display());
     files.sort();
@@ -68,9 +67,4 @@ fn run(script: Script, dialect: Dialect, mode: Mode) -> Result<()> {
 
 fn trial(name: &str, test: impl FnOnce() -> Result<()> + Send + 'static) -> Trial {
     Trial::test(name, || test().map_err(|error| format!("{error:#}").into()))
-}
-
-/// Checkouts share a target directory, so the one that runs this program may not be the one that has compiled it.
-fn tests_folder() -> PathBuf {
-    std::env::var_os("CARGO_MANIFEST_DIR").map_or_else(|| env!("CARGO_MANIFEST_DIR").into(), PathBuf::from)
 }

@@ -2,6 +2,8 @@
 //!
 //! PostgreSQL refuses to run as root; then it runs as the user `postgres` or `nobody`.
 
+#![expect(clippy::expect_used, clippy::panic, reason = "a fixture fails its test by a panic")]
+
 use std::io::{BufRead, BufReader, Read};
 use std::net::TcpListener;
 use std::os::unix::fs::chown;
@@ -11,11 +13,14 @@ use std::process::{Child, ChildStderr, Command, Stdio};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 /// The superuser's password: with characters that a URL must escape.
 pub const PASSWORD: &str = "p@ss/word";
 const PASSWORD_IN_URL: &str = "p%40ss%2Fword";
+/// A folder of `scripts/test` for one run. That runner also ends the servers that a test program leaves behind.
+const SCRATCH: &str = "LAKE_TEST_SCRATCH";
 
 /// A running server.
 pub struct Server {
@@ -34,26 +39,18 @@ impl Server {
     /// Starts a server of its own with further settings; `prepare` is given its data directory and may put files there.
     pub fn start_with(prepare: impl FnOnce(&Path) -> Vec<&'static str>) -> Self {
         let binaries = binaries();
-        let directory = tempfile::Builder::new().prefix("lake-pg-").tempdir().expect("temporary directory");
         let user = unprivileged_user();
-        let (data, password_file) = (directory.path().join("data"), directory.path().join("password"));
-        std::fs::write(&password_file, PASSWORD).expect("password file");
-        if let Some((uid, gid)) = user {
-            for path in [directory.path(), &password_file] {
-                chown(path, Some(uid), Some(gid)).expect("chown");
-            }
+        let directory = temporary_directory(user);
+        let data = directory.path().join("data");
+        match std::env::var_os(SCRATCH) {
+            Some(scratch) => copy_template(&Path::new(&scratch).join("postgres-template"), &data, user),
+            None => initdb(directory.path(), user),
         }
-        let mut initdb = as_user(&binaries.join("initdb"), user, directory.path());
-        initdb.arg("-D").arg(&data).arg("--pwfile").arg(&password_file);
-        initdb.args(["-U", "postgres", "-A", "scram-sha-256", "-E", "UTF8", "--locale=C.UTF-8", "--no-sync"]);
-        let made = initdb.output().expect("initdb starts");
-        assert!(made.status.success(), "initdb: {}", String::from_utf8_lossy(&made.stderr));
-        let mut settings = vec!["fsync=off", "unix_socket_directories=", "shared_buffers=256MB", "max_connections=200"];
+        let mut settings =
+            vec!["fsync=off", "jit=off", "unix_socket_directories=", "shared_buffers=256MB", "max_connections=200"];
         settings.extend(prepare(&data));
         for file in std::fs::read_dir(&data).expect("data directory").flatten() {
-            if let Some((uid, gid)) = user {
-                chown(file.path(), Some(uid), Some(gid)).expect("chown");
-            }
+            hand_over(&file.path(), user);
         }
         // The port may be taken between its choice and its use.
         for _ in 0..10 {
@@ -80,6 +77,10 @@ impl Server {
         shared.upgrade().unwrap_or_else(|| {
             let server = Arc::new(Self::start());
             *shared = Arc::downgrade(&server);
+            if std::env::var_os(SCRATCH).is_some() {
+                // The runner starts one test after the other, so the server would end between any two.
+                std::mem::forget(server.clone());
+            }
             server
         })
     }
@@ -92,6 +93,11 @@ impl Server {
     /// Where its files are.
     pub fn data(&self) -> PathBuf {
         self.directory.path().join("data")
+    }
+
+    /// The path of one of its programs, such as `psql`.
+    pub fn program(&self, name: &str) -> PathBuf {
+        self.binaries.join(name)
     }
 
     /// Port on 127.0.0.1.
@@ -127,8 +133,10 @@ impl Server {
     /// Ends the server as a crash does, without good-bye.
     pub fn crash(&self) {
         let mut postmaster = self.postmaster.lock();
-        signal(&postmaster, "-QUIT");
-        let _ = postmaster.wait();
+        if matches!(postmaster.try_wait(), Ok(None)) {
+            let _ = kill_process(Pid::from_child(&postmaster), Signal::QUIT);
+            let _ = postmaster.wait();
+        }
     }
 
     /// Starts the server again after a crash, on the same port.
@@ -145,16 +153,44 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let postmaster = self.postmaster.get_mut();
-        if matches!(postmaster.try_wait(), Ok(None)) {
-            signal(postmaster, "-QUIT");
-            let _ = postmaster.wait();
-        }
+        self.crash();
     }
 }
 
-fn signal(process: &Child, signal: &str) {
-    let _ = Command::new("kill").args([signal, &process.id().to_string()]).status();
+/// `initdb` takes longer than most tests, so a run calls it once.
+fn copy_template(template: &Path, data: &Path, user: Option<(u32, u32)>) {
+    if !template.exists() {
+        let directory = temporary_directory(user);
+        initdb(directory.path(), user);
+        // This fails when another process has been quicker.
+        let _ = std::fs::rename(directory.path().join("data"), template);
+    }
+    let copied = Command::new("cp").arg("-a").args([template, data]).status().expect("cp starts");
+    assert!(copied.success(), "cannot copy {}", template.display());
+}
+
+/// Makes the folder `data` in `directory`.
+fn initdb(directory: &Path, user: Option<(u32, u32)>) {
+    let password_file = directory.join("password");
+    std::fs::write(&password_file, PASSWORD).expect("password file");
+    hand_over(&password_file, user);
+    let mut initdb = as_user(&binaries().join("initdb"), user, directory);
+    initdb.args(["-D", "data", "--pwfile"]).arg(&password_file);
+    initdb.args(["-U", "postgres", "-A", "scram-sha-256", "-E", "UTF8", "--locale=C.UTF-8", "--no-sync"]);
+    let made = initdb.output().expect("initdb starts");
+    assert!(made.status.success(), "initdb: {}", String::from_utf8_lossy(&made.stderr));
+}
+
+fn temporary_directory(user: Option<(u32, u32)>) -> TempDir {
+    let directory = tempfile::Builder::new().prefix("lake-pg-").tempdir().expect("temporary directory");
+    hand_over(directory.path(), user);
+    directory
+}
+
+fn hand_over(path: &Path, user: Option<(u32, u32)>) {
+    if let Some((uid, gid)) = user {
+        chown(path, Some(uid), Some(gid)).expect("chown");
+    }
 }
 
 /// The newest installed version.

@@ -8,7 +8,7 @@ import tempfile
 import time
 import unittest
 
-BENCH = pathlib.Path(__file__).resolve().parents[2] / "scripts/bench"
+BENCH = pathlib.Path(__file__).resolve().parents[3] / "scripts/bench"
 
 
 class BrokenProgram(unittest.TestCase):

@@ -6,7 +6,7 @@ import tempfile
 import tomllib
 import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 # Each package, and its folder for documents.
 PACKAGES = {"lake-*.whl": "*.dist-info", "lake_jobs-*.whl": "*.dist-info", "*.deb": "usr/share/doc/lake", "*.tar.gz": "lake-*"}

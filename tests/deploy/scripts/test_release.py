@@ -16,7 +16,7 @@ import unittest
 import urllib.request
 from collections.abc import Iterable, Iterator
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "tests/harness/python"))
 
 from processes import Daemon  # noqa: E402 (found by the line above)
