@@ -77,6 +77,9 @@ fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
         // The rule that moves `s.field` towards the scan drops what a subquery computes under the name of its input, as in
         // `k + 1 AS k`, and mixes up the columns of a union.
         .set_bool("datafusion.optimizer.enable_leaf_expression_pushdown", false)
+        // The filter that `min` and `max` give their scan leaves out calls over expressions, and columns that have had only NULL so
+        // far. It drops the rows that these still need.
+        .set_bool("datafusion.optimizer.enable_aggregate_dynamic_filter_pushdown", false)
 }
 
 /// Memory and spill space that all tasks of a process share. The directory is made when it is not there.
