@@ -27,7 +27,7 @@ use lake_engine_delta::{
     CONFLICT, Change, DeltaTable, LiveFile, NewTable, Reads, Snapshot, WriteSpec, Written, table_schema,
 };
 use lake_engine_session::planning::{self, physical_plan};
-use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
+use lake_engine_tables::catalog::{Edit, Otherwise, Outside, check_spark_folder, name_taken};
 use lake_engine_tables::unique_keys::{self, has_keys};
 use lake_engine_tables::write::target::{self, Destination, Target};
 use lake_engine_tables::write::{self, Placed, Rows, Staged, Uncommitted, Writer};
@@ -151,7 +151,7 @@ impl Writing<'_> {
     ) -> Result<Option<u64>> {
         let (location, path) = match &found {
             Some(table) => (table.location().clone(), None),
-            None => self.new_location()?,
+            None => self.new_location().await?,
         };
         let step = Table {
             partition_by: definition.partition_by.clone(),
@@ -180,8 +180,9 @@ impl Writing<'_> {
     }
 
     /// Where a new table goes; with the path that the catalogue has to note, when that is not the folder of its name.
-    fn new_location(&self) -> Result<(Url, Option<String>)> {
+    async fn new_location(&self) -> Result<(Url, Option<String>)> {
         let (tables, objects) = (&self.session.warehouse.tables, &self.sight.objects);
+        Box::pin(check_spark_folder(&self.session.warehouse.stores, tables, objects, self.name)).await?;
         let is_hidden = self.session.transaction().is_some();
         let path = tables.path_apart(objects, self.name, is_hidden);
         let location = match &path {

@@ -19,6 +19,7 @@ mod quarantines;
 mod rows;
 mod rules;
 mod run_rights;
+mod spark_folder;
 mod stored;
 mod tables;
 #[cfg(test)]
@@ -41,6 +42,7 @@ pub use self::outside::{Outside, table_url};
 pub(crate) use self::overrides::NameChanges;
 use self::overrides::Overrides;
 pub use self::rules::{Expression, Policy, Restriction, RuleEdit, TableRules};
+pub use self::spark_folder::check_spark_folder;
 pub use self::stored::Stored;
 pub use self::tables::{Found, Tables, named};
 

@@ -10,7 +10,7 @@ use lake_engine_delta::constraints::CONSTRAINT;
 use lake_engine_delta::manifest::write_manifests;
 use lake_engine_delta::protocol::ProtocolChange;
 use lake_engine_delta::{Shape, Snapshot, Wanted, as_it_was};
-use lake_engine_tables::catalog::{Edit, Otherwise, Outside, name_taken};
+use lake_engine_tables::catalog::{Edit, Otherwise, Outside, check_spark_folder, name_taken};
 use lake_engine_tables::maintain::{commit_operation, next_transaction};
 use lake_engine_tables::properties;
 use lake_job::TableName;
@@ -77,7 +77,7 @@ impl Session {
             (Some(_), _) => return Err(name_taken("table", name)),
             (None, _) if sight.objects.views.contains_key(name) => return Err(name_taken("view", name)),
             (None, _) if spec.needs_target => return Err(self.no_table(name).await),
-            (None, _) => {}
+            (None, _) => Box::pin(check_spark_folder(&self.warehouse.stores, tables, &sight.objects, name)).await?,
         }
         let path = tables.path_apart(&sight.objects, name, false);
         let location = path.as_ref().map_or_else(|| tables.location_by(&sight.objects, name), |path| tables.at(path));

@@ -112,7 +112,7 @@ impl Writing<'_> {
         }
         let transaction = self.transaction_of(write)?;
         let Input { plan, columns } = self.input(plan, write, None)?;
-        let (location, path) = self.new_location()?;
+        let (location, path) = self.new_location().await?;
         let mut definition = TableDefinition::new(&Schema::new(columns.clone()))?;
         definition.partition_by = spelled(&write.partition_by, &columns);
         declare(&mut definition, write)?;

@@ -64,15 +64,21 @@ impl Client {
             return Ok(text);
         }
         let (root, is_private) = (self.warehouse.root(), self.warehouse.is_private());
-        let mut paths = foreign.iter().filter_map(|name| name.path.as_deref());
-        let needs_entries = paths.any(|path| !is_private || path.contains(DATABASE_FOLDER));
-        let entries = if needs_entries { apart::entries(&self.warehouse).await? } else { Arc::default() };
+        let mut paths: Vec<&str> = foreign.iter().filter_map(|name| name.path.as_deref()).collect();
+        paths.retain(|path| !is_private || path.contains(DATABASE_FOLDER));
+        let entries = if paths.is_empty() { Arc::default() } else { apart::entries(&self.warehouse).await? };
         if !is_private {
             return renamed(&text, &foreign, |path| shared_name(path, root, &entries)).map(Cow::Owned);
         }
         // Absolute paths still work after the program has removed its working directory.
         let here = std::env::current_dir().unwrap_or_default();
-        renamed(&text, &foreign, |path| private_name(path, &here, root, &entries)).map(Cow::Owned)
+        let mut with_log = Vec::new();
+        for path in paths {
+            with_log.extend((Box::pin(self.files.has_delta_log(path)).await == Some(true)).then_some(path));
+        }
+        // A folder that has a log is that table, and never stands for a named one elsewhere.
+        let aliased = |path: &str| if with_log.contains(&path) { &[] } else { &entries[..] };
+        renamed(&text, &foreign, |path| private_name(path, &here, root, aliased(path))).map(Cow::Owned)
     }
 
     /// Runs a statement of the engine.
