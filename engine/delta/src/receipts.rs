@@ -1,9 +1,10 @@
-//! Receipts of our commits in object stores, by which an entry that another writer has overwritten is noticed. Edge.
+//! Receipts of our commits, by which an entry that another writer has overwritten is noticed. Edge.
 //!
 //! A receipt is an empty object, `_lake/receipts/<table id>/<version>_<bytes>_<commit id>`, so two listings check any number of them
 //! (docs/adr/0077-restores-and-lost-commits.md).
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use chrono::{TimeDelta, Utc};
 use futures::TryStreamExt;
@@ -16,6 +17,7 @@ use super::log;
 use super::log_files::{Kind, kind_of};
 use super::table::Snapshot;
 
+const FOLDER: &str = "_lake/receipts";
 /// No writer takes so long between its look at an entry and its write.
 const SETTLED_AFTER: TimeDelta = TimeDelta::minutes(10);
 /// After so many versions receipts are checked unasked, so that they do not pile up.
@@ -41,9 +43,9 @@ impl Receipt {
     }
 }
 
-/// Whether commits to the table get receipts.
+/// Whether the table may have receipts.
 pub fn has_receipts(table: &Snapshot) -> bool {
-    table.location().scheme() != "file" && table.stores().branch().is_none()
+    table.stores().branch().is_none() && local_root(table).is_none_or(|root| root.join(FOLDER).exists())
 }
 
 /// The receipts of commits that the log does not have any more. Those of commits that are safe by now are removed.
@@ -89,7 +91,7 @@ pub async fn lost_commits(table: &Snapshot) -> Result<Vec<Receipt>> {
 
 /// Writes the receipt of a commit, which does not wait for it.
 pub(super) fn issue(table: &Snapshot, version: i64, entry_bytes: usize, commit_id: &str) {
-    if !has_receipts(table) {
+    if table.stores().branch().is_some() {
         return;
     }
     let path = folder(table).join(format!("{version:020}_{entry_bytes}_{commit_id}"));
@@ -102,6 +104,11 @@ pub(super) fn issue(table: &Snapshot, version: i64, entry_bytes: usize, commit_i
 }
 
 async fn write(table: &Snapshot, version: i64, path: &Path) -> Result<()> {
+    if let Some(root) = local_root(table)
+        && !is_written_by_hadoop(root).await?
+    {
+        return Ok(());
+    }
     table.stores().rooted(table.location())?.put(path, PutPayload::new()).await?;
     if version % SWEEP_INTERVAL == 0 {
         for lost in lost_commits(table).await? {
@@ -111,6 +118,22 @@ async fn write(table: &Snapshot, version: i64, path: &Path) -> Result<()> {
     Ok(())
 }
 
+/// On a disk only Hadoop's writer replaces an entry, by renaming a hidden file. That file, or its hidden checksum, is in the log
+/// before the commit that it can overwrite.
+async fn is_written_by_hadoop(root: PathBuf) -> Result<bool> {
+    let mut files = tokio::fs::read_dir(root.join("_delta_log")).await?;
+    while let Some(file) = files.next_entry().await? {
+        if file.file_name().to_str().is_some_and(|name| name.starts_with('.') && name.contains(".json.")) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn local_root(table: &Snapshot) -> Option<PathBuf> {
+    table.location().to_file_path().ok().filter(|_| table.location().scheme() == "file")
+}
+
 fn folder(table: &Snapshot) -> Path {
-    Path::from("_lake/receipts").join(table.id())
+    Path::from(FOLDER).join(table.id())
 }

@@ -1,4 +1,4 @@
-//! Before a table in an object store is written: has another writer overwritten a commit of ours, or could one? Edge.
+//! Before a table is written: has another writer overwritten a commit of ours, or could one? Edge.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -18,7 +18,7 @@ const PAUSE_FACTOR: u32 = 100;
 const RECENT_COMMITS: i64 = 10;
 const RECENT_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 const REMEDY: &str =
-    "let only one program write the table at a time, or have the bucket demand If-None-Match below _delta_log";
+    "let only one program write the table at a time, or on S3 have the bucket demand If-None-Match below _delta_log";
 
 /// The audits of one process.
 #[derive(Debug, Default)]
