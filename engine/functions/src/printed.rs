@@ -13,12 +13,12 @@ use datafusion::logical_expr::ScalarUDF;
 use datafusion_spark::function::string::format_string::{
     ConversionSpecifier, ConversionType, FormatElement, Formatter, NumericParam,
 };
+use lake_kernels::java_numbers::write_number;
 
 use super::arguments::{Kind, takes_many};
 use super::call::Call;
 use super::function::{function, gives};
 use super::rounding::{Middle, digits, round_double};
-use crate::string_casts::write_number;
 
 /// Places of a number whose format names none.
 const DEFAULT_PLACES: i32 = 6;

@@ -1,6 +1,6 @@
 //! Numbers, times and intervals as texts, as Spark writes them: `1.0E10`, `2026-01-05 08:30:00.5`. Pure.
 
-use std::fmt::{self, Debug, LowerExp, Write as _};
+use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, ArrowPrimitiveType, AsArray, PrimitiveArray, StringArray, StringBuilder};
@@ -20,6 +20,7 @@ use datafusion::logical_expr::{
     TypeSignature, Volatility, cast as cast_expr, lit,
 };
 use lake_engine_base::zone::{MICROS_PER_SECOND, Zone, day_of, time_of};
+use lake_kernels::java_numbers::write_number;
 
 use super::interval_units::Units;
 use super::intervals::to_counts;
@@ -208,28 +209,6 @@ fn interval(value: IntervalMonthDayNano) -> String {
         parts.push(format!("{sign}{} seconds", short(&format!("{whole}.{fraction:06}"))));
     }
     parts.join(" ")
-}
-
-/// Writes a number as Java does: with an exponent from ten million on and below a thousandth, and always with a point.
-pub(super) fn write_number<T: Debug + LowerExp + Into<f64> + Copy>(value: T, text: &mut String) -> fmt::Result {
-    let size = value.into().abs();
-    if size.is_nan() {
-        return text.write_str("NaN");
-    }
-    if size.is_infinite() {
-        return text.write_str(if value.into() > 0.0 { "Infinity" } else { "-Infinity" });
-    }
-    if size == 0.0 || (1e-3..1e7).contains(&size) {
-        return write!(text, "{value:?}");
-    }
-    let start = text.len();
-    write!(text, "{value:e}")?;
-    let written = text.get(start..).unwrap_or_default();
-    if let Some(place) = written.find('e') {
-        let sign = if written.contains('.') { "E" } else { ".0E" };
-        text.replace_range(start + place..=start + place, sign);
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ pub mod first_rows;
 pub mod frames;
 pub mod group_lists;
 pub mod grouped_numbers;
+pub mod java_numbers;
 pub mod json;
 pub mod key_set;
 pub mod numerals;

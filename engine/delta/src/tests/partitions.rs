@@ -123,7 +123,7 @@ async fn instants_of_partitions_have_their_zone_and_wall_clock_times_have_none()
         CAST('2024-07-01T12:00:00' AS TIMESTAMP) AS wall, CAST(1 AS BIGINT) AS n";
     let snapshot = lake.append("t", 1, sql).await;
     let values = &adds(&lake, 1)[0]["partitionValues"];
-    assert_eq!(values, &json!({"at": "2024-07-01T12:00:00.500000Z", "wall": "2024-07-01 12:00:00.000000"}));
+    assert_eq!(values, &json!({"at": "2024-07-01T12:00:00.500000Z", "wall": "2024-07-01 12:00:00"}));
     let rows = lake.query(&snapshot, "SELECT n, at, wall FROM t WHERE at > TIMESTAMP '2024-07-01T12:00:00Z'").await;
     assert_eq!(rows, ["1|2024-07-01T12:00:00.500Z|2024-07-01T12:00:00"]);
 }

@@ -14,6 +14,7 @@ use deltalake_core::kernel::scalars::ScalarExt;
 use lake_engine_base::parquet_file::mark_gregorian;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_iceberg::partition::PARTITION_TAG;
+use lake_kernels::java_numbers::{scientific_decimal, write_number};
 use object_store::ObjectStore;
 use object_store::path::Path;
 use parquet::arrow::ArrowSchemaConverter;
@@ -117,7 +118,7 @@ impl Layout {
                 Scalar::String(string) if string.is_empty() && self.target.stores_partition_columns => {
                     return Err(empty_partition(self.target.schema.field(*index).name()));
                 }
-                other => other,
+                other => spark_spelling(&other).map_or(other, Scalar::String),
             };
             values.push((name.clone(), value));
         }
@@ -228,6 +229,22 @@ fn instant(micros: i64) -> Result<String> {
         EngineError::invalid("write-cast", format!("{micros} µs since 1970 is no date that can be written"))
     })?;
     Ok(instant.format("%Y-%m-%dT%H:%M:%S%.6fZ").to_string())
+}
+
+/// A partition value as Spark writes it, where the kernel spells it otherwise. A dynamic overwrite of Delta Lake 3 compares the
+/// strings, and would keep the old rows beside the new ones.
+fn spark_spelling(value: &Scalar) -> Option<String> {
+    let mut string = String::new();
+    match value {
+        Scalar::Float(number) => write_number(*number, &mut string).ok().map(|()| string),
+        Scalar::Double(number) => write_number(*number, &mut string).ok().map(|()| string),
+        Scalar::Decimal(number) => scientific_decimal(number.bits(), number.scale()),
+        Scalar::TimestampNtz(micros) => {
+            let padded = DateTime::from_timestamp_micros(*micros)?.format("%F %T%.6f").to_string();
+            Some(padded.trim_end_matches('0').trim_end_matches('.').to_owned())
+        }
+        _ => None,
+    }
 }
 
 /// `a=1/b=x%20y`, names and values percent-encoded.

@@ -7,13 +7,13 @@ use arrow::datatypes::{DataType, Field};
 use datafusion::common::{internal_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
+use lake_kernels::java_numbers::write_number;
 use lake_kernels::json::{self, Step};
 use serde_json::Value;
 
 use crate::arguments::{Kind, takes_many};
 use crate::call::Call;
 use crate::function::function;
-use crate::string_casts::write_number;
 
 /// Spark reads no JSON that nests more deeply, and the scanner recurses once for each step.
 const MAX_STEPS: usize = 1_000;

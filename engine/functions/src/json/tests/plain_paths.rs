@@ -2,11 +2,10 @@
 
 use std::fmt::{self, Formatter};
 
+use lake_kernels::java_numbers::write_number;
 use lake_kernels::json::Step;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
-
-use crate::string_casts::write_number;
 
 /// Writes what is at the end of a path: a string without its quotes, all that a `[*]` finds as an array.
 pub(super) fn write_found(json: &str, steps: &[Step], text: &mut String) -> Option<()> {
