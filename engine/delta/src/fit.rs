@@ -47,7 +47,9 @@ pub(super) fn place_of(fields: &Fields, name: &str) -> Option<usize> {
     if let Some((exact, _)) = fields.find(name) {
         return Some(exact);
     }
-    let mut same = fields.iter().enumerate().filter(|(_, field)| field.name().eq_ignore_ascii_case(name));
+    let mut same = fields.iter().enumerate().filter(|(_, field)| {
+        field.name().chars().flat_map(char::to_lowercase).eq(name.chars().flat_map(char::to_lowercase))
+    });
     let (first, _) = same.next()?;
     same.next().is_none().then_some(first)
 }

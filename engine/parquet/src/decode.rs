@@ -6,7 +6,8 @@ mod column;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -36,8 +37,8 @@ pub struct FileColumns {
 }
 
 impl FileColumns {
-    /// Finds the columns by name. `None` when one of them would need a cast, or has a type or an encoding that only the reader
-    /// of `parquet` knows.
+    /// Finds the columns by name. `None` when one of them is spelled in another case, would need a cast, or has a type or an
+    /// encoding that only the reader of `parquet` knows.
     pub fn find(footer: &ParquetMetaData, schema: SchemaRef) -> Option<Self> {
         let descriptor = footer.file_metadata().schema_descr();
         let stored = parquet_to_arrow_schema(descriptor, None).ok()?;
@@ -45,9 +46,14 @@ impl FileColumns {
         for leaf in (0..descriptor.num_columns()).rev() {
             by_name.insert(descriptor.get_column_root(leaf).name(), leaf);
         }
+        let lower_case_names =
+            LazyCell::new(|| by_name.keys().map(|name| name.to_lowercase()).collect::<BTreeSet<_>>());
         let mut leaves = Vec::with_capacity(schema.fields().len());
         for field in schema.fields() {
             let Some(leaf) = by_name.get(field.name().as_str()).copied() else {
+                if lower_case_names.contains(&field.name().to_lowercase()) {
+                    return None;
+                }
                 leaves.push(None);
                 continue;
             };

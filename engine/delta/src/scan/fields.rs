@@ -3,7 +3,7 @@
 //! Tables with column mapping mode `id` promise nothing about the names in their files. And where the fields of a struct
 //! have changed since a file was written, DataFusion does not always see which are the same.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -34,12 +34,19 @@ pub(super) struct FileFields {
 
 impl PhysicalExprAdapterFactory for FileFields {
     fn create(&self, table: SchemaRef, file: SchemaRef) -> Result<Arc<dyn PhysicalExprAdapter>> {
+        let other_case = if self.by_id { HashMap::new() } else { names_in_other_case(&table, &file) };
+        if !self.by_id
+            && other_case.is_empty()
+            && !table.fields().iter().any(|field| field.data_type().is_nested() || field.data_type().is_temporal())
+        {
+            return DefaultPhysicalExprAdapterFactory.create(table, file);
+        }
         let mut columns = HashMap::new();
         let mut shown: Vec<FieldRef> = Vec::with_capacity(file.fields().len());
         for field in file.fields() {
             // What the reader adds itself, such as numbers of rows, has no id.
             let is_by_id = self.by_id && !is_virtual_column(field);
-            let named = if is_by_id { named_by_id(field, table.fields()) } else { field.clone() };
+            let named = if is_by_id { named_by_id(field, table.fields()) } else { named_by_case(field, &other_case) };
             let known = table.fields().find(named.name()).map(|(_, known)| known.data_type());
             let kind = known.filter(|known| is_cast_wrongly(named.data_type(), known)).unwrap_or(named.data_type());
             let names = (kind != field.data_type()).then(|| named.data_type().clone());
@@ -51,6 +58,19 @@ impl PhysicalExprAdapterFactory for FileFields {
         let inner = DefaultPhysicalExprAdapterFactory.create(table, shown)?;
         Ok(Arc::new(Adapter { inner, columns }))
     }
+}
+
+/// The table's names by those of the file, where they differ in case alone. Delta's `CONVERT` takes such columns for one.
+fn names_in_other_case(table: &Schema, file: &Schema) -> HashMap<String, String> {
+    let stored: HashSet<&String> = file.fields().iter().map(|field| field.name()).collect();
+    let missing = table.fields().iter().map(|field| field.name()).filter(|name| !stored.contains(name));
+    let pairs =
+        missing.filter_map(|name| Some((file.field(place_of(file.fields(), name)?).name().clone(), name.clone())));
+    pairs.filter(|(stored, _)| table.fields().find(stored).is_none()).collect()
+}
+
+fn named_by_case(field: &FieldRef, names: &HashMap<String, String>) -> FieldRef {
+    names.get(field.name()).map_or_else(|| field.clone(), |name| Arc::new(field.as_ref().clone().with_name(name)))
 }
 
 /// Whether DataFusion would cast such a column wrongly or not at all: inside maps it takes fields of structs by their

@@ -16,7 +16,6 @@ use datafusion::execution::TaskContext;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::DynamicFilterTracking;
-use datafusion::physical_expr_adapter::{DefaultPhysicalExprAdapterFactory, PhysicalExprAdapterFactory};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::batch_filter;
 use datafusion::physical_plan::metrics::Count;
@@ -228,10 +227,7 @@ impl Reader {
             source = source.with_predicate(predicate);
         }
         let source: Arc<dyn FileSource> = Arc::new(source);
-        let by_id = self.layout.mapping == Mapping::Id;
-        let is_needed = by_id || self.layout.file.fields().iter().any(|field| field.data_type().is_nested());
-        let inner: Arc<dyn PhysicalExprAdapterFactory> =
-            if is_needed { Arc::new(FileFields { by_id }) } else { Arc::new(DefaultPhysicalExprAdapterFactory) };
+        let inner = Arc::new(FileFields { by_id: self.layout.mapping == Mapping::Id });
         // The URL is never resolved: the reader factory has the store. This one is always registered.
         let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
             .with_file_group(FileGroup::new(files))
