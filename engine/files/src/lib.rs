@@ -30,6 +30,7 @@ pub mod json;
 mod kind;
 mod lines;
 mod listing;
+mod lossless;
 mod parquet;
 mod pieces;
 pub mod provider;

@@ -21,7 +21,7 @@ use datafusion::error::{DataFusionError, Result as PlanResult};
 use datafusion::execution::TaskContext;
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_expr_adapter::DefaultPhysicalExprAdapterFactory;
+use datafusion::physical_expr_adapter::{DefaultPhysicalExprAdapterFactory, PhysicalExprAdapterFactory};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::future::BoxFuture;
@@ -44,6 +44,7 @@ use tokio::sync::OnceCell;
 
 use super::input::OpenFile;
 use super::listing::SourceFile;
+use super::lossless::LosslessAdapterFactory;
 use super::{bounds, schema};
 
 /// Read at once from a file's end; most footers fit.
@@ -220,6 +221,8 @@ pub(super) struct Read<'a> {
     pub predicate: Option<&'a Arc<dyn PhysicalExpr>>,
     /// Files may spell the table's names in another case.
     pub has_other_case: bool,
+    /// The table's types may be those of another file alone, and no user has asked for a cast to them.
+    pub refuses_lossy_casts: bool,
 }
 
 impl Read<'_> {
@@ -272,7 +275,11 @@ pub(super) async fn read(
     if let Some(predicate) = read.predicate.filter(|_| !is_renamed) {
         source = source.with_predicate(lossy_casts::keep(predicate, read.table)?);
     }
-    let dates = OldDates { inner: Arc::new(DefaultPhysicalExprAdapterFactory), known: None };
+    let inner: Arc<dyn PhysicalExprAdapterFactory> = match read.refuses_lossy_casts {
+        true => Arc::new(LosslessAdapterFactory { file_name: read.file.name.clone() }),
+        false => Arc::new(DefaultPhysicalExprAdapterFactory),
+    };
+    let dates = OldDates { inner, known: None };
     // The URL only has to be one that every session knows: the bytes come through the factory's store.
     let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), Arc::new(source))
         .with_file_group(FileGroup::new(vec![partitioned]))

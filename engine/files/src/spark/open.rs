@@ -141,7 +141,7 @@ pub async fn open_listed(mut request: ReadRequest, listing: Listing) -> Result<(
     let (schema, sources) = with_partitions(&data, &partitions, declared.as_ref());
     let ReadRequest { format, locations, options, .. } = request;
     let table = FileTable {
-        spec: scan_spec(format, &files, &footers, &data)?,
+        spec: ScanSpec { is_declared: declared.is_some(), ..scan_spec(format, &files, &footers, &data)? },
         scan: SparkScan { format, options, data_columns: data.fields().len(), sources },
         schema,
         files: files.into(),

@@ -145,6 +145,7 @@ impl SparkScan {
                     requests: reader.stores.requests(&piece.base),
                     predicate: reader.scan.predicate.as_ref(),
                     has_other_case: reader.scan.spec.has_other_case,
+                    refuses_lossy_casts: !reader.scan.spec.is_declared,
                 };
                 parquet::read(&read, &reader.context).await
             }
