@@ -7,11 +7,13 @@
 //! <table>/_lake/branches/<id>/log/           these entries
 //! ```
 //!
-//! Rooms: `forks` (where the log of each table forks), `overlay` (the store), `routes` (what becomes of each path; pure).
+//! Rooms: `forks` (where the log of each table forks), `overlay` (the store), `relocation` (copied warehouses),
+//! `routes` (what becomes of each path; pure).
 //! Never here: what an entry says, and how it gets into production.
 
 mod forks;
 mod overlay;
+mod relocation;
 mod routes;
 
 use std::collections::BTreeMap;
@@ -48,6 +50,8 @@ pub struct BranchRecord {
     pub created_at_ms: i64,
     /// `None` for a branch that shows each table as it is in production, until it writes the table.
     pub base: Option<Base>,
+    /// The root of the warehouse in which it was made; `None` in format 3.
+    pub warehouse: Option<Url>,
 }
 
 /// Where a branch begins that begins in the past.
@@ -80,6 +84,8 @@ pub enum Seal {
 pub struct Branch {
     record: BranchRecord,
     production: Arc<Stores>,
+    /// Of the warehouse in which it was opened.
+    root: Url,
     /// The folder with all records of the warehouse.
     folder: Url,
     forks: ForkCache,
@@ -101,8 +107,15 @@ impl Branch {
         let Some(record) = read::<BranchRecord>(&*production.rooted(&folder)?, &record_path(name)).await? else {
             return Ok(None);
         };
+        let record = record.relocated(root)?;
         let forks = ForkCache::new(record.base.as_ref()).await?;
-        Ok(Some(Arc::new(Self { record: BranchRecord { name: name.clone(), ..record }, production, folder, forks })))
+        Ok(Some(Arc::new(Self {
+            record: BranchRecord { name: name.clone(), ..record },
+            production,
+            root: root.clone(),
+            folder,
+            forks,
+        })))
     }
 
     /// As [`Self::find`], for one that must be there.
@@ -143,7 +156,7 @@ impl Branch {
         base: Option<Base>,
     ) -> Result<(Arc<Self>, bool)> {
         let (id, created_at_ms) = (Uuid::new_v4(), chrono::Utc::now().timestamp_millis());
-        let record = BranchRecord { name: name.clone(), id, created_at_ms, base };
+        let record = BranchRecord { name: name.clone(), id, created_at_ms, base, warehouse: Some(root.clone()) };
         stores.probe(root).await?;
         create(&*stores.production().rooted(&records_folder(root)?)?, &record_path(name), &record).await?;
         let branch = Self::open(stores, root, name).await?;
@@ -200,7 +213,7 @@ impl Branch {
     pub async fn seal(&self) -> Result<Option<Seal>> {
         // The seal is removed after the record, so it is read first.
         let seal = read(&*self.documents()?, &Path::from(SEAL)).await?;
-        Ok(if self.has_record().await? { seal } else { Some(Seal::Dropping { may_be_published: true }) })
+        Ok(if self.has_record_in(&self.root).await? { seal } else { Some(Seal::Dropping { may_be_published: true }) })
     }
 
     /// Refuses to read a branch that was dropped: its tables would seem to have lost its commits.
@@ -260,7 +273,7 @@ impl Branch {
             let folder = routes::fork_folder(&Path::default(), self.record.id);
             remove_all(&*self.production.rooted(&location)?, Some(&folder)).await?;
         }
-        if self.has_record().await? {
+        if self.has_record_in(&self.root).await? {
             if_there(self.production.rooted(&self.folder)?.delete(&record_path(&self.record.name)).await)?;
         }
         remove_all(&*self.documents()?, None).await
@@ -270,12 +283,6 @@ impl Branch {
         let name = &self.record.name;
         let message = format!("{what} would change production: leave it out on branch '{name}'");
         EngineError::invalid("branch-refused", message)
-    }
-
-    async fn has_record(&self) -> Result<bool> {
-        let found =
-            read::<BranchRecord>(&*self.production.rooted(&self.folder)?, &record_path(&self.record.name)).await?;
-        Ok(found.is_some_and(|found| found.id == self.record.id))
     }
 
     fn closed(&self, seal: Seal) -> EngineError {

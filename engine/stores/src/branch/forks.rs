@@ -132,7 +132,7 @@ impl Branch {
         let files: Vec<ObjectMeta> = documents.list(Some(&Path::from(TABLES))).try_collect().await?;
         let reads: Vec<_> = files.iter().map(|file| read::<Url>(&*documents, &file.location)).collect();
         let found: Vec<Option<Url>> = stream::iter(reads).buffered(READS_AT_ONCE).try_collect().await?;
-        Ok(found.into_iter().flatten().collect())
+        Box::pin(self.relocate(found.into_iter().flatten().collect())).await
     }
 
     pub(super) async fn fork_in(&self, store: &dyn ObjectStore, bucket: &str, root: &Path) -> Result<Option<Fork>> {
