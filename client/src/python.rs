@@ -30,6 +30,9 @@ use crate::options::{DeployMode, Options};
 
 type Settings = BTreeMap<String, String>;
 
+/// As the options of a job read their variables.
+const FALSE_WORDS: [&str; 6] = ["0", "f", "false", "n", "no", "off"];
+
 /// Parts of the names of libraries whose work Lake does itself.
 const BUILT_IN: [&str; 15] = [
     "delta-",
@@ -68,14 +71,16 @@ pub(crate) fn launch(arguments: &[OsString], at: usize, package: Package) -> Res
     let mode = resolve_mode(&mut settings)?;
     check_file(&submission.program)?;
     note_libraries(&settings);
-    let names_branch = |word: &OsString| word.to_string_lossy().split('=').next() == Some("--branch");
-    if arguments.iter().any(names_branch) && !settings.contains_key(BranchName::SPARK_SETTING) {
-        say(format_args!(
-            "warning: --branch behind the file is the program's own argument; Lake's stands before the file"
-        ));
+    if !settings.contains_key(BranchName::SPARK_SETTING) && !words.iter().any(|word| word == "--") {
+        check_misplaced_branch(&submission.program, arguments)?;
     }
     if mode == DeployMode::Cluster {
         return cluster::options(words.first().map_or("", String::as_str), &submission, settings, arguments);
+    }
+    if variable("LAKE_DRY_RUN").is_some_and(|value| !FALSE_WORDS.contains(&value.to_lowercase().as_str())) {
+        return Err(usage(
+            "LAKE_DRY_RUN is set, and a Python program has no dry run: unset it, and try the program with --branch",
+        ));
     }
     if let Some(name) = submission.cluster_options.first() {
         return Err(usage(format!(
@@ -83,6 +88,22 @@ pub(crate) fn launch(arguments: &[OsString], at: usize, package: Package) -> Res
         )));
     }
     match exec(&submission, settings, arguments, package)? {}
+}
+
+/// A `--branch` behind the file goes to the program, which then writes production. Only a program that names it can mean that.
+fn check_misplaced_branch(program: &str, arguments: &[OsString]) -> Result<(), Fault> {
+    if !arguments.iter().any(|word| word.to_string_lossy().split('=').next() == Some("--branch")) {
+        return Ok(());
+    }
+    let source = String::from_utf8_lossy(&std::fs::read(program).unwrap_or_default()).into_owned();
+    if !["'--branch'", "\"--branch\""].iter().any(|literal| source.contains(literal)) {
+        return Err(usage(
+            "--branch stands behind the file, so the program would write production: put it before the file, or put -- before \
+             the file if it is the program's own argument",
+        ));
+    }
+    say("warning: --branch behind the file is the program's own argument; Lake's stands before the file");
+    Ok(())
 }
 
 fn exec(
