@@ -53,7 +53,7 @@ pub(super) struct Names {
     /// With whose rights tables and views are read.
     user: User,
     /// For whom the statement runs, also in the views that it reads.
-    caller: Arc<Caller>,
+    pub(super) caller: Arc<Caller>,
     /// What the session has besides the warehouse.
     pub(super) own: Own,
     /// Views whose queries are being planned, the outermost first, and whether they are temporary.
@@ -143,12 +143,16 @@ impl Names {
 
     /// For the query of a view, or the rules of a table, which see `own`.
     pub(super) fn below(&self, view: &TableName, own: Own) -> Arc<Self> {
+        // A temporary view gives its client no further rights.
+        let is_temporary = own.views.contains_key(view);
+        let user = if is_temporary { self.user.clone() } else { self.sight.objects.grants.owner(view) };
+        self.below_as(user, view, own)
+    }
+
+    pub(super) fn below_as(&self, user: User, view: &TableName, own: Own) -> Arc<Self> {
         let mut above = self.above.clone();
         above.push((view.clone(), own.views.contains_key(view)));
         let (warehouse, sight, opened) = (self.warehouse.clone(), self.sight.clone(), self.opened.clone());
-        // A temporary view gives its client no further rights.
-        let is_temporary = own.views.contains_key(view);
-        let user = if is_temporary { self.user.clone() } else { sight.objects.grants.owner(view) };
         let (moment, missing, caller) = (self.moment, Mutex::default(), self.caller.clone());
         let own = Own { locals: LocalVariables::default(), ..own };
         Arc::new(Self { warehouse, moment, sight, user, caller, own, above, opened, missing, inputs: Mutex::default() })

@@ -323,14 +323,26 @@ impl Reading<'_> {
     }
 
     fn view(self, view: CreateView, text: &str) -> Result<Asked> {
-        let CreateView { or_replace, materialized, name, columns, query, comment, if_not_exists, temporary, .. } = view;
+        let CreateView {
+            or_replace,
+            materialized,
+            name,
+            columns,
+            query,
+            comment,
+            if_not_exists,
+            temporary,
+            options,
+            ..
+        } = view;
         if materialized {
             return Err(refused(MATERIALIZED));
         }
         let otherwise = if or_replace { Otherwise::Replace } else { unless(if_not_exists) };
         let columns = columns.iter().map(|column| self.named(&column.name)).collect();
         let definition = text.trim().trim_end_matches(';').to_owned();
-        let clauses = Box::new(ViewClauses { definition, columns, comment, ..ViewClauses::default() });
+        let properties = lake_engine_tables::catalog::view_options::properties(&options);
+        let clauses = Box::new(ViewClauses { definition, columns, comment, properties, ..ViewClauses::default() });
         let (name, query) = (self.table(&name)?, Query::Version1(query));
         Ok(Asked::NewView { name, query, clauses, otherwise, is_temporary: temporary })
     }

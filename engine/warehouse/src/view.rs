@@ -36,6 +36,7 @@ use lake_engine_sql::version1::byte_texts::with_bytes;
 use lake_engine_sql::version1::doubles::beside_doubles;
 use lake_engine_sql::version1::local_times::in_zone;
 use lake_engine_tables::catalog::View;
+use lake_engine_tables::catalog::view_options::is_security_invoker;
 use lake_engine_unnest::shared_rows::RandomSources;
 use lake_job::{Language, TableName};
 
@@ -313,7 +314,12 @@ pub(super) async fn planned(
     for function in own.functions.values() {
         context.register_udf(function.as_ref().clone());
     }
-    let below = names.below(name, Own { reader: names.own.reader.clone(), ..own });
+    let own = Own { reader: names.own.reader.clone(), ..own };
+    let mut properties = view.columns.metadata().iter().chain(&clauses.properties);
+    let below = match properties.any(|(key, value)| is_security_invoker(key.trim_start_matches(PROPERTY), value)) {
+        true => names.below_as(names.caller.user.clone(), name, own),
+        false => names.below(name, own),
+    };
     let planned = Box::pin(plan(context, &below, &query)).await.map_err(within)?;
     let Planned { context, plan, has_time } = planned;
     let mut columns = clauses.columns;

@@ -24,6 +24,7 @@ mod stored;
 mod tables;
 #[cfg(test)]
 mod tests;
+pub mod view_options;
 
 use std::sync::Arc;
 

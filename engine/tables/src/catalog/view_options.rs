@@ -1,0 +1,18 @@
+//! PostgreSQL's `WITH (…)` of a view, which is stored among its properties. Pure.
+
+use std::collections::BTreeMap;
+
+use datafusion::sql::sqlparser::ast::CreateTableOptions;
+
+/// Those of the SQL of version 1.
+pub fn properties(options: &CreateTableOptions) -> BTreeMap<String, String> {
+    let CreateTableOptions::With(options) = options else { return BTreeMap::new() };
+    let written = options.iter().map(|option| option.to_string().replace(['"', '\''], ""));
+    written.filter_map(|option| option.split_once(" = ").map(|(key, value)| (key.into(), value.into()))).collect()
+}
+
+/// Whether a property gives the view the rights of its reader. A value that is no boolean does, so that a typo opens nothing.
+pub fn is_security_invoker(key: &str, value: &str) -> bool {
+    let is_false = matches!(value.to_lowercase().as_str(), "false" | "f" | "off" | "no" | "n" | "0");
+    key.eq_ignore_ascii_case("security_invoker") && !is_false
+}
