@@ -30,9 +30,8 @@ impl Subject {
         let name = claim(claims, key).and_then(Value::as_str).filter(is_name);
         let name = name
             .ok_or_else(|| refused(format!("the token has no name in the claim '{key}': set name_claim or scopes")))?;
-        // Some providers let users enter any address, and some write the flag as a string.
-        if key == "email" && claims.get("email_verified").is_some_and(|flag| *flag != true && *flag != "true") {
-            return Err(refused(format!("the provider has not verified the address {name}")));
+        if key == "email" {
+            check_address(name, claims, settings)?;
         }
         let groups = match claim(claims, settings.groups_claim.as_deref().unwrap_or("groups")) {
             Some(Value::Array(groups)) => groups.as_slice(),
@@ -52,6 +51,22 @@ impl Subject {
     pub fn has_any(&self, roles: &[String]) -> bool {
         roles.iter().any(|role| self.roles.contains(role))
     }
+}
+
+/// Some providers let users enter any address, and some write the flag as a string. Microsoft Entra, whose tokens have `tid`,
+/// sends its own flag only on request.
+fn check_address(address: &str, claims: &Value, settings: &Settings) -> Result<(), Fault> {
+    let flags: Vec<&Value> = ["email_verified", "xms_edov"].iter().filter_map(|key| claims.get(key)).collect();
+    if flags.iter().any(|flag| **flag != true && **flag != "true" && **flag != "1") {
+        return Err(refused(format!("the provider has not verified the address {address}")));
+    }
+    if flags.is_empty() && claims.get("tid").is_some() && settings.name_claim.is_none() {
+        let remedy = "add the optional claim xms_edov to the registration, or set name_claim";
+        return Err(refused(format!(
+            "the provider does not say whether it has verified the address {address}: {remedy}"
+        )));
+    }
+    Ok(())
 }
 
 /// Names of claims may be URLs, which have dots of their own.
@@ -84,6 +99,11 @@ mod tests {
         for flag in [json!(false), json!("false"), json!(null)] {
             assert_eq!(of(json!({"email": "a@example.org", "email_verified": flag})).unwrap_err().code, "sign-on");
         }
+        for (flag, is_admitted) in [(json!(false), false), (json!("0"), false), (json!(true), true), (json!("1"), true)]
+        {
+            assert_eq!(of(json!({"email": "a@example.org", "tid": "t", "xms_edov": flag})).is_ok(), is_admitted);
+        }
+        assert!(of(json!({"email": "a@example.org", "tid": "t"})).unwrap_err().message.contains("xms_edov"));
         assert!(of(json!({"sub": "1"})).is_err() && of(json!({"email": "a\nb"})).is_err());
         assert_eq!(of(json!({"email": "a@example.org", "email_verified": "true"})).unwrap().name, "a@example.org");
     }

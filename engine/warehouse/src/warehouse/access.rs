@@ -48,6 +48,11 @@ impl Warehouse {
         Ok(())
     }
 
+    /// Whether every user may do everything, as before the first `GRANT`.
+    pub async fn is_open(&self) -> Result<bool> {
+        Ok(self.stored.objects().await?.grants.is_open())
+    }
+
     /// Refuses a table of which a user may not read all rows and values.
     pub(crate) async fn check_reader(&self, name: &TableName, user: &User) -> Result<()> {
         let objects = self.stored.objects().await?;

@@ -58,10 +58,24 @@ impl Users {
     /// Gives one who has signed on the roles that the provider has named.
     ///
     /// # Errors
-    /// When these cannot be stored: the user would keep those that were taken away.
+    /// When these cannot be stored: the user would keep those that were taken away. `denied` (code `login`) for an account
+    /// without a configured role while no grant protects the tables: an issuer also signs for guests and strangers.
     pub async fn admit(&self, subject: Subject) -> Result<Proof, Fault> {
         let is_administrator =
             self.provider.as_ref().is_some_and(|provider| subject.has_any(&provider.settings().admin_roles));
+        let has_role = self
+            .provider
+            .iter()
+            .map(|provider| provider.settings())
+            .any(|settings| subject.has_any(&settings.submit_roles) || subject.has_any(&settings.view_roles));
+        let warehouse = self.warehouse.clone();
+        if !is_administrator && !has_role && apart(move || async move { warehouse.is_open().await }).await? {
+            return Err(refused(format!(
+                "{} has none of the roles in admin_roles, submit_roles and view_roles, which alone sign on while all tables are open \
+                 to every user: ask an administrator for a role or a GRANT",
+                subject.name
+            )));
+        }
         let Subject { name, roles, issued_at_s, expires_at_s } = subject;
         let (warehouse, member) = (self.warehouse.clone(), name.clone());
         apart(move || async move { warehouse.set_groups(member, Groups { roles, issued_at_s }).await }).await?;
