@@ -9,6 +9,7 @@ import shlex
 import sys
 import time
 import zoneinfo
+from xml.etree import ElementTree
 
 from lake_spark.iceberg import implied_settings
 
@@ -17,6 +18,7 @@ BRANCH = "spark.lake.branch"
 SUBMIT_OPTIONS = {"--branch": BRANCH, "--master": "spark.master", "--name": "spark.app.name", "--py-files": "spark.submit.pyFiles",
                   "--files": "spark.files", "--packages": "spark.jars.packages", "--jars": "spark.jars",
                   "--driver-memory": "spark.driver.memory", "--driver-java-options": "spark.driver.extraJavaOptions"}
+SITE_FOLDERS = ("HADOOP_CONF_DIR", "YARN_CONF_DIR")
 S3_SCHEMES = ("s3", "s3a", "s3n")
 AZURE_SCHEMES = ("abfss", "abfs", "az")
 # The beginnings of the settings that the gateway has once for all sessions, by the schemes that they are for.
@@ -32,7 +34,7 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
     """Defaults, overridden by the settings of the launch, overridden by those that the program has `chosen`."""
     defaults = {"spark.master": os.environ.get("MASTER") or "local[*]", "spark.submit.deployMode": "client",
                 "spark.app.name": os.path.basename(sys.argv[0]) if sys.argv and sys.argv[0].endswith(".py") else "pyspark-shell"}
-    settings = {**defaults, **launch_settings(), **chosen}
+    settings = {**defaults, **site_settings(), **launch_settings(), **chosen}
     if BRANCH in launch_settings():
         # A program must not leave the branch that it was started on.
         settings[BRANCH] = launch_settings()[BRANCH]
@@ -63,6 +65,30 @@ def launch_settings() -> dict[str, str]:
         elif option in SUBMIT_OPTIONS:
             settings[SUBMIT_OPTIONS[option]] = argument
     return {**defaults, **settings}
+
+
+def site_settings() -> dict[str, str]:
+    """What core-site.xml says about where files are. Spark takes the first one on its class path."""
+    home = os.environ.get("SPARK_HOME")
+    folders = [os.environ.get("SPARK_CONF_DIR") or (home and os.path.join(home, "conf")), *map(os.environ.get, SITE_FOLDERS)]
+    path = next(filter(os.path.isfile, (os.path.join(folder, "core-site.xml") for folder in folders if folder)), None)
+    if path is None:
+        return {}
+    try:
+        root = ElementTree.parse(path).getroot()
+    except ElementTree.ParseError as error:
+        raise ValueError(f"{path} is no XML ({error}): correct or remove it") from None
+    if root.find(".//{*}include") is not None:
+        raise ValueError(f"{path} includes another file, which Lake does not read: copy its properties into it")
+    settings = {}
+    for entry in root.iter("property"):
+        name, value = (entry.findtext(part, entry.get(part, "")).strip() for part in ("name", "value"))
+        value = re.sub(r"\$\{env\.(\w+)(?::?-([^}]*))?\}", lambda match: os.environ.get(match[1]) or match[2] or "", value)
+        if value and is_for_store(name):
+            settings[f"spark.hadoop.{name}"] = value
+        elif value and name in ("fs.defaultFS", "fs.default.name") and not value.startswith("file:"):
+            settings["spark.hadoop.fs.defaultFS"] = value
+    return settings
 
 
 def read_properties(path: str) -> dict[str, str]:
