@@ -13,6 +13,7 @@ use datafusion::logical_expr::{Expr, JoinType, LogicalPlanBuilder};
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{LiveFile, inline_deletion_vector};
+use lake_engine_iceberg::datum::Datum;
 use lake_engine_iceberg::manifest::Content;
 use lake_engine_iceberg::scan::{self, LiveEntry};
 use lake_engine_iceberg::schema::Schema;
@@ -79,7 +80,7 @@ pub(super) fn without_equal_rows(
     let mut partitions = HashMap::new();
     let mut number = |file: &mut LiveFile, live: &LiveEntry| {
         let next = partitions.len();
-        let partition = *partitions.entry(format!("{} {:?}", live.spec_id, live.entry.file.partition)).or_insert(next);
+        let partition = *partitions.entry(partition_key(live)).or_insert(next);
         file.partition_values.insert(SEQUENCE.to_owned(), Some(live.entry.sequence_number.to_string()));
         file.partition_values.insert(PARTITION.to_owned(), Some(partition.to_string()));
     };
@@ -119,6 +120,16 @@ pub(super) fn without_equal_rows(
     }
     let columns = scan.schema.fields.iter().map(|field| Expr::Column(Column::new(Some("data"), &field.name)));
     Ok(Arc::new(ViewTable::new(rows.project(columns)?.build()?, None)))
+}
+
+/// A manifest keeps the types of its time, so a partition has other ones after its column was widened.
+fn partition_key(live: &LiveEntry) -> String {
+    let widened = live.entry.file.partition.iter().map(|value| match value {
+        Some(Datum::Int(number)) => Some(Datum::Long(i64::from(*number))),
+        Some(Datum::Float(number)) => Some(Datum::Double(f64::from(*number))),
+        other => other.clone(),
+    });
+    format!("{} {:?}", live.spec_id, widened.collect::<Vec<_>>())
 }
 
 fn compared_columns(schema: &Schema, ids: &[i32]) -> Result<Schema> {
