@@ -15,7 +15,8 @@ const ENTRIES: i64 = 100;
 /// # Errors
 /// The store's class; `internal` for a damaged entry.
 pub async fn changed_at_ms(table: &Snapshot) -> Result<Option<i64>> {
-    if let Some((_, at)) = newest(table, |_, entry| entry.changes_rows()).await? {
+    let found = newest(table, |_, entry| entry.changes_rows()).await?;
+    if let Some(at) = found.and_then(|(_, entry)| entry.timestamp_ms.or(entry.written_at_ms)) {
         return Ok(Some(at));
     }
     // The entry was cleaned up, is far back, or does not say.
@@ -28,7 +29,11 @@ pub async fn changed_at_ms(table: &Snapshot) -> Result<Option<i64>> {
 /// # Errors
 /// As [`changed_at_ms`].
 pub async fn last_change(table: &Snapshot) -> Result<Option<(i64, i64)>> {
-    newest(table, |version, entry| version == 0 || entry.changes_rows()).await
+    let found = newest(table, |version, entry| version == 0 || entry.changes_rows()).await?;
+    // A step that has read the staged commit must know it again once it is published.
+    Ok(found.and_then(|(version, entry)| {
+        Some((version, entry.timestamp_ms.or(entry.staged_at_ms).or(entry.written_at_ms)?))
+    }))
 }
 
 /// Whether a commit after `version` has changed rows or metadata, or the log does not say any more. A compaction does not count.
@@ -45,11 +50,10 @@ pub async fn has_changed_since(table: &Snapshot, version: i64) -> Result<bool> {
     Ok(table.version() < version)
 }
 
-/// The newest entry that is wanted, by its version and its time.
-async fn newest(table: &Snapshot, is_wanted: fn(i64, &Entry) -> bool) -> Result<Option<(i64, i64)>> {
+/// The newest entry that is wanted, with its version.
+async fn newest(table: &Snapshot, is_wanted: fn(i64, &Entry) -> bool) -> Result<Option<(i64, Entry)>> {
     let newest = table.version();
-    let found = last(table, (newest - ENTRIES + 1).max(0)..=newest, is_wanted).await?;
-    Ok(found.and_then(|(version, entry)| Some((version, entry.timestamp_ms.or(entry.written_at_ms)?))))
+    last(table, (newest - ENTRIES + 1).max(0)..=newest, is_wanted).await
 }
 
 #[cfg(test)]

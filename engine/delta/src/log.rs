@@ -35,6 +35,9 @@ pub(super) const FENCE: &str = "FENCE";
 /// An entry that prepares a publication is padded to this size, so that the listing of a log says whether one may be in it.
 pub(super) const PREPARE_BYTES: u64 = 1_531;
 
+/// The key in the `commitInfo` of a published entry with the timestamp that it was staged with.
+pub(super) const STAGED_AT: &str = "lakeStagedAt";
+
 /// The domain in which the log keeps the highest number of a row, and its name there.
 pub(super) const ROW_TRACKING: &str = "delta.rowTracking";
 const ROW_ID_MARK: &str = "rowIdHighWaterMark";
@@ -56,7 +59,7 @@ pub(super) struct Entry {
     pub(super) changes_protocol: bool,
     pub(super) commit_id: Option<String>,
     pub(super) is_fence: bool,
-    /// `isBlindAppend`, which not every writer states.
+    /// `isBlindAppend`, which not every writer states. Without it, an operation such as MERGE says that it is false.
     pub(super) is_blind: Option<bool>,
     /// Set when it prepares a publication.
     pub(super) marker: Option<Marker>,
@@ -68,6 +71,8 @@ pub(super) struct Entry {
     pub(super) timestamp_ms: Option<i64>,
     /// When it was made by its writer's clock, which may be wrong.
     pub(super) written_at_ms: Option<i64>,
+    /// The same before a publication gave it its own timestamp.
+    pub(super) staged_at_ms: Option<i64>,
     /// The highest number of a row so far, when it gives out some.
     pub(super) highest_row_id: Option<i64>,
 }
@@ -211,12 +216,16 @@ impl Entry {
             "protocol" => self.changes_protocol = true,
             "commitInfo" => {
                 self.commit_id = value.get(COMMIT_ID).and_then(Value::as_str).map(str::to_owned);
-                self.is_fence = value.get("operation").and_then(Value::as_str) == Some(FENCE);
-                self.is_blind = value.get("isBlindAppend").and_then(Value::as_bool);
+                let operation = value.get("operation").and_then(Value::as_str);
+                self.is_fence = operation == Some(FENCE);
+                let has_read_rows = !matches!(operation, None | Some("WRITE" | "STREAMING UPDATE"))
+                    || value.pointer("/operationParameters/mode").is_some_and(|mode| mode == "Overwrite");
+                self.is_blind = value.get("isBlindAppend").and_then(Value::as_bool).or(has_read_rows.then_some(false));
                 self.marker = value.get(MARKER).and_then(|marker| Marker::deserialize(marker).ok());
                 self.restore = Restore::from_commit_info(&value);
                 self.metrics = value.get("operationMetrics").map(metrics).unwrap_or_default();
                 self.timestamp_ms = value.get("inCommitTimestamp").and_then(Value::as_i64);
+                self.staged_at_ms = value.get(STAGED_AT).and_then(Value::as_i64);
                 self.written_at_ms = value.get("timestamp").and_then(Value::as_i64);
             }
             "domainMetadata" if value.get("domain").and_then(Value::as_str) == Some(ROW_TRACKING) => {

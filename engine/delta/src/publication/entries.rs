@@ -12,7 +12,7 @@ use url::Url;
 use super::decision::{Marker, PreparedTable};
 use super::rebase::{Placement, cursor_table};
 use crate::commit::ENGINE;
-use crate::log::{Draft, PREPARE_BYTES};
+use crate::log::{Draft, PREPARE_BYTES, STAGED_AT};
 use crate::read_versions::READS;
 
 /// The operation of the entry without rows that comes before a table's part of a publication.
@@ -158,11 +158,32 @@ pub fn relabel(entry: &str, txn: &(String, i64), run_id: &str) -> Result<String>
     })
 }
 
+/// A staged entry with the timestamp of its publication. Other programs count the retention of a removed file from its
+/// tombstone, and find versions by the timestamps of their commits.
+pub(super) fn restamped(entry: &str, now_ms: i64) -> Result<String> {
+    edit_actions(entry, &["commitInfo", "remove"], |action| {
+        if let Some(Value::Object(info)) = action.get_mut("commitInfo")
+            && let Some(staged_at) = info.get("timestamp").cloned()
+        {
+            info.entry(STAGED_AT).or_insert(staged_at);
+        }
+        for pointer in ["/commitInfo/timestamp", "/remove/deletionTimestamp"] {
+            if let Some(timestamp) = action.pointer_mut(pointer) {
+                *timestamp = json!(now_ms);
+            }
+        }
+    })
+}
+
 /// Changes `commitInfo` and transactions. The lines of files stay as they are spelled.
 pub(super) fn edit(entry: &str, change: impl Fn(&mut Value)) -> Result<String> {
+    edit_actions(entry, &["commitInfo", "txn"], change)
+}
+
+fn edit_actions(entry: &str, kinds: &[&str], change: impl Fn(&mut Value)) -> Result<String> {
     let mut edited = String::with_capacity(entry.len());
     for line in entry.lines() {
-        if line.starts_with(r#"{"commitInfo""#) || line.starts_with(r#"{"txn""#) {
+        if line.split('"').nth(1).is_some_and(|kind| kinds.contains(&kind)) {
             let mut action: Value = serde_json::from_str(line).map_err(damaged)?;
             change(&mut action);
             edited.push_str(&action.to_string());

@@ -8,11 +8,12 @@ use lake_engine_base::commit_gate::CommitGate;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
 use lake_proto::{ErrorClass, point};
+use parking_lot::Mutex;
 
 use super::abort::AbortGuard;
 use super::apply::{Applier, INCOMPLETE, apply, incomplete};
 use super::decision::{Decision, Marker, PublicationId};
-use super::entries::{digest, prepare};
+use super::entries::{digest, prepare, restamped};
 use super::staged_table::{PublishedTable, StagedTable, conflict};
 use crate::branching;
 use crate::commit::{CONFLICT, MayWrite};
@@ -81,8 +82,9 @@ impl Publication {
             [] => return Ok(Vec::new()),
             // One entry is atomic by itself, and no other table has noted its staged version.
             [table] if table.entries.len() == 1 && !table.is_positioned => {
-                let entry = Bytes::from(table.entries.concat());
-                let version = Box::pin(table.append(|_| Ok(entry.clone()), may_write)).await?;
+                let staged = table.entries.concat();
+                let entry = |_| restamped(&staged, chrono::Utc::now().timestamp_millis()).map(Bytes::from);
+                let version = Box::pin(table.append(entry, may_write)).await?;
                 Box::pin(branching::confirm(&self.stores)).await?;
                 return Ok(Vec::from_iter(table.published(version, &[version])));
             }
@@ -133,10 +135,22 @@ impl Publication {
         let mut ordered: Vec<&mut StagedTable> = self.tables.iter_mut().collect();
         ordered.sort_by(|one, other| one.location().cmp(other.location()));
         for table in ordered {
-            let marker = Marker { publication: publication.clone(), digest: digest(&table.entries) };
             let reserved = table.reserved_entry.clone();
-            let entry = |version| prepare(&reserved, &marker, version, chrono::Utc::now().timestamp_millis());
+            let entries = Mutex::new(table.entries.clone());
+            // Each try has its own timestamp: others abort a publication whose prepared entry looks old.
+            let entry = |version| {
+                let now_ms = chrono::Utc::now().timestamp_millis();
+                let mut entries = entries.lock();
+                *entries = entries.iter().map(|entry| restamped(entry, now_ms)).collect::<Result<_>>()?;
+                prepare(
+                    &reserved,
+                    &Marker { publication: publication.clone(), digest: digest(&entries) },
+                    version,
+                    now_ms,
+                )
+            };
             let version = CommitGate::default().scope(Box::pin(table.append(entry, may_write))).await?;
+            table.entries = entries.into_inner();
             if !table.is_positioned {
                 guard.add(table.location().clone(), version);
             }
