@@ -104,6 +104,12 @@ pub(crate) fn tokenize(dialect: Dialect, text: &str, mut start: Position, limit:
     tokens
 }
 
+/// The bytes of the string or the comment that `rest` begins with in Spark's SQL; `None` when it begins with another token.
+pub fn string_or_comment_length(rest: &str) -> Option<usize> {
+    let (kind, length) = scan(rest, rest.chars().next()?, &[]);
+    matches!(kind, None | Some(Kind::String | Kind::Unclosed)).then_some(length)
+}
+
 /// The kind and the bytes of what `rest` begins with. White space and comments have no kind.
 fn scan(rest: &str, first: char, before: &[Token<'_>]) -> (Option<Kind>, usize) {
     let (kind, length) = match (first, rest.as_bytes().get(1).copied()) {

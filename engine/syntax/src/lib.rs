@@ -18,6 +18,7 @@ mod walk;
 
 pub use self::error::ParseError;
 pub use self::intervals::{parse_calendar_interval, parse_interval};
+pub use self::lexer::string_or_comment_length;
 pub use self::literals::quote_name;
 pub use self::parser::{
     Parser, SelectInto, parse_data_type, parse_expression, parse_name, parse_postgres_query, parse_query, parse_schema,

@@ -1,6 +1,8 @@
 //! The words of a statement, without spaces and comments, each with its place: enough for statements that no parser of ours
 //! reads. Pure.
 
+use lake_syntax::string_or_comment_length;
+
 /// A name, a number, a text in quotes or a mark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Word<'a> {
@@ -38,11 +40,8 @@ fn first(text: &str) -> (bool, usize) {
     let while_it = |is_inside: fn(char) -> bool| text.find(|letter: char| !is_inside(letter)).unwrap_or(text.len());
     match letter {
         _ if letter.is_whitespace() => (false, while_it(char::is_whitespace)),
-        '-' if text.starts_with("--") => (false, text.find('\n').unwrap_or(text.len())),
-        '/' if text.starts_with("/*") => {
-            let end = text.get(2..).and_then(|rest| rest.find("*/"));
-            (false, end.map_or(text.len(), |end| end + 4))
-        }
+        '-' | '/' if let Some(length) = string_or_comment_length(text) => (false, length),
+        'r' | 'R' | '$' if let Some(length) = string_or_comment_length(text) => (true, length),
         '\'' | '"' | '`' => (true, quoted(text, letter)),
         _ if is_part(letter) => (true, while_it(is_part)),
         _ => (true, letter.len_utf8()),
@@ -84,6 +83,11 @@ pub fn listed_in<'a, 'b>(words: &'b [Word<'a>]) -> Vec<&'b [Word<'a>]> {
 
 /// What stands in quotes, or the word itself.
 pub fn unquoted(word: &str) -> String {
+    if let Some(raw) =
+        word.strip_prefix(['r', 'R']).and_then(|rest| rest.strip_prefix(['\'', '"'])?.strip_suffix(['\'', '"']))
+    {
+        return raw.to_owned();
+    }
     let Some(quote) = word.chars().next().filter(|letter| matches!(letter, '\'' | '"' | '`')) else {
         return word.to_owned();
     };
