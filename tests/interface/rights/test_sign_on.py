@@ -149,3 +149,11 @@ def test_the_api_of_the_masters_takes_tokens_of_the_provider(provider, gateway, 
     for master in cluster.masters:
         assert [status(master, token) for token in (*tokens, forged)] == [200, 200, 401, 401]
     assert sum("service@example.org" in line for line in cluster.tokens("list").splitlines()) == len(cluster.masters)
+
+
+def test_without_grants_only_configured_roles_sign_on(provider, gateway, tmp_path):
+    tokens = {name: log_in(provider, gateway, name)[0] for name in ("guest", "olga")}
+    with doors.start(tmp_path, "--oidc-file", provider.settings(tmp_path)) as ungranted:
+        assert doors.postgres(ungranted, "olga@example.org", tokens["olga"]).execute("SELECT 1").fetchall() == [(1,)]
+        with pytest.raises(psycopg.OperationalError, match="none of the roles"):
+            doors.postgres(ungranted, "guest@example.org", tokens["guest"])

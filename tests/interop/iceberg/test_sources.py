@@ -133,3 +133,13 @@ def test_a_view_sees_new_rows_and_no_table_is_made_in_the_folder(catalog, settin
     table.update_schema().add_column("d", LongType(), default_value=5).commit()
     with pytest.raises(Exception, match="initial-default"):
         spark.table("remote.db.t").collect()
+
+
+def test_an_equality_delete_finds_its_partition_after_the_column_was_widened(catalog, settings, start):
+    rows = pyarrow.table({"id": [1, 2], "part": pyarrow.array([1, 1], pyarrow.int32())})
+    table = catalog.create_table("db.t", rows.schema)
+    table.update_spec().add_identity("part").commit()
+    table.append(rows)
+    table.update_schema().update_column("part", LongType()).commit()
+    commit_deletes(table, {"id": [1]}, (1,))
+    assert start(settings).table("remote.db.t").collect() == [(2, 1)]

@@ -7,7 +7,7 @@ from deltalake import DeltaTable, QueryBuilder
 
 
 def rows(path="t"):
-    found = QueryBuilder().register("t", DeltaTable(path)).execute(f"SELECT {', '.join(map(json.dumps, columns(path)))} FROM t")
+    found = QueryBuilder().register("t", DeltaTable(path)).execute(f"SELECT {', '.join(json.dumps(name, ensure_ascii=False) for name in columns(path))} FROM t")
     return sorted((tuple(row.values()) for row in pyarrow.table(found.read_all()).to_pylist()), key=lambda row: row[0])
 
 

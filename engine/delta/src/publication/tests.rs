@@ -221,6 +221,19 @@ async fn a_foreign_delete_after_the_decision_is_an_error_that_names_the_table() 
     assert_eq!(names(Some(set.admit(lake.open("a").await).await.unwrap())).await, ["new".to_owned()].into());
 }
 
+#[test]
+fn a_foreign_merge_that_only_adds_files_is_no_blind_append() {
+    let entry =
+        |info: Value| crate::log::parse(format!("{}\n{}", json!({"commitInfo": info}), add("f")).as_bytes()).unwrap();
+    let ours = [entry(json!({"operation": "MERGE", "isBlindAppend": false}))];
+    for (operation, mode, is_obstacle) in
+        [("MERGE", "", true), ("WRITE", "Overwrite", true), ("WRITE", "Append", false)]
+    {
+        let theirs = entry(json!({"operation": operation, "operationParameters": {"mode": mode}}));
+        assert_eq!(super::rebase::late_obstacle(&ours, &theirs).is_some(), is_obstacle, "{operation} {mode}");
+    }
+}
+
 #[tokio::test]
 async fn a_changed_record_writes_nothing_into_a_table() {
     let (lake, staging) = staged_overwrites().await;

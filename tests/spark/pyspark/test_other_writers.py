@@ -1,0 +1,81 @@
+"""Tables and files that Spark or another program writes, too."""
+import datetime
+import decimal
+import json
+import pathlib
+
+import delta_reader
+import pyarrow
+import pyarrow.parquet
+import pytest
+from deltalake import write_deltalake
+
+
+def actions(kind, version, path="t"):
+    lines = pathlib.Path(path, "_delta_log", f"{version:020}.json").read_text().splitlines()
+    return [action[kind] for action in map(json.loads, lines) if kind in action]
+
+
+def test_no_new_table_hides_one_in_sparks_warehouse(spark):
+    folder = pathlib.Path("spark-warehouse/shop.db/orders").absolute()
+    write_deltalake(folder, pyarrow.table({"id": [1]}))
+    spark.sql("CREATE DATABASE IF NOT EXISTS shop")
+    for create in [lambda: spark.sql("CREATE TABLE IF NOT EXISTS shop.orders (id bigint) USING delta"),
+                   lambda: spark.sql("CREATE OR REPLACE TABLE shop.orders AS SELECT 2 AS id"),
+                   lambda: spark.sql(f"CREATE TABLE shop.orders SHALLOW CLONE delta.`{folder}`"),
+                   lambda: spark.range(1).write.format("delta").mode("append").saveAsTable("shop.orders")]:
+        with pytest.raises(Exception, match="would hide.*LOCATION"):
+            create()
+    spark.sql(f"CREATE TABLE shop.orders USING delta LOCATION '{folder}'")
+    spark.sql("CREATE TABLE IF NOT EXISTS shop.orders (id bigint) USING delta")
+    spark.sql("INSERT INTO shop.orders VALUES (2)")
+    assert delta_reader.rows(folder) == [(1,), (2,)]
+
+
+def test_a_path_with_a_log_is_never_another_table(spark):
+    spark.sql("CREATE DATABASE shop")
+    spark.sql("CREATE TABLE shop.orders AS SELECT 2 AS id")
+    write_deltalake("spark-warehouse/shop.db/orders", pyarrow.table({"id": [1]}))
+    assert spark.read.format("delta").load("spark-warehouse/shop.db/orders").collect() == [(1,)]
+
+
+def test_partition_values_are_spelled_as_spark_does(spark):
+    spellings = [("timestamp_ntz", "2026-03-01 07:00:00"), ("timestamp_ntz", "2026-03-01 07:00:10.25"), ("double", "2.0260301E7"),
+                 ("float", "1.0"), ("decimal(38,10)", "0E-10"), ("decimal(38,10)", "1.50E-8"), ("decimal(38,10)", "0.0000010000")]
+    columns = {f"p{at}": f"CAST('{spelling}' AS {kind})" for at, (kind, spelling) in enumerate(spellings)}
+    frame = spark.range(1).selectExpr("id", *(f"{value} AS {name}" for name, value in columns.items()))
+    frame.write.format("delta").partitionBy(*columns).save("t")
+    [added] = actions("add", delta_reader.version())
+    assert [added["partitionValues"][name] for name in columns] == [spelling for _, spelling in spellings]
+    assert spark.read.format("delta").load("t").collect() == frame.collect() == delta_reader.rows()
+
+
+@pytest.mark.parametrize("name", ["amount", "änderung"])
+def test_a_column_that_a_file_spells_in_another_case_is_read_and_compacted(spark, name):
+    for value in (10, 20):
+        write_deltalake("t", pyarrow.table({"id": [value], name: [value]}), mode="append")
+    [added] = actions("add", 1)
+    file = pathlib.Path("t", added["path"])
+    pyarrow.parquet.write_table(pyarrow.table({"id": [20], name.upper(): [20]}), file)
+    pathlib.Path(f"t/_delta_log/{1:020}.json").write_text(json.dumps({"add": {**added, "size": file.stat().st_size, "stats": None}}))
+    table = spark.read.format("delta").load("t")
+    assert sorted(table.collect()) == [(10, 10), (20, 20)]
+    assert table.where(table[name] > 15).select("id").collect() == [(20,)]
+    assert table.where(table[name].isNull()).count() == 0
+    spark.sql("OPTIMIZE delta.`./t`")
+    assert delta_reader.rows() == [(10, 10), (20, 20)]
+
+
+def test_parquet_files_are_not_cast_with_loss_to_the_first_one(spark):
+    lossy = [(1, 2.75), (1, "007"), (decimal.Decimal("1.00"), decimal.Decimal("0.0049")), (True, 5), ([1], [2.75]), ({"a": 1}, {"a": 2.75}),
+             (datetime.date(2026, 3, 1), datetime.datetime(2026, 3, 1, 12))]
+    pathlib.Path("files").mkdir()
+    for side in (0, 1):
+        columns = {f"c{at}": [pair[side]] for at, pair in enumerate(lossy)}
+        pyarrow.parquet.write_table(pyarrow.table({"wider": [(0.5, 2)[side]], **columns}), f"files/{side}.parquet")
+    files = spark.read.parquet("files")
+    for name in columns:
+        with pytest.raises(Exception, match=f"PARQUET_COLUMN_DATA_TYPE_MISMATCH.*{name}.*1.parquet"):
+            files.select(name).collect()
+    assert sorted(files.select("wider").collect()) == [(0.5,), (2.0,)]
+    assert sorted(spark.read.schema("c0 double").parquet("files").collect()) == [(1.0,), (2.75,)]
