@@ -37,6 +37,7 @@ pub mod read_set;
 pub mod redaction;
 pub mod spreadsheet;
 pub mod sql_type;
+pub mod statement_settings;
 pub mod switches;
 pub mod titles;
 pub mod volatile;

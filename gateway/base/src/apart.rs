@@ -12,6 +12,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::StreamExt as _;
 use lake_engine_base::commit_gate::CommitGate;
 use lake_engine_base::program_activity::Action;
+use lake_engine_base::statement_settings::StatementSettings;
 use lake_engine_base::{EngineError, Result, author, cancellation};
 use lake_engine_delta::{LiveFile, Snapshot};
 use lake_engine_warehouse::{
@@ -163,6 +164,7 @@ where
     let _guard = dropped.clone().drop_guard();
     let (locals, gate, budget) = (LocalVariables::current(), CommitGate::current(), compute::new_budget());
     let (user, action) = (author::current(), Action::current());
+    let settings = StatementSettings::current();
     let working = compute::handle().spawn_blocking(move || {
         runtime.block_on(async move {
             let token = dropped.clone();
@@ -171,7 +173,7 @@ where
             tokio::select! {
                 biased;
                 () = dropped.cancelled() => None,
-                done = cancellation::scope(move || token.is_cancelled(), scoped) => Some(done),
+                done = cancellation::scope(move || token.is_cancelled(), settings.scope(scoped)) => Some(done),
             }
         })
     });

@@ -340,7 +340,8 @@ async fn answer(
     match is_pipeline {
         true => Box::pin(answers::note(&client, &operation, plan)).await,
         false => {
-            let answering = Box::pin(answers::answer(&client, &operation, plan));
+            let settings = client.session.statement_settings(&operation.tags);
+            let answering = settings.scope(Box::pin(answers::answer(&client, &operation, plan)));
             client.warehouse.program_activity().record(&operation.tags, answering).await
         }
     }

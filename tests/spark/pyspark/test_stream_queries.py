@@ -238,3 +238,24 @@ def test_the_console_is_the_programs_and_a_query_ends_with_it(submit):
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith(f"{rule}\nBatch: 0\n{rule}\n+-----+\n|value|\n+-----+\n|    0|\n+-----+\nonly showing top 1 row")
     assert "Batch: 1" not in done.stdout
+
+
+def test_the_transaction_of_a_batch_holds_for_its_own_writes_only(spark):
+    key = "spark.databricks.delta.write.txn"
+
+    def append_twice(frame, path):
+        for _ in range(2):
+            frame.write.format("delta").mode("append").save(path)
+
+    def apply(batch, number):
+        batch.sparkSession.conf.set(f"{key}AppId", "a")
+        batch.sparkSession.sql(f"SET {key}Version = {number}")
+        assert batch.sparkSession.conf.get(f"{key}AppId") == "a"
+        append_twice(batch, "once")
+        append_twice(spark.range(1), "beside")
+
+    spark.range(1).write.format("delta").save("source")
+    writer = spark.readStream.format("delta").load("source").writeStream.foreachBatch(apply)
+    writer.option("checkpointLocation", "checkpoint").trigger(availableNow=True).start().awaitTermination()
+    append_twice(spark.range(1), "after")
+    assert [spark.read.format("delta").load(path).count() for path in ("once", "beside", "after")] == [1, 2, 2]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use arrow::array::timezone::Tz;
 use datafusion::common::config::MapKeyDedupPolicy;
+use lake_engine_base::statement_settings::StatementSettings;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_job::{Language, TableName};
@@ -18,9 +19,14 @@ impl Session {
         *self.spark_settings.lock() = settings;
     }
 
+    /// The settings among the tags of a statement. A shared gateway checks which ones its clients change, so it takes none this way.
+    pub fn statement_settings(&self, tags: &[String]) -> StatementSettings {
+        StatementSettings::from_tags(if self.warehouse.is_private() { tags } else { &[] })
+    }
+
     /// The value that the client has given to a setting of Spark.
     pub fn spark_setting(&self, key: &str) -> Option<String> {
-        self.spark_settings.lock().get(key).cloned()
+        StatementSettings::resolve(key, self.spark_settings.lock().get(key).cloned())
     }
 
     /// The settings whose keys begin with `prefix`, by the rest of the key.
