@@ -84,6 +84,8 @@ def list_tests(programs: list[Program], options: argparse.Namespace, report: Rep
 
 def select_tests(tests: list[Test], options: argparse.Namespace, report: Report) -> list[Test]:
     has_stale_programs = any(result.name == "build" for result in report.results)
+    if unmatched := [word for word in options.words if not any(word in test.name for test in tests)]:
+        report.fail("selection", f"no test has {' or '.join(map(repr, unmatched))} in its name: scripts/test --list prints all names")
     selected = []
     for test in tests:
         if options.words and not any(word in test.name for word in options.words):

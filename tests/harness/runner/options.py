@@ -33,6 +33,8 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("words", nargs="*", help=argparse.SUPPRESS)
     is_sql = arguments[:1] == ["sql"]
     options = parser.parse_intermixed_args(arguments[is_sql:])
+    if is_sql and options.crates:
+        parser.error("sql runs .slt files and takes no -p: for the tests of a crate, write -p CRATE -k sql")
     options.words = [slt_name(word) for word in options.words + options.keywords]
     options.is_partial = is_sql or bool(options.crates)
     has_all_tiers = options.all or options.list or options.words or options.is_partial
@@ -41,7 +43,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
         options.targets = [["-p", "lake", "-p", "lake-tests", "--bins", "--test", "sql"]]
     elif options.crates:
         # Integration tests start the programs, and Cargo does not know that.
-        options.targets = [["-p", "lake", "-p", "lake-demo"]] if "lake-tests" in options.crates else []
+        options.targets = [["-p", "lake"]] if "lake-tests" in options.crates else []
         options.targets.append([*(f"--package={crate}" for crate in options.crates), "--tests"])
     else:
         options.targets = [["--workspace", "--bins", "--tests"]]
@@ -57,7 +59,7 @@ def slt_name(word: str) -> str:
 
 
 def describe_tiers() -> str:
-    lines = ["Each test is in one tier. `it` is tests/integration, and the more exact pattern decides."]
+    lines = ["Each test is in one tier. `it` is tests/integration, and --list shows the tier where patterns overlap."]
     for tier in Tier:
         suites = ", ".join(name for name, suite in SUITES.items() if suite.tier == tier)
         parts = [CONTENTS[tier], *(f"  {pattern}" for pattern, its in RULES if its == tier), *([f"Suites: {suites}"] if suites else [])]

@@ -64,7 +64,7 @@ RULES = [
     ("upstream::*", Tier.CI),
     # It downloads its provider.
     ("rights::test_sign_on.py", Tier.RELEASE),
-    # It is quick, and has the only tables that are large enough for pruning to go wrong.
+    # It is quick, and has a table that is large enough for pruning to go wrong.
     ("integrity::test_warehouse_files.py", Tier.QUICK),
 ]
 
