@@ -1,22 +1,53 @@
-//! What of the engine can be turned on or off for one job, to compare times. No answer depends on it. Pure.
+//! What of the engine can be set for one job or session, to compare times or to check an answer. Pure.
 
 use std::any::Any;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigOptions, ExtensionOptions};
+use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigField as _, ConfigOptions, ExtensionOptions};
 use datafusion::common::config_err;
 use datafusion::error::Result;
-use datafusion::prelude::SessionConfig;
+use datafusion::prelude::{SessionConfig, SessionContext};
 
 use crate::EngineError;
 
 /// Switches of DataFusion and their keys there.
-const OF_DATAFUSION: [(&str, &str); 4] = [
+const OF_DATAFUSION: [(&str, &str); 5] = [
+    ("batch_rows", "datafusion.execution.batch_size"),
     ("hash_join_buffering_capacity", "datafusion.execution.hash_join_buffering_capacity"),
     ("pushdown_filters", "datafusion.execution.parquet.pushdown_filters"),
     ("reorder_filters", "datafusion.execution.parquet.reorder_filters"),
     ("spill_compression", "datafusion.execution.spill_compression"),
 ];
+
+/// The shortcuts within operators and stages, with the values that turn them off in the plain mode.
+const PLAIN: [(&str, &str); 18] = [
+    ("datafusion.execution.parquet.bloom_filter_on_read", "false"),
+    ("datafusion.execution.parquet.enable_page_index", "false"),
+    ("datafusion.execution.parquet.pruning", "false"),
+    ("datafusion.execution.parquet.pushdown_filters", "false"),
+    ("datafusion.execution.perfect_hash_join_min_key_density", "inf"),
+    ("datafusion.execution.perfect_hash_join_small_build_threshold", "0"),
+    ("datafusion.execution.skip_partial_aggregation_probe_ratio_threshold", "2"),
+    ("datafusion.optimizer.enable_join_dynamic_filter_pushdown", "false"),
+    ("datafusion.optimizer.enable_round_robin_repartition", "false"),
+    ("datafusion.optimizer.enable_topk_dynamic_filter_pushdown", "false"),
+    ("datafusion.optimizer.join_reordering", "false"),
+    ("datafusion.optimizer.prefer_existing_union", "true"),
+    ("datafusion.optimizer.repartition_sorts", "false"),
+    ("lake.adapted_stages", "false"),
+    ("lake.cached_columns", "false"),
+    ("lake.fused_stages", "false"),
+    ("lake.quick_aggregates", "false"),
+    ("lake.shared_stages", "false"),
+];
+/// Settings of Spark that are switches.
+const OF_SPARK: [(&str, &str); 2] = [
+    ("spark.sql.cteRecursionLevelLimit", "max_recursion_levels"),
+    ("spark.sql.cteRecursionRowLimit", "max_recursion_rows"),
+];
+/// The ranges of numbers. Operators allocate by the first, and estimates are multiplied by the second.
+const RANGES: [(&str, u64); 2] = [("batch_rows", 65_536), ("size_factor", 1_000_000)];
 
 /// Keys that jobs may set, and that switch nothing.
 pub const RETIRED: [&str; 4] = ["cheap_conditions", "early_semi_joins", "enable_window_topn", "plain_comparisons"];
@@ -48,6 +79,16 @@ pub struct Switches {
     pub short_decimals: bool,
     /// Shuffle files are compressed. Without a value, they are when the workers are on several hosts.
     pub shuffle_compression: Option<bool>,
+    /// Queries run without optional rules, pruning, caches and fast paths.
+    pub plain: bool,
+    /// Delta tables are planned as if they were so many times as large.
+    pub size_factor: usize,
+    /// Of a recursive CTE. Without a value, the limit is that of the dialect.
+    pub max_recursion_levels: Option<u64>,
+    /// Of all its levels together.
+    pub max_recursion_rows: Option<u64>,
+    /// Scans of Delta tables take the oldest file first. Only the planner sets it.
+    pub ordered_files: bool,
 }
 
 impl Default for Switches {
@@ -65,6 +106,11 @@ impl Default for Switches {
             shared_stages: true,
             short_decimals: true,
             shuffle_compression: None,
+            plain: false,
+            size_factor: 1,
+            max_recursion_levels: None,
+            max_recursion_rows: None,
+            ordered_files: false,
         }
     }
 }
@@ -107,6 +153,10 @@ impl ExtensionOptions for Switches {
             "shared_stages" => &mut self.shared_stages,
             "short_decimals" => &mut self.short_decimals,
             "shuffle_compression" => self.shuffle_compression.get_or_insert(true),
+            "plain" => &mut self.plain,
+            "size_factor" => return self.size_factor.set("", value),
+            "max_recursion_levels" => return parse_limit(value).map(|limit| self.max_recursion_levels = Some(limit)),
+            "max_recursion_rows" => return parse_limit(value).map(|limit| self.max_recursion_rows = Some(limit)),
             _ if RETIRED.contains(&key) => return Ok(()),
             _ => return config_err!("there is no setting lake.{key}"),
         };
@@ -133,26 +183,92 @@ impl ExtensionOptions for Switches {
             entry("plain_not_in", self.plain_not_in),
             entry("shared_stages", self.shared_stages),
             entry("short_decimals", self.short_decimals),
+            entry("plain", self.plain),
         ];
         entries.extend(self.shuffle_compression.map(|value| entry("shuffle_compression", value)));
         entries
     }
 }
 
-/// The settings of a session with `switches`, values by name.
+/// An extension of a session that has switches.
+struct Applied {
+    switches: BTreeMap<String, String>,
+    /// The options of DataFusion that they have changed, as these were.
+    replaced: Vec<ConfigEntry>,
+}
+
+/// The settings of a session with `switches`, values by name, in the place of those that it had.
 ///
 /// # Errors
 /// `invalid-job` when there is no such switch, or it does not take the value.
 pub fn switched(mut config: SessionConfig, switches: &BTreeMap<String, String>) -> crate::Result<SessionConfig> {
+    let applied = config.get_extension::<Applied>();
+    if applied.as_ref().map_or(switches.is_empty(), |applied| applied.switches == *switches) {
+        return Ok(config);
+    }
+    let options = config.options_mut();
+    for entry in applied.iter().flat_map(|applied| &applied.replaced) {
+        options.set(&entry.key, entry.value.as_deref().unwrap_or_default())?;
+    }
+    options.extensions.insert(Switches::default());
+    let mut replaced = options.entries();
+    replaced.retain(|entry| {
+        OF_DATAFUSION.iter().any(|(_, key)| *key == entry.key) || PLAIN.iter().any(|(key, _)| *key == entry.key)
+    });
     for (name, value) in switches {
-        let known = OF_DATAFUSION.iter().find(|(known, _)| known == name);
-        let key = known.map_or_else(|| format!("{}.{name}", Switches::PREFIX), |(_, key)| (*key).to_owned());
-        let set = config.options_mut().set(&key, value);
-        set.map_err(|error| {
-            EngineError::invalid("setting", format!("[job.engine] {name} = {value}: {}", error.strip_backtrace()))
+        set(options, name, value).map_err(|error| {
+            EngineError::invalid("setting", format!("engine setting {name} = {value}: {}", error.message()))
         })?;
     }
-    Ok(config)
+    if Switches::of(options).plain {
+        PLAIN.iter().try_for_each(|(key, value)| options.set(key, value))?;
+    }
+    Ok(config.with_extension(Arc::new(Applied { switches: switches.clone(), replaced })))
+}
+
+/// The session with the switches of another.
+///
+/// # Errors
+/// As [`switched`].
+pub fn inherit(session: &SessionContext, from: &SessionConfig) -> crate::Result<SessionContext> {
+    let (applied, switches) = (from.get_extension::<Applied>(), Switches::of(from.options()));
+    if applied.is_none() && switches == Switches::default() {
+        return Ok(session.clone());
+    }
+    let mut state = session.state();
+    if let Some(applied) = applied {
+        *state.config_mut() = switched(state.config().clone(), &applied.switches)?;
+    }
+    state.config_mut().options_mut().extensions.insert(switches);
+    Ok(SessionContext::new_with_state(state))
+}
+
+/// The switches among the settings of a client of Spark.
+pub fn from_spark_settings(settings: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let switch = |(key, value): (&String, &String)| {
+        let known = OF_SPARK.iter().find(|(known, _)| known == key).map(|(_, name)| *name);
+        Some((known.or(key.strip_prefix("spark.lake.engine."))?.to_owned(), value.trim().to_ascii_lowercase()))
+    };
+    settings.iter().filter_map(switch).collect()
+}
+
+fn set(options: &mut ConfigOptions, name: &str, value: &str) -> Result<()> {
+    if let Some((_, max)) = RANGES.iter().find(|(known, _)| *known == name)
+        && !value.parse().is_ok_and(|number| (1..=*max).contains(&number))
+    {
+        return config_err!("expected a number from 1 to {max}");
+    }
+    let known = OF_DATAFUSION.iter().find(|(known, _)| *known == name);
+    options.set(&known.map_or_else(|| format!("{}.{name}", Switches::PREFIX), |(_, key)| (*key).to_owned()), value)
+}
+
+/// As in Spark, -1 is no limit.
+fn parse_limit(value: &str) -> Result<u64> {
+    if value == "-1" {
+        Ok(u64::MAX)
+    } else {
+        value.parse().or_else(|_| config_err!("expected a number, or -1 for no limit"))
+    }
 }
 
 #[cfg(test)]
@@ -203,14 +319,29 @@ mod tests {
             shared_stages: false,
             short_decimals: false,
             shuffle_compression: Some(false),
+            ..Switches::default()
         };
         assert_eq!(Switches::of(there.options()), set);
         assert_eq!(Switches::of(local_config(1).options()), Switches::default());
     }
 
     #[test]
+    fn switches_that_are_taken_away_leave_no_trace() {
+        let plain = switched(local_config(1), &switches(&[("plain", "true"), ("batch_rows", "7")])).unwrap();
+        assert!(!plain.options().execution.parquet.pruning && !Switches::of(plain.options()).cached_columns);
+        assert_eq!(switched(plain, &switches(&[])).unwrap().to_key_value_pairs(), local_config(1).to_key_value_pairs());
+    }
+
+    #[test]
     fn what_is_no_switch_or_no_value_of_it_is_refused() {
-        for pair in [("batch_size", "1"), ("shared_stages", "maybe"), ("spill_compression", "gzip")] {
+        for pair in [
+            ("batch_size", "1"),
+            ("batch_rows", "0"),
+            ("size_factor", "0"),
+            ("max_recursion_rows", "-2"),
+            ("shared_stages", "maybe"),
+            ("spill_compression", "gzip"),
+        ] {
             let error = switched(local_config(1), &switches(&[pair])).unwrap_err();
             assert_eq!(error.code(), "setting");
             assert!(error.to_string().contains(pair.0), "{error}");

@@ -23,6 +23,7 @@ use futures::TryStreamExt;
 use futures::stream::BoxStream;
 use lake_engine_base::large_values::batch_bytes;
 use lake_engine_base::memory;
+use lake_engine_base::switches::Switches;
 use lake_kernels::views::compact;
 
 pub(crate) use self::key_changes::KeyChanges;
@@ -212,4 +213,9 @@ pub(crate) fn evaluate(expressions: &[PhysicalExprRef], batch: &RecordBatch) -> 
 pub(crate) async fn offload<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
     let joined = SpawnedTask::spawn_blocking(work).join_unwind().await;
     joined.map_err(|error| DataFusionError::ExecutionJoin(Box::new(error)))?
+}
+
+/// Whether the query runs without fast paths.
+pub(crate) fn is_plain(context: &TaskContext) -> bool {
+    Switches::of(context.session_config().options()).plain
 }

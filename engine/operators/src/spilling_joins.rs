@@ -15,6 +15,7 @@ mod kept;
 mod key_filters;
 mod method;
 mod range_join;
+mod repeated_keys;
 mod spilled;
 mod table;
 #[cfg(test)]

@@ -32,6 +32,7 @@ use self::sorter::Sorter;
 pub(crate) use self::top_rows::RankLimit;
 use crate::side::Side;
 use crate::spill_files::{unlimited, with_schema};
+use crate::spilling::is_plain;
 use crate::yielding::time_sliced;
 
 type Plan = Arc<dyn ExecutionPlan>;
@@ -86,7 +87,7 @@ impl SpillingSortExec {
     fn sort(&self, sort: &SortExec, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let mut rows = sort.input().execute(partition, Arc::clone(&context))?;
         if !sort.input().equivalence_properties().ordering_satisfy(sort.expr().clone())? {
-            if let Some(limit) = &self.rank_limit {
+            if let Some(limit) = self.rank_limit.as_ref().filter(|_| !is_plain(&context)) {
                 rows = limit.filter(rows, &context, MetricBuilder::new(&self.metrics).elapsed_compute(partition))?;
             }
             let (order, spilled) = (sort.expr().clone(), SpillMetrics::new(&self.metrics, partition));

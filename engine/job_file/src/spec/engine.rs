@@ -5,10 +5,22 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// Switches of the engine, to compare times. The answer is the same.
+/// Switches of the engine, to compare times or to check an answer. The answer is the same.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Engine {
+    /// Queries run without optional rules, pruning, caches and fast paths.
+    #[schemars(extend("default" = false))]
+    pub plain: Option<bool>,
+    /// Delta tables are planned as if they were so many times as large.
+    #[schemars(extend("default" = 1))]
+    pub size_factor: Option<u64>,
+    /// Rows that operators pass on at once.
+    #[schemars(extend("default" = 8192))]
+    pub batch_rows: Option<u64>,
+    /// Rows that a recursive CTE may have.
+    #[schemars(extend("default" = 100_000_000))]
+    pub max_recursion_rows: Option<u64>,
     /// On a cluster, the tasks of a stage follow its bytes, and the cores that are there when it starts.
     #[schemars(extend("default" = true))]
     pub adapted_stages: Option<bool>,
@@ -69,7 +81,12 @@ impl Engine {
     /// What is set, by name.
     pub(crate) fn set(&self) -> BTreeMap<String, String> {
         let text = |value: Option<bool>| value.map(|value| value.to_string());
+        let number = |value: Option<u64>| value.map(|value| value.to_string());
         let switches = [
+            ("plain", text(self.plain)),
+            ("size_factor", number(self.size_factor)),
+            ("batch_rows", number(self.batch_rows)),
+            ("max_recursion_rows", number(self.max_recursion_rows)),
             ("adapted_stages", text(self.adapted_stages)),
             ("cached_columns", text(self.cached_columns)),
             ("fused_stages", text(self.fused_stages)),
@@ -86,7 +103,7 @@ impl Engine {
             ("short_decimals", text(self.short_decimals)),
             ("shuffle_compression", text(self.shuffle_compression)),
             ("enable_window_topn", text(self.enable_window_topn)),
-            ("hash_join_buffering_capacity", self.hash_join_buffering_capacity.map(|bytes| bytes.to_string())),
+            ("hash_join_buffering_capacity", number(self.hash_join_buffering_capacity)),
             ("pushdown_filters", text(self.pushdown_filters)),
             ("reorder_filters", text(self.reorder_filters)),
             ("spill_compression", self.spill_compression.map(|codec| codec.name().to_owned())),

@@ -19,7 +19,8 @@ use datafusion::physical_plan::joins::utils::JoinFilter;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec};
 use lake_kernels::range_index::{KeyCount, Points, RangeIndex};
 
-use self::inequalities::{Inequality, one_sided};
+use self::inequalities::Inequality;
+pub(super) use self::inequalities::{one_sided, side_read};
 pub(super) use self::probe::{COMPARED_PAIRS, RangeProbe};
 use super::Plan;
 use crate::spilling::evaluate;
@@ -138,7 +139,7 @@ fn points(keys: &[ArrayRef], ranks: Vec<Vec<i64>>, rows: usize) -> Result<Points
     Ok(Points { hashes: hashes(keys, rows)?, firsts: next(), seconds: next() })
 }
 
-fn hashes(keys: &[ArrayRef], rows: usize) -> Result<Vec<u64>> {
+pub(super) fn hashes(keys: &[ArrayRef], rows: usize) -> Result<Vec<u64>> {
     let mut hashes = vec![0; rows];
     create_hashes(keys, &RandomState::with_seed(SEED), &mut hashes)?;
     Ok(hashes)

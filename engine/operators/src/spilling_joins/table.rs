@@ -111,6 +111,16 @@ impl Block {
         Ok((rows, sampled_row_bytes(&self.batches).unwrap_or(0), self.memory))
     }
 
+    /// Keeps the rows that `choose` leaves of all.
+    pub(super) fn retain(&mut self, choose: impl FnOnce(RecordBatch) -> RecordBatch) -> Result<()> {
+        let copy = self.memory.new_empty();
+        copy.grow(self.copy_bytes);
+        let rows = concat_batches(&self.schema, &std::mem::take(&mut self.batches))?;
+        let rows = choose(rows);
+        (self.rows, self.copy_bytes, self.batches) = (rows.num_rows(), copy_bytes(&rows), vec![rows]);
+        Ok(())
+    }
+
     /// The stream as it was before this block was read from it.
     pub(super) fn unread(self, rest: SendableRecordBatchStream) -> SendableRecordBatchStream {
         let read = holding(stream::iter(self.batches).map(Ok).boxed(), self.memory);

@@ -21,6 +21,7 @@ use super::execute_bounded;
 use super::whole_arrays::{MAX_PARTITION_BYTES, MAX_PARTITION_ROWS, WholeArrays, append};
 use crate::coalesce::coalesced;
 use crate::spill_files::with_schema;
+use crate::spilling::is_plain;
 use crate::spilling::{Batches, KeyChanges, Plan, Resources};
 use crate::yielding::{TimeSlice, time_sliced};
 
@@ -42,7 +43,7 @@ pub(super) fn execute(node: &Plan, input: SendableRecordBatchStream, resources: 
     let batch_rows = resources.batch_rows();
     let partitions = Partitions {
         calls: calls.iter().map(|call| Call::new(call, origin)).collect::<Result<_>>()?,
-        whole_arrays: WholeArrays::new(calls, node.schema()),
+        whole_arrays: WholeArrays::new(calls, node.schema()).filter(|_| !is_plain(&resources.context)),
         is_batch_declined: false,
         streaming: can_stream.then(|| Arc::clone(node)),
         schema: node.schema(),

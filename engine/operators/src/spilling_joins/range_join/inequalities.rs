@@ -123,7 +123,11 @@ impl Inequality {
 }
 
 /// The rows of one side with the columns of the filter. Those of the other side only keep their places.
-pub(super) fn one_sided(filter: &JoinFilter, side: JoinSide, batch: &RecordBatch) -> Result<RecordBatch> {
+pub(in crate::spilling_joins) fn one_sided(
+    filter: &JoinFilter,
+    side: JoinSide,
+    batch: &RecordBatch,
+) -> Result<RecordBatch> {
     let (mut fields, mut columns) = (Vec::new(), Vec::<ArrayRef>::new());
     for (field, column) in filter.schema().fields().iter().zip(filter.column_indices()) {
         if column.side == side {
@@ -150,7 +154,7 @@ fn evaluate(expression: &PhysicalExprRef, rows: &RecordBatch) -> Result<ArrayRef
 }
 
 /// `None` for an expression that reads both sides, or no column.
-fn side_read(expression: &PhysicalExprRef, filter: &JoinFilter) -> Option<JoinSide> {
+pub(in crate::spilling_joins) fn side_read(expression: &PhysicalExprRef, filter: &JoinFilter) -> Option<JoinSide> {
     let columns = collect_columns(expression);
     let mut sides = columns.iter().map(|column| filter.column_indices().get(column.index()).map(|read| read.side));
     let first = sides.next()?;
