@@ -80,7 +80,7 @@ impl Client {
     }
 
     /// # Errors
-    /// `not-found` (code `source-topic`) when there is no such topic, or the user does not see it; as [`Self::open`].
+    /// `not-found` (code `source-topic`) when there is no such topic; `denied` without the right to it; as [`Self::open`].
     pub(super) async fn topic(&self, name: &str) -> Result<Topic> {
         let tries = self.tries();
         loop {
@@ -201,7 +201,7 @@ impl Client {
 
     async fn id(&self, name: &str) -> Result<String, KrafkaError> {
         let described = Box::pin(self.asking.fetch_metadata(Some(name))).await?;
-        let found = described.topics.first().ok_or_else(|| KrafkaError::unknown_topic(name))?;
+        let found = described.topics.first().ok_or_else(|| self.why_missing(name))?;
         Ok(Uuid::from_bytes(found.topic_id).simple().to_string())
     }
 
@@ -216,8 +216,17 @@ impl Client {
     }
 
     async fn offsets(&self, topic: &str, time: i64) -> Result<BTreeMap<i32, i64>, KrafkaError> {
-        let found = Box::pin(self.asking.offsets_for_times_for_topic(topic, time)).await?;
+        let found = Box::pin(self.asking.offsets_for_times_for_topic(topic, time)).await;
+        let found = found.map_err(|error| if is_missing(&error) { self.why_missing(topic) } else { error })?;
         found.into_iter().map(|(partition, offset)| Ok((partition, offset?))).collect()
+    }
+
+    /// The client leaves a topic without a right out of its metadata, like one that does not exist.
+    fn why_missing(&self, topic: &str) -> KrafkaError {
+        match reader::topic_error(&self.kafka, topic) {
+            Some(code @ ErrorCode::TopicAuthorizationFailed) => KrafkaError::broker(code, format!("topic '{topic}'")),
+            _ => KrafkaError::unknown_topic(topic),
+        }
     }
 
     fn tries(&self) -> Tries {

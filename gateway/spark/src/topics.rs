@@ -9,7 +9,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_base::EngineError;
 use lake_engine_kafka::spark::{Connection, Writer, check_columns};
 use lake_engine_streaming::Options;
-use lake_engine_streaming::source::{KafkaSource, brokers};
+use lake_engine_streaming::source::{KafkaTable, brokers};
 use lake_gateway_base::apart::apart;
 use lake_proto::Fault;
 
@@ -33,12 +33,10 @@ pub(crate) fn options(
     Ok(Options::new(given))
 }
 
-/// The records that are between the bounds now.
-///
 /// # Errors
 /// Those of the options and of the brokers.
 pub(crate) async fn read(options: Options) -> Result<Arc<dyn TableProvider>, Fault> {
-    Ok(apart(move || async move { KafkaSource::new(&options)?.read_bounded().await }).await?)
+    Ok(Arc::new(apart(move || KafkaTable::open(options)).await?))
 }
 
 /// # Errors

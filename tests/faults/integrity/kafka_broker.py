@@ -30,7 +30,7 @@ class Broker(socketserver.ThreadingTCPServer):
         self.batches: list[Batch] = []
         # -1: the broker has no leader epochs.
         self.epoch = 0
-        self.may_read = True
+        self.may_read = self.may_describe = True
         # Where an answer is cut, unless that is within its first batch.
         self.max_bytes = 2**30
         threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
@@ -61,6 +61,8 @@ class Broker(socketserver.ThreadingTCPServer):
             return pack(">hi", 35 * bool(version), len(VERSIONS)) + b"".join(pack(">3h", key, v, v) for key, v in VERSIONS.items())
         if api == METADATA:
             brokers = pack(">iiih9sihhi", 0, 1, 1, 9, b"127.0.0.1", self.port, -1, -1, 1)
+            if not self.may_describe:
+                return brokers + pack(">ihh1s?i", 1, 29, 1, b"t", False, 0)
             return brokers + pack(">ihh1s?ih8i", 1, 0, 1, b"t", False, 1, 0, 0, 1, self.epoch, 1, 1, 1, 1, 0)
         if api == END_OF_EPOCH:
             [epoch] = unpack_from(">i", request, -4)

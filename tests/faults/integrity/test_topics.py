@@ -1,6 +1,7 @@
 """Brokers, registries and connectors of Debezium that do what their documentation allows."""
 import gzip
 import json
+import sys
 import uuid
 from datetime import UTC, date, datetime
 from struct import pack
@@ -235,3 +236,13 @@ def test_a_table_that_has_structured_dates_as_json_goes_on(project, broker, job)
         broker.append(described(d=("StructuredDate", day)))
         project.run()
     assert [json.loads(text) for [text] in project.rows("b.t", "d")] == [day, day]
+
+
+def test_a_stream_does_not_take_a_topic_without_a_right_for_an_empty_one(project, broker):
+    broker.may_describe = False
+    project.environment["PYSPARK_PYTHON"] = sys.executable
+    project.write("job.py", "from pyspark.sql import SparkSession\nSparkSession.builder.getOrCreate().readStream.format('kafka')"
+                  f".option('kafka.bootstrap.servers', '127.0.0.1:{broker.port}').load(subscribe='t')"
+                  ".writeStream.format('noop').trigger(availableNow=True).start().awaitTermination()")
+    done = project.lake("submit", "job.py")
+    assert done.returncode and "may not read the topic" in done.stderr, done.stderr

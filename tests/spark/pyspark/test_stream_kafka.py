@@ -154,3 +154,13 @@ def test_avro_has_the_bytes_of_another_writer(spark):
     assert rows(spark.range(1).select(from_avro(F.lit(b"\x02"), suit), to_avro("id", '["null", "long"]'))) == [("HEARTS", b"\x02\x00")]
     with pytest.raises(errors.AnalysisException, match="its Avro schema"):
         spark.range(1).select(to_avro("id")).collect()
+
+
+def test_a_view_of_a_topic_gets_new_records_and_a_mistyped_topic_fails(spark, kafka):
+    send(spark, kafka, 1)
+    values(orders(spark.read, kafka)).createTempView("seen")
+    assert rows(spark.table("seen")) == [(1,)]
+    send(spark, kafka, 2)
+    assert rows(spark.table("seen")) == [(1,), (2,)]
+    with pytest.raises(errors.PySparkException, match="no such topic"):
+        orders(spark.read, kafka, assign='{"ordrs": [0]}').count()

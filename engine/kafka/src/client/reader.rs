@@ -45,6 +45,11 @@ pub(crate) struct Reader {
     tries: Tries,
 }
 
+/// What the brokers last had against a topic.
+pub(super) fn topic_error(kafka: &Kafka, topic: &str) -> Option<ErrorCode> {
+    kafka_metadata(kafka).topic_error(topic)
+}
+
 impl Reader {
     pub(super) fn new(client: &Client, topic: &str, range: Range, answer_bytes: i32) -> Self {
         Self {

@@ -3,6 +3,7 @@
 //! A position has the next offset of each partition. A partition that it lacks is new, and is read from its beginning.
 
 mod settings;
+mod table;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ use serde_json::{Value, json};
 
 pub use self::settings::brokers;
 use self::settings::{Bound, EARLIEST, LATEST, Positions, Subscription};
+pub use self::table::KafkaTable;
 use super::{Input, ReadLimit, Source, SourceLog, position};
 use crate::options::{Options, invalid};
 
@@ -86,9 +88,9 @@ impl KafkaSource {
         if matches!(from, Bound::All(LATEST)) || matches!(to, Bound::All(EARLIEST)) {
             return Err(invalid("a read that is no stream cannot start at latest, or end at earliest".to_owned()));
         }
-        if let Subscription::Topics(topics) = &self.subscription {
+        if let Some(topics) = self.named_topics() {
             self.topics = Some((topics.clone(), Instant::now()));
-            for topic in topics.clone() {
+            for topic in topics {
                 self.connect().await?.topic(&topic).await?;
             }
         }
@@ -106,11 +108,7 @@ impl KafkaSource {
 
     /// The subscribed ones that are there. A connector often makes its topic after the stream has started.
     async fn topics(&mut self) -> Result<Vec<String>> {
-        let named: Option<Vec<String>> = match &self.subscription {
-            Subscription::Topics(topics) => Some(topics.clone()),
-            Subscription::Partitions(partitions) => Some(partitions.keys().cloned().collect()),
-            Subscription::Pattern(_) => None,
-        };
+        let named = self.named_topics();
         if let Some((topics, at)) = &self.topics
             && (at.elapsed() < TOPIC_INTERVAL || named.as_ref().is_some_and(|named| named.len() == topics.len()))
         {
@@ -129,6 +127,15 @@ impl KafkaSource {
         }
         self.topics = Some((topics.clone(), Instant::now()));
         Ok(topics)
+    }
+
+    /// `None` for a pattern.
+    fn named_topics(&self) -> Option<Vec<String>> {
+        match &self.subscription {
+            Subscription::Topics(topics) => Some(topics.clone()),
+            Subscription::Partitions(partitions) => Some(partitions.keys().cloned().collect()),
+            Subscription::Pattern(_) => None,
+        }
     }
 
     /// Where the partitions begin or end, or the first records at a time in milliseconds.
