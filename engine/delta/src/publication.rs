@@ -19,6 +19,7 @@ mod entries;
 mod lock;
 mod publish;
 mod rebase;
+mod relocation;
 mod snapshot_set;
 mod staged;
 mod staged_table;

@@ -89,3 +89,40 @@ def test_min_and_max_need_every_file(project):
     lake(project, "sql", "CREATE TABLE a AS SELECT min(id) a, max(qty * id) b FROM p; CREATE TABLE b AS SELECT max(id) a, min(id + 1) b FROM p;"
                          "CREATE TABLE c AS SELECT min(qty) a, max(qty) b, min(late) c, max(late) d FROM p")
     assert [project.rows(name) for name in "abc"] == [[(0, 3_599_991)], [(399_999, 1)], [(0, 9, 390_000, 399_999)]]
+
+
+@pytest.mark.parametrize("is_format_3", [False, True])
+def test_locations_and_views_of_a_copy_are_its_own(project, is_format_3):
+    original = project.folder / "original"
+    lake(project, "sql", f"CREATE TABLE a.t USING delta LOCATION '{original}/b/t' AS SELECT 1 AS id; CREATE VIEW a.v AS TABLE a.t; "
+         "CREATE TABLE a.plain USING parquet AS SELECT 1 AS id", warehouse="original")
+    for entry in original.glob(".lake/catalog/_delta_log/*.json") if is_format_3 else []:
+        entry.write_text(entry.read_text().replace("lake/warehouse/", "lake/something/"))
+    before = files(original)
+    shutil.copytree(original, project.folder / "warehouse")
+    lake(project, "sql", "INSERT INTO a.t VALUES (2); INSERT INTO a.plain VALUES (2); DROP TABLE a.plain")
+    assert lake(project, "sql", "--output=csv", "SELECT sum(id) AS n FROM a.v") == "n\n3\n"
+    assert files(original) == before
+
+
+@pytest.mark.parametrize(("point", "expected"), [("publish-after-table", [(1,), (2,)]), ("publish-after-decision", [(1,), (2,)]),
+                                                 ("publish-before-decision", [(1,)])])
+def test_a_copy_ends_a_publication_by_itself_and_its_stream_goes_on(project, point, expected):
+    def job(root, number):
+        project.job(f"""publish = "together"
+            [[table]]\nname = "a.t"\nmode = "append"\nsql = "SELECT {number} AS id"
+            [[table]]\nname = "b.u"\nmode = "append"\nsql = "SELECT * FROM stream(a.t)"
+            """, root)
+    original = project.folder / "original"
+    job("original", 1)
+    project.run()
+    job("original", 2)
+    project.environment["LAKE_FAULT_POINTS"] = f"{point}=kill"
+    assert project.submit().returncode
+    del project.environment["LAKE_FAULT_POINTS"]
+    before = files(original)
+    shutil.copytree(original, project.folder / "warehouse")
+    job("warehouse", 3)
+    project.run()
+    assert files(original) == before
+    assert project.rows("a.t") == project.rows("b.u") == [*expected, (3,)]

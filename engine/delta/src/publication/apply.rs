@@ -15,6 +15,7 @@ use url::Url;
 use super::decision::{BACKOFF, Decision, MAX_DOUBTS, PreparedTable, PublicationId, RECORDS};
 use super::entries::{closing, damaged, digest, rebased};
 use super::rebase::{Placement, late_obstacle};
+use super::relocation::relocate;
 use crate::ledger::objects;
 use crate::log::{Entry, Put, parse, put, read};
 use crate::mentions::Mention;
@@ -58,10 +59,11 @@ pub(super) async fn finish(
     publication: &PublicationId,
     mut tables: Vec<PreparedTable>,
 ) -> Result<()> {
+    let named = Box::pin(relocate(stores, publication, &mut tables)).await?;
     for table in &mut tables {
         let marker =
             read(stores.rooted(&table.location)?.as_ref(), table.prepared).await?.and_then(|entry| entry.marker);
-        if !marker.is_some_and(|marker| marker.publication == *publication && marker.digest == digest(&table.entries)) {
+        if !marker.is_some_and(|marker| marker.publication == named && marker.digest == digest(&table.entries)) {
             table.entries.clear();
         }
     }

@@ -31,6 +31,9 @@ pub(crate) struct Marker {
     pub(super) publication: PublicationId,
     /// Of the entries that are to follow.
     pub(super) digest: String,
+    /// From this table to the one with the record.
+    #[serde(default)]
+    pub(super) record_path: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -14,6 +14,7 @@ use url::Url;
 use super::apply::finish;
 use super::decision::{Decision, PublicationId};
 use super::entries::PREPARED;
+use super::relocation::copied_publication;
 use crate::log::{Entry, read};
 use crate::newest::find;
 use crate::table::{DeltaTable, Snapshot};
@@ -57,6 +58,11 @@ impl Lock {
             && let Some(entry) = read(table.stores().rooted(table.location())?.as_ref(), version).await?
         {
             lock.follow(&entry);
+            if let Some((holder, marker)) = lock.holder.as_mut().zip(entry.marker)
+                && let Some(copied) = Box::pin(copied_publication(table.stores(), table.location(), &marker)).await?
+            {
+                holder.publication = copied;
+            }
         }
         Ok(lock)
     }

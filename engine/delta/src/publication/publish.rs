@@ -14,6 +14,7 @@ use super::abort::AbortGuard;
 use super::apply::{Applier, INCOMPLETE, apply, incomplete};
 use super::decision::{Decision, Marker, PublicationId};
 use super::entries::{digest, prepare, restamped};
+use super::relocation::relative_path;
 use super::staged_table::{PublishedTable, StagedTable, conflict};
 use crate::branching;
 use crate::commit::{CONFLICT, MayWrite};
@@ -137,6 +138,7 @@ impl Publication {
         for table in ordered {
             let reserved = table.reserved_entry.clone();
             let entries = Mutex::new(table.entries.clone());
+            let record_path = relative_path(table.location(), &publication.location);
             // Each try has its own timestamp: others abort a publication whose prepared entry looks old.
             let entry = |version| {
                 let now_ms = chrono::Utc::now().timestamp_millis();
@@ -144,7 +146,11 @@ impl Publication {
                 *entries = entries.iter().map(|entry| restamped(entry, now_ms)).collect::<Result<_>>()?;
                 prepare(
                     &reserved,
-                    &Marker { publication: publication.clone(), digest: digest(&entries) },
+                    &Marker {
+                        publication: publication.clone(),
+                        digest: digest(&entries),
+                        record_path: record_path.clone(),
+                    },
                     version,
                     now_ms,
                 )

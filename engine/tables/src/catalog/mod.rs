@@ -16,6 +16,7 @@ mod objects;
 mod outside;
 mod overrides;
 mod quarantines;
+mod relocation;
 mod rows;
 mod rules;
 mod run_rights;
@@ -42,7 +43,7 @@ pub use self::objects::{Edit, Objects, Otherwise, Place, SchemaOptions, View, fo
 pub use self::outside::{Outside, table_url};
 pub(crate) use self::overrides::NameChanges;
 use self::overrides::Overrides;
-pub use self::rules::{Expression, Policy, Restriction, RuleEdit, TableRules};
+pub use self::rules::{Expression, Hidden, Policy, Restriction, RuleEdit, TableRules};
 pub use self::spark_folder::check_spark_folder;
 pub use self::stored::Stored;
 pub use self::tables::{Found, Tables, named};

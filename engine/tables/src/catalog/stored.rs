@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 
 use super::objects::{Edit, Objects};
 use super::overrides::Overrides;
+use super::relocation::{relocate, root_transaction};
 use super::rows::{add, columns, to_batch, to_rows};
 use super::tables::Tables;
 
@@ -151,7 +152,7 @@ impl Stored {
         };
         // Others may have made and filled it by now.
         let before = self.of(&table).await?;
-        let after = change(&before)?;
+        let mut after = change(&before)?;
         if after == *before {
             return Ok(());
         }
@@ -166,7 +167,7 @@ impl Stored {
             change: Change::overwrite(),
             adds: written.adds,
             txn: (TRANSACTION.to_owned(), number),
-            states: Vec::new(),
+            states: root_transaction(&mut after, self.tables.root(), number).into_iter().collect(),
             metrics: BTreeMap::new(),
             user_metadata: None,
         };
@@ -213,6 +214,7 @@ impl Stored {
         for batch in table.collect().await? {
             add(&mut objects, &batch)?;
         }
+        Box::pin(relocate(&mut objects, snapshot, self.tables.root())).await?;
         let objects = Arc::new(objects);
         let read = (snapshot.id().to_owned(), snapshot.version(), objects.clone());
         *self.read.lock() = Some(read);
