@@ -22,6 +22,16 @@ impl Session {
     pub(super) async fn check_rule(&self, name: &TableName, edit: &RuleEdit) -> Result<()> {
         self.check_not_own(name)?;
         let names = self.names().await?;
+        // A view, too, may have the name that a dropped table has left closed.
+        let is_closed = names.sight.objects.grants.rules(name).is_some_and(|rules| !rules.undecided.is_empty());
+        if is_closed
+            && matches!(
+                edit,
+                RuleEdit::RowSecurity(false) | RuleEdit::RowFilter(None) | RuleEdit::Mask { mask: None, .. }
+            )
+        {
+            return Ok(());
+        }
         if Outside::location(name).is_some() || names.sight.objects.views.contains_key(name) {
             return Err(refused(&format!(
                 "{name} is no Delta table of the warehouse: only those have policies and masks"

@@ -304,3 +304,19 @@ def test_a_rule_that_cannot_hold_is_refused_when_it_is_made(tmp_path, root, tabl
     ]:
         with pytest.raises(psycopg.Error, match=words):
             root.execute(text)
+
+
+@pytest.mark.parametrize("rebuild", [
+    "DROP TABLE {s}.t; CREATE TABLE {s}.t AS TABLE {source}",
+    "CREATE TABLE {s}.new AS TABLE {source}; ALTER TABLE {s}.t RENAME TO old; ALTER TABLE {s}.new RENAME TO t; DROP TABLE {s}.old",
+    "DROP TABLE {s}.t; CREATE VIEW {s}.t AS TABLE {source}"])
+def test_a_rebuilt_table_is_closed_until_its_owner_decides_about_each_rule(root, ann, table, rebuild):
+    s = f"rebuilt{next(NUMBERS)}"
+    root.execute(f"CREATE SCHEMA {s}; GRANT SELECT ON SCHEMA {s} TO ann; CREATE TABLE {s}.t AS TABLE {table}")
+    restrict(root, f"{s}.t")
+    root.execute(rebuild.format(s=s, source=table))
+    for decision, remedy in [("DISABLE ROW LEVEL SECURITY", "ROW LEVEL SECURITY"), ("ALTER COLUMN ssn DROP MASK", "column ssn")]:
+        with pytest.raises(DENIED, match=remedy):
+            ann.execute(f"TABLE {s}.t")
+        root.execute(f"ALTER TABLE {s}.t {decision}")
+    assert len(rows(ann, f"TABLE {s}.t")) == 4

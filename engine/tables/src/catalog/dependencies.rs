@@ -28,8 +28,9 @@ impl Objects {
         let after = self.after_all(edits)?;
         let views = self.views.keys().filter(|view| !after.views.contains_key(*view));
         for name in edits.iter().filter_map(Edit::leaving_table).chain(views) {
-            let mut others =
-                self.grants.rules.iter().filter(|(table, _)| *table != name && after.grants.rules(table).is_some());
+            let mut others = self.grants.rules.iter().filter(|(table, _)| {
+                *table != name && after.grants.rules(table).is_some_and(|left| left.texts().next().is_some())
+            });
             if let Some((table, _)) = others.find(|(_, rules)| self.may_read(rules, name)) {
                 return Err(invalid(format!(
                     "a policy or mask of table {table} reads {name}: drop that first, or use CREATE OR REPLACE"

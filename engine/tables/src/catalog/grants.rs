@@ -289,15 +289,18 @@ impl Grants {
     pub(super) fn forget(&mut self, gone: &Scope) {
         self.rights.retain(|(scope, _), _| scope != gone);
         if let Scope::Table(name) = gone {
-            self.rules.remove(name);
+            self.take_rules(name);
         }
     }
 
     /// A table or view has another name now.
     pub(super) fn rename(&mut self, from: &TableName, to: &TableName) {
         self.forget(&Scope::Table(to.clone()));
-        let rules = self.rules.remove(from);
-        self.rules.extend(rules.map(|rules| (to.clone(), rules)));
+        if let Some(mut rules) = self.take_rules(from) {
+            let (earlier, hidden) = (self.rules.remove(to).unwrap_or_default(), rules.hidden());
+            rules.undecided.extend(earlier.undecided.difference(&hidden).cloned());
+            self.rules.insert(to.clone(), rules);
+        }
         let (from, to) = (Scope::Table(from.clone()), Scope::Table(to.clone()));
         for ((scope, grantee), rights) in std::mem::take(&mut self.rights) {
             let scope = if scope == from { to.clone() } else { scope };
@@ -305,8 +308,26 @@ impl Grants {
         }
     }
 
+    /// Grants on the schema reach the next table of this name, so the name stays closed if the rules hide anything.
+    fn take_rules(&mut self, name: &TableName) -> Option<TableRules> {
+        let rules = self.rules.remove(name)?;
+        let undecided = &rules.hidden() | &rules.undecided;
+        let is_reached = self
+            .of(&Scope::Schema(name.schema.clone()))
+            .values()
+            .flatten()
+            .any(|right| !matches!(right, Right::Create | Right::Own));
+        if is_reached && !undecided.is_empty() {
+            self.rules.insert(name.clone(), TableRules { undecided, ..TableRules::default() });
+        }
+        Some(rules)
+    }
+
     fn tidy(&mut self) {
         self.rights.retain(|key, rights| *key == EVERYBODY || !rights.is_empty());
+        if self.is_open() {
+            self.rules.values_mut().for_each(|rules| rules.undecided.clear());
+        }
         self.rules.retain(|_, rules| *rules != TableRules::default());
     }
 

@@ -22,6 +22,17 @@ pub struct TableRules {
     /// It counts for every reader, besides the policies.
     pub row_filter: Option<Expression>,
     pub masks: BTreeMap<String, Expression>,
+    /// What an earlier table of this name has hidden, and the owner has not decided about since. Meanwhile the name is closed.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub undecided: BTreeSet<Hidden>,
+}
+
+/// What a rule hides.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Hidden {
+    Rows,
+    Column(String),
 }
 
 /// What `CREATE POLICY` says.
@@ -67,12 +78,18 @@ pub struct Restriction {
 impl TableRules {
     /// Whether some rows are hidden from those who do not own the table.
     pub fn hides_rows(&self) -> bool {
-        self.has_row_security || self.row_filter.is_some()
+        self.has_row_security || self.row_filter.is_some() || !self.undecided.is_empty()
     }
 
     /// Whether rows or values are.
     pub fn hides_anything(&self) -> bool {
         self.hides_rows() || !self.masks.is_empty()
+    }
+
+    /// What the policies, the row filter and the masks hide.
+    pub(super) fn hidden(&self) -> BTreeSet<Hidden> {
+        let rows = (self.has_row_security || self.row_filter.is_some()).then_some(Hidden::Rows);
+        self.masks.keys().cloned().map(Hidden::Column).chain(rows).collect()
     }
 
     /// Whether they hide at least the same kinds of things as `other`.
@@ -120,6 +137,11 @@ impl TableRules {
     /// # Errors
     /// `invalid-job` (code `policy`) for a name that is taken or missing, and for a second language.
     pub(super) fn change(&mut self, table: &TableName, edit: RuleEdit) -> Result<()> {
+        self.undecided.retain(|hidden| match (hidden, &edit) {
+            (Hidden::Rows, RuleEdit::RowSecurity(_) | RuleEdit::RowFilter(_)) => false,
+            (Hidden::Column(name), RuleEdit::Mask { column, .. }) => name != column,
+            _ => true,
+        });
         match edit {
             RuleEdit::CreatePolicy { name, policy } => {
                 if self.policies.contains_key(&name) {

@@ -5,7 +5,7 @@ use lake_job::TableName;
 use lake_proto::ErrorClass;
 
 use super::{Grant, Grantee, Grants, Right, Scope, User, denied};
-use crate::catalog::rules::{Restriction, RuleEdit, TableRules, invalid};
+use crate::catalog::rules::{Hidden, Restriction, RuleEdit, TableRules, invalid};
 
 const QUARANTINE: &str = "_quarantine";
 
@@ -30,7 +30,8 @@ impl Grants {
             return Ok(None);
         }
         let rules = self.rules_for(user, table);
-        let Some(rules) = rules.filter(|_| !self.is_hidden_quarantine(user, table)) else {
+        let Some(rules) = rules.filter(|rules| rules.undecided.is_empty() && !self.is_hidden_quarantine(user, table))
+        else {
             return self.check(user, Right::Select, &scope).map(|()| None);
         };
         let grantees = self.grantees(user);
@@ -49,6 +50,10 @@ impl Grants {
             (_, Right::Select) if self.is_hidden_quarantine(user, table) => {
                 "it is the quarantine of a table that hides rows or values from you"
             }
+            (Some(rules), _) if !rules.undecided.is_empty() => &format!(
+                "an earlier table of this name had policies or masks, so it is closed until ALTER TABLE says {}",
+                rules.undecided.iter().map(decision).collect::<Vec<_>>().join(", and ")
+            ),
             (Some(rules), _) if rules.hides_rows() => "a policy hides rows of it from you, so you can only query it",
             (Some(rules), Right::Select) if rules.hides_anything() => {
                 "a mask hides values of it from you, so you can only query it and add rows"
@@ -124,5 +129,12 @@ impl Grants {
             hides && !self.rules.get(name).is_some_and(|own| own.covers(rules))
         });
         is_restricted && !self.was_granted(user, Right::Own, &Scope::Table(name.clone()))
+    }
+}
+
+fn decision(hidden: &Hidden) -> String {
+    match hidden {
+        Hidden::Rows => "ENABLE or DISABLE ROW LEVEL SECURITY".to_owned(),
+        Hidden::Column(name) => format!("SET MASK or DROP MASK for column {name}"),
     }
 }
