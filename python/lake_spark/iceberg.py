@@ -19,6 +19,9 @@ def implied_settings(settings: dict[str, str]) -> dict[str, str]:
         bucket = re.match(r"s3a?://([^/]+)", settings.get(f"{match[1]}.warehouse", ""))
         if name and bucket and not name.startswith("bucket."):
             implied[f"spark.hadoop.fs.s3a.bucket.{bucket[1]}.{name}"] = value
+        elif name and not name.startswith("bucket."):
+            # The gateway gives these to the bucket of each table that it loads from the catalogue.
+            implied[f"{match[1]}.hadoop.fs.s3a.{name}"] = value
         elif name and f"spark.hadoop.fs.s3a.{name}" not in settings:
             implied[f"spark.hadoop.fs.s3a.{name}"] = value
     default = f"spark.sql.catalog.{settings.get('spark.sql.defaultCatalog', '')}"

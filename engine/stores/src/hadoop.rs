@@ -35,6 +35,17 @@ impl HadoopSettings {
         self.google.set(key, value);
     }
 
+    /// Gives the keys `hadoop.fs.s3a.*` among the options of a catalogue to the bucket of one of its tables.
+    pub fn set_for_table(&mut self, location: &str, options: &BTreeMap<String, String>) {
+        let rest = location.split_once("://").filter(|(scheme, _)| scheme.starts_with("s3"));
+        let Some(bucket) = rest.and_then(|(_, rest)| rest.split('/').next()) else { return };
+        for (key, value) in options {
+            if let Some(name) = key.strip_prefix("hadoop.fs.s3a.").filter(|name| !name.starts_with("bucket.")) {
+                self.set(&format!("fs.s3a.bucket.{bucket}.{name}"), Some(value));
+            }
+        }
+    }
+
     /// The profiles by URL prefix.
     pub fn profiles(&self) -> BTreeMap<String, StorageProfile> {
         let all = self.s3.profiles().into_iter().chain(self.azure.profiles()).chain(self.google.profiles());

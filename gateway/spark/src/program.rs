@@ -106,6 +106,13 @@ impl Program {
         }
     }
 
+    /// Lets the keys of a catalogue serve the bucket of one of its tables.
+    pub(super) fn add_catalog_bucket(&self, location: &str, options: &BTreeMap<String, String>) {
+        let mut storage = self.storage.lock();
+        storage.set_for_table(location, options);
+        self.warehouse.set_program_storage(storage.profiles());
+    }
+
     fn apply<'a>(&self, changes: impl Iterator<Item = (&'a str, Option<&'a str>)>) -> Result<(), Fault> {
         let mut storage = self.storage.lock();
         for (key, value) in changes {

@@ -144,3 +144,16 @@ def test_s3_gets_the_encryption_and_the_checksum_that_a_program_sets(project):
             path.getFileSystem(spark._jsc.hadoopConfiguration()).create(path)
         """)
     assert "rows: 3" in done.stdout and "fs.s3a.encryption.algorithm is not supported" in done.stderr, done.stderr
+
+
+def test_a_path_that_is_one_object_is_replaced_or_refused(project, cloud):
+    cloud.server.put("landing", "one.json", '{"id": 7}\n')
+    run(project, cloud.form, cloud.spark_settings, """
+        import pytest
+        path = f"{landing}/one.json"
+        for mode in ("error", "append"):
+            with pytest.raises(Exception, match="files-exist"):
+                spark.range(2).write.json(path, mode)
+        spark.range(2).write.json(path, "overwrite")
+        assert sorted(spark.read.json(path).collect()) == [(0,), (1,)]
+    """)

@@ -9,6 +9,5 @@ def test_keys_of_a_catalogue_count_for_the_bucket_of_its_warehouse():
     assert implied_settings(settings) == {"spark.hadoop.fs.s3a.bucket.gold.endpoint": "http://localhost:9000"}
 
 
-def test_without_a_bucket_they_yield_to_the_keys_of_hadoop():
-    assert implied_settings(CATALOG) == {"spark.hadoop.fs.s3a.endpoint": "http://localhost:9000"}
-    assert implied_settings({**CATALOG, "spark.hadoop.fs.s3a.endpoint": "http://localhost:9001"}) == {}
+def test_without_a_bucket_they_stay_with_the_catalogue():
+    assert implied_settings(CATALOG) == {"spark.sql.catalog.c.hadoop.fs.s3a.endpoint": "http://localhost:9000"}

@@ -1,6 +1,7 @@
 """Tables that pyiceberg has written are read with the rows that it or DuckDB reads."""
 import datetime
 import decimal
+import pathlib
 
 import pyarrow
 import pyarrow.parquet
@@ -143,3 +144,20 @@ def test_an_equality_delete_finds_its_partition_after_the_column_was_widened(cat
     table.update_schema().update_column("part", LongType()).commit()
     commit_deletes(table, {"id": [1]}, (1,))
     assert start(settings).table("remote.db.t").collect() == [(2, 1)]
+
+
+def test_a_file_without_its_partition_column_keeps_the_value_when_the_spec_changes(catalog, settings, start):
+    table = catalog.create_table("db.t", pyarrow.schema([("id", "int64"), ("p", "string")]),
+                                 properties={"write.metadata.metrics.default": "none"})
+    table.update_spec().add_identity("p").commit()
+    table.append(pyarrow.table({"id": [1], "p": ["a"]}))
+    [task] = table.scan().plan_files()
+    # As a file from Hive has it. The padding keeps the size that the manifest states.
+    path = pathlib.Path(task.file.file_path.removeprefix("file://"))
+    pyarrow.parquet.write_table(pyarrow.parquet.ParquetFile(path).read(["id"]), path, store_schema=False)
+    content = path.read_bytes()
+    footer = len(content) - 8 - int.from_bytes(content[-8:-4], "little")
+    path.write_bytes(content[:footer] + bytes(task.file.file_size_in_bytes - len(content)) + content[footer:])
+    table.update_spec().remove_field("p").commit()
+    table.append(pyarrow.table({"id": [2], "p": ["b"]}))
+    assert ordered(start(settings).table("remote.db.t").collect()) == [(1, "a"), (2, "b")]

@@ -17,7 +17,7 @@ use lake_engine_delta::remove_objects;
 use lake_engine_files::schema::check_names;
 use lake_engine_files::spark::{Format, Options, PENDING_MARKER, Strictness};
 use lake_engine_functions::file_values::cast_strings;
-use lake_engine_stores::{Stores, parse_url};
+use lake_engine_stores::{Stores, if_there, parse_url};
 use lake_proto::ErrorClass;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
@@ -85,7 +85,10 @@ pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: Sendab
     // The listing has shown that this path may be looked at.
     let local = url.to_file_path().ok().filter(|_| url.scheme() == "file");
     let is_strict = to.options.strictness == Strictness::Spark;
-    let is_file = local.as_ref().is_some_and(|path| path.is_file());
+    let is_file = match &local {
+        Some(path) => path.is_file(),
+        None => is_object(store.as_ref(), &place).await?,
+    };
     let exists = !there.is_empty() || is_file || (is_strict && local.as_ref().is_some_and(|path| path.exists()));
     match found {
         Found::Refuse if exists => {
@@ -93,6 +96,11 @@ pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: Sendab
             return Err(EngineError::new(ErrorClass::Conflict, "files-exist", message));
         }
         Found::Leave if exists => return Ok(0),
+        _ if is_file && local.is_none() && !(is_strict && found == Found::Replace) => {
+            let message =
+                format!("path '{}' is one file, which would hide files below it: remove it, or name a folder", to.url);
+            return Err(EngineError::new(ErrorClass::Conflict, "files-exist", message));
+        }
         _ => {}
     }
     let root = place.to_string();
@@ -168,6 +176,17 @@ pub async fn has_delta_table(stores: &Stores, url: &str, found: Found) -> Result
         next = above.rsplit_once('/').map(|(higher, _)| higher).filter(|higher| !higher.ends_with('/'));
     }
     if found == Found::Replace { has_log(stores, folder).await } else { Ok(false) }
+}
+
+/// An empty object may stand for a folder. Keys that may only write below a path are refused a look at the path itself.
+async fn is_object(store: &dyn ObjectStore, place: &Path) -> Result<bool> {
+    if place.as_ref().is_empty() {
+        return Ok(false);
+    }
+    match if_there(store.head(place).await) {
+        Err(error) if error.class() == ErrorClass::Denied => Ok(false),
+        found => Ok(found?.is_some_and(|object| object.size > 0)),
+    }
 }
 
 /// Whether a folder has files that are in the log of a Delta table.

@@ -90,12 +90,12 @@ pub(crate) struct IcebergProvider {
 impl IcebergProvider {
     pub(crate) async fn new(
         source: Source,
+        table: &IcebergTable,
         metadata_table: Option<MetadataTable>,
         selection: Selection,
     ) -> Result<Self> {
-        let table = source.open().await?;
         let columns = match metadata_table {
-            Some(wanted) => Box::pin(wanted.rows(&table, matches!(source, Source::Own(..)))).await?.schema(),
+            Some(wanted) => Box::pin(wanted.rows(table, matches!(source, Source::Own(..)))).await?.schema(),
             None => table.columns(&selection)?,
         };
         Ok(Self { source, metadata_table, selection, columns })

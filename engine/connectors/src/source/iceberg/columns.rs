@@ -103,6 +103,17 @@ pub(super) struct IdentityColumn {
 }
 
 impl IdentityColumn {
+    /// The files in groups whose partition specs have the same identity columns. There is at least one group.
+    pub(super) fn group_files(metadata: &TableMetadata, files: Vec<LiveEntry>) -> Vec<Vec<LiveEntry>> {
+        let mut groups: BTreeMap<Vec<i32>, Vec<LiveEntry>> = BTreeMap::new();
+        for file in files {
+            let specs = metadata.partition_specs.iter().filter(|spec| spec.spec_id == file.spec_id);
+            let fields = specs.flat_map(|spec| &spec.fields).filter(|field| field.transform == Transform::Identity);
+            groups.entry(fields.map(|field| field.source_id).collect()).or_default().push(file);
+        }
+        if groups.is_empty() { vec![Vec::new()] } else { groups.into_values().collect() }
+    }
+
     /// # Errors
     /// `invalid-job` (code `iceberg`) when a file lacks a column whose values cannot come from the manifests.
     pub(super) fn find_all(metadata: &TableMetadata, schema: &Schema, files: &[LiveEntry]) -> Result<Vec<Self>> {

@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
+use datafusion::datasource::{ViewTable, provider_as_source};
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, Union};
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaTableProvider, LiveFile};
@@ -126,13 +128,31 @@ impl IcebergTable {
         }
         let (data, deletes): (Vec<_>, Vec<_>) =
             entries.into_iter().partition(|live| live.entry.file.content == Content::Data);
+        let mut groups = Vec::new();
+        for data in IdentityColumn::group_files(&self.metadata, data) {
+            groups.push(Box::pin(self.group_provider(schema, data, &deletes)).await?);
+        }
+        if let [only] = groups.as_slice() {
+            return Ok(only.clone());
+        }
+        let scan = |rows| LogicalPlanBuilder::scan("files", provider_as_source(rows), None)?.build().map(Arc::new);
+        let scans = groups.into_iter().map(scan).collect::<datafusion::error::Result<_>>()?;
+        Ok(Arc::new(ViewTable::new(LogicalPlan::Union(Union::try_new(scans)?), None)))
+    }
+
+    async fn group_provider(
+        &self,
+        schema: &Schema,
+        data: Vec<LiveEntry>,
+        deletes: &[LiveEntry],
+    ) -> Result<Arc<dyn TableProvider>> {
         let identity = IdentityColumn::find_all(&self.metadata, schema, &data)?;
         let mut files = data.iter().map(|live| live_file(live, schema, &identity)).collect::<Result<Vec<_>>>()?;
-        Box::pin(deletes::apply_positions(&self.stores, &data, &deletes, &mut files)).await?;
+        Box::pin(deletes::apply_positions(&self.stores, &data, deletes, &mut files)).await?;
         let partition_by: Vec<String> = identity.iter().map(|column| column.name.clone()).collect();
         let scan = Scan { table: self, schema, partition_by };
         if deletes.iter().any(|live| live.entry.file.content == Content::EqualityDeletes) {
-            return deletes::without_equal_rows(&scan, (&data, files), &deletes);
+            return deletes::without_equal_rows(&scan, (&data, files), deletes);
         }
         scan.provider(files, &[])
     }
