@@ -62,6 +62,7 @@ pub mod mentions;
 mod metadata;
 pub mod newest;
 pub mod news;
+pub mod partition_zone;
 mod paths;
 pub mod pending;
 pub mod pins;

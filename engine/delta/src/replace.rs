@@ -98,7 +98,7 @@ pub async fn split_replace(
     let opposite = simplified(session, Expr::Not(Box::new(predicate.clone())), &schema)?;
     let matcher = session.create_physical_expr(predicate.clone(), &schema)?;
     let opposite = session.create_physical_expr(opposite, &schema)?;
-    let files = snapshot.live_files().await?;
+    let files = crate::partition_zone::with_offsets(snapshot.live_files().await?, columns, session.config())?;
     let touched: Vec<LiveFile> = {
         let matches = stats::may_match(columns, &matcher, files.iter())?;
         files.iter().zip(matches).filter(|(_, matches)| *matches).map(|(file, _)| file.clone()).collect()

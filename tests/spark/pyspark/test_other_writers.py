@@ -79,3 +79,32 @@ def test_parquet_files_are_not_cast_with_loss_to_the_first_one(spark):
             files.select(name).collect()
     assert sorted(files.select("wider").collect()) == [(0.5,), (2.0,)]
     assert sorted(spark.read.schema("c0 double").parquet("files").collect()) == [(1.0,), (2.75,)]
+
+
+def test_timestamp_partitions_without_an_offset_are_in_the_zone_of_the_session(spark):
+    spark.conf.set("spark.sql.session.timeZone", "Europe/Vienna")
+    seven = "2026-03-01 07:00:00"
+    new = spark.sql(f"SELECT 2 AS id, TIMESTAMP '{seven}' AS hour")
+    new.createTempView("new")
+
+    def shown(path):
+        return sorted(spark.read.load(path, "delta").where(f"hour = '{seven}'").selectExpr("id", "string(hour)").collect())
+
+    def of_delta_2(name):
+        path = pathlib.Path(name).absolute()
+        for _ in range(2):
+            new.replace(2, 1).write.save(name, "delta", "append", "hour")
+        for entry in path.glob("_delta_log/*.json"):
+            entry.write_text(entry.read_text().replace('"2026-03-01T06:00:00.000000Z"', f'"{seven}"'))
+        return str(path.rename(f"{path}_old"))
+
+    for name, options in {"where": {"replaceWhere": f"hour = '{seven}'"}, "dynamic": {"partitionOverwriteMode": "dynamic"}}.items():
+        assert shown(path := of_delta_2(name)) == [(1, seven)] * 2
+        new.write.save(path, "delta", "overwrite", **options)
+        assert shown(path) == [(2, seven)]
+    for statement, number in [("MERGE INTO {} t USING new ON t.hour = new.hour WHEN MATCHED THEN UPDATE SET *", 2), ("OPTIMIZE {}", 1)]:
+        spark.sql(statement.format(f"delta.`{(path := of_delta_2(statement[:5]))}`"))
+        assert shown(path) == [(number, seven)] * 2
+    new.write.parquet("plain", partitionBy="hour")
+    spark.sql(f"CONVERT TO DELTA parquet.`{pathlib.Path('plain').absolute()}` PARTITIONED BY (hour timestamp)")
+    assert actions("add", 0, "plain")[0]["partitionValues"] == {"hour": "2026-03-01T06:00:00.000000Z"}

@@ -10,6 +10,7 @@ use delta_kernel::schema::StructType;
 use deltalake_core::kernel::Add;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
@@ -21,6 +22,7 @@ use url::Url;
 use super::{commit_info, put_first, unwritable};
 use crate::files::partition_value;
 use crate::log::Draft;
+use crate::partition_zone::{add_offset, is_instant};
 use crate::paths::decoded;
 use crate::protocol::Protocol;
 use crate::types::table_schema;
@@ -33,11 +35,12 @@ const TAIL_BYTES: u64 = 8;
 const NULL_PARTITION: &str = "__HIVE_DEFAULT_PARTITION__";
 
 /// Makes a table of the Parquet files at `location`, which are in folders by `partitions`. It gets the columns of all files.
+/// Timestamps in the names of folders are in `zone`.
 ///
 /// # Errors
 /// `not-found` (code `source-files`) without files; `invalid-job` (code `delta-convert`) for a file that is not Parquet, is in
 /// other folders, or has other types than the rest; `conflict` when a table is made there meanwhile; else the store's class.
-pub async fn convert(stores: &Arc<Stores>, location: &Url, partitions: &Schema) -> Result<()> {
+pub async fn convert(stores: &Arc<Stores>, location: &Url, partitions: &Schema, zone: &Zone) -> Result<()> {
     // Readers of the plain files would see the files that the branch adds.
     stores.refuse_on_branch("CONVERT TO DELTA")?;
     let (root, partitions) = (stores.rooted(location)?, table_schema(partitions)?);
@@ -52,7 +55,7 @@ pub async fn convert(stores: &Arc<Stores>, location: &Url, partitions: &Schema) 
             ))
         })?;
         adds.push(Add {
-            partition_values: partition_values(&path, &partitions)?,
+            partition_values: partition_values(&path, &partitions, zone)?,
             path,
             size: i64::try_from(file.size).unwrap_or(i64::MAX),
             modification_time: file.last_modified.timestamp_millis(),
@@ -132,7 +135,7 @@ async fn footer(root: Arc<dyn ObjectStore>, file: ObjectMeta) -> Result<(ObjectM
 }
 
 /// The values that the folders above a file have for the partition columns.
-fn partition_values(path: &str, partitions: &Schema) -> Result<HashMap<String, Option<String>>> {
+fn partition_values(path: &str, partitions: &Schema, zone: &Zone) -> Result<HashMap<String, Option<String>>> {
     let mismatch = || {
         let names: Vec<&str> = partitions.fields().iter().map(|field| field.name().as_str()).collect();
         refused(format!(
@@ -148,13 +151,14 @@ fn partition_values(path: &str, partitions: &Schema) -> Result<HashMap<String, O
     let mut values = HashMap::new();
     for (folder, field) in folders.into_iter().zip(partitions.fields()) {
         let pair = folder.split_once('=').filter(|(name, _)| decoded(name).eq_ignore_ascii_case(field.name()));
-        let value = Some(decoded(pair.ok_or_else(mismatch)?.1)).filter(|value| value != NULL_PARTITION);
+        let mut value = Some(decoded(pair.ok_or_else(mismatch)?.1)).filter(|value| value != NULL_PARTITION);
         let typed = partition_value(value.as_deref(), field.data_type()).map_err(|_| {
             refused(format!(
                 "folder '{folder}' has no value of type {}: give the column another type",
                 sql_type(field.data_type())
             ))
         })?;
+        value.iter_mut().filter(|_| is_instant(field.data_type())).for_each(|value| add_offset(value, zone));
         // `month=01` and `month=1` are one partition.
         let is_number = field.data_type().is_integer() && !typed.is_null();
         values.insert(field.name().clone(), if is_number { Some(typed.to_string()) } else { value });

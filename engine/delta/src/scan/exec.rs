@@ -19,6 +19,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::key_filter::KeyFilter;
+use lake_engine_base::switches::Switches;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, over_one_input, properties};
 use lake_engine_base::{flow, worklist};
 use serde::{Deserialize, Serialize};
@@ -155,7 +156,7 @@ impl DeltaFilesScanExec {
     fn block_scan(&self, dropped: Vec<Count>, context: &TaskContext) -> Result<Option<Arc<BlockScan>>> {
         let inexact = self.predicate.as_ref().filter(|_| self.may_drop_rows);
         let filters = Filters { exact: self.exact_filter.as_ref(), inexact, keys: &self.key_filters, dropped };
-        self.has_blocks()
+        (self.has_blocks() && !Switches::of(context.session_config().options()).plain)
             .then(|| BlockScan::new(&self.layout, filters, context.session_config().batch_size()))
             .transpose()
     }

@@ -119,10 +119,11 @@ pub(super) async fn plan(
     files: &[&LiveFile],
     columns: &Columns,
     tasks: usize,
+    size_factor: u64,
     footers: &Footers<'_>,
 ) -> Result<Vec<Vec<Piece>>> {
     let total: u64 = files.iter().map(|file| file.size).sum();
-    let worthwhile = usize::try_from(total / MIN_TASK_BYTES).unwrap_or(usize::MAX);
+    let worthwhile = usize::try_from(total.saturating_mul(size_factor) / MIN_TASK_BYTES).unwrap_or(usize::MAX);
     let tasks = tasks.min(worthwhile).max(1);
     let whole: Vec<Piece> = files.iter().map(|file| Piece::whole(file, columns)).collect();
     let packed = worklist::pack(whole, tasks, |piece| piece.bytes);
@@ -131,9 +132,9 @@ pub(super) async fn plan(
     if tasks == 1 || fullest.saturating_mul(100) <= mean.saturating_mul(TOLERANCE_PERCENT) && packed.len() == tasks {
         return Ok(packed);
     }
-    let limit = (mean / PIECES_PER_TASK).max(MIN_TASK_BYTES);
+    let limit = (mean / PIECES_PER_TASK).max(MIN_TASK_BYTES / size_factor);
     let cut = |piece: Piece| async move {
-        if piece.size < MIN_CUT_BYTES || piece.size <= limit {
+        if piece.size < MIN_CUT_BYTES / size_factor || piece.size <= limit {
             return Ok(vec![piece]);
         }
         let footer = footers.read(&piece).await?;

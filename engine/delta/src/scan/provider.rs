@@ -13,6 +13,7 @@ use datafusion::physical_expr::utils::conjunction_opt;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::redaction::Redaction;
+use lake_engine_base::switches::Switches;
 use lake_engine_base::worklist;
 use lake_engine_stores::Stores;
 use lake_macros::async_impl;
@@ -24,6 +25,7 @@ use super::pieces::{Footers, plan};
 use super::{file_columns, row_filter};
 use crate::columns::Columns;
 use crate::files::LiveFile;
+use crate::partition_zone::with_offsets;
 use crate::stats;
 use crate::table::Snapshot;
 
@@ -174,21 +176,25 @@ impl DeltaTableProvider {
         session: &dyn Session,
         conditions: &[Expr],
     ) -> lake_engine_base::Result<Vec<String>> {
-        let (schema, all) = (DFSchema::try_from(self.columns.scan.as_ref().clone())?, self.files().await?);
+        let (schema, all) = (DFSchema::try_from(self.columns.scan.as_ref().clone())?, self.files(session).await?);
         let filters = conditions.iter().map(|filter| session.create_physical_expr(filter.clone(), &schema));
         let files = self.pruned(&all, &filters.collect::<Result<Vec<_>>>()?)?;
         files.iter().map(|file| crate::paths::absolute(&self.location, &file.path)).collect()
     }
 
-    async fn files(&self) -> lake_engine_base::Result<Arc<[LiveFile]>> {
-        match &self.files {
-            Files::OfTable(snapshot) => snapshot.live_files().await,
+    async fn files(&self, session: &dyn Session) -> lake_engine_base::Result<Arc<[LiveFile]>> {
+        let files = match &self.files {
+            Files::OfTable(snapshot) => snapshot.live_files().await?,
             Files::WithFileColumns(snapshot) => {
                 let files = snapshot.live_files().await?;
-                files.iter().map(|file| file_columns::with_values(&self.location, file)).collect()
+                files
+                    .iter()
+                    .map(|file| file_columns::with_values(&self.location, file))
+                    .collect::<lake_engine_base::Result<_>>()?
             }
-            Files::These(files) => Ok(files.clone()),
-        }
+            Files::These(files) => files.clone(),
+        };
+        with_offsets(files, &self.columns, session.config())
     }
 
     fn is_exact(&self, filter: &Expr) -> bool {
@@ -284,8 +290,12 @@ impl TableProvider for DeltaTableProvider {
         let physical = |filter: &Expr| session.create_physical_expr(filter.clone(), &schema);
         let filters_exact = conditions.iter().all(|filter| self.is_exact(filter));
         let filters = conditions.iter().map(physical).collect::<Result<Vec<_>>>()?;
-        let all = self.files().await?;
+        let all = self.files(session).await?;
         let mut files = self.pruned(&all, &filters)?;
+        let Switches { ordered_files, size_factor, .. } = Switches::of(session.config_options());
+        if ordered_files {
+            files.sort_by_key(|file| (file.modified_ms, &file.path));
+        }
         if let Some(limit) = limit.filter(|_| filters_exact) {
             files = enough(files, limit);
         }
@@ -296,14 +306,19 @@ impl TableProvider for DeltaTableProvider {
         let may_drop_rows = row_filter::may_drop_rows(&on_rows, &layout, columns)?;
         let on_rows = on_rows.iter().map(|filter| layout.to_source(filter, columns)).collect::<Result<Vec<_>>>()?;
         let predicate = conjunction_opt(on_rows.into_iter().flatten());
-        let statistics = stats::estimate(columns, &files, projection);
+        let mut statistics = stats::estimate(columns, &files, projection);
+        if size_factor > 1 {
+            statistics = statistics.to_inexact();
+            statistics.num_rows = statistics.num_rows.map(|rows| rows.saturating_mul(size_factor));
+            statistics.total_byte_size = statistics.total_byte_size.map(|bytes| bytes.saturating_mul(size_factor));
+        }
         let footers = Footers {
             stores: &self.stores,
             table: &self.location,
             cache: session.runtime_env().cache_manager.get_file_metadata_cache(),
         };
-        let pieces = plan(&files, columns, session.config().target_partitions(), &footers).await?;
-        let work = worklist::sized_leaf(&pieces, |piece| piece.bytes)?;
+        let pieces = plan(&files, columns, session.config().target_partitions(), size_factor as u64, &footers).await?;
+        let work = worklist::sized_leaf(&pieces, |piece| piece.bytes.saturating_mul(size_factor as u64))?;
         let files = ScannedFiles { read: files.len(), total: all.len() };
         let scan = DeltaFilesScanExec::new(Arc::new(layout), predicate, statistics, files, work);
         Ok(Arc::new(scan.dropping_rows(may_drop_rows).of_table(self.table().cloned())))

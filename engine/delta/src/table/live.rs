@@ -49,6 +49,10 @@ impl Snapshot {
     /// # Errors
     /// As [`crate::stats::may_match`].
     pub(crate) fn may_match(&self, predicate: &Arc<dyn PhysicalExpr>, files: &[LiveFile]) -> Result<Vec<bool>> {
+        // A copy has its partition values in the zone of one session.
+        if self.inner.files.get().is_some_and(|own| !std::ptr::eq(own.as_ref(), files)) {
+            return crate::stats::may_match(&self.inner.columns, predicate, files);
+        }
         self.inner.statistics.may_match(&self.inner.columns, predicate, files)
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
+use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::adopt::{CloneDepth, CloneMetrics, TableClone, convert};
 use lake_engine_delta::constraints::CONSTRAINT;
@@ -130,7 +131,8 @@ impl Session {
                 true => Arc::new(Schema::empty()),
                 false => Box::pin(self.prepare(&format!("SELECT {}", columns.join(", ")))).await?.columns().clone(),
             };
-            Box::pin(convert(&self.warehouse.stores, &location, &partitions)).await?;
+            let zone = Zone::of(self.context.copied_config().options())?;
+            Box::pin(convert(&self.warehouse.stores, &location, &partitions, &zone)).await?;
         }
         let path = location.to_file_path().map_or_else(|()| location.to_string(), |path| path.display().to_string());
         metrics::strings("identifier", vec![format!("delta.`{path}`")])

@@ -5,6 +5,7 @@ use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::definition::{TableDefinition, is_protocol_property};
 use lake_engine_delta::iceberg::check_folder;
+use lake_engine_delta::partition_zone::with_offsets;
 use lake_engine_delta::{CONFLICT, Change, Removes, Snapshot};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_session::sensitive;
@@ -304,7 +305,8 @@ impl Writing<'_> {
         let (target, mut rows) =
             Box::pin(self.write_files(step, location, Some(table.clone()), &input.plan, &columns)).await?;
         if *overwritten == Overwritten::Partitions {
-            let replaced = in_same_partitions(table, &self.sight.files(table).await?, rows.adds())?;
+            let files = with_offsets(self.sight.files(table).await?, table.columns(), &self.context.copied_config())?;
+            let replaced = in_same_partitions(table, &files, rows.adds())?;
             rows.change = Change { removes: Removes::Files(replaced), ..Change::overwrite() };
         }
         Ok((target, rows))

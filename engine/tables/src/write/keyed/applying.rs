@@ -10,6 +10,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExecBuilder;
 use datafusion::prelude::{DataFrame, JoinType};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_delta::partition_zone::with_offsets;
 use lake_engine_delta::{
     Change, Check, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Reads, Removes, Snapshot, Written, stats,
     table_schema,
@@ -175,6 +176,7 @@ impl<R: Rule> Applying<'_, R> {
         let state = session::state_at(self.writer.session, self.writer.moment);
         let schema = DFSchema::try_from(table.scan_schema().as_ref().clone())?;
         let condition = state.create_physical_expr(range, &schema)?;
+        let files = with_offsets(files, table.columns(), state.config())?;
         let matches = stats::may_match(table.columns(), &condition, files.iter())?;
         let files = files.iter().zip(matches).filter(|(_, matches)| *matches).map(|(file, _)| file.clone());
         Ok((files.collect(), Reads::Matching(condition)))
