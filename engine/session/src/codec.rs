@@ -29,10 +29,10 @@ use lake_engine_postgres::PostgresScanExec;
 
 use crate::planning::recursion::MAX_CARRIED_BYTES;
 use crate::security_barrier::SecurityBarrierExec;
-use crate::shared_rows::SharedRowsExec;
+use crate::subplan_exec::SubplanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 20;
+pub const VERSION: u32 = 21;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
@@ -68,7 +68,7 @@ wire_nodes!(
     PythonMapExec,
     RangeExec,
     SecurityBarrierExec,
-    SharedRowsExec
+    SubplanExec
 );
 
 /// The codec that drivers, masters and workers share.

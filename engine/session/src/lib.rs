@@ -17,6 +17,7 @@ pub mod leakproof;
 pub mod operators;
 pub mod partition_order;
 pub mod partition_settings;
+pub mod planned_view;
 pub mod planning;
 pub mod program_lineage;
 pub mod repeatable;
@@ -25,7 +26,7 @@ pub mod scan_location;
 pub mod security_barrier;
 pub mod sensitive;
 pub mod session;
-pub mod shared_rows;
+pub mod subplan_exec;
 #[cfg(test)]
 mod tests;
 pub mod unread;

@@ -1,20 +1,28 @@
 //! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure, but for `recursion`.
 
 mod barriers;
+mod demand;
+mod plain;
 pub(crate) mod recursion;
-mod shared_scans;
+mod row_ids;
+mod sharing;
+mod subplan;
 
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::config::ConfigOptions;
+use datafusion::execution::session_state::{SessionState, SessionStateBuilder};
 use datafusion::logical_expr::LogicalPlan;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::memory::Account;
+use lake_engine_base::switches::Switches;
 use lake_engine_base::{EngineError, Result, dialect};
 use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, passes_order, spills_cheaply};
 use lake_engine_sql::repeated_plans::align_repetitions;
@@ -23,36 +31,86 @@ pub use crate::join_order::sizes::{
     estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, has_costly_rows, row_bytes,
 };
 use crate::session::is_for_cluster;
-use crate::shared_rows;
+use crate::subplan_exec;
 
 /// The physical plan: hash joins, unless a build side that is costly to spill is expected not to fit a task's memory.
 ///
 /// # Errors
 /// `invalid-job` when the query does not plan.
 pub async fn physical_plan(session: &SessionContext, query: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
-    let mut state = session.state();
-    let mut rewritten = None;
-    let is_resolved = dialect::is_spoken(&state) || lake_engine_sql::postgres::is_postgres(&state);
-    if recursion::is_recursive(query)? {
-        if !is_resolved {
-            return Err(EngineError::invalid("sql-unsupported", "WITH RECURSIVE that names itself is not supported"));
+    let planning = async {
+        let (query, subplans) = sharing::extract_subplans(session, query)?;
+        let root = OptimizedPlan::new(session, query)?;
+        if !subplans.is_empty() {
+            Box::pin(subplan::plan_all(&root, &subplans)).await?;
         }
-        rewritten = Some(Box::new(recursion::with_scans(session, query.clone())?));
-    } else if is_for_cluster(state.config()) && is_resolved {
-        rewritten = Some(Box::new(align_repetitions(query.clone())?));
+        root.physical_plan().await
+    };
+    Account::current().scope(Box::pin(planning)).await
+}
+
+/// A query, a subplan or a view after the logical optimizer.
+pub(crate) struct OptimizedPlan {
+    state: Box<SessionState>,
+    plan: Box<LogicalPlan>,
+}
+
+impl OptimizedPlan {
+    pub(crate) fn new(session: &SessionContext, mut query: LogicalPlan) -> Result<Self> {
+        let mut state = session.state();
+        let is_resolved = dialect::is_spoken(&state) || lake_engine_sql::postgres::is_postgres(&state);
+        let is_plain = Switches::of(state.config_options()).plain;
+        if recursion::is_recursive(&query) {
+            if !is_resolved {
+                return Err(EngineError::invalid(
+                    "sql-unsupported",
+                    "WITH RECURSIVE that names itself is not supported",
+                ));
+            }
+            query = recursion::with_scans(session, query)?;
+        } else if is_for_cluster(state.config()) && is_resolved && !is_plain {
+            query = align_repetitions(query)?;
+        }
+        if is_plain {
+            state = plain::without_optional_rules(state);
+        }
+        if matches!(query, LogicalPlan::Explain(_)) {
+            state = SessionStateBuilder::from(state).with_physical_optimizer_rule(Arc::new(OpenSubplans)).build();
+        }
+        Ok(Self { plan: Box::new(barriers::optimize(&state, query)?), state: Box::new(state) })
     }
-    let query = rewritten.as_deref().unwrap_or(query);
-    if let Some(query) = shared_scans::with_scans(session, query)? {
-        return Box::pin(physical_plan(session, &query)).await;
+
+    pub(crate) async fn physical_plan(self) -> Result<Arc<dyn ExecutionPlan>> {
+        let Self { mut state, plan: query } = self;
+        let mut plan = Box::pin(barriers::create_physical_plan(&state, &query)).await?;
+        if has_large_build_side(&plan)? || (is_for_cluster(state.config()) && joins_sorted_shuffle(&plan)?) {
+            state.config_mut().options_mut().optimizer.prefer_hash_join = false;
+            plan = Box::pin(barriers::create_physical_plan(&state, &query)).await?;
+        }
+        Ok(subplan_exec::link(plan)?)
     }
-    let account = Account::current();
-    let plan = account.scope(Box::pin(barriers::create_physical_plan(&state, query))).await?;
-    let must_merge = has_large_build_side(&plan)? || (is_for_cluster(state.config()) && joins_sorted_shuffle(&plan)?);
-    if !must_merge {
-        return Ok(shared_rows::link(plan)?);
+}
+
+/// EXPLAIN prints the plan as the last rule leaves it.
+#[derive(Debug)]
+struct OpenSubplans;
+
+impl PhysicalOptimizerRule for OpenSubplans {
+    fn name(&self) -> &'static str {
+        "open_subplans"
     }
-    state.config_mut().options_mut().optimizer.prefer_hash_join = false;
-    Ok(shared_rows::link(account.scope(Box::pin(barriers::create_physical_plan(&state, query))).await?)?)
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+
+    fn optimize(
+        &self,
+        plan: Arc<dyn ExecutionPlan>,
+        _: &ConfigOptions,
+    ) -> datafusion::error::Result<Arc<dyn ExecutionPlan>> {
+        subplan_exec::link(plan)
+    }
 }
 
 /// As [`physical_plan`], with joins of which each task has a part of both sides. A join that gives out rows of a side that all

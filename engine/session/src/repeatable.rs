@@ -18,7 +18,6 @@ use ballista_core::execution_plans::{
 };
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::datasource::source::DataSourceExec;
-use datafusion::logical_expr::{WindowFrame, WindowFrameUnits};
 use datafusion::physical_expr::aggregate::AggregateFunctionExpr;
 use datafusion::physical_expr::expressions::{Column, Literal};
 use datafusion::physical_expr::window::WindowExpr;
@@ -50,42 +49,10 @@ use lake_engine_operators::spilling_sorts::MAX_TOP_K_ROWS;
 use lake_engine_optimizer::rules::whole_batches;
 use lake_engine_optimizer::workarounds::distinct_aggregates;
 use lake_engine_postgres::PostgresScanExec;
+use lake_engine_unnest::determinism::{aggregate_ignores_order, holds_whole_peers, is_equal_for_peers, is_sum};
 
 use crate::security_barrier::SecurityBarrierExec;
-
-/// Aggregates whose result does not depend on the order of their input.
-const ANY_ORDER: [&str; 25] = [
-    "approx_distinct",
-    "bit_and",
-    "bit_or",
-    "bit_xor",
-    "bool_and",
-    "bool_or",
-    "count",
-    "drift",
-    "drift_by_feature",
-    "grouping",
-    "lake_float_max",
-    "lake_float_min",
-    "lake_framed_count",
-    "lake_framed_max",
-    "lake_framed_min",
-    "lake_train",
-    "max",
-    "median",
-    "min",
-    "regr_count",
-    "spark_approx_count_distinct",
-    "spark_count_if",
-    "spark_median",
-    "spark_mode",
-    "spark_percentile",
-];
-/// Those whose result does not when it is exact. Over floating-point numbers the last bits do, and a row that is placed
-/// by them (`GROUP BY round(avg(x))`) goes to another partition the second time.
-const ANY_ORDER_IF_EXACT: [&str; 6] = ["avg", "spark_avg", "spark_sum", "spark_try_avg", "spark_try_sum", "sum"];
-/// Window functions that give rows with equal keys the same value.
-const EQUAL_FOR_PEERS: [&str; 4] = ["cume_dist", "dense_rank", "percent_rank", "rank"];
+use crate::subplan_exec::SubplanExec;
 
 /// Whether every task of the stage gives the same set of rows each time it is run over the same input. The stage's
 /// leaves are scans and shuffle reads; with or without the shuffle writer at the root.
@@ -104,6 +71,9 @@ enum Order {
 
 /// None when not even the rows are the same.
 fn order(node: &Arc<dyn ExecutionPlan>) -> Option<Order> {
+    if let Some(subplan) = node.downcast_ref::<SubplanExec>() {
+        return if subplan.shared_id().is_some() { Some(Order::Any) } else { order(subplan.input()) };
+    }
     let inputs: Vec<Order> = node.children().into_iter().map(order).collect::<Option<_>>()?;
     if calls_volatile(node) {
         return None;
@@ -213,18 +183,17 @@ fn aggregated(aggregate: &AggregateExec, input: Order) -> Option<Order> {
 
 /// The order of its additions, and so their rounding, depends on whether a partition fits memory.
 fn adds_floats(window: &dyn WindowExpr) -> bool {
-    window_aggregate(window).is_some_and(|function| {
-        ANY_ORDER_IF_EXACT.contains(&function.fun().name()) && function.field().data_type().is_floating()
-    })
+    window_aggregate(window)
+        .is_some_and(|function| is_sum(function.fun().name()) && function.field().data_type().is_floating())
 }
 
 fn takes_any_order(function: &AggregateFunctionExpr) -> bool {
     let name = function.fun().name();
-    if ANY_ORDER.contains(&name) || name.starts_with(distinct_aggregates::PREFIX) {
+    if aggregate_ignores_order(name, function.field().data_type()) || name.starts_with(distinct_aggregates::PREFIX) {
         return true;
     }
-    if ANY_ORDER_IF_EXACT.contains(&name) {
-        return !function.field().data_type().is_floating();
+    if is_sum(name) {
+        return false;
     }
     // `array_agg(x ORDER BY x)`: values with equal keys are equal.
     let keys = function.order_bys();
@@ -236,13 +205,9 @@ fn takes_any_order(function: &AggregateFunctionExpr) -> bool {
 /// below has seen to the order.
 fn is_decided_by_keys(window: &dyn WindowExpr) -> bool {
     if let Some(function) = window_function(window) {
-        return EQUAL_FOR_PEERS.contains(&function.fun().name());
+        return is_equal_for_peers(function.fun().name());
     }
     window_aggregate(window).is_some_and(takes_any_order) && holds_whole_peers(window.get_window_frame())
-}
-
-fn holds_whole_peers(frame: &WindowFrame) -> bool {
-    frame.units != WindowFrameUnits::Rows || (frame.start_bound.is_unbounded() && frame.end_bound.is_unbounded())
 }
 
 /// Rows in, rows out, each by itself and in the order in which they come; or only some of the first ones.

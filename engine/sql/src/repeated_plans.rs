@@ -9,6 +9,7 @@ use datafusion::common::Column;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion, TreeNodeRewriter};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection};
+use lake_engine_unnest::shared_rows::as_shared;
 
 /// Larger parts are compared by their own parts. With [`MAX_CANDIDATES`] it keeps the search linear.
 const MAX_NODES: usize = 200;
@@ -45,6 +46,7 @@ pub(crate) fn is_equivalent(one: &LogicalPlan, other: &LogicalPlan) -> bool {
         (LogicalPlan::TableScan(one), LogicalPlan::TableScan(other)) => {
             one == other && Arc::ptr_eq(&one.source, &other.source)
         }
+        (one, other) if let Some((one, other)) = as_shared(one).zip(as_shared(other)) => one.id == other.id,
         (one, other) => {
             let (inputs, others) = (one.inputs(), other.inputs());
             has_same_options(one, other)

@@ -11,7 +11,7 @@ use datafusion::logical_expr::{Aggregate, EmptyRelation, Expr, LogicalPlan, cast
 use datafusion::optimizer::simplify_expressions::ExprSimplifier;
 
 use super::builders::{NameGenerator, aggregate, columns, join, lookup, named, named_as, project, replace};
-use super::domain::base_name;
+use super::determinism::base_name;
 use super::references::{localize, subquery};
 
 /// Joins each of `rows` with its one row of `groups`, or else with the results of `node` for an empty input.

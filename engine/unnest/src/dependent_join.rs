@@ -19,7 +19,7 @@ use super::builders::{
     NameGenerator, aggregate, columns, filter, join, lookup, named, named_as, project, replace, with_input,
 };
 use super::decorrelate::{Decorrelated, Decorrelator};
-use super::domain::is_deterministic;
+use super::determinism::is_deterministic;
 use super::limits::{for_existence, is_single_row, limit_partitions, with_sort_keys};
 use super::references::{localize, outer_references, reads_only, subquery};
 use crate::shared_rows::SharedId;
@@ -220,6 +220,10 @@ impl<'a> OuterRows<'a> {
         // The mark has the qualifier of the right side. New names have none, whichever of them the optimizer keeps.
         let (right, mut keys) = (self.decorrelate(plan)?, Vec::new());
         let on = self.names.carry(&mut keys, right.plan.schema(), on.into_iter().chain(right.conditions).collect())?;
+        // DataFusion panics when the right side of a mark join has no column.
+        if keys.is_empty() {
+            self.names.push(&mut keys, lit(true));
+        }
         // A column of the same name steps aside.
         let outer = Arc::clone(self.plan.schema());
         let (mut left, mut renamed) = (Vec::new(), Vec::new());

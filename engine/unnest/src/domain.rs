@@ -6,16 +6,15 @@
 
 use std::cell::OnceCell;
 
-use arrow::datatypes::DataType;
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{Column, DFSchema, JoinType, not_impl_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::split_conjunction;
-use datafusion::logical_expr::{Distinct, Expr, LogicalPlan, TableType, WindowFrameUnits};
+use datafusion::logical_expr::{Distinct, Expr, LogicalPlan};
 
 use super::builders::{NameGenerator, aggregate, as_left_join, columns, filter, join, join_conditions, named, project};
-use super::references::{has_subquery, node_contains, outer_references};
-use crate::shared_rows::SharedId;
+use super::references::{has_subquery, outer_references};
+use crate::determinism::is_deterministic;
+use crate::shared_rows::{SharedId, as_shared};
 
 const SUFFIX: &str = "_domain";
 
@@ -49,65 +48,6 @@ pub fn is_domain(node: &LogicalPlan) -> bool {
     matches!(distinct.input.as_ref(), LogicalPlan::Projection(keys) if !keys.expr.is_empty() && keys.expr.iter().all(is_key))
 }
 
-/// The table type of a view that hides its plan behind a scan. If each scan gives the same rows, it counts as a base table.
-pub fn view_type(plan: &LogicalPlan) -> TableType {
-    if is_deterministic(plan) { TableType::Base } else { TableType::View }
-}
-
-/// Whether the plan is known to give the same rows each time.
-pub(super) fn is_deterministic(plan: &LogicalPlan) -> bool {
-    let search = plan.apply_with_subqueries(|node| {
-        Ok(if is_deterministic_node(node) { TreeNodeRecursion::Continue } else { TreeNodeRecursion::Stop })
-    });
-    matches!(search, Ok(TreeNodeRecursion::Continue))
-}
-
-/// The name of a function without the prefixes of its variants.
-pub(super) fn base_name(function: &str) -> &str {
-    function.trim_start_matches("spark_").trim_start_matches("legacy_").trim_start_matches("try_")
-}
-
-fn is_deterministic_node(node: &LogicalPlan) -> bool {
-    let ignore_order = |calls: &[Expr]| {
-        let mut results = calls.iter().rev().zip(node.schema().fields().iter().rev());
-        results.all(|(call, field)| ignores_order(call, field.data_type()))
-    };
-    let ignores_order = match node {
-        LogicalPlan::Limit(_) | LogicalPlan::Distinct(Distinct::On(_)) | LogicalPlan::Extension(_) => false,
-        LogicalPlan::Sort(sort) => sort.fetch.is_none(),
-        LogicalPlan::Aggregate(aggregate) => ignore_order(&aggregate.aggr_expr),
-        LogicalPlan::Window(window) => ignore_order(&window.window_expr),
-        LogicalPlan::TableScan(scan) => match scan.source.get_logical_plan() {
-            Some(view) => is_deterministic(&view),
-            None => scan.source.table_type() != TableType::View,
-        },
-        _ => true,
-    };
-    ignores_order && !node_contains(node, &mut Expr::is_volatile_node)
-}
-
-/// Whether an aggregate or a window function has the same result for any order of its input.
-fn ignores_order(call: &Expr, result: &DataType) -> bool {
-    let (name, has_all_peers) = match call {
-        Expr::Alias(alias) => return ignores_order(&alias.expr, result),
-        Expr::AggregateFunction(call) => (call.func.name(), true),
-        Expr::WindowFunction(call) => {
-            let frame = &call.params.window_frame;
-            let is_whole = frame.start_bound.is_unbounded() && frame.end_bound.is_unbounded();
-            (call.fun.name(), is_whole || frame.units != WindowFrameUnits::Rows)
-        }
-        _ => return false,
-    };
-    match base_name(name) {
-        "rank" | "dense_rank" | "percent_rank" | "cume_dist" => true,
-        "count" | "count_if" | "min" | "max" | "bool_and" | "bool_or" | "grouping" | "median" | "percentile" => {
-            has_all_peers
-        }
-        "sum" | "avg" => has_all_peers && !result.is_floating(),
-        _ => false,
-    }
-}
-
 /// A deterministic plan that has all combinations of values which `plan` can have in the columns `wanted`.
 fn superset(plan: &LogicalPlan, wanted: &[Column]) -> Option<LogicalPlan> {
     if !wanted.iter().all(|column| plan.schema().has_column(column)) {
@@ -120,7 +60,7 @@ fn superset(plan: &LogicalPlan, wanted: &[Column]) -> Option<LogicalPlan> {
     {
         return Some(side);
     }
-    if is_deterministic(plan) {
+    if as_shared(plan).is_some() || is_deterministic(plan) {
         return Some(plan.clone());
     }
     match plan {

@@ -9,7 +9,7 @@
 //! Column names must be unique in the whole query. What remains for DataFusion are scalar subqueries without outer references
 //! that have exactly one row, in filters and projections.
 //!
-//! `shared_rows` marks the parts of a plan that are read several times and must have the same rows each time.
+//! `determinism` says which plans may give other rows each time, and `shared_rows` marks those that a query reads several times.
 //!
 //! Never here: names that users wrote, coercion of types.
 
@@ -17,6 +17,7 @@ mod aggregates;
 mod builders;
 mod decorrelate;
 mod dependent_join;
+pub mod determinism;
 mod domain;
 mod limits;
 mod predicates;
@@ -25,6 +26,6 @@ mod references;
 mod rewrite;
 pub mod shared_rows;
 
-pub use self::domain::{is_domain, view_type};
-pub use self::references::{mentions, node_contains, outer_references, subquery};
+pub use self::domain::is_domain;
+pub use self::references::{mentions, node_contains, outer_references, plan_contains, subquery};
 pub use self::rewrite::unnest;

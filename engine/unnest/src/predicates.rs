@@ -13,9 +13,10 @@ use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Join, LogicalPla
 
 use super::builders::{aggregate, columns, filter, lookup, named, project};
 use super::dependent_join::OuterRows;
-use super::domain::is_deterministic;
+use super::determinism::is_deterministic;
 use super::limits::is_single_row;
 use super::references::{has_subquery, outer_references};
+use crate::shared_rows::SharedId;
 
 /// `values op ANY (plan)`, or its negation.
 struct Quantified {
@@ -126,7 +127,10 @@ impl OuterRows<'_> {
                 (value, any.is_negated)
             }
             _ => {
-                let Some(any) = self.quantified(expr)? else { return Ok(None) };
+                let Some(mut any) = self.quantified(expr)? else { return Ok(None) };
+                if !is_deterministic(&any.plan) && outer_references(&any.plan).is_empty() {
+                    any.plan = Arc::new(SharedId::allocate().mark(Arc::unwrap_or_clone(any.plan)));
+                }
                 let meets_null = match self.meets_null(&any)? {
                     Some(meets_null) => meets_null,
                     None => self.exists(&any.plan, any.comparison().map(Expr::is_null))?,

@@ -98,3 +98,11 @@ pub fn node_contains(node: &LogicalPlan, is_wanted: &mut dyn FnMut(&Expr) -> boo
     });
     !matches!(search, Ok(TreeNodeRecursion::Continue))
 }
+
+/// Searches the nodes of a plan and of its subqueries.
+pub fn plan_contains(plan: &LogicalPlan, is_wanted: &mut dyn FnMut(&LogicalPlan) -> bool) -> bool {
+    let search = plan.apply_with_subqueries(|node| {
+        Ok(if is_wanted(node) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
+    });
+    !matches!(search, Ok(TreeNodeRecursion::Continue))
+}

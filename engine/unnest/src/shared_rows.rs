@@ -9,7 +9,7 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use datafusion::catalog::TableProvider;
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{DFSchemaRef, internal_datafusion_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Extension, LogicalPlan, ScalarUDF, UserDefinedLogicalNodeCore};
@@ -19,12 +19,12 @@ use datafusion::logical_expr::{Expr, Extension, LogicalPlan, ScalarUDF, UserDefi
 pub struct SharedRows {
     pub id: SharedId,
     pub input: LogicalPlan,
+    /// No condition of a reader moves into it, as with `AS MATERIALIZED`.
+    pub is_materialized: bool,
 }
 
-/// An extension of a session, by which the resolver finds random values in the views and functions of other crates.
+/// An extension of a session, by which the resolver finds random values in the functions of other crates.
 pub struct RandomSources {
-    /// The plan behind a table that is a view.
-    pub view_plan: fn(&dyn TableProvider) -> Option<&LogicalPlan>,
     /// Whether a user has declared the function nondeterministic.
     pub is_nondeterministic: fn(&ScalarUDF) -> bool,
 }
@@ -41,8 +41,23 @@ impl SharedId {
 
     /// `input` must have no outer references.
     pub fn mark(self, input: LogicalPlan) -> LogicalPlan {
-        LogicalPlan::Extension(Extension { node: Arc::new(SharedRows { id: self, input }) })
+        SharedRows { id: self, input, is_materialized: false }.into()
     }
+}
+
+impl From<SharedRows> for LogicalPlan {
+    fn from(shared: SharedRows) -> Self {
+        Self::Extension(Extension { node: Arc::new(shared) })
+    }
+}
+
+/// The plan without the marks whose inputs are chosen.
+pub fn unmark(plan: LogicalPlan, is_chosen: &dyn Fn(&LogicalPlan) -> bool) -> Result<LogicalPlan> {
+    let unmarked = plan.transform_up_with_subqueries(|node| match as_shared(&node) {
+        Some(shared) if is_chosen(&shared.input) => Ok(Transformed::yes(shared.input.clone())),
+        _ => Ok(Transformed::no(node)),
+    });
+    unmarked.data()
 }
 
 pub fn as_shared(node: &LogicalPlan) -> Option<&SharedRows> {
@@ -80,6 +95,6 @@ impl UserDefinedLogicalNodeCore for SharedRows {
 
     fn with_exprs_and_inputs(&self, _: Vec<Expr>, mut inputs: Vec<LogicalPlan>) -> Result<Self> {
         let input = inputs.pop().ok_or_else(|| internal_datafusion_err!("shared rows have no input"))?;
-        Ok(Self { id: self.id, input })
+        Ok(Self { input, ..*self })
     }
 }

@@ -30,7 +30,7 @@ use super::names::Names;
 use super::query::Query;
 use super::session::Session;
 use super::statement::Asked;
-use super::view::{self, Behind};
+use super::view::{self, PlannedView};
 use super::{Upkeep, Work};
 
 /// Aggregates whose result depends on the order in which rows arrive.
@@ -62,7 +62,7 @@ impl CacheEntry {
         }
         let Some(source) = Box::pin(self.source(names, name)).await? else { return Ok(None) };
         let inputs = Inputs::from_table(&source)?;
-        if !inputs.may_differ || !source.is::<Behind>() || !self.is_enabled.load(Ordering::Relaxed) {
+        if !inputs.may_differ || !source.is::<PlannedView>() || !self.is_enabled.load(Ordering::Relaxed) {
             return Ok(Some(source));
         }
         Ok(Some(Arc::new(CachedTable::pending(source, inputs.tables, slot, names.warehouse.share()))))
@@ -217,7 +217,7 @@ impl Inputs {
         } else if let Some(files) = table.downcast_ref::<FileTable>() {
             self.may_differ = true;
             self.tables.extend(files.locations().iter().map(|location| location.url.clone()));
-        } else if let Some(view) = table.downcast_ref::<Behind>() {
+        } else if let Some(view) = table.downcast_ref::<PlannedView>() {
             self.may_differ |= view.has_time;
             view.plan.apply_with_subqueries(|node| self.add_node(node))?;
         } else {

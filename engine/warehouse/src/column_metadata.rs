@@ -16,7 +16,7 @@ use lake_engine_delta::column_origin::column_origin;
 use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider};
 use lake_engine_sql::interval_units::{Units, qualified_type_name};
 
-use super::view::Behind;
+use super::view::PlannedView;
 
 /// The `columns` of `plan` with their metadata: what is `given` by position, their own, or else that of their tables.
 pub(super) fn annotated(columns: &Schema, plan: &LogicalPlan, given: &[Option<String>]) -> SchemaRef {
@@ -61,7 +61,7 @@ fn trace(plan: &LogicalPlan, index: usize) -> Option<String> {
 fn scanned(node: &LogicalPlan, column: &str) -> Option<String> {
     let LogicalPlan::TableScan(scan) = node else { return None };
     let rows = source_as_provider(&scan.source).ok()?;
-    let Some(view) = rows.downcast_ref::<Behind>() else {
+    let Some(view) = rows.downcast_ref::<PlannedView>() else {
         return rows.downcast_ref::<DeltaTableProvider>()?.table()?.column_metadata(column);
     };
     let (_, field) = view.declared.as_ref()?.column_with_name(column)?;

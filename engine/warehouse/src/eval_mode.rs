@@ -3,6 +3,7 @@
 use datafusion::execution::FunctionRegistry;
 use lake_engine_base::Result;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::switches::inherit;
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_job::Language;
 
@@ -29,7 +30,8 @@ impl Session {
 
     /// The planners of Spark's SQL have the zone and the mode in them. All else of the session stays.
     pub(super) fn replace_planners(&self, zone: Option<&str>, mode: EvalMode) -> Result<()> {
-        let mut fresh = self.warehouse.context(self.language, zone, mode)?.state();
+        let mut fresh =
+            inherit(&self.warehouse.context(self.language, zone, mode)?, &self.context.copied_config())?.state();
         for function in self.functions.lock().values() {
             fresh.register_udf(function.clone())?;
         }

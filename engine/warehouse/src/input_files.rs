@@ -12,7 +12,7 @@ use lake_engine_files::spark::FileTable;
 
 use super::session::Session;
 use super::statement::refused;
-use super::view::Behind;
+use super::view::PlannedView;
 
 impl Session {
     /// The URLs of the files that the filters of a query leave. As in Spark, cached rows have none.
@@ -22,7 +22,7 @@ impl Session {
     pub async fn input_files(&self, query: lake_syntax::Query) -> Result<BTreeSet<String>> {
         let (mut files, mut views) = (BTreeSet::new(), vec![(self.relation(query).await?, Vec::<Expr>::new())]);
         while let Some((view, filters)) = views.pop() {
-            let Some(view) = view.downcast_ref::<Behind>() else { continue };
+            let Some(view) = view.downcast_ref::<PlannedView>() else { continue };
             let plan = filters
                 .into_iter()
                 .try_fold(LogicalPlanBuilder::from(view.plan.clone()), LogicalPlanBuilder::filter)?;
@@ -38,7 +38,7 @@ impl Session {
                     files.extend(table.input_files(&state, &filters).await?);
                 } else if let Some(table) = table.downcast_ref::<FileTable>() {
                     files.extend(table.input_files(&state, &filters)?);
-                } else if table.is::<Behind>() && !self.warehouse.is_private() {
+                } else if table.is::<PlannedView>() && !self.warehouse.is_private() {
                     return Err(refused(
                         "a shared gateway does not list the files behind a view: ask for those of a table",
                     ));

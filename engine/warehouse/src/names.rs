@@ -242,7 +242,15 @@ impl Names {
             return Ok(Some(Arc::new(table.provider())));
         }
         if let Some(view) = self.own.views.get(name) {
-            return Box::pin(view::planned(self, name, view, self.own.clone())).await.map(Some);
+            // All scans of a view must have one plan to share its rows.
+            let key =
+                TableName { schema: format!("temporary {name} for {:?}", self.user), table: view.definition.clone() };
+            if let Some(known) = self.held(&key) {
+                return Ok(Some(known));
+            }
+            let rows = Box::pin(view::planned(self, name, view, self.own.clone())).await?;
+            self.hold(&key, rows.clone());
+            return Ok(Some(rows));
         }
         Box::pin(self.find_stored(name)).await
     }

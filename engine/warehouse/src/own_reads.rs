@@ -11,7 +11,7 @@ use lake_engine_delta::{CONFLICT, DeltaTableProvider, Snapshot};
 use lake_proto::ErrorClass;
 
 use super::cache::CachedTable;
-use super::view::Behind;
+use super::view::PlannedView;
 
 /// Whether `plan` reads the current rows of `target`, also through views, caches and subqueries.
 ///
@@ -27,7 +27,7 @@ pub(super) fn reads_target(plan: &LogicalPlan, target: &Snapshot) -> Result<bool
     })?;
     let mut is_read = false;
     for provider in providers {
-        if let Some(view) = provider.downcast_ref::<Behind>() {
+        if let Some(view) = provider.downcast_ref::<PlannedView>() {
             is_read |= reads_target(&view.plan, target)?;
         } else if let Some(cached) = provider.downcast_ref::<CachedTable>() {
             is_read |= cached.tables.contains(target.location().as_str());

@@ -25,7 +25,7 @@ use lake_engine_tables::catalog::User;
 use lake_job::Language;
 use parking_lot::Mutex;
 
-use super::view::{Behind, Planned};
+use super::view::{Planned, PlannedView};
 
 /// Of the memory for all answers, the part that one may have.
 const SHARE_OF_ONE: usize = 64;
@@ -82,7 +82,7 @@ impl Question {
             if let Some(table) = rows.downcast_ref::<DeltaTableProvider>().and_then(DeltaTableProvider::table) {
                 let (location, id, version) = (table.location().to_string(), table.id().to_owned(), table.version());
                 self.tables.push(Version { location, id, version });
-            } else if let Some(view) = rows.downcast_ref::<Behind>() {
+            } else if let Some(view) = rows.downcast_ref::<PlannedView>() {
                 is_settled &= !view.has_time;
                 views.push((view.language, view.plan.clone()));
             } else {

@@ -19,6 +19,7 @@ use datafusion::prelude::SessionContext;
 use futures::{StreamExt as _, stream};
 use lake_engine_activity::journal::Watch;
 use lake_engine_activity::queue::{Place, Size, needs_place};
+use lake_engine_base::switches::Switches;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_session::operators;
 use lake_engine_session::partition_order::{
@@ -32,7 +33,7 @@ use parking_lot::Mutex;
 use super::grammar::without_leading_comments;
 use super::remembered::Question;
 use super::session::{Session, fingerprint};
-use super::view::{Behind, Planned};
+use super::view::{Planned, PlannedView};
 use super::{Answer, Prepared, parts};
 
 impl Session {
@@ -47,7 +48,8 @@ impl Session {
             check_columns(&prepared.columns, planning::columns(context, query)?.as_ref())?;
         }
         let is_work = needs_place(query)?;
-        let answers = self.warehouse.answers().filter(|_| is_work && self.may_remember_answers());
+        let has_defaults = Switches::of(context.state_ref().read().config_options()) == Switches::default();
+        let answers = self.warehouse.answers().filter(|_| is_work && has_defaults && self.may_remember_answers());
         let question = answers.and_then(|_| Question::of(&self.caller.user, self.language, planned));
         if let (Some(answers), Some(question)) = (answers, &question)
             && let Some(rows) = answers.find(question)?
@@ -181,7 +183,7 @@ async fn repeatable_plan(
 fn joins_or_sorts(query: &LogicalPlan) -> bool {
     let is_found = |node: &LogicalPlan| match node {
         LogicalPlan::TableScan(scan) => source_as_provider(&scan.source)
-            .is_ok_and(|rows| rows.downcast_ref::<Behind>().is_some_and(|view| joins_or_sorts(&view.plan))),
+            .is_ok_and(|rows| rows.downcast_ref::<PlannedView>().is_some_and(|view| joins_or_sorts(&view.plan))),
         other => matches!(other, LogicalPlan::Join(_) | LogicalPlan::Sort(_)),
     };
     query.exists(|node| Ok(is_found(node))).unwrap_or(false)

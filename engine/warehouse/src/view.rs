@@ -4,7 +4,6 @@
 
 mod old_names;
 mod postgres_types;
-mod provider;
 mod restriction;
 
 use std::collections::BTreeSet;
@@ -26,6 +25,8 @@ use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_operators::python::Called;
+use lake_engine_session::planned_view::view_size;
+pub(super) use lake_engine_session::planned_view::{PlannedView, reads_view, view_plan};
 use lake_engine_sql::legacy_times::mark_patterns;
 use lake_engine_sql::limits::PlanSize;
 use lake_engine_sql::postgres::{LiteralZone, stored_columns};
@@ -40,8 +41,6 @@ use lake_engine_tables::catalog::view_options::is_security_invoker;
 use lake_engine_unnest::shared_rows::RandomSources;
 use lake_job::{Language, TableName};
 
-use self::provider::view_size;
-pub(super) use self::provider::{Behind, reads_view, view_plan};
 pub(super) use self::restriction::restricted;
 use super::column_types::typed_scan;
 use super::delta_lake::with_feeds;
@@ -102,14 +101,14 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             if query.tree.locks_rows() {
                 names.sight.lock_rows();
             }
-            let sources = RandomSources { view_plan, is_nondeterministic: Called::is_nondeterministic };
+            let sources = RandomSources { is_nondeterministic: Called::is_nondeterministic };
             state.config_mut().set_extension(Arc::new(sources));
             Box::pin(resolve_query(&state, &query)).await
         }
         Query::Tree(mut query) => {
             let stored = names.link_functions(&state, &mut query)?;
             state.config_mut().set_extension(Arc::new(stored));
-            let sources = RandomSources { view_plan, is_nondeterministic: Called::is_nondeterministic };
+            let sources = RandomSources { is_nondeterministic: Called::is_nondeterministic };
             state.config_mut().set_extension(Arc::new(sources));
             names.bypass_temporary_views(&mut query);
             match state.config().get_extension::<JobNaming>() {
@@ -243,7 +242,7 @@ pub(super) fn as_read_in(language: Language, rows: Arc<dyn TableProvider>) -> Ar
     if language != Language::Postgres {
         return rows;
     }
-    let typed = match rows.downcast_ref::<Behind>() {
+    let typed = match rows.downcast_ref::<PlannedView>() {
         Some(view) => view.in_postgres.clone().map(|view| view as Arc<dyn TableProvider>),
         None => rows.downcast_ref::<DeltaTableProvider>().and_then(typed_scan),
     };
@@ -328,10 +327,15 @@ pub(super) async fn planned(
     }
     let plan = original_columns(plan, view, &columns).map_err(within)?;
     let plan = with_listed_columns(plan, &columns, view.language).map_err(within)?;
-    let behind = |plan: LogicalPlan, in_postgres| -> Result<Arc<Behind>> {
-        let planned = Planned { context: context.clone(), plan, has_time };
-        let behind = Behind::new(name, view.language, planned).map_err(within)?.nullable();
-        Ok(Arc::new(Behind { declared: Some(view.columns.clone()), in_postgres, inputs: below.inputs(), ..behind }))
+    let behind = |plan: LogicalPlan, in_postgres| -> Result<Arc<PlannedView>> {
+        let behind = PlannedView::new(name, view.language, context.clone(), plan).map_err(within)?.nullable();
+        Ok(Arc::new(PlannedView {
+            declared: Some(view.columns.clone()),
+            in_postgres,
+            inputs: below.inputs(),
+            has_time,
+            ..behind
+        }))
     };
     let stored = as_stored(plan.clone(), view.language).map_err(within)?;
     let has_own_types = stored.schema().fields() != plan.schema().fields();
@@ -344,5 +348,8 @@ pub(super) async fn planned(
 /// `invalid-job` when types do not go together.
 pub(super) fn unnamed(language: Language, planned: Planned) -> Result<Arc<dyn TableProvider>> {
     let name = TableName { schema: String::new(), table: "a query".to_owned() };
-    Ok(Arc::new(Behind::new(&name, language, planned)?))
+    Ok(Arc::new(PlannedView {
+        has_time: planned.has_time,
+        ..PlannedView::new(&name, language, planned.context, planned.plan)?
+    }))
 }

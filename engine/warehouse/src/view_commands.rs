@@ -18,7 +18,8 @@ use crate::grammar::{Alteration, ViewClauses};
 use crate::session::Session;
 use crate::statement::{Asked, refused};
 use crate::view::{
-    Behind, PROPERTY, Planned, QUERY_COLUMNS, TABLE_SCHEMAS, as_stored, reads_view, with_listed_columns, with_settings,
+    PROPERTY, Planned, PlannedView, QUERY_COLUMNS, TABLE_SCHEMAS, as_stored, reads_view, with_listed_columns,
+    with_settings,
 };
 
 impl Session {
@@ -54,7 +55,7 @@ impl Session {
         };
         let temporary = self.views.lock().get(name).map(|view| view.columns.clone());
         // A temporary and a stored view may have one name.
-        let is_replaced = |view: &Behind| {
+        let is_replaced = |view: &PlannedView| {
             let columns = view.declared.as_ref().zip(temporary.as_ref());
             view.name == *name && columns.is_some_and(|(one, other)| Arc::ptr_eq(one, other)) == *is_temporary
         };

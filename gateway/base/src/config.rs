@@ -15,7 +15,7 @@ use serde::Deserialize;
 /// What the program is called. One of several names acts by the one that it is started with.
 pub const NAME: &str = "lake-gateway";
 const SMALLEST_MEMORY: u64 = 256 << 20;
-const SMALLEST_QUERY_MEMORY: u64 = 64 << 20;
+const SMALLEST_QUERY_MEMORY: u64 = 64 << 10;
 
 /// What the gateway runs with.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -397,7 +397,7 @@ fn validate(config: &Config) -> Result<(), Fault> {
         return Err(invalid("memory is too small for queries: expected at least 256m"));
     }
     if u64::try_from(config.query_memory_bytes).is_ok_and(|bytes| bytes < SMALLEST_QUERY_MEMORY) {
-        return Err(invalid("query_memory is too small for a query: expected at least 64m"));
+        return Err(invalid("query_memory is too small for a query: expected at least 64k"));
     }
     Ok(())
 }
@@ -455,7 +455,7 @@ mod tests {
             &["--warehouse", "w", "--max-connections", "0"],
             &["--warehouse", "w", "--memory", "1m"],
             &["--warehouse", "w", "--max-queries", "0"],
-            &["--warehouse", "w", "--query-memory", "1m"],
+            &["--warehouse", "w", "--query-memory", "1k"],
             &["--warehouse", "w", "--queue-timeout", "later"],
             &["--warehouse", "w", "--result-cache", "off"],
             &["--warehouse", "w", "--statement-timeout", "soon"],

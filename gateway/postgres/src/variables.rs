@@ -99,6 +99,9 @@ static VARIABLES: &[Variable] = &[
     variable("jit", "off", Rule::Switch),
     variable("join_collapse_limit", "8", Rule::Whole(1, 2_147_483_647)),
     variable(BRANCH, "", Rule::Fixed),
+    variable("lake.max_recursion_levels", "100000", Rule::Whole(-1, 2_147_483_647)),
+    variable("lake.max_recursion_rows", "100000000", Rule::Whole(-1, 2_147_483_647)),
+    variable("lake.plain", "off", Rule::Switch),
     variable("lc_collate", "C.UTF-8", Rule::Fixed),
     variable("lc_ctype", "C.UTF-8", Rule::Fixed),
     variable("lc_messages", "C", Rule::Free),
@@ -230,6 +233,17 @@ impl Variables {
     /// What the client has named as its branch; `None` for production.
     pub(crate) fn branch(&self) -> Option<&str> {
         self.defaults.get(BRANCH).map(String::as_str)
+    }
+
+    /// The switches of the engine that differ from their defaults.
+    pub(crate) fn switches(&self) -> BTreeMap<String, String> {
+        let switch = |(name, value): (&str, &str)| {
+            let key = name
+                .strip_prefix("lake.")
+                .filter(|_| name != BRANCH && find(name).is_ok_and(|known| known.default != value))?;
+            Some((key.to_owned(), if value == "on" { "true" } else { value }.to_owned()))
+        };
+        self.all().filter_map(switch).collect()
     }
 
     /// The longest that a statement may take.

@@ -19,6 +19,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::switches::from_spark_settings;
 use lake_engine_sql::resolver::builtin_functions;
 use lake_engine_warehouse::{Caller, Session, User, Warehouse};
 use lake_gateway_base::held::Held;
@@ -196,7 +197,8 @@ impl Client {
         self.warn_of_settings(&operation);
         let answer = changed.answer(operation)?;
         if let Err(error) = self.change_engine(&settings, &changed) {
-            // The policy may have been taken before the zone was refused.
+            // These may have been taken before the zone was refused.
+            self.session.set_switches(&from_spark_settings(settings.own()))?;
             self.session.set_map_key_policy(settings.get(MAP_KEYS).unwrap_or_default())?;
             return Err(Fault { code: "setting".to_owned(), ..Fault::from(error) });
         }
@@ -214,6 +216,7 @@ impl Client {
                 format!("'{ansi}' is no value of {ANSI}: write true or false"),
             ));
         };
+        self.session.set_switches(&from_spark_settings(new.own()))?;
         if let Some(policy) = new.get(MAP_KEYS).filter(|policy| old.get(MAP_KEYS) != Some(*policy)) {
             self.session.set_map_key_policy(policy)?;
         }

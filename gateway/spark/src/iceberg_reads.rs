@@ -137,7 +137,11 @@ impl IcebergRead {
             return Err(unsupported("a metadata table as of another snapshot", "leave out AS OF"));
         }
         let source = Box::pin(self.source(client)).await?;
-        Ok(Arc::new(Box::pin(IcebergProvider::new(source, self.metadata_table, self.selection)).await?))
+        let table = source.open().await?;
+        if let (Source::Rest(_, options, _), Some(program)) = (&source, &client.files.program) {
+            program.add_catalog_bucket(&table.metadata.location, &options.0);
+        }
+        Ok(Arc::new(Box::pin(IcebergProvider::new(source, &table, self.metadata_table, self.selection)).await?))
     }
 
     const fn new(place: Place) -> Self {

@@ -99,7 +99,8 @@ impl Settings {
 
     /// The requests that `RESET` of one key, or of all, stands for. Those that describe the program's process stay.
     pub(super) fn reset(&self, only: Option<&str>) -> [OpType; 2] {
-        let is_meant = |key: &str| only.map_or(!key.starts_with("spark.lake."), |only| only == key);
+        let is_meant =
+            |key: &str| only.map_or(!key.starts_with("spark.lake.") || key.contains(".engine."), |only| only == key);
         let added = self.own.keys().filter(|key| is_meant(key) && !self.initial.contains_key(*key));
         let changed = self.initial.iter().filter(|(key, value)| is_meant(key) && self.own.get(*key) != Some(*value));
         let pairs = changed.map(|(key, value)| KeyValue { key: key.clone(), value: Some(value.clone()) }).collect();

@@ -38,7 +38,11 @@ pub(crate) type Filters = BTreeMap<usize, u64>;
 ///
 /// # Errors
 /// Those of nodes that are made anew with other inputs.
-pub(crate) fn put(stages: &mut Stages, are_chained: bool) -> Result<BTreeMap<usize, Filters>> {
+pub(crate) fn put(
+    stages: &mut Stages,
+    shared: &BTreeSet<usize>,
+    are_chained: bool,
+) -> Result<BTreeMap<usize, Filters>> {
     let mut joins = Vec::new();
     if are_chained {
         // Readers first: what they leave out of a stage makes it a filter for others.
@@ -46,7 +50,7 @@ pub(crate) fn put(stages: &mut Stages, are_chained: bool) -> Result<BTreeMap<usi
     } else {
         stages.values().for_each(|stage| find(stage, &mut joins));
     }
-    let mut work = Work { sizes: size::of_stages(stages), stages, filters: BTreeMap::new() };
+    let mut work = Work { sizes: size::of_stages(stages), stages, shared, filters: BTreeMap::new() };
     for Join { keys, larger, columns } in joins {
         work.follow(&larger, &columns, &keys)?;
         if are_chained {
@@ -153,6 +157,8 @@ impl Keys {
 
 struct Work<'a> {
     stages: &'a mut Stages,
+    /// Stages with several readers, which need other rows each.
+    shared: &'a BTreeSet<usize>,
     sizes: BTreeMap<usize, Size>,
     filters: BTreeMap<usize, Filters>,
 }
@@ -174,7 +180,9 @@ impl Work<'_> {
 
     fn filter_stage(&mut self, stage: usize, columns: &[usize], keys: &Keys) -> Result<()> {
         // A stage reads only stages with smaller numbers.
-        let Some(writer) = self.stages.get(&stage).filter(|_| keys.read.stage_id < stage).cloned() else {
+        let Some(writer) =
+            self.stages.get(&stage).filter(|_| keys.read.stage_id < stage && !self.shared.contains(&stage)).cloned()
+        else {
             return Ok(());
         };
         let children = writer.children().into_iter().map(|child| self.filter_node(stage, child, columns, keys));

@@ -53,6 +53,7 @@ mod sealed;
 mod services;
 mod settings;
 mod shared_stages;
+mod single_values;
 mod spans;
 mod spent;
 mod stage_plan;

@@ -21,7 +21,6 @@ use lake_engine_session::functions::functions;
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_engine_session::planning::has_costly_rows;
 use lake_engine_session::session::{task_context, with_settings};
-use lake_engine_session::shared_rows::has_shared_rows;
 use lake_proto::{AppId, ErrorClass, Fault, QueryId, v1};
 use lake_scheduler_core::{QueryDefinition, Sizing, StageDefinition, StageId};
 
@@ -30,6 +29,7 @@ use crate::join_filters::{self, Filters};
 use crate::layout::{AdaptiveStage, adaptive_stages};
 use crate::operators::operators;
 use crate::settings::SchedulerSettings;
+use crate::single_values::{cut_subplans, exchange_join_sides, has_shared_subplan};
 use crate::stage_plan::{Read, Shape, StagePlan};
 use crate::uncuttable::{divided, gathered, is_uncuttable};
 use crate::{fused_stages, kept_joins, kept_stages, range_sorts, sealed, shared_stages, stated_orders};
@@ -74,20 +74,19 @@ impl Planner {
         let extra_bytes = extra_bytes.max(if has_costly_rows(&plan) { costly_bytes(scan_bytes) } else { 0 });
         let mut choice = choose(work_bytes(scan_bytes, extra_bytes, cluster, settings), cores_cap, cluster, settings);
         let most_cores = cluster.largest.min(cap(cores_cap)).max(1);
-        if choice == Choice::Cut && has_shared_rows(&plan) {
-            choice = Choice::Whole { cores: most_cores };
-        }
         let mut switches = Switches::of(context.session_config().options());
         if join_bytes > scan_bytes && scan_bytes < settings.small_query_bytes {
             // Fusing and coalescing take few bytes for little work.
             switches = Switches { adapted_stages: false, fused_stages: false, divided_joins: true, ..switches };
         }
         let config = context.session_config().clone().with_option_extension(switches);
+        // A sealed join would hide a reader of shared rows from the others.
+        let can_seal = !has_shared_subplan(&plan);
         if choice == Choice::Cut && (switches.divided_joins || divides_joins(scan_bytes, cores_cap, cluster, settings))
         {
             plan = divided(plan, config.target_partitions()).map_err(|error| within(error.into()))?;
         }
-        if choice == Choice::Cut && switches.fused_stages && is_uncuttable(&plan) {
+        if choice == Choice::Cut && switches.fused_stages && can_seal && is_uncuttable(&plan) {
             let sealed = sealed::seal(&plan, request.estimated_scan_bytes, settings.small_query_bytes);
             plan = sealed.map_err(|error| within(error.into()))?.unwrap_or(plan);
         }
@@ -138,12 +137,17 @@ fn cut(
 ) -> lake_engine_base::Result<Vec<StagePlan>> {
     let job = JobId::new(id.as_str());
     let has_large_sort = request.estimated_sort_bytes > settings.bytes_per_core;
-    let plan = if has_large_sort { range_sorts::sort_in_writers(plan)? } else { plan };
-    let plan = stated_orders::state(gathered(plan)?)?;
-    let (plan, config) = kept_joins::keep(plan, config)?;
-    let plan = kept_stages::keep(plan)?;
-    let writers =
-        DefaultDistributedPlanner::new().plan_query_stages(&job, plan, config.options()).map_err(EngineError::from)?;
+    let (mut planner, mut writers, mut shared) = (DefaultDistributedPlanner::new(), Vec::new(), BTreeMap::new());
+    let mut cut_part = |plan: Arc<dyn ExecutionPlan>| {
+        let (plan, config) = kept_joins::keep(stated_orders::state(exchange_join_sides(gathered(plan)?)?)?, config)?;
+        writers.extend(
+            planner.plan_query_stages(&job, kept_stages::keep(plan)?, config.options()).map_err(EngineError::from)?,
+        );
+        Ok(writers.last().cloned().ok_or_else(|| EngineError::internal("a plan has no stage"))?)
+    };
+    let plan = cut_subplans(plan, &mut shared, &mut cut_part)?;
+    cut_part(if has_large_sort { range_sorts::sort_in_writers(plan)? } else { plan })?;
+    let shared: BTreeSet<usize> = shared.values().map(|read| read.stage_id).collect();
     let mut plans: join_filters::Stages = BTreeMap::new();
     for writer in &writers {
         // In this order: the sides of joins are within hidden plans.
@@ -151,7 +155,7 @@ fn cut(
     }
     let switches = Switches::of(config.options());
     let mut filters = match has_join_filters(request) {
-        true => join_filters::put(&mut plans, switches.chained_join_filters)?,
+        true => join_filters::put(&mut plans, &shared, switches.chained_join_filters)?,
         false => BTreeMap::new(),
     };
     if switches.shared_stages {
@@ -161,7 +165,7 @@ fn cut(
         plans = fused_stages::fuse(&plans, settings.bytes_per_core)?;
     }
     if has_large_sort {
-        range_sorts::put(&mut plans, &job, &config, request.estimated_sort_bytes, settings.bytes_per_core)?;
+        range_sorts::put(&mut plans, &job, config, request.estimated_sort_bytes, settings.bytes_per_core)?;
     }
     let last = plans.len().saturating_sub(1);
     let mut tasks: BTreeMap<StageId, u32> = BTreeMap::new();
@@ -196,7 +200,8 @@ fn stage_id(number: usize) -> lake_engine_base::Result<StageId> {
 
 /// Whether the application wants them: by default.
 pub(crate) fn has_join_filters(request: &v1::RunQueryRequest) -> bool {
-    !request.task_policy.is_some_and(|policy| policy.without_join_filters)
+    let is_plain = request.settings.iter().any(|setting| setting.key == "lake.plain" && setting.value == "true");
+    !is_plain && !request.task_policy.is_some_and(|policy| policy.without_join_filters)
 }
 
 /// # Errors

@@ -93,3 +93,12 @@ def test_steps_find_their_columns(spark):
 def test_explain_format_json_gives_json(spark):
     [row] = spark.sql("EXPLAIN FORMAT JSON SELECT id FROM range(3)").collect()
     assert json.loads(row[-1])[0]["Plan"]["Node Type"]
+
+
+@pytest.mark.parametrize(("steps", "has_joins"), [(12, False), (300, False), (30, True)])
+def test_a_filter_does_not_take_in_all_replacements_of_its_column(spark, steps, has_joins):
+    frame = spark.range(0, 1000, 250).toDF("c")
+    for step in range(steps):
+        frame = frame.withColumn("c", F.when(F.col("c") == step, step + 1).otherwise(F.col("c")))
+        frame = frame.join(spark.range(1), F.col("c") >= F.col("id")).drop("id") if has_joins else frame
+    assert rows(frame.filter("c > 400")) == [(500,), (750,)]

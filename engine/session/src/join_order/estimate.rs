@@ -30,6 +30,7 @@ use super::conditions::{UNKNOWN_SHARE, Values, position, share};
 use super::graph::Graph;
 use super::region::Region;
 use crate::security_barrier::SecurityBarrierExec;
+use crate::subplan_exec::SubplanExec;
 
 /// Estimates end here, so that their products stay finite.
 pub(super) const MOST_ROWS: f64 = 1e30;
@@ -70,6 +71,9 @@ impl Estimates {
             let hidden = self.of(barrier.input())?;
             let columns = hidden.columns.iter().map(|values| Values { range: None, ..*values }).collect();
             return Some(Estimate { columns, ..*hidden });
+        }
+        if let Some(subplan) = node.downcast_ref::<SubplanExec>() {
+            return self.of(subplan.input()).map(Rc::unwrap_or_clone);
         }
         if is_scan(node) {
             return scanned(node);

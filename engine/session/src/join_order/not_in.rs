@@ -115,8 +115,7 @@ fn check_nulls(unmatched: Plan, value: &Column, counts: Plan) -> Result<Plan> {
     Ok(Arc::new(NestedLoopJoinExec::try_new(counts, unmatched, Some(filter), &JoinType::RightSemi, None)?))
 }
 
-/// For keys that must be read only once. It is a hash join on a constant, because only the side of a hash join becomes a stage
-/// that gives all tasks the same rows.
+/// For keys that must be read only once: a hash join on a constant.
 fn compare_all(join: &HashJoinExec, value: &Column, key: &Column) -> Result<Plan> {
     let fields = vec![field(join.left(), value.index(), "value"), field(join.right(), key.index(), "key")];
     let is_equal = binary(column("value", 0), Operator::Eq, column("key", 1));

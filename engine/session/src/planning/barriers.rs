@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use datafusion::catalog::Session;
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchemaRef, internal_datafusion_err};
 use datafusion::error::Result;
 use datafusion::execution::session_state::SessionState;
@@ -28,15 +28,55 @@ const MIN_RUN: usize = 5;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
-/// As [`SessionState::create_physical_plan`].
-pub(super) async fn create_physical_plan(state: &SessionState, query: &LogicalPlan) -> Result<Plan> {
-    if !query.exists(|node| Ok(std::iter::successors(Some(node), |node| step_input(node)).nth(MIN_RUN).is_some()))? {
-        let optimized = nest_unions(state.optimize(query)?)?;
-        return state.query_planner().create_physical_plan(&optimized, state).await;
+/// As [`SessionState::optimize`].
+pub(super) fn optimize(state: &SessionState, query: LogicalPlan) -> Result<LogicalPlan> {
+    if matches!(query, LogicalPlan::Explain(_)) {
+        return nest_unions(state.optimize(&bound_copies(bound_long_runs(query)?)?)?);
     }
-    let optimized = nest_unions(state.optimize(&with_barriers(query.clone())?)?)?;
+    // First, because the analyzer follows columns and sort keys through the steps.
+    let analyzed = state.analyzer().execute_and_check(query, state.config_options(), |_, _| {})?;
+    nest_unions(state.optimizer().optimize(bound_copies(bound_long_runs(analyzed)?)?, state, |_, _| {})?)
+}
+
+/// The physical plan of an optimized one.
+pub(super) async fn create_physical_plan(state: &SessionState, optimized: &LogicalPlan) -> Result<Plan> {
     let planner = DefaultPhysicalPlanner::with_extension_planners(vec![Arc::new(BarrierPlanner)]);
-    BarrierKind::Expressions.remove_from(planner.create_physical_plan(&optimized, state).await?)
+    BarrierKind::Expressions.remove_from(planner.create_physical_plan(optimized, state).await?)
+}
+
+/// Keeps conditions above the values that read computed columns several times. A condition also moves through joins, windows and
+/// unions, so sizes count across these.
+fn bound_copies(plan: LogicalPlan) -> Result<LogicalPlan> {
+    let mut sizes: HashMap<String, usize> = HashMap::new();
+    // DataFusion cannot move the conditions of a correlated subquery through a barrier.
+    let enter = |node: LogicalPlan| {
+        let is_correlated = matches!(&node, LogicalPlan::Subquery(inner) if !inner.outer_ref_columns.is_empty());
+        Ok(Transformed::new(
+            node,
+            false,
+            if is_correlated { TreeNodeRecursion::Jump } else { TreeNodeRecursion::Continue },
+        ))
+    };
+    let guarded = plan.transform_down_up_with_subqueries(enter, |node| {
+        let LogicalPlan::Projection(projection) = &node else { return Ok(Transformed::no(node)) };
+        let (mut computed, mut added) = (Vec::new(), Vec::new());
+        for expr in &projection.expr {
+            let Expr::Alias(alias) = expr else { continue };
+            let (own, gained) = count_nodes(expr, &|name| sizes.get(name).copied());
+            let once: usize =
+                expr.column_refs().iter().filter_map(|column| Some(sizes.get(&column.name)? - 1)).max().unwrap_or(0);
+            let is_large = gained > once + MAX_INLINED_NODES;
+            computed.extend(is_large.then(|| alias.name.clone()));
+            added.push((alias.name.clone(), if is_large { 1 } else { own + gained }));
+        }
+        sizes.extend(added);
+        if computed.is_empty() {
+            return Ok(Transformed::no(node));
+        }
+        let barrier = Barrier { input: Arc::new(node), computed };
+        Ok(Transformed::yes(LogicalPlan::Extension(Extension { node: Arc::new(barrier) })))
+    });
+    guarded.data()
 }
 
 fn step_input(node: &LogicalPlan) -> Option<&LogicalPlan> {
@@ -62,7 +102,10 @@ impl Run {
 }
 
 /// A node with one input is visited right after that.
-fn with_barriers(plan: LogicalPlan) -> Result<LogicalPlan> {
+fn bound_long_runs(plan: LogicalPlan) -> Result<LogicalPlan> {
+    if !plan.exists(|node| Ok(std::iter::successors(Some(node), |node| step_input(node)).nth(MIN_RUN).is_some()))? {
+        return Ok(plan);
+    }
     let (mut run, mut length, mut stops_all) = (Run::default(), 0, false);
     let guarded = plan.transform_up(|mut node| {
         let (exprs, input, is_filter) = match &mut node {

@@ -3,6 +3,8 @@
 //! DataFusion's operator reads the last level only once and has no limit of levels. The levels run in the process that plans the
 //! query. A plan for the cluster gets their rows as constants.
 
+mod level_plans;
+
 use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
@@ -12,10 +14,10 @@ use arrow::compute::filter_record_batch;
 use arrow::datatypes::SchemaRef;
 use arrow::row::{RowConverter, SortField};
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult};
 use datafusion::common::{Column, TableReference};
 use datafusion::datasource::memory::MemorySourceConfig;
-use datafusion::datasource::{MemTable, provider_as_source};
+use datafusion::datasource::provider_as_source;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -28,24 +30,27 @@ use futures::{TryStreamExt, stream};
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::shaped;
 use lake_engine_base::config::is_for_cluster;
+use lake_engine_base::switches::Switches;
+use lake_engine_sql::postgres::is_postgres;
 use lake_engine_sql::recursion::max_level;
+use lake_engine_unnest::plan_contains;
 use lake_macros::async_impl;
 
+use self::level_plans::LevelPlans;
 use super::physical_plan;
 use crate::operators;
 
 /// Of the rows that a plan for the cluster carries.
 pub(crate) const MAX_CARRIED_BYTES: usize = 8 << 20;
+/// Spark's `spark.sql.cteRecursionLevelLimit`.
+const MAX_SPARK_LEVELS: u64 = 100;
+/// PostgreSQL has no limit.
+const MAX_POSTGRES_LEVELS: u64 = 100_000;
+/// Spark's `spark.sql.cteRecursionRowLimit` is a million, which is less than a large hierarchy has.
+const MAX_ROWS: u64 = 100_000_000;
 
-pub(super) fn is_recursive(plan: &LogicalPlan) -> Result<bool> {
-    let search = plan.apply_with_subqueries(|node| {
-        Ok(if matches!(node, LogicalPlan::RecursiveQuery(_)) {
-            TreeNodeRecursion::Stop
-        } else {
-            TreeNodeRecursion::Continue
-        })
-    });
-    Ok(search? == TreeNodeRecursion::Stop)
+pub(super) fn is_recursive(plan: &LogicalPlan) -> bool {
+    plan_contains(plan, &mut |node| matches!(node, LogicalPlan::RecursiveQuery(_)))
 }
 
 /// The plan with a scan in the place of each recursion.
@@ -65,11 +70,37 @@ pub(super) fn with_scans(session: &SessionContext, plan: LogicalPlan) -> Result<
 }
 
 #[derive(Clone)]
-struct Recursion {
+pub(super) struct Recursion {
     session: SessionContext,
-    query: RecursiveQuery,
+    pub(super) query: RecursiveQuery,
     /// No level starts after so many rows.
     limit: Option<usize>,
+}
+
+impl Recursion {
+    fn check_limits(&self, level: u64, rows: usize) -> Result<()> {
+        let state = self.session.state_ref();
+        let state = state.read();
+        let switches = Switches::of(state.config_options());
+        let (default_levels, level_remedy, row_remedy) = match is_postgres(&state) {
+            true => (MAX_POSTGRES_LEVELS, "raise lake.max_recursion_levels", "raise lake.max_recursion_rows"),
+            false => (
+                MAX_SPARK_LEVELS,
+                "write MAX RECURSION LEVEL and a number before its AS, or raise spark.sql.cteRecursionLevelLimit",
+                "raise spark.sql.cteRecursionRowLimit (in job.toml: max_recursion_rows of [job.engine])",
+            ),
+        };
+        let max_levels = max_level(&self.query.name).or(switches.max_recursion_levels).unwrap_or(default_levels);
+        let max_rows = switches.max_recursion_rows.unwrap_or(MAX_ROWS);
+        let problem = if level > max_levels {
+            format!("{max_levels} levels: end it with a condition, or {level_remedy} [RECURSION_LEVEL_LIMIT_EXCEEDED]")
+        } else if rows as u64 > max_rows {
+            format!("{max_rows} rows: end it with a condition, or {row_remedy} [RECURSION_ROW_LIMIT_EXCEEDED]")
+        } else {
+            return Ok(());
+        };
+        Err(EngineError::invalid("sql-runtime", format!("a recursive CTE has more than {problem}")).into())
+    }
 }
 
 impl fmt::Debug for Recursion {
@@ -113,7 +144,16 @@ impl PartitionStream for Recursion {
     fn execute(&self, context: Arc<TaskContext>) -> SendableRecordBatchStream {
         let memory = MemoryConsumer::new("Recursion").register(context.memory_pool());
         let seen = self.query.is_distinct.then(|| SeenRows { rows: HashSet::new(), memory: memory.new_empty() });
-        let start = Levels { recursion: self.clone(), context, memory, last: Vec::new(), level: 0, rows: 0, seen };
+        let start = Levels {
+            recursion: self.clone(),
+            context,
+            memory,
+            last: Vec::new(),
+            level: 0,
+            rows: 0,
+            seen,
+            plans: LevelPlans::default(),
+        };
         let levels = stream::try_unfold(start, |levels| Box::pin(levels.advance()));
         let batches =
             levels.map_ok(|batches| stream::iter(batches.into_iter().map(Result::<RecordBatch>::Ok))).try_flatten();
@@ -127,7 +167,8 @@ struct Levels {
     memory: MemoryReservation,
     last: Vec<RecordBatch>,
     /// How many have run.
-    level: u32,
+    level: u64,
+    plans: LevelPlans,
     rows: usize,
     /// For UNION without ALL.
     seen: Option<SeenRows>,
@@ -158,16 +199,11 @@ impl Levels {
         if is_enough(self.rows) {
             return Ok(None);
         }
-        let max_level = max_level(&query.name);
-        if self.level > max_level {
-            let message = format!(
-                "a recursive CTE has more than {max_level} levels: end it with a condition, or write MAX RECURSION LEVEL and a \
-                 number before its AS [RECURSION_LEVEL_LIMIT_EXCEEDED]"
-            );
-            return Err(EngineError::invalid("sql-runtime", message).into());
-        }
-        let plan = if self.level == 0 { query.static_term.as_ref().clone() } else { next_level(query, &self.last)? };
-        let plan = operators::substitute(Box::pin(physical_plan(session, &plan)).await?)?;
+        self.recursion.check_limits(self.level, self.rows)?;
+        let plan = operators::substitute(match self.level {
+            0 => Box::pin(physical_plan(session, &query.static_term)).await?,
+            _ => Box::pin(self.plans.next(session, query, &self.last)).await?,
+        })?;
         let (mut rows, mut batches) = (execute_stream(plan, self.context.clone())?, Vec::new());
         let memory = self.memory.new_empty();
         while !is_enough(self.rows) {
@@ -177,8 +213,17 @@ impl Levels {
                 batch = seen.keep_new(&batch)?;
             }
             if batch.num_rows() > 0 {
-                memory.try_grow(batch.get_array_memory_size())?;
+                memory.try_grow(batch.get_array_memory_size()).map_err(|error| {
+                    let level = format!(
+                        "level {} of a recursive CTE passes the limit of memory: see that the recursion ends",
+                        self.level
+                    );
+                    EngineError::from(error).within(level)
+                })?;
                 self.rows += batch.num_rows();
+                if !is_enough(self.rows) {
+                    self.recursion.check_limits(self.level, self.rows)?;
+                }
                 batches.push(batch);
             }
         }
@@ -187,21 +232,8 @@ impl Levels {
     }
 }
 
-fn next_level(query: &RecursiveQuery, last: &[RecordBatch]) -> Result<LogicalPlan> {
-    let replaced = query.recursive_term.as_ref().clone().transform_up_with_subqueries(|node| match node {
-        LogicalPlan::TableScan(mut scan) if scan.table_name.table() == query.name => {
-            let schema = scan.source.schema();
-            let batches = last.iter().map(|batch| shaped(batch, &schema)).collect::<Result<_, _>>()?;
-            scan.source = provider_as_source(Arc::new(MemTable::try_new(schema, vec![batches])?));
-            Ok(Transformed::yes(LogicalPlan::TableScan(scan)))
-        }
-        other => Ok(Transformed::no(other)),
-    });
-    replaced.data()
-}
-
 /// `None` for more than a plan can carry.
-async fn collect_few(mut rows: SendableRecordBatchStream) -> Result<Option<Vec<RecordBatch>>> {
+pub(super) async fn collect_few(mut rows: SendableRecordBatchStream) -> Result<Option<Vec<RecordBatch>>> {
     let (mut batches, mut bytes) = (Vec::new(), 0);
     while let Some(batch) = rows.try_next().await? {
         for column in batch.columns() {

@@ -19,6 +19,7 @@ use lake_syntax as ast;
 
 use super::relation::{Attribute, Relation};
 use super::scope::Scope;
+use super::sharing::repeated_frames;
 use super::state::{Naming, Resolver};
 use crate::collapse::{MIN_WIDTH, align_union_names, collapse};
 use crate::limits::{MAX_HEIGHT, height};
@@ -104,6 +105,7 @@ fn table_references(session: &SessionState, query: &ast::Query) -> Result<Vec<Ta
 fn resolve(session: &SessionState, query: &ast::Query, tables: Tables, naming: Naming) -> Result<LogicalPlan> {
     let mut resolver = Resolver::new(session, &query.tree);
     resolver.tables = tables;
+    resolver.repeated_frames = repeated_frames(query);
     if resolver.is_postgres() {
         resolver.postgres.has_whole_rows = resolver.names_whole_rows(query.root);
     } else {

@@ -24,6 +24,7 @@ mod relation;
 mod routines;
 mod scope;
 mod select;
+mod sharing;
 mod stars;
 mod state;
 mod subqueries;

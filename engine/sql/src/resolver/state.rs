@@ -12,7 +12,8 @@ use datafusion::logical_expr::{Expr, ExprSchemable, Subquery, TableSource};
 use lake_engine_base::EngineError;
 use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::dialect::EvalMode;
-use lake_syntax::{NodeId, Origin, Position, Tree};
+use lake_engine_unnest::shared_rows::SharedId;
+use lake_syntax::{NodeId, Origin, PlanId, Position, Tree};
 
 use super::columns::ColumnTable;
 use super::ctes::CteScope;
@@ -32,6 +33,7 @@ pub(super) struct Resolver<'a> {
     pub(super) columns: ColumnTable,
     pub(super) tables: HashMap<TableReference, Arc<dyn TableSource>>,
     pub(super) ctes: CteScope,
+    pub(super) repeated_frames: HashMap<PlanId, SharedId>,
     pub(super) provenance: Provenance,
     pub(super) postgres: PostgresNotes,
     pub(super) walk: Walk,
@@ -100,6 +102,7 @@ impl<'a> Resolver<'a> {
             columns: ColumnTable::default(),
             tables: HashMap::new(),
             ctes: None,
+            repeated_frames: HashMap::new(),
             provenance: Provenance::default(),
             postgres: PostgresNotes::default(),
             walk: Walk::default(),

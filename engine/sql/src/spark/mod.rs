@@ -31,7 +31,8 @@ use lake_engine_functions::{self as functions, string_casts};
 
 pub(crate) use self::arithmetic::{Operation, flatten_sums};
 pub(crate) use self::nans::{NAME as NORMALIZE_NAN, normalize_aggregate};
-pub(crate) use self::ordered_rows::{OrderedRows, with_sort_keys};
+pub(crate) use self::ordered_rows::OrderedRows;
+pub use self::ordered_rows::with_sort_keys;
 pub use self::reordered_structs::has_reordered_structs;
 pub(crate) use self::reordered_structs::is_reordered;
 pub use self::sessions::FUNCTION as SESSION_WINDOW;

@@ -118,7 +118,7 @@ fn unordered_window(expression: &Expr) -> Option<WindowFunction> {
 }
 
 /// `None` for rows without an order. The columns of `rows` keep their places.
-pub(crate) fn with_sort_keys(rows: &LogicalPlan) -> Result<Option<SortedRows>> {
+pub fn with_sort_keys(rows: &LogicalPlan) -> Result<Option<SortedRows>> {
     let input = match rows {
         LogicalPlan::Sort(sort) => {
             return select_keys(columns(rows.schema()), (rows.clone(), sort.expr.clone())).map(Some);

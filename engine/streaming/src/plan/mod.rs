@@ -19,6 +19,8 @@ use datafusion::logical_expr::{Distinct, Expr, ExprSchemable as _, FetchType, Fi
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::{FILE_METADATA, FILE_NAME};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_unnest::plan_contains;
+use lake_engine_unnest::shared_rows::unmark;
 
 pub(crate) use self::aggregates::{Aggregation, Partial};
 use self::demand::Demand;
@@ -135,6 +137,8 @@ impl StreamPlan {
             uses_watermark: false,
             scans: Vec::new(),
         };
+        // Each use of a stream has operators and state of its own.
+        let plan = &unmark(plan.clone(), &|input| plan_contains(input, &mut |node| planner.is_stream_scan(node)))?;
         let (root, flow) = planner.step(plan, &Demand::all(plan))?;
         if mode == OutputMode::Complete && !flow.has_updates {
             return Err(refused("the output mode complete without an aggregation", "write append"));

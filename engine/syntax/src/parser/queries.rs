@@ -80,9 +80,11 @@ impl Parser<'_> {
             let columns = if has_columns { parser.column_aliases()? } else { Vec::new() };
             let max_depth = parser.clause("MAX RECURSION LEVEL", Self::integer)?;
             parser.accept("AS");
+            let is_materialized =
+                parser.is_postgres() && !parser.accept("NOT MATERIALIZED") && parser.accept("MATERIALIZED");
             let plan =
                 if parser.is_postgres() { parser.postgres_cte_body()? } else { parser.parenthesized(Self::query)? };
-            Ok(Cte { name, columns, plan, max_depth })
+            Ok(Cte { name, columns, plan, max_depth, is_materialized })
         })?;
         Ok((
             if is_recursive && self.is_postgres() { in_dependency_order(&self.tree, ctes) } else { ctes },

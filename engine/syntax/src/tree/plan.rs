@@ -186,6 +186,16 @@ pub struct Cte {
     pub plan: PlanId,
     /// `MAX RECURSION LEVEL`.
     pub max_depth: Option<u32>,
+    /// `AS MATERIALIZED`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_materialized: bool,
+}
+
+impl Cte {
+    /// One without options.
+    pub const fn new(name: String, plan: PlanId) -> Self {
+        Self { name, columns: Vec::new(), plan, max_depth: None, is_materialized: false }
+    }
 }
 
 /// Aggregates and values may have aliases. Several columns are a row.

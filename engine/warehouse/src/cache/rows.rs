@@ -25,7 +25,7 @@ use lake_engine_session::{operators, planning};
 use lake_macros::async_impl;
 use tokio::sync::OnceCell;
 
-use crate::view::Behind;
+use crate::view::PlannedView;
 
 /// Rows up to this size stay in memory, where no pool counts them.
 const MAX_MEMORY_BYTES: usize = 1 << 20;
@@ -62,7 +62,9 @@ impl CachedTable {
     }
 
     async fn materialize(&self, runtime: &Arc<RuntimeEnv>) -> Result<Self> {
-        let Some(query) = self.rows.downcast_ref::<Behind>() else { return internal_err!("only a query is cached") };
+        let Some(query) = self.rows.downcast_ref::<PlannedView>() else {
+            return internal_err!("only a query is cached");
+        };
         let plan = Box::pin(planning::physical_plan(&query.context, &query.plan)).await?;
         let context = Arc::new(TaskContext::from(&query.context).with_runtime(runtime.clone()));
         let rows = execute_stream(operators::substitute(plan)?, context)?;

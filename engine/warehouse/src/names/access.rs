@@ -11,7 +11,7 @@ use lake_engine_delta::DeltaTableProvider;
 use lake_engine_tables::catalog::{Outside, Restriction, Right, User};
 use lake_job::TableName;
 
-use super::view::{self, Behind};
+use super::view::{self, PlannedView};
 use super::{Names, Own, Rows};
 
 impl Names {
@@ -32,7 +32,7 @@ impl Names {
 
     /// A view is a security barrier for the author of a query who may not read all that the view reads.
     pub(super) fn with_barrier(&self, rows: Rows) -> Rows {
-        let Some(view) = rows.downcast_ref::<Behind>() else { return rows };
+        let Some(view) = rows.downcast_ref::<PlannedView>() else { return rows };
         self.inputs.lock().extend(view.inputs.iter().cloned());
         if view.inputs.iter().all(|input| self.may_read(input).is_ok()) {
             return rows;

@@ -14,7 +14,7 @@ use lake_engine_pg_functions::{Conversion, PG_MODIFIER, UNCONSTRAINED_NUMERIC, c
 use lake_job::Language;
 use lake_pg_values::Modifier;
 
-use crate::view::Behind;
+use crate::view::PlannedView;
 
 /// The `columns` of a new table with their modifiers. `plan` gives its first rows.
 pub(crate) fn with_modifiers(columns: SchemaRef, plan: &LogicalPlan, language: Language) -> SchemaRef {
@@ -42,7 +42,7 @@ fn query_modifier(field: &Field, plan: &LogicalPlan, index: usize) -> Option<Mod
     match column_source(plan, index) {
         Some(ColumnSource::Scan(LogicalPlan::TableScan(scan), name)) => {
             let rows = source_as_provider(&scan.source).ok()?;
-            if let Some(view) = rows.downcast_ref::<Behind>() {
+            if let Some(view) = rows.downcast_ref::<PlannedView>() {
                 return query_modifier(field, &view.plan, view.plan.schema().index_of_column_by_name(None, name)?);
             }
             column_modifier(rows.downcast_ref::<DeltaTableProvider>()?.logical_schema().field_with_name(name).ok()?)

@@ -9,13 +9,13 @@ use lake_proto::ErrorClass;
 
 use super::Session;
 use crate::Answer;
-use crate::view::{Behind, Planned, reads_view};
+use crate::view::{Planned, PlannedView, reads_view};
 
 impl Session {
     /// A query over a security barrier gets its logical plan only. The physical one follows the statistics of hidden rows.
     pub(super) async fn explain(&self, planned: Planned, mut options: ExplainOption) -> Result<Answer> {
         let Planned { context, plan, .. } = planned;
-        if reads_view(&plan, &Behind::is_barrier)? {
+        if reads_view(&plan, &PlannedView::is_barrier)? {
             if options.analyze {
                 let message =
                     "EXPLAIN ANALYZE would count rows that a view or policy hides from you: leave out ANALYZE";

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use arrow::array::timezone::Tz;
 use datafusion::common::config::MapKeyDedupPolicy;
 use lake_engine_base::statement_settings::StatementSettings;
+use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_job::{Language, TableName};
@@ -17,6 +18,22 @@ impl Session {
     pub fn set_spark_settings(&self, settings: BTreeMap<String, String>) {
         self.context.state_ref().write().config_mut().set_extension(Arc::new(PartitionSettings::new(&settings)));
         *self.spark_settings.lock() = settings;
+    }
+
+    /// Replaces the switches of the engine.
+    ///
+    /// # Errors
+    /// As [`switched`]; `invalid-job` (code `setting`) for one by which a user of a shared gateway could take unlimited memory.
+    pub fn set_switches(&self, switches: &BTreeMap<String, String>) -> Result<()> {
+        if !self.warehouse.is_private() && switches.contains_key("hash_join_buffering_capacity") {
+            return Err(EngineError::invalid(
+                "setting",
+                "hash_join_buffering_capacity is for jobs and programs: unset it",
+            ));
+        }
+        let config = switched(self.context.copied_config(), switches)?;
+        *self.context.state_ref().write().config_mut() = config;
+        Ok(())
     }
 
     /// The settings among the tags of a statement. A shared gateway checks which ones its clients change, so it takes none this way.

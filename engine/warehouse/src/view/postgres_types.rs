@@ -15,7 +15,7 @@ use lake_engine_base::dialect::EvalMode;
 use lake_engine_pg_functions::PG_TYPE;
 use lake_job::{Language, TableName};
 
-use super::{Behind, Planned, as_read_in};
+use super::{PlannedView, as_read_in};
 use crate::names::Names;
 
 type Rows = Arc<dyn TableProvider>;
@@ -65,7 +65,7 @@ impl PostgresTypes {
         let columns: Vec<Expr> = self.typed_columns(&scan).into_iter().chain(copies).collect();
         let context = names.warehouse.context(Language::Spark, None, EvalMode::Ansi)?;
         let plan = LogicalPlanBuilder::from(scan).project(columns)?.build()?;
-        Ok(Arc::new(Behind::new(name, Language::Spark, Planned { context, plan, has_time: false })?))
+        Ok(Arc::new(PlannedView::new(name, Language::Spark, context, plan)?))
     }
 
     fn typed_columns(&self, plan: &LogicalPlan) -> Vec<Expr> {

@@ -19,7 +19,7 @@ use lake_engine_tables::catalog::{Expression, Restriction};
 use lake_job::{Language, RESCUED, TableName};
 
 use super::postgres_types::PostgresTypes;
-use super::{Behind, Planned, as_read_in, as_stored, plan};
+use super::{Planned, PlannedView, as_read_in, as_stored, plan};
 use crate::names::{CATALOG, Names, Own};
 use crate::query::Query;
 use crate::statement::{Asked, Reading};
@@ -83,9 +83,15 @@ impl Layer<'_> {
             Box::pin(plan(context, &below, &self.query(name, &columns, &copied)?)).await?;
         let mut inputs = below.inputs();
         inputs.insert(name.clone());
-        let behind = |plan: LogicalPlan, in_postgres| -> Result<Arc<Behind>> {
-            let behind = Behind::new(name, language, Planned { context: context.clone(), plan, has_time })?.nullable();
-            Ok(Arc::new(Behind { declared: Some(columns.clone()), in_postgres, inputs: inputs.clone(), ..behind }))
+        let behind = |plan: LogicalPlan, in_postgres| -> Result<Arc<PlannedView>> {
+            let behind = PlannedView::new(name, language, context.clone(), plan)?.nullable();
+            Ok(Arc::new(PlannedView {
+                declared: Some(columns.clone()),
+                in_postgres,
+                has_time,
+                inputs: inputs.clone(),
+                ..behind
+            }))
         };
         let stored = with_types_of(as_stored(plan, language)?, &columns)?;
         // A mask may give a string that is no value of the type.
@@ -124,9 +130,9 @@ impl Layer<'_> {
 
 /// Refuses a scan of the other columns.
 fn only_columns(names: &Names, name: &TableName, rows: &Rows, granted: &BTreeSet<String>) -> Result<Rows> {
-    let mut inputs = rows.downcast_ref::<Behind>().map(|view| view.inputs.clone()).unwrap_or_default();
+    let mut inputs = rows.downcast_ref::<PlannedView>().map(|view| view.inputs.clone()).unwrap_or_default();
     inputs.insert(name.clone());
-    let behind = |rows: Rows, language: Language, in_postgres| -> Result<Arc<Behind>> {
+    let behind = |rows: Rows, language: Language, in_postgres| -> Result<Arc<PlannedView>> {
         let (declared, mut columns, mut denied_columns) = (Some(rows.schema()), Vec::new(), Vec::new());
         let scan = LogicalPlanBuilder::scan(ROWS, provider_as_source(rows), None)?;
         for (at, (column, field)) in scan.schema().columns().into_iter().zip(scan.schema().fields()).enumerate() {
@@ -139,8 +145,8 @@ fn only_columns(names: &Names, name: &TableName, rows: &Rows, granted: &BTreeSet
         }
         let (context, plan) =
             (names.warehouse.context(language, None, EvalMode::Ansi)?, scan.project(columns)?.build()?);
-        let behind = Behind::new(name, language, Planned { context, plan, has_time: false })?.nullable();
-        Ok(Arc::new(Behind { declared, in_postgres, denied_columns, inputs: inputs.clone(), ..behind }))
+        let behind = PlannedView::new(name, language, context, plan)?.nullable();
+        Ok(Arc::new(PlannedView { declared, in_postgres, denied_columns, inputs: inputs.clone(), ..behind }))
     };
     let typed = Some(as_read_in(Language::Postgres, rows.clone())).filter(|typed| typed.schema() != rows.schema());
     let in_postgres = typed.map(|typed| behind(typed, Language::Postgres, None)).transpose()?;

@@ -255,6 +255,7 @@ impl Connection {
     pub(super) async fn follow_variables(&self) -> Result<(), Problem> {
         let variables = self.facts.variables();
         self.session.set_time_zone(&variables.time_zone()?.0)?;
+        self.session.set_switches(&variables.switches())?;
         let path = variables.search_path();
         let named: Vec<&String> = path.iter().filter(|schema| *schema != "$user" && *schema != "pg_catalog").collect();
         let schema = match named.as_slice() {

@@ -222,7 +222,7 @@ impl Queries<'_> {
         let mut ctes = Vec::new();
         for (name, view) in self.views.iter().filter(|(name, _)| views.contains(*name)) {
             let plan = tree.graft_plan(&view.tree, view.root);
-            ctes.push(Cte { name: name.table.clone(), columns: Vec::new(), plan, max_depth: None });
+            ctes.push(Cte::new(name.table.clone(), plan));
         }
         if !ctes.is_empty() {
             root = tree.add_plan(Plan::With { ctes, is_recursive: false, body: root }, Origin::Unknown);

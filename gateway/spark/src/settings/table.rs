@@ -283,12 +283,7 @@ pub const SETTINGS: &[SettingRow] = &[
         keys: "negativeIndexInArrayInsert=false",
         verdict: DefaultOnly { triggers: "array_insert", remedy: UNSET },
     },
-    SettingRow {
-        prefix: "spark.sql.",
-        keys: "cteRecursionLevelLimit=100",
-        verdict: DefaultOnly { triggers: "recursive", remedy: "unset it, and write MAX RECURSION LEVEL in the query" },
-    },
-    SettingRow { prefix: "spark.sql.", keys: "cteRecursionRowLimit", verdict: FailsInstead },
+    SettingRow { prefix: "spark.sql.", keys: "cteRecursionLevelLimit=100 cteRecursionRowLimit", verdict: Honoured },
     SettingRow {
         prefix: "spark.sql.",
         keys: "optimizer.disableHints",

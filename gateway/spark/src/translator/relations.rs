@@ -323,7 +323,7 @@ impl Translator<'_> {
         for Translated { plan, description } in references {
             root.description.push_str(&format!("\n-- reads\n({description}\n)"));
             if let Plan::Alias { name: Some(name), .. } = self.without_frame(plan) {
-                ctes.push(Cte { name: name.clone(), columns: Vec::new(), plan, max_depth: None });
+                ctes.push(Cte::new(name.clone(), plan));
             }
         }
         if matches!(root_of(query), Some(RelType::Sql(_))) {

@@ -69,7 +69,7 @@ impl Translator<'_> {
                 let plan = self.relation(Some(&relation)).await?.plan;
                 self.hidden_views.pop();
                 (self.step, self.origin) = (step, origin);
-                ctes.push(Cte { name, columns: Vec::new(), plan, max_depth: None });
+                ctes.push(Cte::new(name, plan));
             }
             Ok(if ctes.is_empty() { body } else { self.plan(Plan::With { ctes, is_recursive: false, body }) })
         })

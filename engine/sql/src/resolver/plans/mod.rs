@@ -18,6 +18,8 @@ use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Limit, LogicalPlan, lit};
 use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_unnest::determinism::is_deterministic;
+use lake_engine_unnest::shared_rows::SharedRows;
 use lake_syntax::{self as ast, ExprId, PlanId};
 
 use super::name_index::NameIndex;
@@ -25,6 +27,7 @@ use super::provenance::FrameOccurrence;
 use super::relation::Relation;
 use super::scope::Scope;
 use super::select::DroppedColumns;
+use super::sharing::share;
 use super::state::Resolver;
 use crate::limits::MAX_PARTS;
 
@@ -101,7 +104,13 @@ impl Resolver<'_> {
             ast::Plan::Frame { id, .. } => {
                 self.walk.frame_depth -= 1;
                 self.record_frame(*id, &input, 0);
-                Ok(input)
+                let Some(&id) = self.repeated_frames.get(&at).filter(|_| !is_deterministic(&input.plan)) else {
+                    return Ok(input);
+                };
+                Ok(Relation::new(
+                    share(SharedRows { id, input: input.plan, is_materialized: false })?,
+                    input.attributes,
+                ))
             }
             ast::Plan::Limit { offset, limit, .. } => {
                 let (skip, fetch) =

@@ -5,26 +5,23 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema};
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNode;
 use datafusion::common::{JoinType, TableReference};
 use datafusion::datasource::cte_worktable::CteWorkTable;
-use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::datasource::provider_as_source;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, RecursiveQuery};
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, RecursiveQuery};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_functions::BY_SEED;
-use lake_engine_unnest::shared_rows::{RandomSources, SharedId};
-use lake_engine_unnest::{node_contains, outer_references};
+use lake_engine_unnest::determinism::is_deterministic;
+use lake_engine_unnest::shared_rows::{SharedId, SharedRows};
 use lake_syntax::{self as ast, PlanId};
 
 use crate::recursion::{reads_work_table, work_table_name};
-use crate::resolver::ctes::{CteBinding, CteKind, WorkTable};
+use crate::resolver::ctes::{CteBinding, CteKind, CteScope, WorkTable};
 use crate::resolver::relation::Relation;
 use crate::resolver::scope::Scope;
+use crate::resolver::sharing::share;
 use crate::resolver::state::{Resolver, same_name};
-
-/// PostgreSQL has no limit. Each level is planned anew, so more would take hours.
-const MAX_POSTGRES_LEVELS: u32 = 1_000_000;
 
 impl Resolver<'_> {
     /// Resolves `body` where these CTEs are defined.
@@ -80,13 +77,12 @@ impl Resolver<'_> {
         };
         self.ctes = at_use;
         let mut rows = rows?;
-        let sources = self.session.config().get_extension::<RandomSources>();
-        // Spark, too, computes a correlated one for each use.
-        if is_random(&rows.plan, sources.as_deref())?
-            && is_named_twice(self.tree, binding)
-            && outer_references(&rows.plan).is_empty()
-        {
-            rows.plan = binding.shared.get_or_init(SharedId::allocate).mark(rows.plan);
+        let is_work_table = matches!(binding.kind, CteKind::SelfReference(_));
+        let is_read_by_levels = recursion_depth(&self.ctes) > recursion_depth(&binding.parent);
+        let is_repeated = || is_read_by_levels || is_named_twice(self.tree, binding);
+        if !is_work_table && (cte.is_materialized || (!is_deterministic(&rows.plan) && is_repeated())) {
+            let id = *binding.shared.get_or_init(SharedId::allocate);
+            rows.plan = share(SharedRows { id, input: rows.plan, is_materialized: cte.is_materialized })?;
         }
         self.alias_relation(cte.plan, rows, 0, Some(&cte.name), &cte.columns)
     }
@@ -121,8 +117,7 @@ impl Resolver<'_> {
             _ => return Err(self.invalid_recursion(at, cte)),
         };
         let anchor = if self.is_postgres() { self.widen_anchor(at, anchor)? } else { anchor };
-        let max_depth = cte.max_depth.or(self.is_postgres().then_some(MAX_POSTGRES_LEVELS));
-        let name = work_table_name(&cte.name, self.walk.nodes, max_depth);
+        let name = work_table_name(&cte.name, self.walk.nodes, cte.max_depth);
         let mut fields: Vec<Field> = Vec::new();
         for (position, attribute) in anchor.visible().enumerate() {
             let field = self.field(&attribute.expr())?.as_ref().clone();
@@ -166,7 +161,7 @@ fn names_itself(tree: &ast::Tree, cte: &ast::Cte) -> bool {
     tree.tables(cte.plan).into_iter().any(|table| names_cte(&tree[table], cte))
 }
 
-/// A use within another CTE counts once, because that one is random, too, and so is computed once.
+/// A use within another CTE counts once, because that one is nondeterministic, too, and so is computed once.
 fn is_named_twice(tree: &ast::Tree, binding: &CteBinding) -> bool {
     let is_use = |node: &ast::NodeId| matches!(node, ast::NodeId::Plan(id) if names_cte(&tree[*id], &binding.cte));
     let uses = |root: PlanId| tree.descendants(root).into_iter().filter(is_use).count();
@@ -177,34 +172,9 @@ fn names_cte(plan: &ast::Plan, cte: &ast::Cte) -> bool {
     matches!(plan, ast::Plan::Table { name, .. } if matches!(name.as_slice(), [name] if same_name(name, &cte.name)))
 }
 
-/// Functions in Python and those for the names of files are volatile, too, but need not be random.
-fn is_random(plan: &LogicalPlan, sources: Option<&RandomSources>) -> Result<bool> {
-    let mut draws = |part: &Expr| match part {
-        Expr::ScalarFunction(call) if sources.is_some_and(|sources| (sources.is_nondeterministic)(&call.func)) => true,
-        Expr::ScalarFunction(call) => {
-            matches!(
-                call.name().trim_start_matches("spark_"),
-                "rand" | "randn" | "random" | "randstr" | "shuffle" | "uuid"
-            )
-        }
-        // A seed and `monotonically_increasing_id()` go by the order in which rows arrive.
-        Expr::WindowFunction(call) if call.params.order_by.is_empty() => {
-            call.fun.name().ends_with(BY_SEED) || call.fun.name() == "row_number"
-        }
-        _ => false,
-    };
-    let search = plan.apply_with_subqueries(|node| {
-        if let LogicalPlan::TableScan(scan) = node
-            && let Some(known) = sources
-            && let Ok(provider) = source_as_provider(&scan.source)
-            && let Some(view) = (known.view_plan)(provider.as_ref())
-            && is_random(view, sources)?
-        {
-            return Ok(TreeNodeRecursion::Stop);
-        }
-        Ok(if node_contains(node, &mut draws) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
-    })?;
-    Ok(search == TreeNodeRecursion::Stop)
+fn recursion_depth(ctes: &CteScope) -> usize {
+    let bindings = std::iter::successors(ctes.as_ref(), |binding| binding.parent.as_ref());
+    bindings.filter(|binding| matches!(binding.kind, CteKind::SelfReference(_))).count()
 }
 
 /// The inputs for which one level after the other would give other rows than all at once.

@@ -170,8 +170,7 @@ impl Resolver<'_> {
                 break;
             }
             let below = match (&plan, plan.inputs().as_slice()) {
-                (LogicalPlan::Aggregate(_) | LogicalPlan::SubqueryAlias(_) | LogicalPlan::Extension(_), _)
-                | (_, [] | [_, _, ..]) => None,
+                (LogicalPlan::Aggregate(_) | LogicalPlan::SubqueryAlias(_), _) | (_, [] | [_, _, ..]) => None,
                 (_, [only]) => Some((*only).clone()),
             };
             let Some(below) = below else {
@@ -205,6 +204,8 @@ impl Resolver<'_> {
             LogicalPlan::Unnest(unnest) => {
                 LogicalPlan::Unnest(Unnest::try_new(Arc::new(input), unnest.exec_columns, unnest.options)?)
             }
+            // The other readers of shared rows lack these columns, so this one computes its own.
+            LogicalPlan::Extension(_) => input,
             // Further columns must not make rows different.
             LogicalPlan::Distinct(distinct) => {
                 let (keys, items) = match distinct {

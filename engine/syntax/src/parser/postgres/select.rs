@@ -77,7 +77,6 @@ impl Parser<'_> {
 
     /// What follows AS in WITH.
     pub(in crate::parser) fn postgres_cte_body(&mut self) -> Result<PlanId> {
-        self.choose(&[("MATERIALIZED", ()), ("NOT MATERIALIZED", ())]);
         if self.is_at("(") && self.ahead(1).is_any(&["DELETE", "INSERT", "MERGE", "UPDATE"]) {
             return Err(self.unsupported("WITH takes only queries: run the statement that changes rows by itself"));
         }

@@ -14,46 +14,52 @@ use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, TableProviderFilterPushDown, TableScan, TableType,
 };
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::prelude::SessionContext;
+use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine_base::redaction::Redaction;
+use lake_engine_base::switches;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_session::partition_order::{is_serial, serial};
-use lake_engine_session::session::{for_workers, is_for_cluster};
-use lake_engine_session::{leakproof, planning, security_barrier, shared_rows};
 use lake_engine_sql::limits::PlanSize;
+use lake_engine_unnest::determinism::view_type;
+use lake_engine_unnest::shared_rows::SharedId;
 use lake_job::{Language, TableName};
 use lake_macros::async_impl;
 use lake_proto::ErrorClass;
 
-use super::Planned;
+use crate::partition_order::{is_serial, serial};
+use crate::planning::OptimizedPlan;
+use crate::session::{for_workers, is_for_cluster};
+use crate::{leakproof, planning, security_barrier, subplan_exec};
 
 /// What a scan of a view reads.
 #[derive(Clone)]
-pub(crate) struct Behind {
-    pub(crate) name: TableName,
-    pub(crate) language: Language,
-    pub(crate) context: SessionContext,
-    pub(crate) plan: LogicalPlan,
+pub struct PlannedView {
+    /// The same for all scans of the view in one statement.
+    pub id: SharedId,
+    /// Whether the query around it has put subplans into its plan, and plans these.
+    pub has_subplans: bool,
+    pub name: TableName,
+    pub language: Language,
+    pub context: SessionContext,
+    pub plan: LogicalPlan,
     /// With the views that it reads.
-    pub(super) size: PlanSize,
-    /// As [`super::Planned`] has it.
-    pub(crate) has_time: bool,
-    pub(super) schema: SchemaRef,
+    pub size: PlanSize,
+    /// The plan has a value of `now()` or its like, and no later one is equal to it.
+    pub has_time: bool,
+    pub schema: SchemaRef,
     /// The columns that a view was made with, which have their metadata.
-    pub(crate) declared: Option<SchemaRef>,
+    pub declared: Option<SchemaRef>,
     /// The same view with the types that only PostgreSQL's language has, where its query gives some.
-    pub(super) in_postgres: Option<Arc<Self>>,
+    pub in_postgres: Option<Arc<Self>>,
     /// The stored tables and views that it reads, also through other views.
-    pub(crate) inputs: BTreeSet<TableName>,
+    pub inputs: BTreeSet<TableName>,
     /// Set when it is a security barrier: the columns whose comparisons may be pushed into its plan.
-    pub(super) comparable: Option<Vec<String>>,
+    pub comparable: Option<Vec<String>>,
     /// The positions of the columns that were not granted to its reader. Its plan has NULL in their place.
-    pub(super) denied_columns: Vec<usize>,
+    pub denied_columns: Vec<usize>,
 }
 
-impl Behind {
-    pub(super) fn new(name: &TableName, language: Language, planned: Planned) -> Result<Self> {
-        let Planned { context, plan, has_time } = planned;
+impl PlannedView {
+    pub fn new(name: &TableName, language: Language, context: SessionContext, plan: LogicalPlan) -> Result<Self> {
         let (schema, size) = (planning::columns(&context, &plan)?, PlanSize::measure(&plan, view_size)?);
         let (declared, in_postgres, inputs, comparable, denied_columns) = Default::default();
         let name = name.clone();
@@ -63,7 +69,9 @@ impl Behind {
             context,
             plan,
             size,
-            has_time,
+            id: SharedId::allocate(),
+            has_subplans: false,
+            has_time: false,
             schema,
             declared,
             in_postgres,
@@ -74,7 +82,7 @@ impl Behind {
     }
 
     /// What a plan gives may be NULL in fewer places than it says.
-    pub(super) fn nullable(self) -> Self {
+    pub fn nullable(self) -> Self {
         let fields: Vec<Field> =
             self.schema.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
         Self { schema: Arc::new(Schema::new_with_metadata(fields, self.schema.metadata().clone())), ..self }
@@ -105,7 +113,7 @@ impl Behind {
     }
 
     /// The same view for a reader from whom it may hide rows.
-    pub(crate) fn with_barrier(&self) -> Self {
+    pub fn with_barrier(&self) -> Self {
         Self {
             comparable: Some(leakproof::comparable_columns(&self.plan, &self.schema, view_plan)),
             in_postgres: self.in_postgres.as_ref().map(|view| Arc::new(view.with_barrier())),
@@ -113,43 +121,70 @@ impl Behind {
         }
     }
 
-    pub(crate) const fn is_barrier(&self) -> bool {
+    pub const fn is_barrier(&self) -> bool {
         self.comparable.is_some()
     }
 
     /// Keeps values out of the errors of the current statement, if an expression of the view may fail on a row that it hides.
-    pub(crate) fn redact_errors(&self) {
+    pub fn redact_errors(&self) {
         if self.is_barrier() && leakproof::can_fail(&self.plan, view_plan) {
             Redaction::current().enable();
         }
     }
 
-    async fn physical_plan(&self, session: &dyn Session, plan: &LogicalPlan) -> Result<Arc<dyn ExecutionPlan>> {
-        let context = if is_serial(session.config()) {
-            serial(&self.context)
-        } else if is_for_cluster(session.config()) {
-            for_workers(&self.context, session.config().options())
-        } else {
-            self.context.clone()
-        };
-        Box::pin(planning::physical_plan(&context, plan)).await
+    /// Its own session, for the place and with the engine settings of the query that reads it.
+    pub(crate) fn session(&self, reader: &SessionConfig) -> Result<SessionContext> {
+        let mut context = switches::inherit(&self.context, reader)?;
+        if is_for_cluster(reader) {
+            context = for_workers(&context, reader.options());
+        }
+        Ok(if is_serial(reader) { serial(&context) } else { context })
+    }
+
+    /// The same view over a plan with subplans, which would hide from [`Self::redact_errors`] what may fail.
+    pub(crate) fn with_subplans(&self, plan: LogicalPlan) -> Self {
+        self.redact_errors();
+        Self { plan, has_subplans: true, ..self.clone() }
+    }
+
+    /// The query that a scan stands for.
+    pub(crate) fn query(
+        &self,
+        projection: Option<&Vec<usize>>,
+        filters: &[Expr],
+        limit: Option<usize>,
+    ) -> DataFusionResult<LogicalPlan> {
+        self.check_columns(projection, filters)?;
+        self.redact_errors();
+        let mut plan = LogicalPlanBuilder::from(self.plan.clone());
+        if let Some(filter) = filters.iter().cloned().reduce(Expr::and) {
+            plan = plan.filter(filter)?;
+        }
+        if let Some(projection) = projection {
+            let names = projection.iter().filter_map(|at| self.schema.fields().get(*at));
+            plan = plan.project(names.map(|field| Expr::Column(Column::new_unqualified(field.name()))))?;
+        }
+        if let Some(limit) = limit {
+            plan = plan.limit(0, Some(limit))?;
+        }
+        plan.build()
     }
 }
 
-impl fmt::Debug for Behind {
+impl fmt::Debug for PlannedView {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "View({})", self.name)
     }
 }
 
 #[async_impl]
-impl TableProvider for Behind {
+impl TableProvider for PlannedView {
     fn schema(&self) -> SchemaRef {
         self.schema.clone()
     }
 
     fn table_type(&self) -> TableType {
-        lake_engine_unnest::view_type(&self.plan)
+        view_type(&self.plan)
     }
 
     /// Those that mean the same in every language are evaluated here, too, so that tables leave out files.
@@ -175,40 +210,31 @@ impl TableProvider for Behind {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
-        self.check_columns(projection, filters)?;
-        let mut plan = LogicalPlanBuilder::from(self.plan.clone());
-        if let Some(filter) = filters.iter().cloned().reduce(Expr::and) {
-            plan = plan.filter(filter)?;
-        }
-        if let Some(projection) = projection {
-            let names = projection.iter().filter_map(|at| self.schema.fields().get(*at));
-            plan = plan.project(names.map(|field| Expr::Column(Column::new_unqualified(field.name()))))?;
-        }
-        if let Some(limit) = limit {
-            plan = plan.limit(0, Some(limit))?;
-        }
-        self.redact_errors();
-        let plan = shared_rows::close(self.physical_plan(session, &plan.build()?).await?)?;
+        let (session, query) = (self.session(session.config())?, self.query(projection, filters, limit)?);
+        let plan = subplan_exec::close(match self.has_subplans {
+            true => Box::pin(OptimizedPlan::new(&session, query)?.physical_plan()).await?,
+            false => Box::pin(planning::physical_plan(&session, &query)).await?,
+        })?;
         Ok(if self.is_barrier() { security_barrier::protect(plan) } else { plan })
     }
 }
 
-pub(super) fn view_size(scan: &TableScan) -> Option<PlanSize> {
+pub fn view_size(scan: &TableScan) -> Option<PlanSize> {
     let provider = source_as_provider(&scan.source).ok()?;
-    provider.downcast_ref::<Behind>().map(|view| view.size)
+    provider.downcast_ref::<PlannedView>().map(|view| view.size)
 }
 
-pub(crate) fn view_plan(provider: &dyn TableProvider) -> Option<&LogicalPlan> {
-    provider.downcast_ref::<Behind>().map(|view| &view.plan)
+pub fn view_plan(provider: &dyn TableProvider) -> Option<&LogicalPlan> {
+    provider.downcast_ref::<PlannedView>().map(|view| &view.plan)
 }
 
 /// Whether the plan reads such a view, also through subqueries and other views.
-pub(crate) fn reads_view(plan: &LogicalPlan, is_wanted: &dyn Fn(&Behind) -> bool) -> DataFusionResult<bool> {
+pub fn reads_view(plan: &LogicalPlan, is_wanted: &dyn Fn(&PlannedView) -> bool) -> DataFusionResult<bool> {
     let mut is_read = false;
     plan.apply_with_subqueries(|node| {
         if let LogicalPlan::TableScan(scan) = node
             && let Ok(rows) = source_as_provider(&scan.source)
-            && let Some(view) = rows.downcast_ref::<Behind>()
+            && let Some(view) = rows.downcast_ref::<PlannedView>()
         {
             is_read = is_read || is_wanted(view) || reads_view(&view.plan, is_wanted)?;
         }

@@ -1,0 +1,163 @@
+//! Gives the rows that `monotonically_increasing_id()` numbers the same order in each query. Pure.
+//!
+//! Files are read by one task, one after the other. A sort and a union keep the order of their inputs. The rows of a join or an
+//! aggregate have none, so they are sorted by all columns, also by those that this query does not read.
+
+use std::sync::Arc;
+
+use arrow::row::{RowConverter, SortField};
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::error::Result;
+use datafusion::functions_window::expr_fn::row_number;
+use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection, Sort, SortExpr, Union, Window, lit};
+use datafusion::prelude::SessionContext;
+use lake_engine_base::dialect::is_spoken;
+use lake_engine_base::switches::Switches;
+use lake_engine_sql::spark::with_sort_keys;
+
+use super::sharing::Extractor;
+use super::subplan::{Subplan, SubplanKind, renamed, scanned};
+use crate::partition_order::serial;
+use crate::planned_view::{PlannedView, reads_view};
+
+/// The position of the ids, if the node is the window that the resolver makes of `monotonically_increasing_id()`.
+pub(super) fn row_id_column(node: &LogicalPlan) -> Option<usize> {
+    let LogicalPlan::Window(window) = node else { return None };
+    let is_id = |call: &Expr| {
+        matches!(call.clone().unalias(), Expr::WindowFunction(call)
+            if call.fun.name() == "row_number" && call.params.window_frame.end_bound.is_unbounded())
+    };
+    let position = window.window_expr.iter().position(is_id).filter(|_| window_keys(window).is_empty())?;
+    // No projection may name this column: the analyzer takes it away when it resolves `grouping(…)`.
+    let has_grouping_id = node.schema().has_column_with_unqualified_name(Aggregate::INTERNAL_GROUPING_ID);
+    (!has_grouping_id).then(|| window.input.schema().fields().len() + position)
+}
+
+pub(super) fn stabilize(extractor: &mut Extractor, window: LogicalPlan, id: usize) -> Result<Transformed<LogicalPlan>> {
+    if !is_spoken(&extractor.session.state_ref().read()) {
+        return Ok(Transformed::no(window));
+    }
+    // The analyzer hands the keys of a sort to the window, and the result stays sorted.
+    if window.inputs().pop().map(with_sort_keys).transpose()?.flatten().is_some() {
+        return break_ties(extractor, window).map(Transformed::yes);
+    }
+    as_subplan(extractor, window, id).map(Transformed::yes)
+}
+
+/// The session whose scans have one partition, with their files in a fixed order.
+pub(super) fn in_file_order(session: &SessionContext) -> SessionContext {
+    let session = serial(session);
+    let switches = Switches { ordered_files: true, ..Switches::of(session.copied_config().options()) };
+    session.state_ref().write().config_mut().options_mut().extensions.insert(switches);
+    session
+}
+
+fn as_subplan(extractor: &mut Extractor, window: LogicalPlan, id: usize) -> Result<LogicalPlan> {
+    let ordered = Box::new(window.clone().map_children(|input| in_order(extractor, input))?.data);
+    extractor.add(SubplanKind::RowIds { ordered, id }, window)
+}
+
+/// The same rows, which have a fixed order [`in_file_order`]. Sorts become subplans, and so keep their tasks.
+fn in_order(extractor: &mut Extractor, plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    if plan.schema().has_column_with_unqualified_name(Aggregate::INTERNAL_GROUPING_ID) {
+        return Ok(Transformed::no(plan));
+    }
+    let sorted = match &plan {
+        _ if !has_order(&plan) => sort_by_values(Vec::new(), plan)?,
+        LogicalPlan::Window(window) if !window_keys(window).is_empty() => sort_by_values(window_keys(window), plan)?,
+        LogicalPlan::Sort(_) => break_ties(extractor, plan)?,
+        LogicalPlan::Union(union) => concatenate(extractor, union)?,
+        LogicalPlan::TableScan(_) => match scanned::<Subplan>(&plan).map(|subplan| &subplan.kind) {
+            Some(SubplanKind::RowIds { id, .. }) => sort(ascending(&plan).skip(*id).take(1).collect(), plan),
+            _ => return extractor.within_view(plan, in_order),
+        },
+        _ => return plan.map_children(|input| in_order(extractor, input)),
+    };
+    extractor.add(SubplanKind::Plain, sorted).map(Transformed::yes)
+}
+
+/// Whether the node gives its rows in an order that users know.
+fn has_order(node: &LogicalPlan) -> bool {
+    match node {
+        LogicalPlan::Projection(_) | LogicalPlan::Filter(_) | LogicalPlan::SubqueryAlias(_) => {
+            node.inputs().into_iter().all(has_order)
+        }
+        LogicalPlan::TableScan(_) => {
+            scanned::<PlannedView>(node).is_none_or(|view| has_order(&view.plan))
+                && scanned::<Subplan>(node).is_none_or(|subplan| matches!(subplan.kind, SubplanKind::RowIds { .. }))
+        }
+        LogicalPlan::EmptyRelation(_)
+        | LogicalPlan::Limit(_)
+        | LogicalPlan::Sort(_)
+        | LogicalPlan::Union(_)
+        | LogicalPlan::Unnest(_)
+        | LogicalPlan::Values(_)
+        | LogicalPlan::Window(_) => true,
+        _ => false,
+    }
+}
+
+/// Makes the uppermost sort of a plan stable.
+fn break_ties(extractor: &mut Extractor, plan: LogicalPlan) -> Result<LogicalPlan> {
+    let LogicalPlan::Sort(own) = &plan else {
+        return Ok(plan.map_children(|input| break_ties(extractor, input).map(Transformed::yes))?.data);
+    };
+    let input = own.input.as_ref().clone();
+    if !has_order(&input) {
+        return sort_by_values(own.expr.clone(), input);
+    }
+    let input = numbered(extractor, input)?;
+    let expr = own.expr.iter().cloned().chain(ascending(&input).last()).collect();
+    renamed(LogicalPlan::Sort(Sort { expr, input: Arc::new(input), fetch: own.fetch }), plan.schema())
+}
+
+fn concatenate(extractor: &mut Extractor, union: &Union) -> Result<LogicalPlan> {
+    let mut sides = Vec::new();
+    for (number, side) in (0_u64..).zip(&union.inputs) {
+        let side = numbered(extractor, side.as_ref().clone())?;
+        let mut items: Vec<Expr> = side.schema().iter().map(Expr::from).collect();
+        items.insert(union.schema.fields().len(), lit(number).alias("__side"));
+        sides.push(Arc::new(LogicalPlan::Projection(Projection::try_new(items, Arc::new(side))?)));
+    }
+    let rows = LogicalPlan::Union(Union::try_new_with_loose_types(sides)?);
+    renamed(sort(ascending(&rows).skip(union.schema.fields().len()).collect(), rows), &union.schema)
+}
+
+/// The rows with their position as a last column.
+fn numbered(extractor: &mut Extractor, rows: LogicalPlan) -> Result<LogicalPlan> {
+    let id = rows.schema().fields().len();
+    let window = Window::try_new(vec![row_number().alias("__position")], Arc::new(rows))?;
+    as_subplan(extractor, LogicalPlan::Window(window), id)
+}
+
+/// Floating-point columns come last, because the last bits of a sum differ between queries.
+fn sort_by_values(mut keys: Vec<SortExpr>, rows: LogicalPlan) -> Result<LogicalPlan> {
+    // A reader with rights to some columns may not sort by the others.
+    if !reads_view(&rows, &|view| !view.denied_columns.is_empty())? {
+        let mut columns: Vec<_> = rows.schema().fields().iter().zip(ascending(&rows)).collect();
+        columns.retain(|(field, _)| {
+            field.name() != Aggregate::INTERNAL_GROUPING_ID
+                && !field.data_type().is_null()
+                && RowConverter::supports_fields(&[SortField::new(field.data_type().clone())])
+        });
+        columns.sort_by_key(|(field, _)| field.data_type().is_floating());
+        keys.extend(columns.into_iter().map(|(_, key)| key));
+    }
+    Ok(sort(keys, rows))
+}
+
+fn sort(expr: Vec<SortExpr>, rows: LogicalPlan) -> LogicalPlan {
+    if expr.is_empty() { rows } else { LogicalPlan::Sort(Sort { expr, input: Arc::new(rows), fetch: None }) }
+}
+
+fn ascending(rows: &LogicalPlan) -> impl Iterator<Item = SortExpr> {
+    rows.schema().iter().map(|column| Expr::from(column).sort(true, true))
+}
+
+/// All functions of a node share their keys.
+fn window_keys(window: &Window) -> Vec<SortExpr> {
+    let Some(Expr::WindowFunction(call)) = window.window_expr.first().cloned().map(Expr::unalias) else {
+        return Vec::new();
+    };
+    call.params.partition_by.into_iter().map(|key| key.sort(true, true)).chain(call.params.order_by).collect()
+}
