@@ -12,6 +12,7 @@ from collections.abc import Callable
 import cases
 import deltalake
 import duckdb
+import layouts
 import generator
 import pyarrow
 import relations
@@ -115,7 +116,7 @@ def make_tpcds(database: Database, folder: pathlib.Path) -> None:
 def make_random(database: Database, folder: pathlib.Path) -> None:
     database.execute("CREATE SCHEMA data")
     with tables.make(SEED) as source:
-        tables.write(source, folder, PROGRAMS / "lake")
+        layouts.write(source, folder / "warehouse/data", str(SEED))
         for table in tables.TABLES:
             database.from_arrow(source.table(table.name).to_arrow_table()).create(f"data.{table.name}")
 

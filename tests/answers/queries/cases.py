@@ -1,37 +1,33 @@
-"""A query and the way in which Lake runs it, both from a seed and a number."""
+"""A statement from a seed and a number."""
 import dataclasses
 import random
 from collections.abc import Callable, Sequence
 
 import aggregates
+import changes
+import laws
 import range_joins
+import rewrites
 import scans
 import sorts
 import windows
-from relations import FILTERING_JOINS, OUTER_JOINS, Relations, TooLarge, relation, scan
+from relations import FILTERING_JOINS, MOST_ROWS, OUTER_JOINS, Relations, TooLarge, relation, scan
 from selections import INEXACT, Selection, checksums
-from tables import COLUMNS, STRUCTS_FOR_DUCKDB, TABLES
+from tables import COLUMNS, MAX_ROWS, STRUCTS_FOR_DUCKDB, TABLES
 from tree import Sql, listed, sql
 from values import columns_of, select_list
 
-WORKERS = 8
-# Each with its percentage of the queries.
-WAYS = {"job": 60, "sql": 25, "local": 15}
-GENERAL = "general"
+GENERAL, CHANGES = "general", "changes"
 # The kinds of queries that aim at one operator each.
 OPERATORS: dict[str, Callable[[Relations], Selection]] = {
     "ranges": range_joins.by_ranges, "asof": range_joins.as_of, "windows": windows.windowed, "top": sorts.top_of_keys,
     "sorts": sorts.whole_sort, "aggregates": aggregates.grouped, "json": scans.json_members, "fields": scans.struct_fields,
-    "wide": scans.wide_read}
+    "wide": scans.wide_read, "totals": rewrites.totals, "rewrites": rewrites.shaped, "laws": laws.law}
 # Each with its weight.
-KINDS = {GENERAL: 18} | dict.fromkeys(OPERATORS, 1) | {"ranges": 3, "windows": 3, "aggregates": 3}
-# Larger answers are summed up by the query.
-MOST_ANSWERED = 12_000
-# Each with the value that it does not have by default, and the percentage of jobs that set it.
-SWITCHES = {"engine.divided_joins=true": 45, "engine.cached_columns=false": 25, "engine.fused_stages=false": 25,
-            "engine.plain_not_in=true": 25, "engine.chained_join_filters=true": 15, "engine.ordered_joins=false": 10,
-            "engine.pushdown_filters=true": 5,
-            "engine.quick_aggregates=false": 5, "join_filters=false": 5}
+KINDS = {GENERAL: 18, CHANGES: 3} | dict.fromkeys(OPERATORS, 1) | {"ranges": 3, "windows": 3, "aggregates": 3, "totals": 4,
+                                                                   "rewrites": 8, "laws": 5}
+# An answer with more than this part of the most rows of a relation is summed up by the query.
+ANSWERED_PARTS = 20
 SUMS = {"id": "sum(id % 1000003)", "k": "sum(k)", "n": "sum(n)", "d": "sum(d)", "t": "sum(day(t))", "s": "sum(length(s))",
         "l": "sum(length(l) + ascii(right(l, 1)))", "f": "sum(least(abs(f), 5000))", "m": "sum(day(m) + minute(m))",
         "p": "sum(p.a)"}
@@ -44,10 +40,9 @@ FOR_DUCKDB = {"LEFT SEMI": "SEMI", "LEFT ANTI": "ANTI", BULK: "'-----'"} | STRUC
 @dataclasses.dataclass(frozen=True)
 class Case:
     query: Sql
-    # `sql`: lake sql on the cluster. `job`: a step on the cluster. `local`: a step in one process with little memory.
-    way: str
-    options: list[str]
     is_ordered: bool = False
+    # The table that it changes; none for a query.
+    target: str = ""
 
 
 def kind_of(seed: int, number: int, kinds: Sequence[str]) -> str:
@@ -55,42 +50,38 @@ def kind_of(seed: int, number: int, kinds: Sequence[str]) -> str:
     return random.Random(f"kind {seed} {number}").choices(kinds, [KINDS[kind] for kind in kinds])[0]
 
 
-def case(seed: int, number: int, count: Callable[[str], int], kind: str = GENERAL, ways: Sequence[str] = tuple(WAYS)) -> Case:
-    made = Relations(random.Random(f"{seed} {number}"), count)
-    return general_case(made, number, ways) if kind == GENERAL else operator_case(made, number, ways, OPERATORS[kind])
+def case(seed: int, number: int, count: Callable[[str], int], kind: str = GENERAL, table_rows: int = MAX_ROWS) -> Case:
+    made = Relations(random.Random(f"{seed} {number}"), count, min(MOST_ROWS, 10 * table_rows))
+    if kind == CHANGES:
+        table = made.chance.choices(TABLES, [table.weight for table in TABLES])[0]
+        return Case(changes.change(made, table), target=table.name)
+    return general_case(made) if kind == GENERAL else operator_case(made, OPERATORS[kind])
 
 
-def general_case(made: Relations, number: int, ways: Sequence[str]) -> Case:
-    chance = made.chance
-    if made.happens(2) and "job" in ways:
-        return Case(summed(made, bulky(made), ["l", "k"]), "job", ["--total-executor-cores=2"])
-    way = chance.choices(ways, [WAYS[way] for way in ways])[0]
-    rows = made.any(chance.choice([1, 2, 2, 2, 3, 3]))
-    columns = made.some(1, 7 if way == "local" else 4)
-    options = switches(made, number)
-    is_large = made.rows(rows) > MOST_ANSWERED
-    if way == "sql" and made.happens(70):
+def general_case(made: Relations) -> Case:
+    if made.happens(2):
+        return Case(summed(made, bulky(made), ["l", "k"]))
+    rows, columns = made.any(made.chance.choice([1, 1, 2, 2, 2, 3])), made.some(1, 7 if made.happens(15) else 4)
+    is_large = made.rows(rows) > made.max_rows // ANSWERED_PARTS
+    if made.happens(20):
         limit = made.limit() if is_large or made.happens(40) else ""
-        query = sql(f"SELECT {', '.join(columns)} FROM {{}} answer ORDER BY {made.order(columns)}{limit}", rows)
-        return Case(query, way, [], is_ordered=True)
-    if way != "local" and made.happens(50):
+        return Case(sql(f"SELECT {', '.join(columns)} FROM {{}} answer ORDER BY {made.order(columns)}{limit}", rows), is_ordered=True)
+    if made.happens(30):
         rows = with_ballast(rows, COLUMNS)
-    query = summed(made, rows, columns) if is_large or made.happens(15) else sql("SELECT {} FROM {} answer", chosen(columns), rows)
-    return Case(query, way, [] if way == "sql" else options + resources(made, way))
+    return Case(summed(made, rows, columns) if is_large or made.happens(15) else sql("SELECT {} FROM {} answer", chosen(columns), rows))
 
 
-def operator_case(made: Relations, number: int, ways: Sequence[str], make: Callable[[Relations], Selection]) -> Case:
-    way = made.chance.choices(ways, [WAYS[way] for way in ways])[0]
+def operator_case(made: Relations, make: Callable[[Relations], Selection]) -> Case:
     selection, count = fitting(made, make)
     rows, columns = selection.rows(), selection.columns()
-    if way != "local" and made.happens(80):
+    if made.happens(30):
         rows = with_ballast(rows, list(columns))
-    query = checksums(selection, rows) if count > MOST_ANSWERED else sql(f"SELECT {', '.join(columns)} FROM {{}} answer", rows)
-    if way != "sql":
-        return Case(query, way, switches(made, number) + resources(made, way))
-    if count > MOST_ANSWERED or INEXACT in columns.values():
-        return Case(query, way, [])
-    return Case(sql(f"{{}} ORDER BY {made.order(list(columns))}", query), way, [], is_ordered=True)
+    if count > max(2_000, made.max_rows // ANSWERED_PARTS):
+        return Case(checksums(selection, rows))
+    query = sql(f"SELECT {', '.join(columns)} FROM {{}} answer", rows)
+    if INEXACT in columns.values() or made.happens(75):
+        return Case(query)
+    return Case(sql(f"{{}} ORDER BY {made.order(list(columns))}", query), is_ordered=True)
 
 
 def fitting(made: Relations, make: Callable[[Relations], Selection]) -> tuple[Selection, int]:
@@ -102,19 +93,6 @@ def fitting(made: Relations, make: Callable[[Relations], Selection]) -> tuple[Se
                 return selection, count
         except TooLarge:
             continue
-
-
-def switches(made: Relations, number: int) -> list[str]:
-    options = [f"--conf=job.{switch}" for switch, percent in SWITCHES.items() if made.happens(percent)]
-    # Workers on one host do not compress by themselves.
-    return options + (["--conf=job.engine.shuffle_compression=true"] if number % 2 else [])
-
-
-def resources(made: Relations, way: str) -> list[str]:
-    pick = made.chance.choice
-    if way == "local":
-        return [f"--driver-memory={pick([8, 16, 32])}m", f"--total-executor-cores={pick([1, 2, 3])}"]
-    return [f"--total-executor-cores={pick([2, 2, 3, 4, WORKERS])}"]
 
 
 def chosen(columns: list[str]) -> Sql:

@@ -1,98 +1,92 @@
-"""Lake's answer to a case, and what the masters have recorded of how it came about."""
+"""The gateways and the cluster that run the statements."""
+import contextlib
 import dataclasses
+import itertools
 import json
 import os
 import pathlib
 import shutil
 import subprocess
-import tempfile
-import time
-from typing import Any
 
+import grpc
 import processes
-import tables
+import pyarrow
+import pyarrow.parquet
 from cases import Case
+from changes import TARGET
+from connect import Session
+from tables import STORED
+from ways import LAYOUTS, Run
 
-# The exit code of the class `resource`.
-RESOURCE = 5
+WORKERS = 3
+# Of the gateway with little memory, for each row of the largest table.
+BYTES_PER_ROW = 100
+MIN_MEMORY_BYTES = 128 << 10
 
 
 @dataclasses.dataclass
-class Answer:
-    files: list[pathlib.Path] = dataclasses.field(default_factory=list)
-    # None after the time limit.
-    exit_code: int | None = None
-    message: str = ""
-    # What really happened, such as "several stages".
-    traits: set[str] = dataclasses.field(default_factory=set)
-    plan: list[str] = dataclasses.field(default_factory=list)
+class Failure(Exception):
+    outcome: str
+    message: str
 
 
 class Lake:
-    def __init__(self, cluster: processes.Cluster, folder: pathlib.Path, seconds: float) -> None:
-        self.cluster, self.folder, self.seconds = cluster, folder, seconds
-        self.work = folder / "answer"
+    def __init__(self, running: contextlib.ExitStack, folder: pathlib.Path, table_rows: int, timeout_seconds: float) -> None:
+        self.folder, self.warehouse, self.timeout_seconds = folder, folder / "warehouse", timeout_seconds
+        self.cluster = running.enter_context(processes.Cluster(folder / "cluster", workers=WORKERS, memory="512m"))
+        options = {"1-core": ["--cores=1", "--memory=2g"], "4-cores": ["--cores=4", "--memory=2g"],
+                   "workers": ["--master", self.cluster.url, "--cluster-above=0", "--memory=2g"],
+                   "little-memory": ["--cores=2", "--memory=2g", f"--query-memory={max(MIN_MEMORY_BYTES, table_rows * BYTES_PER_ROW) >> 10}k"]}
+        self.gateways = {way: running.enter_context(processes.Gateway(folder / way, self.warehouse, "--result-cache=0", *own))
+                         for way, own in options.items()}
+        self.gateways["plain"] = self.gateways["1-core"]
+        self.sessions = {way: Session(gateway.ports["connect"], timeout_seconds) for way, gateway in self.gateways.items()}
+        self.numbers = itertools.count()
+        for table in STORED:
+            self.sessions["4-cores"].command(f"CREATE TABLE {LAYOUTS[-1]}.{table.name} AS SELECT * FROM {LAYOUTS[0]}.{table.name}")
 
-    def ask(self, case: Case) -> Answer:
-        """Its files stay until the next call."""
-        shutil.rmtree(self.work, ignore_errors=True)
-        (self.work / "spill").mkdir(parents=True)
-        before = self.last_application()
-        answer = self.run(self.command(case))
-        answer.files = [*self.work.glob("rows.parquet"), *self.work.glob("table/*.parquet")]
-        if case.way != "local" and (application := self.last_application()) != before and answer.exit_code is not None:
-            self.look_up(application, answer)
-        return answer
+    def ask(self, case: Case, run: Run, prefix: str = "") -> pyarrow.Table:
+        """The rows of a query, or those that a statement leaves in a copy of its target."""
+        sql = prefix + case.query.text().replace("data.", f"{run.layout}.")
+        if run.way == "job":
+            return self.run_job(sql, run)
+        session = self.sessions[run.way]
+        try:
+            session.configure(run.switches)
+            return self.change(session, sql, self.warehouse / run.layout / case.target) if case.target else session.query(sql)
+        except grpc.RpcError as error:
+            if error.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
+                raise Failure("unanswered", f"took more than {self.timeout_seconds:g} s") from None
+            raise classify(error.details(), run) from None
 
-    def command(self, case: Case) -> list[object]:
-        program, text = self.cluster.programs / "lake", case.query.text()
-        if case.way == "sql":
-            return [program, "sql", text, "--warehouse", self.folder / "warehouse", "--master", self.cluster.url,
-                    "--cluster-above=0", "--output=parquet", "--output-file", self.work / "rows.parquet"]
-        job = self.work / "job.toml"
-        job.write_text(f'{tables.job_head(f"query-{time.time_ns()}", self.folder)}[[table]]\nname = "answer"\nmode = "append"\n'
-                       f'path = "table"\nsql = {json.dumps(text, ensure_ascii=False)}\n')
-        place = ["--deploy-mode=local"] if case.way == "local" else ["--deploy-mode=client", "--master", self.cluster.url]
-        return [program, "submit", *place, "--local-dir", self.work / "spill", *case.options, job]
+    def explain(self, case: Case, run: Run, option: str) -> pyarrow.Table:
+        return self.ask(case, run, f"EXPLAIN {option} ")
 
-    def run(self, command: list[object]) -> Answer:
-        answer, deadline = Answer(), time.monotonic() + self.seconds
-        with (tempfile.TemporaryFile("w+") as log,
-              subprocess.Popen([str(word) for word in command], stdout=log, stderr=log) as process):
-            try:
-                while process.poll() is None and time.monotonic() < deadline:
-                    # A local run has no record, so its files are the only sign. Short-lived ones may be missed.
-                    if any(files and "datafusion-" in folder for folder, _, files in os.walk(self.work / "spill")):
-                        answer.traits.add("spilled in one process")
-                    time.sleep(0.01)
-                answer.exit_code = process.poll()
-            finally:
-                process.kill()
-            log.seek(0)
-            answer.message = log.read().strip()
-        return answer
+    def change(self, session: Session, sql: str, original: pathlib.Path) -> pyarrow.Table:
+        name = f"t{next(self.numbers)}"
+        copy = shutil.copytree(original, self.warehouse / "copies" / name, copy_function=os.link)
+        try:
+            session.command(sql.replace(TARGET, f"copies.{name}"))
+            return session.query(f"SELECT * FROM copies.{name}")
+        finally:
+            shutil.rmtree(copy, ignore_errors=True)
 
-    def last_application(self) -> str:
-        listed = processes.wait_for("the list of runs", lambda: self.cluster.get("/api/v1/records?limit=1"))
-        return "".join(application["app_id"] for application in listed["applications"])
-
-    def look_up(self, application: str, answer: Answer) -> None:
-        record = processes.wait_for("the record of a query", lambda: self.cluster.get(f"/api/v1/records/{application}"))
-        for query in record["queries"]:
-            answer.traits |= {"several stages"} if len(query["stages"]) > 1 else set()
-            for stage in query["stages"]:
-                answer.plan.append(f"stage {stage['stage_id']}: {stage['tasks']} tasks, reads stages {stage['inputs']}")
-                for operator in stage["operators"]:
-                    answer.traits |= traits(operator) if len(query["stages"]) > 1 else set()
-                    answer.traits |= {"spilled on workers"} if operator["metrics"]["spills"] else set()
-                    answer.plan.append(f"{operator['metrics']['output_rows']:12,} rows  {'  ' * operator['depth']}"
-                                       f"{operator['detail'] or operator['name']}")
-
-    def cache_hits(self) -> float:
-        return sum(worker.metric("lake_worker_column_cache_hits_total") for worker in self.cluster.workers)
+    def run_job(self, sql: str, run: Run) -> pyarrow.Table:
+        job, table = self.folder / "job.toml", self.folder / "answer"
+        shutil.rmtree(table, ignore_errors=True)
+        job.write_text(f'[job]\nname = "query-{next(self.numbers)}"\nversion = 2\nmax_attempts = 1\n[warehouse]\nroot = "warehouse"\n'
+                       f'[[table]]\nname = "answer"\nmode = "append"\npath = "answer"\nsql = {json.dumps(sql, ensure_ascii=False)}\n')
+        command = self.cluster.command(job, "--deploy-mode=client", *(f"--conf=job.engine.{name}={value}" for name, value in run.switches.items()))
+        try:
+            done = subprocess.run(command, capture_output=True, text=True, timeout=self.timeout_seconds)
+        except subprocess.TimeoutExpired as error:
+            raise Failure("unanswered", str(error)) from None
+        if done.returncode:
+            raise classify(done.stderr, run)
+        return pyarrow.concat_tables([pyarrow.parquet.ParquetFile(file).read() for file in table.glob("*.parquet")] or [pyarrow.table({})])
 
 
-def traits(operator: Any) -> set[str]:
-    """Of an operator in a query with several stages."""
-    modes = {"mode=Partitioned": "partitioned join", "mode=CollectLeft": "broadcast join"}
-    return {trait for mode, trait in modes.items() if operator["name"] == "HashJoinExec" and mode in operator["detail"]}
+def classify(message: str, run: Run) -> Failure:
+    if "(resource/" in message and run.way == "little-memory":
+        return Failure("out of memory", message)
+    return Failure("unsupported" if "sql-unsupported" in message else "failed", message[:900])

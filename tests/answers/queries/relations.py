@@ -28,14 +28,14 @@ def relation(pattern: str, *values: str | Sql) -> Sql:
 
 
 def scan(table: Table) -> Sql:
-    name = f"data.{table.name}"
-    return relation(f"SELECT {ALL} FROM {name} WHERE pad = 0") if table.padding else sql(name, kind="relation")
+    return sql(f"data.{table.name}", kind="relation")
 
 
 class Relations(Values):
-    def __init__(self, chance: random.Random, count: Callable[[str], int]) -> None:
+    def __init__(self, chance: random.Random, count: Callable[[str], int], max_rows: int = MOST_ROWS) -> None:
         super().__init__(chance)
         self.count = functools.cache(count)
+        self.max_rows = max_rows
         self.numbers = itertools.count(1)
         # Queries in WITH that may be read once more.
         self.named: list[Sql] = []
@@ -45,8 +45,8 @@ class Relations(Values):
 
     def rows(self, source: Sql) -> int:
         """Of what can stand behind FROM."""
-        rows = self.count(sql(f"SELECT count(*) FROM (SELECT 1 FROM {{}} LIMIT {MOST_ROWS + 1})", source).text(DUCKDB))
-        if rows > MOST_ROWS:
+        rows = self.count(sql(f"SELECT count(*) FROM (SELECT 1 FROM {{}} LIMIT {self.max_rows + 1})", source).text(DUCKDB))
+        if rows > self.max_rows:
             raise TooLarge
         return rows
 
@@ -179,7 +179,7 @@ class Relations(Values):
             return sql(f"({alias}.{column} {operator} {{}})", value, kind="condition")
         side, inner, source = self.side(depth), self.alias(), sql(f"{{}} {alias}", rows)
         if self.happens(40):
-            on = self.matching(source, [alias], side, inner)
+            on = self.test([alias]) if self.happens(12) else self.matching(source, [alias], side, inner)
             return sql(f"({negation}EXISTS (SELECT 1 FROM {{}} {inner} WHERE {{}}))", side, on, kind="condition")
         key = f"{inner}.{self.alike(column)}"
         rest: str | Sql = self.chance.choice(["", f" WHERE {key} IS NOT NULL", f" GROUP BY {key} HAVING count(*) > 2"])
@@ -190,6 +190,7 @@ class Relations(Values):
     def scalar(self, rows: Sql, alias: str, column: str, depth: int) -> Sql:
         inner = self.alias()
         keys = [f"{inner}.{key} = {alias}.{key}" for key in self.chance.sample(KEY_COLUMNS, self.chance.choice([0, 1, 1, 1, 2]))]
+        keys += [self.test([alias]).body()] if self.happens(12) else []
         where = f" WHERE {' AND '.join(keys)}" if keys else ""
         side = rows if self.happens(25) else self.side(depth)
         return sql(f"(SELECT {{}} FROM {{}} {inner}{where})", self.aggregate(inner, column), side)

@@ -1,11 +1,5 @@
-"""The tables of a seed, in DuckDB and as Delta tables. All have the same columns, so any relation can stand in for another.
-
-A padded table has millions of further rows in files of their own. Every query drops them by `pad = 0`, which the footers of these
-files answer and the log does not. So planners see a large table and cut, shuffle and filter for it, while tasks read few rows."""
+"""The tables of a seed, in DuckDB. All have the same columns, so any relation can stand in for another."""
 import dataclasses
-import json
-import pathlib
-import subprocess
 
 import duckdb
 import visits
@@ -14,12 +8,11 @@ TYPES = {"id": "bigint", "k": "int", "n": "int", "d": "decimal(12,2)", "t": "dat
          "f": "double", "m": "timestamp", "p": "struct<a:int>"}
 COLUMNS = list(TYPES)
 KEYS, HOT_KEY = 3000, 7
+MAX_ROWS = 120_000
 # Around 12 bytes, where Arrow's views and our packed keys change their form.
 SHORT_TEXTS = ["", " ", "a", "A", "ab", "b", "ä", "a ", "elevenbytes", "twelve bytes", "twelve bytez", "thirteen byte", "日本語"]
 # Longer than the 32 characters that the log keeps of a bound.
 PREFIX = "a long text that begins like all others "
-PADDING = ("CAST(500 AS bigint) AS id, 7 AS k, 3 AS n, CAST(1.5 AS decimal(12,2)) AS d, DATE '2024-02-01' AS t, 'ab' AS s, "
-           "'b' AS l, CAST(1.5 AS double) AS f, TIMESTAMP '2024-02-01 00:00:00' AS m, named_struct('a', 3) AS p")
 # All other doubles are quarters, whose sum is the same in any order.
 ODD_DOUBLES = ["NaN", "Infinity", "-Infinity", "-0.0", "0.0"]
 STRUCTS_FOR_DUCKDB = {TYPES["p"]: "struct(a int)", "named_struct('a',": "struct_pack(a :="}
@@ -34,8 +27,6 @@ class Table:
     # Values in the place of the usual ones. `i` is the number of the row.
     values: dict[str, str] = dataclasses.field(default_factory=dict)
     null_percent: int = 8
-    padding: int = 0
-    keys: str = ""
     # Further columns with their values.
     extra: dict[str, str] = dataclasses.field(default_factory=dict)
 
@@ -43,11 +34,11 @@ class Table:
 SKEWED = f"CASE WHEN pick(i, 'hot', 100) < 45 THEN {HOT_KEY} ELSE pick(i, 'k', {KEYS}) END"
 TABLES = [
     Table("facts", 105_000, 2, {"id": "i", "k": SKEWED}),
-    Table("sales", 120_000, 2, {"k": SKEWED, "id": "pick(i, 'id', 150000)"}, padding=5_000_000),
+    Table("sales", MAX_ROWS, 2, {"k": SKEWED, "id": "pick(i, 'id', 150000)"}),
     Table("events", 20_000, 6, {"t": "DATE '2024-01-01' + CAST(i // 200 AS int)", "l": f"'{PREFIX}' || pick(i, 'l', 9000)",
-                                "id": "CASE WHEN i % 5000 = 4999 THEN i * 100000000 ELSE i // 2 END"}, padding=6_000_000),
-    Table("parts", 2_500, 5, {"id": "i", "k": "i"}, null_percent=0, padding=3_000_000),
-    Table("items", 2_000, 3, {"n": "pick(i, 'n', 4)"}, keys='partition_by = ["n"]'),
+                                "id": "CASE WHEN i % 5000 = 4999 THEN i * 100000000 ELSE i // 2 END"}),
+    Table("parts", 2_500, 5, {"id": "i", "k": "i"}, null_percent=0),
+    Table("items", 2_000, 3, {"n": "pick(i, 'n', 4)"}),
     Table("few", 40, 3, {"k": "pick(i, 'k', 20)", "id": "pick(i, 'id', 30)"}, null_percent=15),
     Table("single", 1, 1, {"k": str(HOT_KEY)}, null_percent=0),
     Table("blanks", 3, 1, null_percent=100),
@@ -71,7 +62,7 @@ USUAL = {
 }
 
 
-def make(seed: int) -> duckdb.DuckDBPyConnection:
+def make(seed: int, max_rows: int = MAX_ROWS) -> duckdb.DuckDBPyConnection:
     database = duckdb.connect(config={"autoinstall_known_extensions": "false", "threads": "1", "memory_limit": "2GB"})
     database.execute("SET enable_progress_bar = false")
     database.execute("SET TimeZone = 'UTC'")
@@ -85,34 +76,10 @@ def make(seed: int) -> duckdb.DuckDBPyConnection:
             kind = STRUCTS_FOR_DUCKDB.get(TYPES[name], TYPES[name])
             columns.append(f"CAST(CASE WHEN {is_null} THEN NULL ELSE {value} END AS {kind}) AS {name}")
         columns += [f"{value} AS {name}" for name, value in table.extra.items()]
-        pad = ", CAST(0 AS bigint) AS pad" if table.padding else ""
         # Each table gets other chances for the same number of a row.
         chosen = ", ".join(columns).replace("pick(i, '", f"pick(i, '{table.name}")
-        database.execute(f"CREATE TABLE {table.name} AS SELECT {chosen}{pad} FROM range({table.rows}) AS r(i)")
+        database.execute(f"CREATE TABLE {table.name} AS SELECT {chosen} FROM range({min(table.rows, max_rows)}) AS r(i)")
     database.execute("CREATE SCHEMA data")
     for table in STORED:
         database.execute(f"CREATE VIEW data.{table.name} AS FROM main.{table.name}")
     return database
-
-
-def write(database: duckdb.DuckDBPyConnection, folder: pathlib.Path, program: pathlib.Path) -> None:
-    """Has `lake` write the tables into `folder`/warehouse."""
-    rows, padding = [], []
-    for table in STORED:
-        file = folder / f"{table.name}.parquet"
-        database.table(table.name).select("* REPLACE (CAST(m AS timestamptz) AS m)").write_parquet(str(file))
-        head = f'[[table]]\nname = "data.{table.name}"\nmode = "append"\n{table.keys}\n'
-        rows.append(f'[[source]]\nname = "{table.name}_file"\nformat = "parquet"\npath = "{file.name}"\n'
-                    f'{head}from = "{table.name}_file"\ntarget_file_size = "256KiB"\n')
-        if table.padding:
-            rows.append(f'properties = {{ "delta.dataSkippingStatsColumns" = "{",".join(COLUMNS)}" }}\n')
-            padding.append(f'{head}sql = "SELECT {PADDING}, CAST(1 AS bigint) AS pad FROM range({table.padding})"\n')
-    for name, steps in [("rows", rows), ("padding", padding)]:
-        job = folder / f"{name}.toml"
-        job.write_text(job_head(name, folder) + "".join(steps))
-        subprocess.run([program, "submit", "--deploy-mode=local", "--total-executor-cores=2", job], check=True,
-                       capture_output=True, text=True)
-
-
-def job_head(name: str, folder: pathlib.Path) -> str:
-    return f'[job]\nname = "{name}"\nversion = 2\nmax_attempts = 1\n[warehouse]\nroot = {json.dumps(str(folder / "warehouse"))}\n'

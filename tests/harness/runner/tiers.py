@@ -85,6 +85,7 @@ class Suite:
 
 # The first word of a key names the folder, and further words are options.
 SUITES = {
+    "queries --seed 1 --queries 40": Suite(Tier.QUICK),
     "cluster": Suite(Tier.CI, is_split=True),
     "containers --quick": Suite(Tier.CI),
     "laws": Suite(Tier.CI),
@@ -117,7 +118,8 @@ SUITES = {
     "packages wheel deb tar": Suite(Tier.RELEASE, needs=("docker-engine",), is_exclusive=True),
     "projects": Suite(Tier.RELEASE),
     "pyspark --spark-3": Suite(Tier.RELEASE),
-    "queries": Suite(Tier.RELEASE),
+    "queries --queries 5000": Suite(Tier.RELEASE),
+    "queries --rows 120000": Suite(Tier.RELEASE),
     "spark-doctests": Suite(Tier.RELEASE, ("--check",)),
     "spark-functions": Suite(Tier.RELEASE),
     "spark-reads": Suite(Tier.RELEASE, needs=("java",)),

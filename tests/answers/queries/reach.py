@@ -1,0 +1,48 @@
+"""The rules and operators that the statements have reached, by EXPLAIN and the records of the master."""
+import collections
+import re
+
+import processes
+import pyarrow
+
+OPERATORS = """AggregateExec BoundedWindowAggExec CoalescePartitionsExec CrossJoinExec DeltaFilesScanExec DeltaWriteExec EmptyExec
+    FilterExec GlobalLimitExec HashJoinExec InterleaveExec LazyMemoryExec LocalLimitExec NestedLoopJoinExec PlaceholderRowExec
+    ProjectionExec RangeExec RepartitionExec ScalarSubqueryExec ShuffleWriterExec SortExec SortMergeJoinExec SortPreservingMergeExec
+    SortShuffleWriterExec StreamingTableExec SubplanExec UnionExec UnnestExec WindowAggExec""".split()
+SPILLING = ["AggregateExec", "HashJoinExec", "SortExec"]
+# Rules that EXPLAIN cannot show at work in Spark's SQL, by the reason.
+EXEMPT = {
+    "for version 1 only": "correlated_subqueries marked_rows rewrite_set_comparison decorrelate_predicate_subquery "
+                          "decorrelate_lateral_join",
+    "off by default": "unions_to_filter filter_null_join_keys extract_leaf_expressions push_down_leaf_projections WindowTopN "
+                      "HashJoinBuffering",
+    "only check": "SanityCheckPlan",
+}
+
+
+class Coverage:
+    def __init__(self) -> None:
+        self.rules: dict[str, bool] = {}
+        self.operators: collections.Counter[str] = collections.Counter()
+
+    def add_explanation(self, explained: pyarrow.Table) -> None:
+        """Of EXPLAIN VERBOSE or EXPLAIN ANALYZE."""
+        for step, plan in zip(*(column.to_pylist() for column in explained.columns), strict=True):
+            if rule := step.partition(" after ")[2]:
+                self.rules[rule] = self.rules.get(rule, False) or plan != "SAME TEXT AS ABOVE"
+            elif step in ("physical_plan", "Plan with Metrics"):
+                self.operators.update(set(re.findall(r"^ *(\w+Exec)", plan, re.MULTILINE)))
+                self.operators.update({f"spilling {name}" for name in re.findall(r"(\w+Exec).*spill_count=[1-9]", plan)})
+
+    def add_records(self, cluster: processes.Cluster) -> None:
+        for application in cluster.get("/api/v1/records")["applications"]:
+            for query in cluster.get(f"/api/v1/records/{application['app_id']}")["queries"]:
+                self.operators.update({operator["name"] for stage in query["stages"] for operator in stage["operators"]})
+
+    def report(self) -> str:
+        exempt = " ".join(EXEMPT.values()).split()
+        rules = [rule for rule, is_reached in self.rules.items() if not is_reached and rule not in exempt]
+        operators = [name for name in [*OPERATORS, *(f"spilling {name}" for name in SPILLING)] if not self.operators[name]]
+        return "\n".join([*(f"rules that are left out ({reason}): {names}" for reason, names in EXEMPT.items()),
+                          f"rules: {sum(self.rules.values())} reached; not reached: {', '.join(rules) or 'none'}",
+                          f"operators: {len(self.operators)} reached; not reached: {', '.join(operators) or 'none'}"])
