@@ -80,6 +80,10 @@ fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
         // The filter that `min` and `max` give their scan leaves out calls over expressions, and columns that have had only NULL so
         // far. It drops the rows that these still need.
         .set_bool("datafusion.optimizer.enable_aggregate_dynamic_filter_pushdown", false)
+        // The limit of a sort reaches the aggregate through windows and computed columns. A key that is NaN is never found again.
+        .set_bool("datafusion.optimizer.enable_topk_aggregation", false)
+        // A limit that moves below windows cuts off rows that they look ahead to.
+        .set_bool("datafusion.optimizer.enable_window_limits", false)
 }
 
 /// Memory and spill space that all tasks of a process share. The directory is made when it is not there.

@@ -132,6 +132,10 @@ fn with_name(plan: LogicalPlan, call: FileCall) -> Result<LogicalPlan> {
                 union.inputs.into_iter().map(|input| with_name(Arc::unwrap_or_clone(input), call).map(Arc::new));
             Ok(LogicalPlan::Union(Union::try_new_with_loose_types(inputs.collect::<Result<Vec<_>>>()?)?))
         }
+        // With one more column, these are no longer the rows that the other uses of a CTE or DataFrame read.
+        LogicalPlan::Extension(shared) if shared.node.name() == "SharedRows" => {
+            shared.node.inputs().pop().map_or_else(refused, |input| with_name(input.clone(), call))
+        }
         // Subqueries have become such joins.
         LogicalPlan::Join(mut join)
             if matches!(

@@ -6,7 +6,7 @@ use arrow::array::{Array, ArrayRef};
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Decimal128Type, Float64Type, Int32Type, Int64Type, TimeUnit};
 use datafusion::common::cast::as_float64_array;
-use datafusion::common::exec_err;
+use datafusion::common::{exec_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use datafusion_spark::function::{bitwise, math};
@@ -30,7 +30,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         to_integral("floor", math::floor()),
         renamed("pmod", &math::pmod()),
         renamed_with("factorial", takes(1, &[Kind::Int]), &math::factorial()),
-        renamed("hex", &math::hex()),
+        renamed_with("hex", takes_hex, &math::hex()),
         renamed("unhex", &math::unhex()),
         renamed("bin", &math::bin()),
         function("width_bucket", takes_buckets, gives(DataType::Int64), width_bucket),
@@ -65,6 +65,16 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         conv("conv", None),
         function("format_number", takes_formatted, gives(DataType::Utf8), format_number),
     ]
+}
+
+fn takes_hex(types: &[DataType]) -> Result<Vec<DataType>> {
+    Ok(vec![match types {
+        [DataType::Dictionary(_, values)] => return takes_hex(std::slice::from_ref(values)),
+        [DataType::BinaryView] => DataType::Binary,
+        [own] if own.is_string() || own.is_binary() => own.clone(),
+        [own] if own.is_numeric() || own.is_null() => DataType::Int64,
+        _ => return plan_err!("expected one number, string or binary value"),
+    }])
 }
 
 /// A number of more than 64 bits counts as `on_overflow`, and is an error without that.

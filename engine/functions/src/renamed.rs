@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use arrow::array::{AsArray, ListArray, make_array};
 use arrow::datatypes::{DataType, FieldRef};
+use datafusion::common::scalar::copy_array_data;
 use datafusion::error::Result;
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
@@ -81,7 +83,19 @@ impl ScalarUDFImpl for Renamed {
         self.inner.conditional_arguments(arguments)
     }
 
-    fn invoke_with_args(&self, arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
+    fn invoke_with_args(&self, mut arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        // Some read the items of a sliced list from the start of its buffer.
+        for argument in &mut arguments.args {
+            if let ColumnarValue::Array(array) = argument
+                && array.as_list_opt::<i32>().is_some_and(is_sliced)
+            {
+                *array = make_array(copy_array_data(&array.to_data()));
+            }
+        }
         self.inner.invoke_with_args(arguments)
     }
+}
+
+fn is_sliced(lists: &ListArray) -> bool {
+    lists.offsets().lengths().sum::<usize>() != lists.values().len()
 }

@@ -31,6 +31,8 @@ use lake_engine_optimizer::rules::text_decimal::TextDecimals;
 use lake_engine_optimizer::rules::whole_batches::WholeBatches;
 use lake_engine_optimizer::workarounds::computed_keys::ComputedKeys;
 use lake_engine_optimizer::workarounds::distinct_aggregates::DistinctAggregates;
+use lake_engine_optimizer::workarounds::distinct_limits::DistinctLimits;
+use lake_engine_optimizer::workarounds::filter_constants::FilterConstants;
 use lake_engine_optimizer::workarounds::float_extremes::FloatExtremes;
 use lake_engine_optimizer::workarounds::null_xor::NullXor;
 use lake_engine_optimizer::workarounds::ordered_aggregates::OrderedAggregates;
@@ -39,11 +41,13 @@ use lake_engine_optimizer::workarounds::peer_frames::PeerFrames;
 use lake_engine_optimizer::workarounds::short_times::ShortTimes;
 use lake_engine_optimizer::workarounds::struct_fields::StructFields;
 use lake_engine_optimizer::workarounds::unique_keys::{self, KeylessTables};
+use lake_engine_optimizer::workarounds::unordered_calls::UnorderedCalls;
 use lake_engine_optimizer::workarounds::window_calls::WindowCalls;
 use lake_engine_optimizer::workarounds::window_frames::WindowFrames;
 use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
 use lake_engine_optimizer::workarounds::{
-    chance_rows, late_conditions, lossy_casts, null_safe_joins, sorted_offsets, sorted_unions, summed_sums, zoned_times,
+    chance_rows, join_orderings, late_conditions, lossy_casts, null_safe_joins, sorted_offsets, sorted_unions,
+    summed_sums, zoned_times,
 };
 use lake_engine_sql::long_chains::GroupConjuncts;
 use lake_engine_sql::spark;
@@ -181,10 +185,14 @@ pub fn builder(
         Arc::new(ShortTimes),
         Arc::new(WrittenDecimals),
         Arc::new(NestedCoalesce),
+        Arc::new(UnorderedCalls),
     ])));
     let mut physical_rules = lake_engine_optimizer::workarounds::dynamic_filters::guarded(crate::join_order::rules());
     physical_rules.insert(0, Arc::new(PaddedConstants));
+    physical_rules.insert(0, Arc::new(FilterConstants));
+    physical_rules.push(Arc::new(DistinctLimits));
     sorted_offsets::guard(&mut physical_rules);
+    join_orderings::guard(&mut physical_rules);
     sorted_unions::guard(&mut physical_rules);
     let config = config.with_extension(Arc::new(SparkExpressionPlanner(spark_expression)));
     let mut builder = SessionStateBuilder::new()

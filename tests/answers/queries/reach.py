@@ -15,7 +15,7 @@ EXEMPT = {
     "for version 1 only": "correlated_subqueries marked_rows rewrite_set_comparison decorrelate_predicate_subquery "
                           "decorrelate_lateral_join",
     "off by default": "unions_to_filter filter_null_join_keys extract_leaf_expressions push_down_leaf_projections WindowTopN "
-                      "HashJoinBuffering",
+                      "HashJoinBuffering LimitAggregation LimitPushPastWindows",
     "only check": "SanityCheckPlan",
 }
 

@@ -31,6 +31,14 @@ SHAPES: list[str | tuple[str, str]] = [
     "SELECT @C AS a, count(DISTINCT n) AS b FROM {0} r GROUP BY @C, 'x' || 'y', @C",
     "SELECT @C AS a, CAST(CAST(CAST(d AS string) AS decimal(20,2)) * 100 AS bigint) AS b FROM {0} r",
     "SELECT @C AS a, rank() OVER (ORDER BY CASE WHEN k % 10 < 8 THEN 0 ELSE 1 END, @KEY) AS b FROM {0} r",
+    "SELECT r.@C AS a, q.n AS b FROM {0} r JOIN {1} q ON r.id = q.id AND q.n >= 1 AND 1 @COMPARISON q.n",
+    ("SELECT @C AS a, rank() OVER (ORDER BY id DESC) AS b FROM {0} r WHERE id DIV 20 = 1",
+     "SELECT @C AS a, rank() OVER (ORDER BY id DESC) AS b FROM {0} r WHERE id // 20 = 1"),
+    "SELECT max(@NULL) AS a, count(*) AS b FROM (SELECT DISTINCT n, count(*) OVER (PARTITION BY n) FROM {0} r LIMIT @LIMIT) q",
+    "SELECT @C AS a, x + y + rank() OVER (PARTITION BY q.j ORDER BY @KEY) AS b FROM "
+    "(SELECT @C, n AS i, rank() OVER (PARTITION BY n ORDER BY @KEY) AS x FROM data.few r) r @JOIN JOIN "
+    "(SELECT n AS j, count(*) OVER (PARTITION BY n) AS y FROM data.parts q) q ON i = j",
+    "SELECT @C AS a, n AS b FROM {0} r WHERE " + " AND ".join(f"id + n <> {7 * step}" for step in range(70)),
     "WITH RECURSIVE c AS (SELECT @C AS a, CAST(n AS bigint) AS b FROM data.few r WHERE {2} UNION ALL "
     "SELECT a, p.id + 1 FROM c JOIN data.parts p ON p.id = c.b WHERE b < 22) SELECT * FROM c",
     ("SELECT @C AS a, (n ^ k) ^ n AS b FROM {0} r", "SELECT @C AS a, xor(xor(n, k), n) AS b FROM {0} r"),

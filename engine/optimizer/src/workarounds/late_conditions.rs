@@ -14,6 +14,8 @@ use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
 use lake_engine_base::ml_vector::FUNCTION_PREFIX;
 
+use super::flipped_comparisons;
+
 /// Replaces the rule that moves conditions down by one that leaves these where they are.
 pub fn guard(optimizer: &mut Optimizer) {
     let moving = PushDownFilter::new();
@@ -43,7 +45,7 @@ impl OptimizerRule for LateConditions {
         }
         let (late, early): (Vec<&Expr>, Vec<&Expr>) = conditions.into_iter().partition(|part| is_late(part, rows));
         let Some(late) = conjunction(late.into_iter().cloned()) else {
-            return self.0.rewrite(plan, config);
+            return flipped_comparisons::normalize(plan)?.transform_data(|plan| self.0.rewrite(plan, config));
         };
         let Some(early) = conjunction(early.into_iter().cloned()) else { return Ok(Transformed::no(plan)) };
         // The lower filter is the next node that this rule gets.

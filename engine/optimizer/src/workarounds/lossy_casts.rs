@@ -27,7 +27,7 @@ use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRul
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::{CastExpr, DynamicFilterPhysicalExpr, Literal, TryCastExpr, lit};
 
-use crate::workarounds::value_lists;
+use crate::workarounds::{decimal_remainders, value_lists};
 
 /// DataFusion's optimizer, but it leaves such casts where they are, and the lists of [`value_lists`].
 pub fn optimizer() -> Optimizer {
@@ -193,7 +193,9 @@ impl ScalarUDFImpl for Hidden {
 }
 
 fn hide(expression: Expr, schema: &DFSchema) -> Result<Transformed<Expr>> {
-    value_lists::hide(expression)?.transform_data(|expression| hide_casts(expression, schema))
+    value_lists::hide(expression)?
+        .transform_data(|expression| decimal_remainders::hide(expression, schema))?
+        .transform_data(|expression| hide_casts(expression, schema))
 }
 
 fn show(expression: Expr) -> Result<Transformed<Expr>> {

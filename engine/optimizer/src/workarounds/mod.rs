@@ -4,9 +4,14 @@
 
 pub mod chance_rows;
 pub mod computed_keys;
+mod decimal_remainders;
 pub mod distinct_aggregates;
+pub mod distinct_limits;
 pub mod dynamic_filters;
+pub mod filter_constants;
+mod flipped_comparisons;
 pub mod float_extremes;
+pub mod join_orderings;
 pub mod late_conditions;
 mod lead_ignoring_nulls;
 pub mod lossy_casts;
@@ -17,11 +22,13 @@ pub mod ordered_aggregates;
 pub mod padded_constants;
 pub mod peer_frames;
 pub mod short_times;
+mod sliding_xor;
 pub mod sorted_offsets;
 pub mod sorted_unions;
 pub mod struct_fields;
 pub mod summed_sums;
 pub mod unique_keys;
+pub mod unordered_calls;
 pub mod value_lists;
 pub mod window_calls;
 pub mod window_frames;

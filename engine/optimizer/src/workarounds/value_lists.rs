@@ -5,7 +5,6 @@
 //! of a function while it does that.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use arrow::datatypes::DataType;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
@@ -29,19 +28,22 @@ pub(crate) fn hide(expression: Expr) -> Result<Transformed<Expr>> {
     if counts.is_empty() {
         return Ok(Transformed::no(expression));
     }
-    let func = Arc::new(ScalarUDF::from(Hidden { signature: Signature::any(1, Volatility::Immutable) }));
     let hidden = expression.transform_down(|node| {
         let Some(columns) = listed(&node) else { return Ok(Transformed::no(node)) };
         if !counts.contains_key(&columns) {
             return Ok(Transformed::new(node, false, TreeNodeRecursion::Jump));
         }
-        let call = Expr::ScalarFunction(ScalarFunction { func: func.clone(), args: vec![node] });
-        Ok(Transformed::new(call, true, TreeNodeRecursion::Jump))
+        Ok(Transformed::new(opaque(node), true, TreeNodeRecursion::Jump))
     })?;
     Ok(Transformed::yes(hidden.data))
 }
 
-/// Takes back what [`hide`] has done.
+/// The value as the result of a call, which may be NULL.
+pub(super) fn opaque(value: Expr) -> Expr {
+    ScalarUDF::from(Hidden { signature: Signature::any(1, Volatility::Immutable) }).call(vec![value])
+}
+
+/// Takes back what [`opaque`] has done.
 pub(crate) fn show(expression: Expr) -> Result<Transformed<Expr>> {
     expression.transform_up(|node| {
         let Expr::ScalarFunction(ScalarFunction { func, args }) = &node else { return Ok(Transformed::no(node)) };
@@ -81,7 +83,7 @@ fn looked_for(part: &Expr) -> Option<&Expr> {
     }
 }
 
-/// A list that is not known to be one.
+/// Gives its argument.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct Hidden {
     signature: Signature,
@@ -89,7 +91,7 @@ struct Hidden {
 
 impl ScalarUDFImpl for Hidden {
     fn name(&self) -> &'static str {
-        "hidden_list"
+        "hidden_value"
     }
 
     /// Columns keep their names.
@@ -101,13 +103,13 @@ impl ScalarUDFImpl for Hidden {
         &self.signature
     }
 
-    fn return_type(&self, _: &[DataType]) -> Result<DataType> {
-        Ok(DataType::Boolean)
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        Ok(types.first().filter(|data_type| !data_type.is_null()).cloned().unwrap_or(DataType::Boolean))
     }
 
     /// Constants are computed while a plan is simplified.
     fn invoke_with_args(&self, arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let [answer] = arguments.args.as_slice() else { return internal_err!("a hidden list has 1 argument") };
-        answer.cast_to(&DataType::Boolean, None)
+        let [answer] = arguments.args.as_slice() else { return internal_err!("a hidden value has 1 argument") };
+        answer.cast_to(arguments.return_type(), None)
     }
 }

@@ -10,7 +10,7 @@ use arrow::datatypes::FieldRef;
 use ballista_core::config::BallistaConfig;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
-use datafusion::common::{DFSchema, ScalarValue, plan_err};
+use datafusion::common::{DFSchema, plan_err};
 use datafusion::error::Result;
 use datafusion::functions_window::lead_lag::{lag_udwf, lead_udwf};
 use datafusion::functions_window::nth_value::{first_value_udwf, last_value_udwf, nth_value_udwf};
@@ -18,10 +18,9 @@ use datafusion::logical_expr::expr::{NullTreatment, WindowFunction};
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::function::{ExpressionArgs, PartitionEvaluatorArgs, WindowUDFFieldArgs};
 use datafusion::logical_expr::{
-    Case, Expr, LimitEffect, PartitionEvaluator, Signature, WindowFunctionDefinition, WindowUDF, WindowUDFImpl,
+    Case, Expr, PartitionEvaluator, Signature, WindowFunctionDefinition, WindowUDF, WindowUDFImpl,
 };
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_expr::expressions::Literal;
 
 use super::lead_ignoring_nulls::WholePartition;
 
@@ -119,19 +118,6 @@ impl WindowUDFImpl for Taking {
 
     fn field(&self, arguments: WindowUDFFieldArgs<'_>) -> Result<FieldRef> {
         self.inner.field(arguments)
-    }
-
-    fn limit_effect(&self, arguments: &[Arc<dyn PhysicalExpr>]) -> LimitEffect {
-        let is_backwards = |offset: &Arc<dyn PhysicalExpr>| {
-            let offset = offset.downcast_ref::<Literal>().map(Literal::value);
-            matches!(offset, Some(ScalarValue::Int64(Some(0..)) | ScalarValue::Int32(Some(0..))))
-        };
-        // DataFusion would cut off the rows that these read beyond a LIMIT.
-        match self.inner.name() {
-            "lead" if self.ignores_nulls => LimitEffect::Unknown,
-            "lag" if !arguments.get(1).is_none_or(is_backwards) => LimitEffect::Unknown,
-            _ => self.inner.inner().limit_effect(arguments),
-        }
     }
 
     fn partition_evaluator(&self, arguments: PartitionEvaluatorArgs<'_>) -> Result<Box<dyn PartitionEvaluator>> {

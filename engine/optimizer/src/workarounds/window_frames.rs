@@ -9,6 +9,7 @@ use arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, ScalarValue};
 use datafusion::error::Result;
+use datafusion::functions_aggregate::bit_and_or_xor::bit_xor_udaf;
 use datafusion::functions_aggregate::count::count_udaf;
 use datafusion::functions_aggregate::min_max::{max_udaf, min_udaf};
 use datafusion::logical_expr::expr::{Sort, WindowFunction};
@@ -20,9 +21,11 @@ use datafusion::logical_expr::{
 };
 use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 
+use super::sliding_xor::SlidingXor;
+
 /// The functions; every process that decodes plans must know them.
-pub fn functions() -> [Arc<AggregateUDF>; 3] {
-    [min_udaf(), max_udaf(), count_udaf()].map(|inner| {
+pub fn functions() -> [Arc<AggregateUDF>; 4] {
+    [min_udaf(), max_udaf(), count_udaf(), bit_xor_udaf()].map(|inner| {
         let (name, signature) = (name_in_plans(inner.name()), Signature::any(1, Volatility::Immutable));
         Arc::new(AggregateUDF::from(Framed { name, signature, inner }))
     })
@@ -153,7 +156,8 @@ impl AggregateUDFImpl for Framed {
     }
 
     fn create_sliding_accumulator(&self, arguments: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
-        self.inner.create_sliding_accumulator(arguments)
+        let inner = self.inner.create_sliding_accumulator(arguments)?;
+        Ok(if self.inner.name() == "bit_xor" { Box::new(SlidingXor { inner, values: 0 }) } else { inner })
     }
 
     fn reverse_expr(&self) -> ReversedUDAF {

@@ -20,7 +20,7 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::config::is_for_cluster;
 use lake_engine_base::dialect::{FILE_METADATA, FILE_NAME};
 use lake_engine_unnest::determinism::is_deterministic;
-use lake_engine_unnest::shared_rows::{SharedId, as_shared, unmark};
+use lake_engine_unnest::shared_rows::{SharedId, as_shared};
 use lake_engine_unnest::{node_contains, plan_contains};
 
 use super::row_ids::{self, row_id_column};
@@ -162,9 +162,7 @@ impl Extractor {
         let rule =
             self.session.state_ref().read().analyzer().rules.iter().find(|rule| rule.name() == FILE_NAME).cloned();
         if let Some(rule) = rule.filter(|_| calls(&plan, &[FILE_NAME, FILE_METADATA])) {
-            let config = self.session.copied_config();
-            let resolve = |plan: LogicalPlan| rule.analyze(plan, config.options());
-            plan = resolve(plan.clone()).or_else(|_| resolve(unmark(plan, &|_| true)?))?;
+            plan = rule.analyze(plan, self.session.copied_config().options())?;
         }
         plan.rewrite_with_subqueries(self)
     }

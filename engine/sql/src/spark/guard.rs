@@ -10,7 +10,7 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, ExprSchema, ScalarValue};
 use datafusion::error::Result;
-use datafusion::logical_expr::expr::ScalarFunction;
+use datafusion::logical_expr::expr::{AggregateFunctionParams, ScalarFunction};
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::utils::{conjunction, split_conjunction};
 use datafusion::logical_expr::{BinaryExpr, Case, Cast, Expr, ExprSchemable, Filter, LogicalPlan, Operator, lit};
@@ -115,7 +115,8 @@ fn operand() -> Option<Box<Expr>> {
     Some(Box::new(lit(true)))
 }
 
-/// Keeps a CASE from being made AND and OR, where that would compute what may fail.
+/// Keeps a CASE from being made AND and OR, where that would compute what may fail. Guards the arguments of an aggregate with its
+/// FILTER, which DataFusion applies after it has computed them.
 #[derive(Debug)]
 pub(crate) struct Choices;
 
@@ -125,6 +126,10 @@ impl FunctionRewrite for Choices {
     }
 
     fn rewrite(&self, expression: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
+        if let Expr::AggregateFunction(mut call) = expression {
+            let is_changed = guard_arguments(&mut call.params, schema);
+            return Ok(Transformed::new_transformed(Expr::AggregateFunction(call), is_changed));
+        }
         let Expr::Case(Case { expr: None, when_then_expr, else_expr }) = expression else {
             return Ok(Transformed::no(expression));
         };
@@ -138,6 +143,19 @@ impl FunctionRewrite for Choices {
         let case = Expr::Case(Case { expr, when_then_expr, else_expr });
         Ok(if is_kept { Transformed::yes(case) } else { Transformed::no(case) })
     }
+}
+
+fn guard_arguments(call: &mut AggregateFunctionParams, schema: &DFSchema) -> bool {
+    let Some(filter) = call.filter.as_ref().filter(|filter| is_of_one_row(filter)) else { return false };
+    let mut is_changed = false;
+    for value in call.args.iter_mut().chain(call.order_by.iter_mut().map(|key| &mut key.expr)) {
+        let is_guarded = matches!(value, Expr::Case(case) if case.expr == operand() && case.else_expr.is_none() && case.when_then_expr.iter().all(|(when, _)| when == filter));
+        if !is_guarded && value.any_column_refs() && may_fail(value, schema) {
+            *value = Expr::Case(Case::new(operand(), vec![(filter.clone(), Box::new(std::mem::take(value)))], None));
+            is_changed = true;
+        }
+    }
+    is_changed
 }
 
 /// Whether the value cannot be computed for each row. What can is left as it is, because files are left out by plain conditions

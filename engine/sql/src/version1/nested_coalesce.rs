@@ -1,6 +1,7 @@
 //! Makes one call of `coalesce`, `nvl` and `ifnull` inside each other. Pure, but for the free memory.
 //!
 //! DataFusion makes a CASE of each call, with two copies of each argument but the last, so each level doubles the expression.
+//! The copies of a random argument would also differ.
 
 use datafusion::common::DFSchema;
 use datafusion::common::tree_node::{Transformed, TreeNode as _, TreeNodeRecursion};
@@ -9,10 +10,12 @@ use datafusion::error::Result;
 use datafusion::functions::core::coalesce::CoalesceFunc;
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::functions::core::nvl::NVLFunc;
+use datafusion::functions_nested::expr_fn::{array_any_value, make_array};
 use datafusion::logical_expr::Expr;
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 
 use crate::limits::{MAX_EXPRESSIONS, PlanSize, too_large};
+use crate::spark::guard::may_fail;
 
 /// A call whose CASE has no more nodes keeps its plan.
 const MAX_UNCHANGED_NODES: usize = 128;
@@ -26,7 +29,13 @@ impl FunctionRewrite for NestedCoalesce {
         "nested_coalesce"
     }
 
-    fn rewrite(&self, expr: Expr, _: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
+    fn rewrite(&self, expr: Expr, schema: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
+        if let Some(arguments @ [copied @ .., _]) = coalesce_arguments(&expr)
+            && copied.iter().any(is_random)
+            && !arguments.iter().skip(1).any(|argument| may_fail(argument, schema))
+        {
+            return Ok(Transformed::yes(array_any_value(make_array(arguments.to_vec()))));
+        }
         if coalesce_arguments(&expr).is_none() || expanded_nodes(&expr)? <= MAX_UNCHANGED_NODES {
             return Ok(Transformed::no(expr));
         }
@@ -47,6 +56,11 @@ impl FunctionRewrite for NestedCoalesce {
         PlanSize { operators: 0, expressions }.ensure_room()?;
         Ok(Transformed::yes(flat))
     }
+}
+
+fn is_random(value: &Expr) -> bool {
+    let is_call = |part: &Expr| matches!(part, Expr::ScalarFunction(call) if matches!(call.name(), "random" | "uuid"));
+    value.exists(|part| Ok(is_call(part))).unwrap_or(false)
 }
 
 fn coalesce_arguments(expr: &Expr) -> Option<&[Expr]> {
