@@ -25,7 +25,7 @@ use super::log::{COMMIT_ID, Draft, Entry, Put, Removal, Return, put_or_stage, re
 use super::newest::outdated;
 use super::publication::{self, Lock};
 use super::table::Snapshot;
-use super::{iceberg, receipts, short_lived, stats};
+use super::{iceberg, partition_zone, receipts, short_lived};
 
 /// How commits name their writer.
 pub(super) const ENGINE: &str = concat!("lake/", env!("CARGO_PKG_VERSION"));
@@ -261,7 +261,7 @@ impl<'a> Attempt<'a> {
             Reads::Everything => Ok(!adds.is_empty()),
             Reads::Matching(condition) => {
                 let files = adds.iter().map(LiveFile::of_add).collect::<Result<Vec<_>>>()?;
-                Ok(stats::may_match(self.snapshot.columns(), condition, &files)?.contains(&true))
+                partition_zone::any_may_match(self.snapshot.columns(), condition, &files)
             }
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::DataType;
 use chrono::{DateTime, SecondsFormat};
+use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::prelude::SessionConfig;
 use lake_engine_base::Result;
 use lake_engine_base::dialect::Spoken;
@@ -13,26 +14,19 @@ use lake_engine_base::zone::Zone;
 
 use crate::columns::Columns;
 use crate::files::LiveFile;
+use crate::stats::may_match;
 
 /// The files with an offset in each such value. They are the same list where nothing changes.
 ///
 /// # Errors
 /// `invalid-job` when the session has no known zone.
 pub fn with_offsets(files: Arc<[LiveFile]>, columns: &Columns, session: &SessionConfig) -> Result<Arc<[LiveFile]>> {
-    let pairs = columns.list.iter().zip(columns.scan.fields());
-    let names: Vec<&String> = pairs
-        .filter(|(column, field)| column.is_partition && is_instant(field.data_type()))
-        .map(|(column, _)| &column.physical)
-        .collect();
+    let names = timestamp_partitions(columns);
     if names.is_empty() || session.get_extension::<Spoken>().is_none() {
         return Ok(files);
     }
     let zone = Zone::of(session.options())?;
-    let is_local =
-        |value: &str| !value.ends_with('Z') && value.rsplit_once('.').is_none_or(|(_, decimals)| decimals.len() != 6);
-    let has_local =
-        |file: &LiveFile| names.iter().filter_map(|name| file.partition_values.get(*name)?.as_deref()).any(is_local);
-    if zone.is_utc() || !files.iter().any(has_local) {
+    if zone.is_utc() || !files.iter().any(|file| has_local_value(file, columns)) {
         return Ok(files);
     }
     let mut files = files.to_vec();
@@ -42,6 +36,27 @@ pub fn with_offsets(files: Arc<[LiveFile]>, columns: &Columns, session: &Session
         }
     }
     Ok(files.into())
+}
+
+/// Whether the instant of the file's partition depends on the zone of its reader.
+pub fn has_local_value(file: &LiveFile, columns: &Columns) -> bool {
+    let names = timestamp_partitions(columns);
+    names.into_iter().filter_map(|name| file.partition_values.get(name)?.as_deref()).any(is_local)
+}
+
+/// Whether one of the files may have a row that meets the condition, in whichever zone it is read.
+pub(crate) fn any_may_match(columns: &Columns, condition: &PhysicalExprRef, files: &[LiveFile]) -> Result<bool> {
+    Ok(files.iter().any(|file| has_local_value(file, columns)) || may_match(columns, condition, files)?.contains(&true))
+}
+
+fn timestamp_partitions(columns: &Columns) -> Vec<&String> {
+    let pairs = columns.list.iter().zip(columns.scan.fields());
+    let found = pairs.filter(|(column, field)| column.is_partition && is_instant(field.data_type()));
+    found.map(|(column, _)| &column.physical).collect()
+}
+
+fn is_local(value: &str) -> bool {
+    !value.ends_with('Z') && value.rsplit_once('.').is_none_or(|(_, decimals)| decimals.len() != 6)
 }
 
 pub(crate) const fn is_instant(data_type: &DataType) -> bool {

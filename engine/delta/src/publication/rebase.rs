@@ -12,7 +12,7 @@ use crate::columns::Columns;
 use crate::conflict::{Intent, Winner, check};
 use crate::files::LiveFile;
 use crate::log::Entry;
-use crate::stats::may_match;
+use crate::partition_zone::any_may_match;
 
 /// Where the staged entries of a table are in its log.
 #[derive(Debug, Clone)]
@@ -63,8 +63,7 @@ pub(super) struct ReadCondition {
 impl ReadCondition {
     fn may_be_added_by(&self, entry: &Entry) -> bool {
         let files = entry.adds.iter().map(LiveFile::of_add).collect::<Result<Vec<_>>>();
-        let matches = files.and_then(|files| may_match(&self.columns, &self.condition, &files));
-        matches.map_or(true, |matches| matches.contains(&true))
+        files.and_then(|files| any_may_match(&self.columns, &self.condition, &files)).unwrap_or(true)
     }
 }
 

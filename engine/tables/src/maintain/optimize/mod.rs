@@ -14,7 +14,7 @@ mod predicate;
 mod sorted;
 mod unasked;
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use chrono::Utc;
@@ -31,6 +31,7 @@ use lake_engine_delta::change::COMPACTION;
 use lake_engine_delta::clustered::positions;
 use lake_engine_delta::commit::MayWrite;
 use lake_engine_delta::files::FileKey;
+use lake_engine_delta::partition_zone::has_local_value;
 use lake_engine_delta::replace::parse_predicate;
 use lake_engine_delta::{
     CONFLICT, Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, LiveFile, Removes, Size, Snapshot,
@@ -360,13 +361,14 @@ pub(super) async fn write(
 ) -> Result<Written> {
     let names = by.map(|by| by.names.as_slice()).unwrap_or_default();
     let spec = WriteSpec::new(table, target_bytes)?.clustered_by(names)?;
-    let mut answers = Vec::new();
+    let (mut answers, mut local_values) = (Vec::new(), BTreeMap::new());
     let (cores, all_bytes) = (place.runner.cores().max(1), group.iter().map(|bin| size(bin)).sum::<u64>());
     let has_ranges = by.is_some() && session::is_for_cluster(&place.session.copied_config());
     let (mut queries, mut undivided) = (Vec::new(), Vec::new());
     for bin in group {
         match range_count(size(bin), all_bytes, target_bytes, cores) {
             ranges @ 2.. if has_ranges => queries.push((std::slice::from_ref(bin), ranges)),
+            _ if local_partition(table, bin).is_some() => queries.push((std::slice::from_ref(bin), 1)),
             _ => undivided.push(bin.clone()),
         }
     }
@@ -378,10 +380,17 @@ pub(super) async fn write(
         let (label, config) = (place.label.clone(), place.session.copied_config());
         let query = Query { id: fresh_query_id()?, label, plan, config, estimated_scan_bytes };
         let (progress, _unseen) = watch::channel(Vec::new());
-        answers.extend(place.runner.run(query, progress).await?);
+        let answer = place.runner.run(query, progress).await?;
+        if let Some(file) = bins.first().and_then(|bin| local_partition(table, bin)) {
+            local_values.extend(Written::read(&answer)?.adds.into_iter().map(|add| (add.path, &file.partition_values)));
+        }
+        answers.extend(answer);
     }
     let mut written = Written::read(&answers)?;
-    written.adds.iter_mut().for_each(|add| add.data_change = false);
+    for add in &mut written.adds {
+        add.data_change = false;
+        add.partition_values.extend(local_values.remove(&add.path).cloned().unwrap_or_default());
+    }
     if let Some(by) = by {
         let tags = by.tags(uuid::Uuid::new_v4().to_string());
         written.adds.iter_mut().for_each(|add| add.tags.get_or_insert_default().extend(tags.clone()));
@@ -397,6 +406,11 @@ pub(super) async fn write(
         return Err(EngineError::internal(message));
     }
     Ok(written)
+}
+
+/// A file of the bin, if its partition is a timestamp without an offset. New files keep that spelling, because its zone is unknown.
+fn local_partition<'a>(table: &Snapshot, bin: &'a [LiveFile]) -> Option<&'a LiveFile> {
+    bin.first().filter(|file| has_local_value(file, table.columns()))
 }
 
 /// A plan that gives the rows of each bin as a partition of its own. With several `ranges` there is one bin.
