@@ -126,3 +126,14 @@ def test_a_copy_ends_a_publication_by_itself_and_its_stream_goes_on(project, poi
     project.run()
     assert files(original) == before
     assert project.rows("a.t") == project.rows("b.u") == [*expected, (3,)]
+
+
+@pytest.mark.parametrize("table", ["a.plain", "plain"])
+def test_plain_files_follow_a_moved_warehouse_of_format_3(project, table):
+    lake(project, "sql", f"CREATE SCHEMA a; CREATE TABLE {table} USING parquet AS SELECT 1 AS id", warehouse="original")
+    for entry in project.folder.glob("original/.lake/catalog/_delta_log/*.json"):
+        entry.write_text(entry.read_text().replace("lake/warehouse/", "lake/something/"))
+    (project.folder / "original").rename(project.folder / "warehouse")
+    lake(project, "sql", f"INSERT INTO {table} VALUES (2)")
+    assert lake(project, "sql", "--output=csv", f"SELECT sum(id) AS n FROM {table}") == "n\n3\n"
+    assert not (project.folder / "original").exists()

@@ -42,14 +42,31 @@ async fn find_original(urls: &[String], catalog: &Snapshot, root: &str) -> Optio
     let above: BTreeSet<&str> =
         outside.flat_map(|url| url.match_indices('/').skip(3).filter_map(|(at, _)| url.get(..=at))).collect();
     let path = catalog.location().as_str().strip_prefix(root)?;
-    for origin in above {
+    for &origin in &above {
         let other = DeltaTable::open(catalog.stores(), &Url::parse(&format!("{origin}{path}")).ok()?).await;
         // Folders that are only guessed may be closed to this process.
         if other.is_ok_and(|other| other.is_some_and(|other| other.id() == catalog.id())) {
             return Some(origin.to_owned());
         }
     }
-    None
+    above.into_iter().find(|origin| urls.iter().any(|url| has_moved(url, origin, root))).map(str::to_owned)
+}
+
+/// Whether `origin` is gone, and the folder of a table of plain files is at the same place below `root`. Such a table would else be empty.
+fn has_moved(url: &str, origin: &str, root: &str) -> bool {
+    let exists = |url: &str| Url::parse(url).ok()?.to_file_path().ok()?.try_exists().ok();
+    let Some(path) = url.strip_prefix(origin).map(|path| path.trim_end_matches('/')).filter(|path| !path.is_empty())
+    else {
+        return false;
+    };
+    // Tables without a LOCATION are in `schema.db/table`, or right in the warehouse.
+    let is_default =
+        path.split_once('/').is_none_or(|(schema, table)| schema.strip_suffix(".db").is_some() && !table.contains('/'));
+    is_default
+        && exists(origin) == Some(false)
+        && exists(&format!("{root}{path}")) == Some(true)
+        && exists(&format!("{root}{path}/_delta_log")) == Some(false)
+        && (path.contains('/') || exists(&format!("{root}{path}/_SUCCESS")) == Some(true))
 }
 
 fn locations(objects: &mut Objects) -> Vec<String> {
