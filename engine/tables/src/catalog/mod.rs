@@ -43,7 +43,7 @@ pub use self::objects::{Edit, Objects, Otherwise, Place, SchemaOptions, View, fo
 pub use self::outside::{Outside, table_url};
 pub(crate) use self::overrides::NameChanges;
 use self::overrides::Overrides;
-pub use self::rules::{Expression, Hidden, Policy, Restriction, RuleEdit, TableRules};
+pub use self::rules::{Expression, Policy, Restriction, RuleEdit, RuleKind, TableRules};
 pub use self::spark_folder::check_spark_folder;
 pub use self::stored::Stored;
 pub use self::tables::{Found, Tables, named};

@@ -24,14 +24,15 @@ pub struct TableRules {
     pub masks: BTreeMap<String, Expression>,
     /// What an earlier table of this name has hidden, and the owner has not decided about since. Meanwhile the name is closed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub undecided: BTreeSet<Hidden>,
+    pub undecided: BTreeSet<RuleKind>,
 }
 
-/// What a rule hides.
+/// Row-level security, the row filter, or the mask of a column.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Hidden {
+pub enum RuleKind {
     Rows,
+    Filter,
     Column(String),
 }
 
@@ -87,14 +88,17 @@ impl TableRules {
     }
 
     /// What the policies, the row filter and the masks hide.
-    pub(super) fn hidden(&self) -> BTreeSet<Hidden> {
-        let rows = (self.has_row_security || self.row_filter.is_some()).then_some(Hidden::Rows);
-        self.masks.keys().cloned().map(Hidden::Column).chain(rows).collect()
+    pub(super) fn hidden(&self) -> BTreeSet<RuleKind> {
+        let rows =
+            [self.has_row_security.then_some(RuleKind::Rows), self.row_filter.as_ref().map(|_| RuleKind::Filter)];
+        self.masks.keys().cloned().map(RuleKind::Column).chain(rows.into_iter().flatten()).collect()
     }
 
     /// Whether they hide at least the same kinds of things as `other`.
     pub(super) fn covers(&self, other: &Self) -> bool {
-        let has_masks = other.masks.keys().all(|column| self.masks.contains_key(column));
+        let lacks_mask =
+            |target: &RuleKind| matches!(target, RuleKind::Column(column) if !self.masks.contains_key(column));
+        let has_masks = !other.hidden().union(&other.undecided).any(lacks_mask);
         self.hides_anything() && has_masks && (self.hides_rows() || !other.hides_rows())
     }
 
@@ -138,8 +142,8 @@ impl TableRules {
     /// `invalid-job` (code `policy`) for a name that is taken or missing, and for a second language.
     pub(super) fn change(&mut self, table: &TableName, edit: RuleEdit) -> Result<()> {
         self.undecided.retain(|hidden| match (hidden, &edit) {
-            (Hidden::Rows, RuleEdit::RowSecurity(_) | RuleEdit::RowFilter(_)) => false,
-            (Hidden::Column(name), RuleEdit::Mask { column, .. }) => name != column,
+            (RuleKind::Rows, RuleEdit::RowSecurity(_)) | (RuleKind::Filter, RuleEdit::RowFilter(_)) => false,
+            (RuleKind::Column(name), RuleEdit::Mask { column, .. }) => name != column,
             _ => true,
         });
         match edit {

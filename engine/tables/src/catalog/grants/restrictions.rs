@@ -5,7 +5,7 @@ use lake_job::TableName;
 use lake_proto::ErrorClass;
 
 use super::{Grant, Grantee, Grants, Right, Scope, User, denied};
-use crate::catalog::rules::{Hidden, Restriction, RuleEdit, TableRules, invalid};
+use crate::catalog::rules::{Restriction, RuleEdit, RuleKind, TableRules, invalid};
 
 const QUARANTINE: &str = "_quarantine";
 
@@ -132,9 +132,10 @@ impl Grants {
     }
 }
 
-fn decision(hidden: &Hidden) -> String {
+fn decision(hidden: &RuleKind) -> String {
     match hidden {
-        Hidden::Rows => "ENABLE or DISABLE ROW LEVEL SECURITY".to_owned(),
-        Hidden::Column(name) => format!("SET MASK or DROP MASK for column {name}"),
+        RuleKind::Rows => "ENABLE or DISABLE ROW LEVEL SECURITY".to_owned(),
+        RuleKind::Filter => "SET or DROP ROW FILTER".to_owned(),
+        RuleKind::Column(name) => format!("SET MASK or DROP MASK for column {name}"),
     }
 }
