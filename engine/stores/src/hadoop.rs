@@ -4,7 +4,7 @@ mod abfs;
 mod gcs;
 mod s3a;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lake_job::{Setting, StorageProfile};
 
@@ -17,31 +17,45 @@ pub struct HadoopSettings {
     s3: S3Settings,
     azure: AzureSettings,
     google: GoogleSettings,
+    /// The settings of single buckets that the program has made itself.
+    bucket_keys: BTreeSet<String>,
 }
 
 impl HadoopSettings {
     /// What the program's variables say, before it sets anything.
     pub fn from_environment(variable: impl Fn(&str) -> Option<String>) -> Self {
         let s3 = S3Settings::from_environment(variable);
-        Self { s3, azure: AzureSettings::default(), google: GoogleSettings::default() }
+        Self { s3, azure: AzureSettings::default(), google: GoogleSettings::default(), bucket_keys: BTreeSet::new() }
     }
 
     /// Sets or removes a setting of Spark. One that has no part in a profile is left out.
     pub fn set(&mut self, key: &str, value: Option<&str>) {
         let key = key.strip_prefix("spark.hadoop.").unwrap_or(key);
         let value = value.map(str::trim).filter(|value| !value.is_empty());
+        self.bucket_keys.remove(key);
+        self.bucket_keys.extend(value.filter(|_| key.starts_with("fs.s3a.bucket.")).map(|_| key.to_owned()));
         self.s3.set(key, value);
         self.azure.set(key, value);
         self.google.set(key, value);
     }
 
     /// Gives the keys `hadoop.fs.s3a.*` among the options of a catalogue to the bucket of one of its tables.
+    /// A bucket for which the program has set an endpoint or a key keeps its settings.
     pub fn set_for_table(&mut self, location: &str, options: &BTreeMap<String, String>) {
         let rest = location.split_once("://").filter(|(scheme, _)| scheme.starts_with("s3"));
         let Some(bucket) = rest.and_then(|(_, rest)| rest.split('/').next()) else { return };
+        if ["endpoint", "access.key"]
+            .iter()
+            .any(|name| self.bucket_keys.contains(&format!("fs.s3a.bucket.{bucket}.{name}")))
+        {
+            return;
+        }
         for (key, value) in options {
             if let Some(name) = key.strip_prefix("hadoop.fs.s3a.").filter(|name| !name.starts_with("bucket.")) {
-                self.set(&format!("fs.s3a.bucket.{bucket}.{name}"), Some(value));
+                self.s3.set(
+                    &format!("fs.s3a.bucket.{bucket}.{name}"),
+                    Some(value.trim()).filter(|value| !value.is_empty()),
+                );
             }
         }
     }
