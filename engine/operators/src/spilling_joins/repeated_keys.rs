@@ -41,8 +41,8 @@ pub(super) struct Reducer {
     pub(super) side: JoinSide,
     keys: Vec<PhysicalExprRef>,
     filter: Option<JoinFilter>,
-    /// Over the columns of the filter: the value of this side in one comparison.
-    compared: Option<PhysicalExprRef>,
+    /// Over the columns of the filter: the values of this side in one comparison, or in an OR of several.
+    compared: Vec<PhysicalExprRef>,
     /// The columns of this side that the rest of the filter reads. They count as keys.
     columns: BTreeSet<usize>,
     chunk_rows: usize,
@@ -64,11 +64,11 @@ impl Reducer {
         if calls_volatile(&join.node) || !has_frequent_key(&left_keys, left).ok()? {
             return None;
         }
-        let (mut compared, mut columns) = (None, BTreeSet::new());
+        let (mut compared, mut columns) = (Vec::new(), BTreeSet::new());
         if let Some(filter) = filter {
             for part in split_conjunction(filter.expression()) {
-                if let Some(value) = compared_value(part, filter, side).filter(|_| compared.is_none()) {
-                    compared = Some(value);
+                if let Some(values) = compared_values(part, filter, side).filter(|_| compared.is_empty()) {
+                    compared = values;
                     continue;
                 }
                 let read =
@@ -111,6 +111,16 @@ impl Reducer {
     }
 
     fn needed_rows(&self, rows: &RecordBatch) -> Result<UInt64Array> {
+        let mut needed = self.extreme_rows(rows, self.compared.first())?;
+        for value in self.compared.iter().skip(1) {
+            needed.extend(self.extreme_rows(rows, Some(value))?);
+        }
+        needed.sort_unstable();
+        needed.dedup();
+        Ok(needed.into())
+    }
+
+    fn extreme_rows(&self, rows: &RecordBatch, compared: Option<&PhysicalExprRef>) -> Result<Vec<u64>> {
         let mut keys = evaluate(&self.keys, rows)?;
         keys.extend(self.columns.iter().map(|column| Arc::clone(rows.column(*column))));
         let comparator = |values: &ArrayRef, descending| {
@@ -118,7 +128,7 @@ impl Reducer {
         };
         let by_key = keys.iter().map(|key| comparator(key, false)).collect::<Result<Vec<_>, _>>()?;
         let mut by_value = Vec::new();
-        if let Some((value, filter)) = self.compared.as_ref().zip(self.filter.as_ref()) {
+        if let Some((value, filter)) = compared.zip(self.filter.as_ref()) {
             let values = value.evaluate(&one_sided(filter, self.side, rows)?)?.into_array(rows.num_rows())?;
             by_value.extend([comparator(&values, false)?, comparator(&values, true)?]);
         }
@@ -133,21 +143,23 @@ impl Reducer {
                 }
             }
         }
-        let mut needed: Vec<u64> = groups.into_iter().flatten().map(|row| row as u64).collect();
-        needed.sort_unstable();
-        needed.dedup();
-        Ok(needed.into())
+        Ok(groups.into_iter().flatten().map(|row| row as u64).collect())
     }
 }
 
-/// The operand of `side`, if the condition holds for its least or its greatest value whenever it holds for any.
-fn compared_value(condition: &PhysicalExprRef, filter: &JoinFilter, side: JoinSide) -> Option<PhysicalExprRef> {
-    use Operator::{Gt, GtEq, Lt, LtEq, NotEq};
+/// The operands of `side`, if the condition holds for the least or the greatest value of one whenever it holds for any row.
+fn compared_values(condition: &PhysicalExprRef, filter: &JoinFilter, side: JoinSide) -> Option<Vec<PhysicalExprRef>> {
+    use Operator::{Gt, GtEq, Lt, LtEq, NotEq, Or};
+    if let Some(either) = condition.downcast_ref::<BinaryExpr>().filter(|binary| *binary.op() == Or) {
+        return Some(
+            [compared_values(either.left(), filter, side)?, compared_values(either.right(), filter, side)?].concat(),
+        );
+    }
     let comparison =
         condition.downcast_ref::<BinaryExpr>().filter(|binary| matches!(binary.op(), Gt | GtEq | Lt | LtEq | NotEq))?;
     let sides = (side_read(comparison.left(), filter)?, side_read(comparison.right(), filter)?);
     let value = if sides.0 == side { comparison.left() } else { comparison.right() };
-    (sides.0 != sides.1 && !value.data_type(filter.schema()).ok()?.is_nested()).then(|| Arc::clone(value))
+    (sides.0 != sides.1 && !value.data_type(filter.schema()).ok()?.is_nested()).then(|| vec![Arc::clone(value)])
 }
 
 fn has_frequent_key(keys: &[PhysicalExprRef], batches: &[RecordBatch]) -> Result<bool> {
