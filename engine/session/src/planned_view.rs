@@ -59,6 +59,7 @@ pub struct PlannedView {
 }
 
 impl PlannedView {
+    /// A view that hides nothing from its reader.
     pub fn new(name: &TableName, language: Language, context: SessionContext, plan: LogicalPlan) -> Result<Self> {
         let (schema, size) = (planning::columns(&context, &plan)?, PlanSize::measure(&plan, view_size)?);
         let (declared, in_postgres, inputs, comparable, denied_columns) = Default::default();
@@ -219,11 +220,13 @@ impl TableProvider for PlannedView {
     }
 }
 
+/// The size of the view that the scan reads, if it reads one.
 pub fn view_size(scan: &TableScan) -> Option<PlanSize> {
     let provider = source_as_provider(&scan.source).ok()?;
     provider.downcast_ref::<PlannedView>().map(|view| view.size)
 }
 
+/// The plan behind the table, if that is a view.
 pub fn view_plan(provider: &dyn TableProvider) -> Option<&LogicalPlan> {
     provider.downcast_ref::<PlannedView>().map(|view| &view.plan)
 }

@@ -1,7 +1,8 @@
-//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure, but for `recursion`.
+//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure, but for `recursion` and `subplan`.
 
 mod barriers;
 mod demand;
+mod fallible;
 mod plain;
 pub(crate) mod recursion;
 mod row_ids;

@@ -197,9 +197,7 @@ impl Client {
         self.warn_of_settings(&operation);
         let answer = changed.answer(operation)?;
         if let Err(error) = self.change_engine(&settings, &changed) {
-            // These may have been taken before the zone was refused.
-            self.session.set_switches(&from_spark_settings(settings.own()))?;
-            self.session.set_map_key_policy(settings.get(MAP_KEYS).unwrap_or_default())?;
+            self.change_engine(&changed, &settings)?;
             return Err(Fault { code: "setting".to_owned(), ..Fault::from(error) });
         }
         self.session.set_spark_settings(changed.own().clone());
@@ -210,12 +208,9 @@ impl Client {
     /// Gives the engine those of its settings that differ.
     fn change_engine(&self, old: &Settings, new: &Settings) -> Result<(), EngineError> {
         let ansi = new.get(ANSI).unwrap_or("true");
-        let Ok(is_ansi) = ansi.trim().to_ascii_lowercase().parse::<bool>() else {
-            return Err(EngineError::invalid(
-                "sql-plan",
-                format!("'{ansi}' is no value of {ANSI}: write true or false"),
-            ));
-        };
+        let invalid =
+            |_| EngineError::invalid("sql-plan", format!("'{ansi}' is no value of {ANSI}: write true or false"));
+        let is_ansi = ansi.trim().to_ascii_lowercase().parse::<bool>().map_err(invalid)?;
         self.session.set_switches(&from_spark_settings(new.own()))?;
         if let Some(policy) = new.get(MAP_KEYS).filter(|policy| old.get(MAP_KEYS) != Some(*policy)) {
             self.session.set_map_key_policy(policy)?;

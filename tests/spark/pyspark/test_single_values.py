@@ -46,3 +46,9 @@ def test_a_row_has_the_same_id_in_each_action(table):
     assert ids(table.orderBy("k")) == sorted(range(ROWS), key=lambda n: n * 7919 % 100)
     assert ids(table.filter("id >= 90").union(table.filter("id < 90"))) == [*range(90, ROWS), *range(90)]
     assert len(ids(table.distinct())) == len(ids(table.join(table.select("id"), "id"))) == ROWS
+
+
+def test_a_function_gets_only_the_rows_of_the_uses_that_read_its_result(table):
+    frame = table.withColumn("q", F.udf(lambda k: 100 // k, "long")("k"))
+    parts = frame.filter("k <> 0").select("q").union(frame.filter("k = 0").select(F.lit(1)))
+    assert parts.agg(F.sum("q")).first()[0] == 40 * (1 + sum(100 // k for k in range(1, 100)))

@@ -12,10 +12,6 @@ pub(super) struct SlidingXor {
     pub(super) values: usize,
 }
 
-fn count_values(columns: &[ArrayRef]) -> usize {
-    columns.first().map_or(0, |column| column.len() - column.logical_null_count())
-}
-
 impl Accumulator for SlidingXor {
     fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
         self.values += count_values(columns);
@@ -47,4 +43,8 @@ impl Accumulator for SlidingXor {
     fn merge_batch(&mut self, states: &[ArrayRef]) -> Result<()> {
         self.update_batch(states)
     }
+}
+
+fn count_values(columns: &[ArrayRef]) -> usize {
+    columns.first().map_or(0, |column| column.len() - column.logical_null_count())
 }

@@ -13,6 +13,7 @@ use datafusion::physical_optimizer::ensure_requirements::EnsureRequirements;
 use datafusion::physical_optimizer::output_requirements::OutputRequirements;
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::limit::GlobalLimitExec;
+use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 
 use crate::barrier::BarrierKind;
@@ -54,10 +55,17 @@ impl PhysicalOptimizerRule for SortedOffsets {
 
 /// As for the order of the whole query, whose rule also removes these marks later. A sort with a limit stays by itself.
 fn require_own_order(node: Plan, config: &ConfigOptions) -> Result<Transformed<Plan>> {
-    if node.is::<GlobalLimitExec>() && node.fetch().is_none() {
+    if node.is::<GlobalLimitExec>() && (node.fetch().is_none() || node.children().into_iter().any(is_whole_sort)) {
         return OutputRequirements::new_add_mode().optimize(node, config).map(Transformed::yes);
     }
     Ok(Transformed::no(node))
+}
+
+fn is_whole_sort(node: &Plan) -> bool {
+    match node.downcast_ref::<ProjectionExec>() {
+        Some(projection) => is_whole_sort(projection.input()),
+        None => node.is::<SortExec>() && node.fetch().is_none(),
+    }
 }
 
 fn add_barrier(node: Plan) -> Result<Transformed<Plan>> {

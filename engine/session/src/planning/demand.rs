@@ -28,10 +28,13 @@ impl Demand {
     /// Has all that any of them needs. Each column gets a condition of its own, which can move further down than one over several.
     pub(super) fn union(demands: &[Self]) -> Option<Self> {
         let mut filters = demands.first()?.filters.clone();
+        filters.retain(is_comparison);
         let compared: BTreeSet<Column> = filters.iter().flat_map(Expr::column_refs).cloned().collect();
         filters.retain(|filter| demands.iter().all(|demand| demand.filters.contains(filter)));
         for column in &compared {
-            let is_own = |filter: &&Expr| !filters.contains(filter) && filter.column_refs().into_iter().eq([column]);
+            let is_own = |filter: &&Expr| {
+                is_comparison(filter) && !filters.contains(filter) && filter.column_refs().into_iter().eq([column])
+            };
             let each = demands.iter().map(|demand| conjunction(demand.filters.iter().filter(is_own).cloned()));
             let any = each.collect::<Option<Vec<Expr>>>().and_then(disjunction);
             filters.extend(any);

@@ -1,20 +1,22 @@
 //! Gives the rows that `monotonically_increasing_id()` numbers the same order in each query. Pure.
 //!
-//! Files are read by one task, one after the other. A sort and a union keep the order of their inputs. The rows of a join or an
-//! aggregate have none, so they are sorted by all columns, also by those that this query does not read.
+//! Files are read by one task, one after the other. A sort and a union keep the order of their inputs, and a join that of its
+//! left side. The rows of an aggregate have none, so they are sorted by all columns, also by those that this query does not read.
 
 use std::sync::Arc;
 
 use arrow::row::{RowConverter, SortField};
 use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{Column, JoinType};
 use datafusion::error::Result;
 use datafusion::functions_window::expr_fn::row_number;
-use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, Projection, Sort, SortExpr, Union, Window, lit};
+use datafusion::logical_expr::{Aggregate, Expr, Join, LogicalPlan, Projection, Sort, SortExpr, Union, Window, lit};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::is_spoken;
 use lake_engine_base::switches::Switches;
 use lake_engine_sql::spark::with_sort_keys;
 
+use super::fallible::{LiftedPlan, lift, project};
 use super::sharing::Extractor;
 use super::subplan::{Subplan, SubplanKind, renamed, scanned};
 use crate::partition_order::serial;
@@ -63,9 +65,10 @@ fn in_order(extractor: &mut Extractor, plan: LogicalPlan) -> Result<Transformed<
         return Ok(Transformed::no(plan));
     }
     let sorted = match &plan {
-        _ if !has_order(&plan) => sort_by_values(Vec::new(), plan)?,
-        LogicalPlan::Window(window) if !window_keys(window).is_empty() => sort_by_values(window_keys(window), plan)?,
+        _ if !has_order(&plan) => sort_by_values(Vec::new(), &plan)?,
+        LogicalPlan::Window(window) if !window_keys(window).is_empty() => sort_by_values(window_keys(window), &plan)?,
         LogicalPlan::Sort(_) => break_ties(extractor, plan)?,
+        LogicalPlan::Join(join) => in_left_order(extractor, join)?,
         LogicalPlan::Union(union) => concatenate(extractor, union)?,
         LogicalPlan::TableScan(_) => match scanned::<Subplan>(&plan).map(|subplan| &subplan.kind) {
             Some(SubplanKind::RowIds { id, .. }) => sort(ascending(&plan).skip(*id).take(1).collect(), plan),
@@ -86,6 +89,12 @@ fn has_order(node: &LogicalPlan) -> bool {
             scanned::<PlannedView>(node).is_none_or(|view| has_order(&view.plan))
                 && scanned::<Subplan>(node).is_none_or(|subplan| matches!(subplan.kind, SubplanKind::RowIds { .. }))
         }
+        // A product must meet the filter above it before it is sorted.
+        LogicalPlan::Join(join) => {
+            matches!(join.join_type, JoinType::Inner | JoinType::Left | JoinType::LeftSemi | JoinType::LeftAnti)
+                && (!join.on.is_empty() || join.filter.is_some())
+                && has_order(&join.left)
+        }
         LogicalPlan::EmptyRelation(_)
         | LogicalPlan::Limit(_)
         | LogicalPlan::Sort(_)
@@ -104,11 +113,20 @@ fn break_ties(extractor: &mut Extractor, plan: LogicalPlan) -> Result<LogicalPla
     };
     let input = own.input.as_ref().clone();
     if !has_order(&input) {
-        return sort_by_values(own.expr.clone(), input);
+        return sort_by_values(own.expr.clone(), &input);
     }
     let input = numbered(extractor, input)?;
     let expr = own.expr.iter().cloned().chain(ascending(&input).last()).collect();
     renamed(LogicalPlan::Sort(Sort { expr, input: Arc::new(input), fetch: own.fetch }), plan.schema())
+}
+
+fn in_left_order(extractor: &mut Extractor, join: &Join) -> Result<LogicalPlan> {
+    let left = Arc::new(numbered(extractor, join.left.as_ref().clone())?);
+    let mut keys: Vec<SortExpr> = ascending(&left).last().into_iter().collect();
+    let rows = LogicalPlan::Join(Join { left, ..join.clone() }).recompute_schema()?;
+    let LiftedPlan { plan: rows, values } = lift(&rows, &mut 0)?;
+    keys.extend(value_keys(&rows, &|column| !values.contains_key(column) && !join.left.schema().has_column(column))?);
+    project(join.schema.iter().map(Expr::from).collect(), sort(keys, rows))
 }
 
 fn concatenate(extractor: &mut Extractor, union: &Union) -> Result<LogicalPlan> {
@@ -130,20 +148,29 @@ fn numbered(extractor: &mut Extractor, rows: LogicalPlan) -> Result<LogicalPlan>
     as_subplan(extractor, LogicalPlan::Window(window), id)
 }
 
+/// A column that may fail is represented by its arguments, because the query may not read it.
+fn sort_by_values(mut keys: Vec<SortExpr>, rows: &LogicalPlan) -> Result<LogicalPlan> {
+    let LiftedPlan { plan, values } = lift(rows, &mut 0)?;
+    keys.extend(value_keys(&plan, &|column| !values.contains_key(column))?);
+    let sorted = sort(keys, plan);
+    if values.is_empty() { Ok(sorted) } else { project(rows.schema().iter().map(Expr::from).collect(), sorted) }
+}
+
 /// Floating-point columns come last, because the last bits of a sum differ between queries.
-fn sort_by_values(mut keys: Vec<SortExpr>, rows: LogicalPlan) -> Result<LogicalPlan> {
+fn value_keys(rows: &LogicalPlan, is_wanted: &dyn Fn(&Column) -> bool) -> Result<Vec<SortExpr>> {
     // A reader with rights to some columns may not sort by the others.
-    if !reads_view(&rows, &|view| !view.denied_columns.is_empty())? {
-        let mut columns: Vec<_> = rows.schema().fields().iter().zip(ascending(&rows)).collect();
-        columns.retain(|(field, _)| {
-            field.name() != Aggregate::INTERNAL_GROUPING_ID
-                && !field.data_type().is_null()
-                && RowConverter::supports_fields(&[SortField::new(field.data_type().clone())])
-        });
-        columns.sort_by_key(|(field, _)| field.data_type().is_floating());
-        keys.extend(columns.into_iter().map(|(_, key)| key));
+    if reads_view(rows, &|view| !view.denied_columns.is_empty())? {
+        return Ok(Vec::new());
     }
-    Ok(sort(keys, rows))
+    let mut columns: Vec<_> = rows.schema().fields().iter().zip(rows.schema().columns()).collect();
+    columns.retain(|(field, column)| {
+        is_wanted(column)
+            && field.name() != Aggregate::INTERNAL_GROUPING_ID
+            && !field.data_type().is_null()
+            && RowConverter::supports_fields(&[SortField::new(field.data_type().clone())])
+    });
+    columns.sort_by_key(|(field, _)| field.data_type().is_floating());
+    Ok(columns.into_iter().map(|(_, column)| Expr::Column(column).sort(true, true)).collect())
 }
 
 fn sort(expr: Vec<SortExpr>, rows: LogicalPlan) -> LogicalPlan {

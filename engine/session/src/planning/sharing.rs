@@ -207,12 +207,17 @@ impl TreeNodeRewriter for Extractor {
 
 /// In Spark and PostgreSQL, each use of such a view draws values of its own.
 fn is_random(view: &LogicalPlan) -> bool {
-    calls(view, &["gen_random_uuid", "random", "randstr", "shuffle", "uuid"])
+    calls(view, &["random", "randstr", "shuffle", "uuid"])
         || plan_contains(view, &mut |node| scanned::<PlannedView>(node).is_some_and(|view| is_random(&view.plan)))
 }
 
 fn calls(plan: &LogicalPlan, functions: &[&str]) -> bool {
-    let mut is_call = |part: &Expr| matches!(part, Expr::ScalarFunction(call) if functions.iter().any(|name| call.name().contains(name)));
+    let mut is_call = |part: &Expr| match part {
+        Expr::ScalarFunction(call) => {
+            functions.contains(&call.name().trim_start_matches("spark_")) || functions.contains(&call.name())
+        }
+        _ => false,
+    };
     plan_contains(plan, &mut |node| node_contains(node, &mut is_call))
 }
 

@@ -12,7 +12,7 @@ use datafusion::common::{DFSchema, internal_datafusion_err};
 use datafusion::datasource::DefaultTableSource;
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::error::Result;
-use datafusion::logical_expr::expr_rewriter::unnormalize_cols;
+use datafusion::logical_expr::expr_rewriter::{unnormalize_col, unnormalize_cols};
 use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{
     Expr, LogicalPlan, LogicalPlanBuilder, Projection, TableProviderFilterPushDown, TableType, ident, lit,
@@ -28,6 +28,7 @@ use lake_macros::async_impl;
 use parking_lot::Mutex;
 
 use super::demand::{Demand, is_comparison};
+use super::fallible::{can_guard, guard_columns};
 use super::recursion::{Recursion, collect_few};
 use super::row_ids::in_file_order;
 use super::{OptimizedPlan, columns};
@@ -104,7 +105,8 @@ impl Subplan {
             }
             _ => (self.session.clone(), &self.plan),
         };
-        let mut plan = LogicalPlanBuilder::from(renamed(plan.clone(), &DFSchema::try_from(self.schema.clone())?)?);
+        let plan = guard_columns(plan, &self.demands.lock())?;
+        let mut plan = LogicalPlanBuilder::from(renamed(plan, &DFSchema::try_from(self.schema.clone())?)?);
         if let Some(filter) = conjunction(demand.filters.clone()) {
             plan = plan.filter(filter)?;
         }
@@ -135,7 +137,9 @@ impl TableProvider for Subplan {
     }
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> Result<Vec<TableProviderFilterPushDown>> {
-        let support = |filter: &&Expr| match is_comparison(filter) && !matches!(self.kind, SubplanKind::Materialized) {
+        let schema = DFSchema::try_from(self.schema.clone())?;
+        let is_useful = |filter: &Expr| is_comparison(filter) || can_guard(&unnormalize_col(filter.clone()), &schema);
+        let support = |filter: &&Expr| match is_useful(filter) && !matches!(self.kind, SubplanKind::Materialized) {
             true => TableProviderFilterPushDown::Inexact,
             false => TableProviderFilterPushDown::Unsupported,
         };
@@ -207,6 +211,6 @@ fn note_demands(plan: &LogicalPlan, config: &SessionConfig, readers: Readers) ->
     visited.map(drop)
 }
 
-fn column_name(position: usize) -> String {
+pub(super) fn column_name(position: usize) -> String {
     format!("_{position}")
 }

@@ -21,9 +21,11 @@ use super::Plan;
 /// Rows in memory cannot spill later. So they stay there only while less than one of so many parts of the pool is in use.
 const MEMORY_PARTS: usize = 4;
 
+type Computation = BoxFuture<'static, SharedResult<Arc<[Partition]>>>;
+
 /// Any reader drives the future, because the one that began it may not be polled again.
 #[derive(Default)]
-pub(super) struct StoredRows(OnceLock<Shared<BoxFuture<'static, SharedResult<Arc<[Partition]>>>>>);
+pub(super) struct StoredRows(OnceLock<Shared<Computation>>);
 
 struct Partition {
     first: Vec<RecordBatch>,

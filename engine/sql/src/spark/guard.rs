@@ -149,8 +149,7 @@ fn guard_arguments(call: &mut AggregateFunctionParams, schema: &DFSchema) -> boo
     let Some(filter) = call.filter.as_ref().filter(|filter| is_of_one_row(filter)) else { return false };
     let mut is_changed = false;
     for value in call.args.iter_mut().chain(call.order_by.iter_mut().map(|key| &mut key.expr)) {
-        let is_guarded = matches!(value, Expr::Case(case) if case.expr == operand() && case.else_expr.is_none() && case.when_then_expr.iter().all(|(when, _)| when == filter));
-        if !is_guarded && value.any_column_refs() && may_fail(value, schema) {
+        if !is_guarded_by(value, filter) && value.any_column_refs() && may_fail(value, schema) {
             *value = Expr::Case(Case::new(operand(), vec![(filter.clone(), Box::new(std::mem::take(value)))], None));
             is_changed = true;
         }
@@ -158,9 +157,14 @@ fn guard_arguments(call: &mut AggregateFunctionParams, schema: &DFSchema) -> boo
     is_changed
 }
 
+fn is_guarded_by(value: &Expr, filter: &Expr) -> bool {
+    let Expr::Case(Case { expr, when_then_expr, else_expr: None }) = value else { return false };
+    *expr == operand() && when_then_expr.iter().all(|(when, _)| **when == *filter)
+}
+
 /// Whether the value cannot be computed for each row. What can is left as it is, because files are left out by plain conditions
 /// alone.
-pub(crate) fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
+pub fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
     exists(value, |node| match node {
         Expr::BinaryExpr(BinaryExpr { op: Operator::Divide | Operator::Modulo, right, .. }) => {
             !is_other_than_zero(right)

@@ -30,6 +30,7 @@ use lake_engine_base::dialect::{EvalMode, Spoken};
 use lake_engine_functions::{self as functions, string_casts};
 
 pub(crate) use self::arithmetic::{Operation, flatten_sums};
+pub use self::guard::may_fail;
 pub(crate) use self::nans::{NAME as NORMALIZE_NAN, normalize_aggregate};
 pub(crate) use self::ordered_rows::OrderedRows;
 pub use self::ordered_rows::with_sort_keys;

@@ -107,9 +107,8 @@ impl IcebergProvider {
             && self.metadata_table.is_none()
             && own_table(warehouse, name.clone(), user.clone()).await?.sensitive_columns().next().is_some()
         {
-            return Err(unsupported(format!(
-                "{name} has sensitive columns: read it with VERSION AS OF, or by its change feed"
-            )));
+            let message = format!("{name} has sensitive columns: read it with VERSION AS OF, or by its change feed");
+            return Err(unsupported(message));
         }
         let table = self.source.open().await?;
         let Some(wanted) = self.metadata_table else { return Box::pin(table.provider(&self.selection)).await };

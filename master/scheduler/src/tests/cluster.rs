@@ -520,6 +520,9 @@ async fn execute(
 /// With our aggregate functions, as a real worker has them.
 fn context(config: SessionConfig) -> Arc<TaskContext> {
     let session = SessionContext::new_with_config(config);
+    for function in lake_engine_session::functions::functions().scalar_functions.into_values() {
+        session.register_udf(function.as_ref().clone());
+    }
     for function in lake_engine_session::functions::functions().aggregate_functions.into_values() {
         session.register_udaf(function.as_ref().clone());
     }

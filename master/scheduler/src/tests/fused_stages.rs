@@ -53,7 +53,7 @@ async fn small_stages_are_fused_and_large_ones_stay() {
         // Each task would draw other customers.
         (by_chance.as_str(), vec![2, 2], vec![2, 2], vec![2, 2]),
         // Each task could give them other numbers.
-        (NUMBERED, vec![2, 2], vec![2, 2], vec![2, 2]),
+        (NUMBERED, vec![2, 1, 2], vec![1, 2], vec![2, 1, 2]),
     ];
     for (sql, plain, fused, large) in rows {
         cluster.fuse_stages(false);

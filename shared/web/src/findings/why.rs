@@ -202,7 +202,7 @@ pub(crate) fn work(operator: &str) -> String {
         "LatestRowsExec" => "keeping the first rows of each key",
         "PythonMapExec" => "running Python",
         "RangeBoundsExec" | "RangeRouteExec" | "RangeSampleExec" => "dividing rows for a sort",
-        "SharedRowsExec" => "sharing rows",
+        "SubplanExec" => "sharing rows",
         "RecursiveQueryExec" => "repeating a query",
         "PlaceholderRowExec" | "EmptyExec" | "LazyMemoryExec" => "making rows",
         "UnnestExec" => "unnesting arrays",
