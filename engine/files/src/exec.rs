@@ -384,7 +384,7 @@ impl Reader {
                     requests: self.stores.requests(&spec.base),
                     predicate: self.scan.predicate.as_ref(),
                     has_other_case: spec.has_other_case,
-                    refuses_lossy_casts: false,
+                    type_origin: None,
                 };
                 parquet::read(&read, &self.context).await
             }

@@ -18,6 +18,7 @@ mod csv;
 mod days;
 mod discover;
 mod encoding;
+mod exact_numbers;
 mod exec;
 mod file_names;
 mod folders;

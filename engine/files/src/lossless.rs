@@ -5,8 +5,10 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, SchemaRef};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr_adapter::{
     DefaultPhysicalExprAdapterFactory, PhysicalExprAdapter, PhysicalExprAdapterFactory,
@@ -14,18 +16,29 @@ use datafusion::physical_expr_adapter::{
 use lake_engine_base::EngineError;
 use lake_engine_base::sql_type::sql_type;
 
+use crate::exact_numbers::{checked, may_round};
 use crate::schema::readable;
 use crate::union::widened;
 
+/// Where the types of a scan come from.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum TypeOrigin {
+    /// No user has asked for a cast to them.
+    OtherFiles,
+    /// The user has asked for the cast, so only a rounded number is refused.
+    Declared,
+}
+
 #[derive(Debug)]
 pub(crate) struct LosslessAdapterFactory {
+    pub(crate) origin: TypeOrigin,
     pub(crate) file_name: String,
 }
 
 impl PhysicalExprAdapterFactory for LosslessAdapterFactory {
     fn create(&self, table: SchemaRef, file: SchemaRef) -> Result<Arc<dyn PhysicalExprAdapter>> {
         let inner = DefaultPhysicalExprAdapterFactory.create(table.clone(), file.clone())?;
-        Ok(Arc::new(LosslessAdapter { inner, table, file, file_name: self.file_name.clone() }))
+        Ok(Arc::new(LosslessAdapter { inner, table, file, origin: self.origin, file_name: self.file_name.clone() }))
     }
 }
 
@@ -34,6 +47,7 @@ struct LosslessAdapter {
     inner: Arc<dyn PhysicalExprAdapter>,
     table: SchemaRef,
     file: SchemaRef,
+    origin: TypeOrigin,
     file_name: String,
 }
 
@@ -42,6 +56,7 @@ impl PhysicalExprAdapter for LosslessAdapter {
         for column in collect_columns(&expression) {
             let type_in = |schema: &SchemaRef| Some(readable(schema.fields().find(column.name())?.1.data_type()));
             if let Some((stored, wanted)) = type_in(&self.file).zip(type_in(&self.table))
+                && self.origin == TypeOrigin::OtherFiles
                 && !is_lossless(&stored, &wanted)
             {
                 let message = format!(
@@ -55,7 +70,18 @@ impl PhysicalExprAdapter for LosslessAdapter {
                 return Err(EngineError::invalid("schema-conflict", message).into());
             }
         }
-        self.inner.rewrite(expression)
+        let adapted = self.inner.rewrite(expression)?.transform_up(|node| {
+            let column = node.downcast_ref::<Column>();
+            let fields = column
+                .and_then(|column| self.file.fields().find(column.name()).zip(self.table.fields().find(column.name())));
+            Ok(match fields {
+                Some(((_, stored), (_, wanted))) if may_round(stored.data_type(), wanted.data_type()) => {
+                    Transformed::yes(checked(node, stored, wanted.data_type(), &self.file_name))
+                }
+                _ => Transformed::no(node),
+            })
+        });
+        adapted.data()
     }
 }
 

@@ -44,7 +44,7 @@ use tokio::sync::OnceCell;
 
 use super::input::OpenFile;
 use super::listing::SourceFile;
-use super::lossless::LosslessAdapterFactory;
+use super::lossless::{LosslessAdapterFactory, TypeOrigin};
 use super::{bounds, schema};
 
 /// Read at once from a file's end; most footers fit.
@@ -221,8 +221,8 @@ pub(super) struct Read<'a> {
     pub predicate: Option<&'a Arc<dyn PhysicalExpr>>,
     /// Files may spell the table's names in another case.
     pub has_other_case: bool,
-    /// The table's types may be those of another file alone, and no user has asked for a cast to them.
-    pub refuses_lossy_casts: bool,
+    /// `None` for the source of a job, whose casts are not checked.
+    pub type_origin: Option<TypeOrigin>,
 }
 
 impl Read<'_> {
@@ -275,9 +275,9 @@ pub(super) async fn read(
     if let Some(predicate) = read.predicate.filter(|_| !is_renamed) {
         source = source.with_predicate(lossy_casts::keep(predicate, read.table)?);
     }
-    let inner: Arc<dyn PhysicalExprAdapterFactory> = match read.refuses_lossy_casts {
-        true => Arc::new(LosslessAdapterFactory { file_name: read.file.name.clone() }),
-        false => Arc::new(DefaultPhysicalExprAdapterFactory),
+    let inner: Arc<dyn PhysicalExprAdapterFactory> = match read.type_origin {
+        Some(origin) => Arc::new(LosslessAdapterFactory { origin, file_name: read.file.name.clone() }),
+        None => Arc::new(DefaultPhysicalExprAdapterFactory),
     };
     let dates = OldDates { inner, known: None };
     // The URL only has to be one that every session knows: the bytes come through the factory's store.

@@ -81,6 +81,25 @@ def test_parquet_files_are_not_cast_with_loss_to_the_first_one(spark):
     assert sorted(spark.read.schema("c0 double").parquet("files").collect()) == [(1.0,), (2.75,)]
 
 
+@pytest.mark.parametrize(("kind", "exact", "rounded"), [
+    ("int", 2.0, 2.75), ("array<int>", [-0.0], [2.75]), ("struct<a:long>", {"a": 2.0}, {"a": 2.75}), ("double", 2**53, 2**53 + 1),
+    ("decimal(9,2)", decimal.Decimal("1.250"), decimal.Decimal("1.251"))])
+def test_a_declared_type_rounds_no_number_of_a_parquet_file(spark, kind, exact, rounded):
+    for name, value in (("exact", exact), ("rounded", rounded)):
+        pyarrow.parquet.write_table(pyarrow.table({"v": [value, None]}), f"{name}.parquet")
+    reader = spark.read.schema(f"v {kind}")
+    assert [row.asDict(True)["v"] for row in reader.parquet("exact.parquet").collect()] == [exact, None]
+    with pytest.raises(Exception, match="PARQUET_COLUMN_DATA_TYPE_MISMATCH.*rounded.parquet"):
+        reader.parquet("rounded.parquet").collect()
+
+
+def test_a_first_file_of_doubles_rounds_no_key_of_the_second(spark):
+    for name, value in (("0", 0.5), ("1", 2**53 + 1)):
+        pyarrow.parquet.write_table(pyarrow.table({"v": [value]}), f"{name}.parquet")
+    with pytest.raises(Exception, match="has 9007199254740993"):
+        spark.read.parquet("0.parquet", "1.parquet").collect()
+
+
 def test_timestamp_partitions_without_an_offset_are_in_the_zone_of_the_session(spark):
     spark.conf.set("spark.sql.session.timeZone", "Europe/Vienna")
     seven = "2026-03-01 07:00:00"

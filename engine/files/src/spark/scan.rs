@@ -26,6 +26,7 @@ use super::{Format, Options, types};
 use crate::exec::Reader;
 use crate::input::OpenFile;
 use crate::listing::display_name;
+use crate::lossless::TypeOrigin;
 use crate::pieces::{Part, Piece};
 use crate::schema::UTC;
 use crate::{ahead, parquet};
@@ -145,7 +146,11 @@ impl SparkScan {
                     requests: reader.stores.requests(&piece.base),
                     predicate: reader.scan.predicate.as_ref(),
                     has_other_case: reader.scan.spec.has_other_case,
-                    refuses_lossy_casts: !reader.scan.spec.is_declared,
+                    type_origin: Some(if reader.scan.spec.is_declared {
+                        TypeOrigin::Declared
+                    } else {
+                        TypeOrigin::OtherFiles
+                    }),
                 };
                 parquet::read(&read, &reader.context).await
             }
