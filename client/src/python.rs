@@ -68,6 +68,12 @@ pub(crate) fn launch(arguments: &[OsString], at: usize, package: Package) -> Res
         match exec(&submission, settings, arguments, package)? {}
     }
     let mut settings = settings(&submission)?;
+    if !settings.contains_key(DEPLOY_MODE)
+        && variable("LAKE_DEPLOY_MODE").is_some_and(|mode| mode != "client")
+        && settings.contains_key(MASTER)
+    {
+        say("warning: LAKE_DEPLOY_MODE is for a job.toml, and this program runs in client mode: pass --deploy-mode");
+    }
     let mode = resolve_mode(&mut settings)?;
     check_file(&submission.program)?;
     note_libraries(&settings);

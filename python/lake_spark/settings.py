@@ -39,10 +39,22 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
         # A program must not leave the branch that it was started on.
         settings[BRANCH] = launch_settings()[BRANCH]
     settings.update(implied_settings(settings))
-    settings["spark.sql.warehouse.dir"] = absolute_path(settings.get("spark.sql.warehouse.dir", "spark-warehouse"))
+    settings["spark.sql.warehouse.dir"] = warehouse_location(settings)
     jvm_zone = re.search(r"-Duser\.timezone=[\"']?([^\s\"']+)", settings.get("spark.driver.extraJavaOptions", ""))
     settings.setdefault("spark.sql.session.timeZone", jvm_zone[1] if jvm_zone else host_time_zone())
     return settings
+
+
+def warehouse_location(settings: dict[str, str]) -> str:
+    """As in Spark, a configured folder without a scheme is in the default file system, and the default folder is on this host."""
+    folder, default = settings.get("spark.sql.warehouse.dir"), settings.get("spark.hadoop.fs.defaultFS", "file:///")
+    if folder and ":/" not in folder and not default.startswith("file:"):
+        scheme, _, rest = default.partition("://")
+        if folder.startswith("/") and any(scheme in schemes for schemes in STORE_SETTINGS):
+            return f"{scheme}://{rest.partition('/')[0]}{folder}"
+        print(f"warning: the warehouse '{folder}' is on this host, and not in fs.defaultFS: give spark.sql.warehouse.dir a whole URL",
+              file=sys.stderr)
+    return absolute_path(folder or "spark-warehouse")
 
 
 def launch_settings() -> dict[str, str]:

@@ -24,11 +24,24 @@ def test_a_program_keeps_an_option_branch_of_its_own(submit):
     assert submit("--", "import sys\nprint(sys.argv[2])", "--branch", "x").stdout == "x\n"
 
 
+def test_the_deploy_mode_of_jobs_is_not_ignored_silently(submit):
+    done = submit("--master", "spark://127.0.0.1:1", "print('here')\n", env={"LAKE_DEPLOY_MODE": "cluster"})
+    assert done.stdout == "here\n" and "pass --deploy-mode" in done.stderr, done.stderr
+
+
 def test_a_default_file_system_in_core_site_is_refused(submit, tmp_path):
     site(tmp_path, "fs.defaultFS", "s3a://gold")
     done = submit(WRITER, env={"HADOOP_CONF_DIR": str(tmp_path)})
     assert done.returncode != 0 and "fs.defaultFS" in done.stderr, done.stderr
     assert not (tmp_path / "written").exists()
+
+
+def test_a_warehouse_without_a_scheme_is_in_the_default_file_system(submit, tmp_path):
+    site(tmp_path, "fs.defaultFS", "s3a://gold/")
+    program = "from lake_spark.settings import application_settings\nprint(application_settings({})['spark.sql.warehouse.dir'])"
+    variables = {"HADOOP_CONF_DIR": str(tmp_path)}
+    assert submit("--conf", "spark.sql.warehouse.dir=/tables", program, env=variables).stdout == "s3a://gold/tables\n"
+    assert "not in fs.defaultFS" in submit("--conf", "spark.sql.warehouse.dir=tables", program, env=variables).stderr
 
 
 def test_the_endpoint_of_core_site_counts_unless_a_setting_names_another(submit, tmp_path):
