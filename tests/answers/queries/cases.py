@@ -10,6 +10,7 @@ import range_joins
 import rewrites
 import scans
 import sorts
+import version1
 import windows
 from relations import FILTERING_JOINS, MOST_ROWS, OUTER_JOINS, Relations, TooLarge, relation, scan
 from selections import INEXACT, Selection, checksums
@@ -17,15 +18,15 @@ from tables import COLUMNS, MAX_ROWS, STRUCTS_FOR_DUCKDB, TABLES
 from tree import Sql, listed, sql
 from values import columns_of, select_list
 
-GENERAL, CHANGES = "general", "changes"
+GENERAL, CHANGES, VERSION_1 = "general", "changes", "version-1"
 # The kinds of queries that aim at one operator each.
 OPERATORS: dict[str, Callable[[Relations], Selection]] = {
     "ranges": range_joins.by_ranges, "asof": range_joins.as_of, "windows": windows.windowed, "top": sorts.top_of_keys,
     "sorts": sorts.whole_sort, "aggregates": aggregates.grouped, "json": scans.json_members, "fields": scans.struct_fields,
     "wide": scans.wide_read, "totals": rewrites.totals, "rewrites": rewrites.shaped, "laws": laws.law}
 # Each with its weight.
-KINDS = {GENERAL: 18, CHANGES: 3} | dict.fromkeys(OPERATORS, 1) | {"ranges": 3, "windows": 3, "aggregates": 3, "totals": 4,
-                                                                   "rewrites": 8, "laws": 5}
+KINDS = {GENERAL: 18, CHANGES: 3, VERSION_1: 2} | dict.fromkeys(OPERATORS, 1) | {
+    "ranges": 3, "windows": 3, "aggregates": 3, "totals": 4, "rewrites": 8, "laws": 5}
 # An answer with more than this part of the most rows of a relation is summed up by the query.
 ANSWERED_PARTS = 20
 SUMS = {"id": "sum(id % 1000003)", "k": "sum(k)", "n": "sum(n)", "d": "sum(d)", "t": "sum(day(t))", "s": "sum(length(s))",
@@ -43,6 +44,8 @@ class Case:
     is_ordered: bool = False
     # The table that it changes; none for a query.
     target: str = ""
+    # Of the SQL: 2 is Spark's.
+    version: int = 2
 
 
 def kind_of(seed: int, number: int, kinds: Sequence[str]) -> str:
@@ -52,6 +55,8 @@ def kind_of(seed: int, number: int, kinds: Sequence[str]) -> str:
 
 def case(seed: int, number: int, count: Callable[[str], int], kind: str = GENERAL, table_rows: int = MAX_ROWS) -> Case:
     made = Relations(random.Random(f"{seed} {number}"), count, min(MOST_ROWS, 10 * table_rows))
+    if kind == VERSION_1:
+        return Case(version1.query(made), version=1)
     if kind == CHANGES:
         table = made.chance.choices(TABLES, [table.weight for table in TABLES])[0]
         return Case(changes.change(made, table), target=table.name)

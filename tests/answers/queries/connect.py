@@ -1,5 +1,6 @@
 """A session of Spark Connect that sends SQL and gets Arrow. PySpark's own client takes longer than most queries."""
 import uuid
+from typing import Any
 
 import grpc
 import pyarrow
@@ -11,7 +12,7 @@ CHANNEL_OPTIONS = [("grpc.max_receive_message_length", -1), ("grpc.enable_http_p
 class Session:
     def __init__(self, address: str, timeout_seconds: float) -> None:
         self.service = proto.SparkConnectServiceStub(grpc.insecure_channel(address, CHANNEL_OPTIONS))
-        self.head = {"session_id": str(uuid.uuid4()), "user_context": {"user_id": "lake"}, "client_type": "spark/4.1.0"}
+        self.head: dict[str, Any] = {"session_id": str(uuid.uuid4()), "user_context": {"user_id": "lake"}, "client_type": "spark/4.1.0"}
         self.timeout_seconds = timeout_seconds
         self.settings: dict[str, str] = {}
 
@@ -19,9 +20,9 @@ class Session:
         """Replaces the switches of the engine."""
         settings = {f"spark.lake.engine.{name}": value for name, value in switches.items()}
         if gone := [key for key in self.settings if key not in settings]:
-            self.service.Config(proto.ConfigRequest(**self.head, operation={"unset": {"keys": gone}}))
+            self.change_settings({"unset": {"keys": gone}})
         if changed := [{"key": key, "value": value} for key, value in settings.items() if self.settings.get(key) != value]:
-            self.service.Config(proto.ConfigRequest(**self.head, operation={"set": {"pairs": changed}}))
+            self.change_settings({"set": {"pairs": changed}})
         self.settings = settings
 
     def query(self, sql: str) -> pyarrow.Table:
@@ -32,5 +33,8 @@ class Session:
     def command(self, sql: str) -> None:
         self.execute({"command": {"sql_command": {"sql": sql}}})
 
-    def execute(self, plan: object) -> list[proto.ExecutePlanResponse]:
+    def change_settings(self, operation: Any) -> None:
+        self.service.Config(proto.ConfigRequest(**self.head, operation=operation))
+
+    def execute(self, plan: Any) -> list[proto.ExecutePlanResponse]:
         return list(self.service.ExecutePlan(proto.ExecutePlanRequest(**self.head, plan=plan), timeout=self.timeout_seconds))

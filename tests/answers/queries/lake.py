@@ -8,9 +8,11 @@ import pathlib
 import shutil
 import subprocess
 
+import flight_sql
 import grpc
 import processes
 import pyarrow
+import pyarrow.flight
 import pyarrow.parquet
 from cases import Case
 from changes import TARGET
@@ -44,12 +46,17 @@ class Lake:
         self.numbers = itertools.count()
         for table in STORED:
             self.sessions["4-cores"].command(f"CREATE TABLE {LAYOUTS[-1]}.{table.name} AS SELECT * FROM {LAYOUTS[0]}.{table.name}")
+        self.sessions["4-cores"].command("CREATE TABLE padded.few (k int, s char(16)) USING delta")
+        self.sessions["4-cores"].command(f"INSERT INTO padded.few SELECT k, s FROM {LAYOUTS[0]}.few")
 
     def ask(self, case: Case, run: Run, prefix: str = "") -> pyarrow.Table:
         """The rows of a query, or those that a statement leaves in a copy of its target."""
         sql = prefix + case.query.text().replace("data.", f"{run.layout}.")
-        if run.way == "job":
-            return self.run_job(sql, run)
+        # Flight SQL has no settings, so the plain mode of version 1 takes a job.
+        if run.way == "job" or (case.version == 1 and run.way == "plain"):
+            return self.run_job(sql, run, case.version)
+        if case.version == 1:
+            return self.ask_by_flight(sql, run)
         session = self.sessions[run.way]
         try:
             session.configure(run.switches)
@@ -58,6 +65,13 @@ class Lake:
             if error.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
                 raise Failure("unanswered", f"took more than {self.timeout_seconds:g} s") from None
             raise classify(error.details(), run) from None
+
+    def ask_by_flight(self, sql: str, run: Run) -> pyarrow.Table:
+        try:
+            with pyarrow.flight.connect(f"grpc://{self.gateways[run.way].ports['flight']}") as client:
+                return flight_sql.query(client, sql, pyarrow.flight.FlightCallOptions(timeout=self.timeout_seconds))
+        except pyarrow.ArrowException as error:
+            raise classify(str(error), run) from None
 
     def explain(self, case: Case, run: Run, option: str) -> pyarrow.Table:
         return self.ask(case, run, f"EXPLAIN {option} ")
@@ -71,10 +85,10 @@ class Lake:
         finally:
             shutil.rmtree(copy, ignore_errors=True)
 
-    def run_job(self, sql: str, run: Run) -> pyarrow.Table:
+    def run_job(self, sql: str, run: Run, version: int) -> pyarrow.Table:
         job, table = self.folder / "job.toml", self.folder / "answer"
         shutil.rmtree(table, ignore_errors=True)
-        job.write_text(f'[job]\nname = "query-{next(self.numbers)}"\nversion = 2\nmax_attempts = 1\n[warehouse]\nroot = "warehouse"\n'
+        job.write_text(f'[job]\nname = "query-{next(self.numbers)}"\nversion = {version}\nmax_attempts = 1\n[warehouse]\nroot = "warehouse"\n'
                        f'[[table]]\nname = "answer"\nmode = "append"\npath = "answer"\nsql = {json.dumps(sql, ensure_ascii=False)}\n')
         command = self.cluster.command(job, "--deploy-mode=client", *(f"--conf=job.engine.{name}={value}" for name, value in run.switches.items()))
         try:

@@ -65,7 +65,7 @@ class Search:
                 self.show(case, run, result)
             if result.outcome in FAULTS:
                 break
-            if not case.target and number <= MAX_EXPLAINED_NUMBER and (kind == "rewrites" or number % EXPLAINED_PARTS == 0):
+            if not case.target and number <= MAX_EXPLAINED_NUMBER and (kind in ("rewrites", cases.VERSION_1) or number % EXPLAINED_PARTS == 0):
                 self.explain(case, run)
         return outcomes
 

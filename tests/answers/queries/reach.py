@@ -7,15 +7,15 @@ import pyarrow
 
 OPERATORS = """AggregateExec BoundedWindowAggExec CoalescePartitionsExec CrossJoinExec DeltaFilesScanExec DeltaWriteExec EmptyExec
     FilterExec GlobalLimitExec HashJoinExec InterleaveExec LazyMemoryExec LocalLimitExec NestedLoopJoinExec PlaceholderRowExec
-    ProjectionExec RangeExec RepartitionExec ScalarSubqueryExec ShuffleWriterExec SortExec SortMergeJoinExec SortPreservingMergeExec
-    SortShuffleWriterExec StreamingTableExec SubplanExec UnionExec UnnestExec WindowAggExec""".split()
+    ProjectionExec RangeBoundsExec RangeRouteExec RangeSampleExec RepartitionExec ScalarSubqueryExec SortExec SortMergeJoinExec
+    SortPreservingMergeExec StreamingTableExec SubplanExec UnionExec UnnestExec WindowAggExec""".split()
 SPILLING = ["AggregateExec", "HashJoinExec", "SortExec"]
-# Rules that EXPLAIN cannot show at work in Spark's SQL, by the reason.
+# Rules that EXPLAIN cannot show at work, by the reason.
 EXEMPT = {
-    "for version 1 only": "correlated_subqueries marked_rows rewrite_set_comparison decorrelate_predicate_subquery "
-                          "decorrelate_lateral_join",
     "off by default": "unions_to_filter filter_null_join_keys extract_leaf_expressions push_down_leaf_projections WindowTopN "
                       "HashJoinBuffering LimitAggregation LimitPushPastWindows",
+    "need a rule that is off, or a scan that can sort": "TopKRepartition PushdownSort",
+    "have shapes of their own, but leave no trace in EXPLAIN": "char_comparisons doubtful_keys",
     "only check": "SanityCheckPlan",
 }
 

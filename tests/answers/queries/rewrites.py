@@ -38,9 +38,25 @@ SHAPES: list[str | tuple[str, str]] = [
     "SELECT @C AS a, x + y + rank() OVER (PARTITION BY q.j ORDER BY @KEY) AS b FROM "
     "(SELECT @C, n AS i, rank() OVER (PARTITION BY n ORDER BY @KEY) AS x FROM data.few r) r @JOIN JOIN "
     "(SELECT n AS j, count(*) OVER (PARTITION BY n) AS y FROM data.parts q) q ON i = j",
-    "SELECT @C AS a, n AS b FROM {0} r WHERE " + " AND ".join(f"id + n <> {7 * step}" for step in range(70)),
+    "SELECT @C AS a, n AS b FROM {0} r WHERE " + " AND ".join(f"id + n <> {7 * step}" for step in range(130)),
+    "SELECT @C AS a, n AS b FROM (SELECT * FROM {0} r WHERE n <> 0) r WHERE k % n = 1",
+    "SELECT @C AS a, n AS b FROM {0} r WHERE k NOT IN (SELECT k FROM {1} q WHERE q.k @COMPARISON 9 OR q.n = 9)",
+    "SELECT max(@NULL) AS a, count(*) AS b FROM data.parts r",
+    "SELECT @NULL AS a, count(*) AS b FROM (VALUES (1), (NULL), (@LIMIT)) r(n)",
+    "SELECT @C AS a, CAST(least(abs(@EXTREME(f)), 5000) * 4 AS bigint) AS b FROM {0} r GROUP BY @C",
+    "SELECT a, count(*) AS b FROM (SELECT n, max(@C) AS a FROM {0} r GROUP BY n) r JOIN data.few q ON r.n = q.n GROUP BY r.n, a, q.s",
+    "SELECT a, q.n AS b FROM (SELECT k, max(@C) AS a FROM data.sales r GROUP BY k) r JOIN data.few q ON r.k = q.k WHERE q.d > 9",
+    "SELECT a, rank() OVER (ORDER BY x NULLS FIRST, @ORDER, y NULLS FIRST) AS b "
+    "FROM (SELECT k AS x, @C AS a, k AS y FROM {0} r UNION ALL SELECT 0, @NULL, 9 FROM data.few r) q",
+    "SELECT @C AS a, n AS b FROM {0} r UNION ALL (SELECT @C, k FROM {1} r UNION ALL SELECT @C, n FROM data.few r)",
+    "SELECT r.@C AS a, rank() OVER (PARTITION BY q.k ORDER BY q.id NULLS FIRST) * q.x AS b FROM data.parts r @JOIN JOIN "
+    "(SELECT k, id, rank() OVER (PARTITION BY k ORDER BY id NULLS FIRST) AS x FROM data.sales q) q ON r.k = q.k AND r.n <> q.x",
     "WITH RECURSIVE c AS (SELECT @C AS a, CAST(n AS bigint) AS b FROM data.few r WHERE {2} UNION ALL "
     "SELECT a, p.id + 1 FROM c JOIN data.parts p ON p.id = c.b WHERE b < 22) SELECT * FROM c",
+    ("SELECT r.@C AS a, r.n AS b FROM {0} r JOIN padded.few q ON r.k = q.k WHERE q.s @NOT IN ('a', 'ab ')",
+     "SELECT r.@C AS a, r.n AS b FROM {0} r JOIN data.few q ON r.k = q.k WHERE rtrim(q.s) @NOT IN ('a', 'ab')"),
+    ("SELECT @NULL AS a, transform(items, x -> x * @LIMIT)[1] AS b FROM VALUES (1, array(1, 2)) AS r(i, items)",
+     "SELECT @NULL AS a, 2 * @LIMIT AS b"),
     ("SELECT @C AS a, (n ^ k) ^ n AS b FROM {0} r", "SELECT @C AS a, xor(xor(n, k), n) AS b FROM {0} r"),
     ("SELECT @C AS a, explode(array(n, k)) AS b FROM {0} r WHERE {2}", "SELECT @C AS a, unnest([n, k]) AS b FROM {0} r WHERE {2}"),
     ("SELECT @C AS a, transform(array(n, k), x -> x + id)[1] AS b FROM {0} r WHERE {2}", "SELECT @C AS a, k + id AS b FROM {0} r WHERE {2}"),

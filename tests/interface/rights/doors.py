@@ -14,6 +14,7 @@ import pyarrow.flight
 from project import PROGRAMS
 from pyspark.sql.connect.session import SparkSession
 
+import flight_sql
 import processes
 
 PASSWORD = "right"
@@ -45,16 +46,7 @@ def flight(gateway: processes.Gateway, user: str, password: str = PASSWORD) -> C
     client = pyarrow.flight.connect(f"grpc://{gateway.ports['flight']}")
     header = client.authenticate_basic_token(user, password) if user else (b"authorization", f"Bearer {password}".encode())
     options = pyarrow.flight.FlightCallOptions(headers=[header])
-
-    def field(number: int, content: bytes) -> bytes:
-        """Of Protocol Buffers, for less than 16 KB."""
-        return bytes([number << 3 | 2, len(content) & 0x7f | 0x80, len(content) >> 7]) + content
-
-    def ask(text: str) -> list[tuple[Any, ...]]:
-        command = field(1, b"type.googleapis.com/arrow.flight.protocol.sql.CommandStatementQuery") + field(2, field(1, text.encode()))
-        parts = client.get_flight_info(pyarrow.flight.FlightDescriptor.for_command(command), options).endpoints
-        return [tuple(row.values()) for part in parts for row in client.do_get(part.ticket, options).read_all().to_pylist()]
-    return ask
+    return lambda text: [tuple(row.values()) for row in flight_sql.query(client, text, options).to_pylist()]
 
 
 def request(url: str, headers: dict[str, str], body: bytes | None = None, opener: urllib.request.OpenerDirector | None = None) -> tuple[int, str]:
