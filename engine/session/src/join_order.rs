@@ -82,7 +82,7 @@ impl JoinOrder {
 
     fn has_large_scan(&self, node: &Plan) -> bool {
         (is_scan(node) && rows_of_scan(node).is_some_and(|rows| rows >= self.least_rows))
-            || crate::security_barrier::inputs(node).into_iter().any(|input| self.has_large_scan(input))
+            || crate::subplan_exec::inputs(node).into_iter().any(|input| self.has_large_scan(input))
     }
 }
 

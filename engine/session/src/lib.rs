@@ -17,7 +17,6 @@ pub mod leakproof;
 pub mod operators;
 pub mod partition_order;
 pub mod partition_settings;
-pub mod planned_view;
 pub mod planning;
 pub mod program_lineage;
 pub mod repeatable;

@@ -23,7 +23,7 @@ use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use lake_engine_base::switches::Switches;
 
-use crate::planning::{estimated_join_pairs, estimated_scan_bytes};
+use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes};
 use crate::scan_location::scan_location;
 
 /// Of the batches that wait, which no pool counts. From then on, rows come as they are computed.

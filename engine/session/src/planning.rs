@@ -1,4 +1,4 @@
-//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure, but for `recursion` and `subplan`.
+//! Logical to physical plan: join strategy by what fits memory, and what the scans will read. Pure, but for `recursion`, `subplan` and `view`.
 
 mod barriers;
 mod demand;
@@ -8,6 +8,7 @@ pub(crate) mod recursion;
 mod row_ids;
 mod sharing;
 mod subplan;
+pub mod view;
 
 use std::sync::Arc;
 

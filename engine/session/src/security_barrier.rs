@@ -40,14 +40,6 @@ pub fn has_barrier(plan: &Plan) -> bool {
         || plan.children().into_iter().any(has_barrier)
 }
 
-/// The children of a node, also that of a closed barrier or subplan, for rules that only look at the sizes of scans.
-pub(crate) fn inputs(node: &Plan) -> Vec<&Plan> {
-    if let Some(subplan) = node.downcast_ref::<crate::subplan_exec::SubplanExec>() {
-        return vec![subplan.input()];
-    }
-    node.downcast_ref::<SecurityBarrierExec>().map_or_else(|| node.children(), |barrier| vec![&barrier.input])
-}
-
 #[derive(Debug, Clone)]
 pub(crate) struct SecurityBarrierExec {
     input: Plan,

@@ -55,6 +55,14 @@ pub(crate) fn link(plan: Plan) -> Result<Plan> {
     linked.data()
 }
 
+/// The children of a node, also that of a closed barrier or subplan, for rules that only look at the sizes of scans.
+pub(crate) fn inputs(node: &Plan) -> Vec<&Plan> {
+    if let Some(subplan) = node.downcast_ref::<SubplanExec>() {
+        return vec![subplan.input()];
+    }
+    node.downcast_ref::<SecurityBarrierExec>().map_or_else(|| node.children(), |barrier| vec![barrier.input()])
+}
+
 /// For a finished plan that becomes a part of another.
 pub(crate) fn close(plan: Plan) -> Result<Plan> {
     let closed = plan.transform_down(|node| {

@@ -4,11 +4,11 @@ from tree import Sql, translated
 
 # `{c}` is a column, and `{r}` and `{q}` are tables.
 SHAPES = [
-    "SELECT id, {c} FROM {r} r WHERE {negation} EXISTS (SELECT 1 FROM {q} q WHERE q.n = r.n AND q.{c} {comparison} r.{c})",
-    "SELECT id, {c} FROM {r} r WHERE {c} {negation} IN (SELECT {c} FROM {q} q WHERE q.{c} {comparison} {constant})",
-    "SELECT id, {c} FROM {r} r WHERE n = 1 OR {negation} EXISTS (SELECT 1 FROM {q} q WHERE q.{c} = r.{c})",
-    "SELECT id, {c} FROM {r} r WHERE n = 1 OR {c} {negation} IN (SELECT {c} FROM {q} q WHERE q.n = 2)",
-    "SELECT id, {c} FROM {r} r WHERE {c} {comparison} {quantifier} (SELECT {c} FROM {q} q WHERE q.n = 2)",
+    "SELECT id, {c} AS a FROM {r} r WHERE {negation} EXISTS (SELECT 1 FROM {q} q WHERE q.n = r.n AND q.{c} {comparison} r.{c})",
+    "SELECT id, {c} AS a FROM {r} r WHERE {c} {negation} IN (SELECT {c} FROM {q} q WHERE q.{c} {comparison} {constant})",
+    "SELECT id, {c} AS a FROM {r} r WHERE n = 1 OR {negation} EXISTS (SELECT 1 FROM {q} q WHERE q.{c} = r.{c})",
+    "SELECT id, {c} AS a FROM {r} r WHERE n = 1 OR {c} {negation} IN (SELECT {c} FROM {q} q WHERE q.n = 2)",
+    "SELECT id, {c} AS a FROM {r} r WHERE {c} {comparison} {quantifier} (SELECT {c} FROM {q} q WHERE q.n = 2)",
     "SELECT id, (SELECT {aggregate}({c}) FROM {q} q WHERE q.n = r.n) AS a FROM {r} r",
     "SELECT id FROM {r} r WHERE n IN (SELECT count({c}) FROM {q} q WHERE q.k = r.k)",
     "SELECT r.id, x.a FROM {r} r, LATERAL (SELECT {aggregate}({c}) AS a FROM {q} q WHERE q.n = r.n) x",

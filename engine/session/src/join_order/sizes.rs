@@ -15,7 +15,7 @@ use lake_engine_base::origins::is_scan;
 use super::Plan;
 use super::conditions::position;
 use super::estimate::{Estimate, Estimates, rows_of_scan};
-use crate::security_barrier::inputs;
+use crate::subplan_exec::inputs;
 
 /// Bytes of a value whose type has no fixed width.
 const TEXT_BYTES: usize = 32;

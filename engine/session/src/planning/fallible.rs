@@ -17,7 +17,7 @@ use lake_engine_sql::spark::may_fail;
 
 use super::demand::{Demand, is_comparison};
 use super::subplan::{column_name, renamed, scanned};
-use crate::planned_view::PlannedView;
+use crate::planning::view::PlannedView;
 
 /// Begins the names of the columns that carry the arguments of a lifted value.
 const ARGUMENT: &str = "__argument_";

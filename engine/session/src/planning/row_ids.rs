@@ -20,7 +20,7 @@ use super::fallible::{LiftedPlan, lift, project};
 use super::sharing::Extractor;
 use super::subplan::{Subplan, SubplanKind, renamed, scanned};
 use crate::partition_order::serial;
-use crate::planned_view::{PlannedView, reads_view};
+use crate::planning::view::{PlannedView, reads_view};
 
 /// The position of the ids, if the node is the window that the resolver makes of `monotonically_increasing_id()`.
 pub(super) fn row_id_column(node: &LogicalPlan) -> Option<usize> {

@@ -25,7 +25,7 @@ use lake_engine_unnest::{node_contains, plan_contains};
 
 use super::row_ids::{self, row_id_column};
 use super::subplan::{Subplan, SubplanKind, renamed, scanned};
-use crate::planned_view::PlannedView;
+use crate::planning::view::PlannedView;
 
 /// The query with scans in the place of its subplans. Each of these comes before its readers.
 pub(super) fn extract_subplans(

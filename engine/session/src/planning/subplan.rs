@@ -33,7 +33,7 @@ use super::recursion::{Recursion, collect_few};
 use super::row_ids::in_file_order;
 use super::{OptimizedPlan, columns};
 use crate::operators;
-use crate::planned_view::PlannedView;
+use crate::planning::view::PlannedView;
 use crate::subplan_exec::SubplanExec;
 
 /// Its columns are named by their positions.

@@ -517,16 +517,10 @@ async fn execute(
     })
 }
 
-/// With our aggregate functions, as a real worker has them.
+/// With the functions of a real worker.
 fn context(config: SessionConfig) -> Arc<TaskContext> {
-    let session = SessionContext::new_with_config(config);
-    for function in lake_engine_session::functions::functions().scalar_functions.into_values() {
-        session.register_udf(function.as_ref().clone());
-    }
-    for function in lake_engine_session::functions::functions().aggregate_functions.into_values() {
-        session.register_udaf(function.as_ref().clone());
-    }
-    session.task_ctx()
+    let query = uuid::Uuid::new_v4().to_string().parse().unwrap();
+    Arc::new(session::task_context(None, &query, config, &lake_engine_session::functions::functions(), Arc::default()))
 }
 
 fn failed(error: DataFusionError) -> v1::TaskFailed {

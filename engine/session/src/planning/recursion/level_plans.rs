@@ -21,9 +21,9 @@ use lake_engine_base::switches::Switches;
 use lake_engine_unnest::plan_contains;
 
 use crate::partition_order::is_small;
-use crate::planned_view::PlannedView;
 use crate::planning::physical_plan;
 use crate::planning::subplan::scanned;
+use crate::planning::view::PlannedView;
 
 /// So many levels are planned one by one first.
 const MIN_LEVELS: usize = 16;
