@@ -4,25 +4,24 @@
 //! an earlier one may need what it holds, such as a Python process. Its batches wait instead. Small joins, sorts and aggregations run
 //! in one partition, because rows leave a shuffle as they arrive.
 
+mod ordered_coalesce;
+
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
-use arrow::datatypes::SchemaRef;
-use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::functions_table::generate_series::GenericSeriesState;
-use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::memory::LazyMemoryExec;
 use datafusion::physical_plan::stream::{RecordBatchReceiverStream, RecordBatchStreamAdapter};
-use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{
     ExecutionPlan, ExecutionPlanProperties as _, Partitioning, SendableRecordBatchStream, execute_stream,
 };
 use datafusion::prelude::{SessionConfig, SessionContext};
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{StreamExt as _, stream};
 use lake_engine_base::switches::Switches;
 
+pub use self::ordered_coalesce::coalesce_in_order;
 use crate::join_order::sizes::{estimated_join_pairs, estimated_scan_bytes};
 use crate::scan_location::scan_location;
 
@@ -86,36 +85,6 @@ pub fn serial(context: &SessionContext) -> SessionContext {
 
 pub fn is_serial(config: &SessionConfig) -> bool {
     config.get_extension::<Serial>().is_some()
-}
-
-/// A union has several partitions even in a [`serial`] plan. This has the nodes above it get them in order.
-pub fn coalesce_in_order(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
-    let replace = |node: Arc<dyn ExecutionPlan>| {
-        let Some(coalesce) = node.downcast_ref::<CoalescePartitionsExec>() else { return Ok(Transformed::no(node)) };
-        let rows: Arc<dyn PartitionStream> =
-            Arc::new(OrderedPartitions { schema: node.schema(), input: coalesce.input().clone() });
-        let ordered: Arc<dyn ExecutionPlan> =
-            Arc::new(StreamingTableExec::try_new(node.schema(), vec![rows], None, [], false, node.fetch())?);
-        Ok(Transformed::yes(ordered))
-    };
-    Ok(plan.transform_up(replace)?.data)
-}
-
-#[derive(Debug)]
-struct OrderedPartitions {
-    schema: SchemaRef,
-    input: Arc<dyn ExecutionPlan>,
-}
-
-impl PartitionStream for OrderedPartitions {
-    fn schema(&self) -> &SchemaRef {
-        &self.schema
-    }
-
-    fn execute(&self, context: Arc<TaskContext>) -> SendableRecordBatchStream {
-        let rows = execute_in_order(self.input.clone(), context);
-        Box::pin(RecordBatchStreamAdapter::new(self.schema.clone(), stream::iter([rows]).try_flatten()))
-    }
 }
 
 pub fn execute_in_order(plan: Arc<dyn ExecutionPlan>, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
