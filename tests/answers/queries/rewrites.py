@@ -90,11 +90,12 @@ def shaped(made: Relations) -> Selection:
 
 def totals(made: Relations) -> Selection:
     """Aggregates over a whole table, which statistics may answer and for which a scan may skip rows."""
-    results = []
-    for own in own_columns("r", made.some(1, 4)):
-        argument = made.value(["r"], own.kind) if made.happens(30) else own.value
+    # A scan gets a filter only if all calls are extremes.
+    results, has_only_extremes = [], made.happens(70)
+    for own in own_columns("r", made.some(1, 4) if made.happens(30) else made.some(2, 2)):
+        argument = made.value(["r"], own.kind) if made.happens(70 if results else 10) else own.value
         extreme = sql(made.chance.choice(["min({})", "max({})"]), argument)
-        results.append(Column(own.kind, extreme if made.happens(75) else made.aggregate("r", own.kind)))
+        results.append(Column(own.kind, extreme if has_only_extremes or made.happens(50) else made.aggregate("r", own.kind)))
     where = sql(" WHERE {}", made.test(["r"]), plain="") if made.happens(25) else ""
     table = scan(made.chance.choices(TABLES, [table.weight for table in TABLES])[0])
     return Selection(results[:1], results[1:], sql("{} r{}", table, where))
