@@ -91,7 +91,8 @@ def shaped(made: Relations) -> Selection:
 def totals(made: Relations) -> Selection:
     """Aggregates over a whole table, which statistics may answer and for which a scan may skip rows."""
     # A scan gets a filter only if all calls are extremes.
-    results, has_only_extremes = [], made.happens(70)
+    has_only_extremes = made.happens(70)
+    results: list[Column] = []
     for own in own_columns("r", made.some(1, 4) if made.happens(30) else made.some(2, 2)):
         argument = made.value(["r"], own.kind) if made.happens(70 if results else 10) else own.value
         extreme = sql(made.chance.choice(["min({})", "max({})"]), argument)
