@@ -52,8 +52,22 @@ def test_a_suite_has_the_counts_and_reasons_of_pytest(tmp_path):
     assert run(suite(tmp_path, "sh", "-c", "echo 3 passed in 1.0s; exit 1"))[0].failed == 1
 
 
-def test_a_daemon_that_a_job_leaves_is_ended(tmp_path):
-    run(suite(tmp_path, "bash", "-mc", "trap '' INT; sleep 600 & echo $! >pid"))
+def test_a_suite_that_does_not_start_or_tests_nothing_has_not_passed(tmp_path):
+    results = run([*suite(tmp_path, "./missing"), *suite(tmp_path, "echo", "NOT TESTED: no disk"), *suite(tmp_path, "true")])
+    assert sorted((result.passed, result.failed, result.skipped) for result in results) == [(0, 0, 1), (0, 1, 0), (1, 0, 0)]
+
+
+def test_other_programs_or_inputs_make_another_run(tmp_path):
+    first = journal.identify_run("build", tmp_path, {"TERM": "xterm"})
+    assert journal.identify_run("build", tmp_path, {}) == first != journal.identify_run("build", tmp_path, {"LAKE_SEEDS": "9"})
+    (tmp_path / "lake-worker").touch(0o755)
+    assert journal.identify_run("build", tmp_path, {}) != first
+
+
+@pytest.mark.parametrize("script", ["set -m; trap '' INT; sleep 600 & echo $! >pid",
+                                    "setsid sh -c 'echo $$ >pid; exec sleep 600' & until [ -s pid ]; do :; done"])
+def test_a_daemon_that_a_job_leaves_is_ended(tmp_path, script):
+    run(suite(tmp_path, "bash", "-c", script))
     program = pathlib.Path(f"/proc/{int((tmp_path / 'pid').read_text())}/exe")
     waiter(10, 0.01)("the end of the daemon", lambda: not program.exists())
 

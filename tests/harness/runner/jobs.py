@@ -101,6 +101,8 @@ def suite_result(test: Test, output: str, status: int, seconds: float) -> Result
     summaries = re.findall(r"^(\d+ \w+(?:, \d+ \w+(?: \w+)?)*) in [\d.]+s", output, re.MULTILINE)
     counts = {word: int(count) for count, word in re.findall(r"(\d+) (passed|failed|skipped|error)", "".join(summaries[-1:]))}
     failed = 0 if status == 0 else max(1, counts.get("failed", 0) + counts.get("error", 0))
-    passed = counts.get("passed", 0) if counts else int(status == 0)
     omissions = re.findall(r"^(?:SKIPPED \[\d+\]|.*NOT TESTED:) (.*)", output, re.MULTILINE)
-    return Result(test.name, seconds, passed, failed, counts.get("skipped", 0), tuple(omissions))
+    if status == 0 and not counts:
+        has_only_omissions = omissions and all("NOT TESTED:" in line or line == "exit code 0" for line in output.splitlines() if line)
+        counts = {"skipped" if has_only_omissions else "passed": 1}
+    return Result(test.name, seconds, counts.get("passed", 0), failed, counts.get("skipped", 0), tuple(omissions))

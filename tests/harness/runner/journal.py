@@ -3,7 +3,9 @@ import contextlib
 import dataclasses
 import hashlib
 import json
+import os
 import pathlib
+from collections.abc import Iterable, Mapping
 
 from .jobs import Result
 
@@ -25,15 +27,23 @@ class Journal:
                 self.passed[result.name] = result
 
     def record(self, result: Result) -> None:
-        if not result.failed and not result.omissions:
+        if not (result.failed or result.skipped or result.omissions):
             with self.path.open("a") as file:
                 file.write(f"\n{json.dumps(dataclasses.asdict(result))}")
 
 
-def identify_build(sources: pathlib.Path, programs: list[pathlib.Path]) -> str:
-    """`sources` is the mirror of scripts/cargo, where a file gets a new time only with new content."""
-    files = [file for file in [*sorted(sources.rglob("*")), *programs] if file.is_file()]
-    return hashlib.sha256(repr([(str(file), file.stat().st_size, file.stat().st_mtime_ns) for file in files]).encode()).hexdigest()
+def identify_files(paths: Iterable[pathlib.Path]) -> str:
+    return digest([(str(file), file.stat().st_size, file.stat().st_mtime_ns) for file in sorted(paths) if file.is_file()])
+
+
+def identify_run(build: str, programs: pathlib.Path, environment: Mapping[str, str]) -> str:
+    """Variables give suites their seeds, data and earlier releases."""
+    variables = sorted((name, value) for name, value in environment.items() if name.startswith("LAKE_"))
+    return digest([build, identify_files(file for file in programs.glob("*") if os.access(file, os.X_OK)), variables])
+
+
+def digest(value: object) -> str:
+    return hashlib.sha256(repr(value).encode()).hexdigest()
 
 
 def read_durations(path: pathlib.Path) -> dict[str, float]:

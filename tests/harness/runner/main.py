@@ -12,13 +12,14 @@ from processes import BIN, CACHE, OPTIMISED, ROOT, TARGET
 
 from . import discovery
 from .jobs import Program, Result, Test, plan_jobs
-from .journal import Journal, identify_build, read_durations, update_durations
+from .journal import Journal, identify_files, identify_run, read_durations, update_durations
 from .options import parse_options
 from .report import Report
 from .scheduler import run_jobs
 from .tiers import SUITES, unused_rules
 
 PREPARE = ROOT / "scripts/lib/prepare"
+MIRROR = TARGET.resolve() / "source"
 DURATIONS = TARGET / "test-durations.json"
 # As .cargo/config.toml gives it to the tests that Cargo starts.
 STACK_BYTES = 32 << 20
@@ -29,16 +30,21 @@ def main() -> int:
         os.execv(suite, [str(suite), *sys.argv[2:]])
     options = parse_options(sys.argv[1:])
     # A handler for SIGINT also keeps tests from inheriting that a shell's background job ignores it.
-    for number in (signal.SIGINT, signal.SIGTERM):
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGQUIT):
         signal.signal(number, signal.default_int_handler)
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, signal.default_int_handler)
     report = Report()
     try:
-        tests = select_tests(list_tests(build(options, report), options, report), options, report)
+        programs, build_id = build(options, report)
+        tests = select_tests(list_tests(programs, options, report), options, report)
         if options.list:
             print("\n".join(f"{test.tier.value:<20}{test.name}" for test in tests))
         if options.list or options.build:
             return int(report.has_failures())
-        run(tests, options, report)
+        run(tests, options, build_id, report)
+        if identify_debug_build(programs) != build_id:
+            report.fail("build", f"other sources were built in {TARGET} meanwhile: run again, or give each checkout its CARGO_TARGET_DIR")
     except subprocess.CalledProcessError as error:
         report.fail("preparation", failure_of(error))
     except KeyboardInterrupt:
@@ -48,7 +54,8 @@ def main() -> int:
     return int(report.has_failures())
 
 
-def build(options: argparse.Namespace, report: Report) -> list[Program]:
+def build(options: argparse.Namespace, report: Report) -> tuple[list[Program], str]:
+    """The test programs, and what identifies their build."""
     packages = "more-packages" if options.ci or options.all or "lake-tests" in options.crates else "packages"
     # What cannot be installed is said now, and not after the build.
     subprocess.run([PREPARE, "--check", packages], check=True)
@@ -60,18 +67,30 @@ def build(options: argparse.Namespace, report: Report) -> list[Program]:
                 programs += built
                 if not is_complete:
                     report.fail("build", "Cargo's errors are above. Only the unit tests that have compiled will run.")
+        build_id = identify_debug_build(programs)
+        os.environ["LAKE_FROZEN_MIRROR"] = str(MIRROR)
         if options.all and not options.list and "LAKE_BIN" not in os.environ:
             with report.phase("optimised build"):
                 subprocess.run([ROOT / "scripts/build", "--optimised"], check=True)
         with report.phase("rest of the installation"):
             if installer.wait() != 0:
                 report.fail("installation", "Its errors are above. Tests that need the missing packages will fail.")
-    return programs
+    return programs, build_id
+
+
+def identify_debug_build(programs: list[Program]) -> str:
+    """A file of the mirror gets a new time only with new content."""
+    return identify_files([*MIRROR.rglob("*"), BIN / "lake", *(pathlib.Path(program.command[0]) for program in programs)])
 
 
 def list_tests(programs: list[Program], options: argparse.Namespace, report: Report) -> list[Test]:
     with report.phase("list"):
-        tests = [test for program in programs for test in discovery.rust_tests(program)]
+        tests = []
+        for program in programs:
+            try:
+                tests += discovery.rust_tests(program)
+            except (OSError, subprocess.CalledProcessError) as error:
+                report.fail(program.name, f"it does not list its tests: {error}")
         if options.is_partial:
             return tests
         tests += [*discovery.documentation_tests(programs), *discovery.suite_tests()]
@@ -103,10 +122,9 @@ def select_tests(tests: list[Test], options: argparse.Namespace, report: Report)
     return selected
 
 
-def run(tests: list[Test], options: argparse.Namespace, report: Report) -> None:
+def run(tests: list[Test], options: argparse.Namespace, build_id: str, report: Report) -> None:
     programs = OPTIMISED if options.all and "LAKE_BIN" not in os.environ else BIN
-    build_id = identify_build(TARGET / "source", [programs / "lake"])
-    journal = Journal(TARGET / "test-journal.jsonl", build_id) if options.all else None
+    journal = Journal(TARGET / "test-journal.jsonl", identify_run(build_id, programs, os.environ)) if options.all else None
     report.pending = {test.name: test for test in tests}
     if journal and (earlier := [test for test in tests if test.name in journal.passed]):
         report.not_run[f"passed earlier with this build, and counted; remove {journal.path} to repeat them"] = earlier
@@ -126,8 +144,6 @@ def run(tests: list[Test], options: argparse.Namespace, report: Report) -> None:
             run_jobs(jobs, test_environment(programs, scratch), record)
         finally:
             update_durations(DURATIONS, report.results)
-    if identify_build(TARGET / "source", [programs / "lake"]) != build_id:
-        report.fail("build", f"other sources were built in {TARGET} meanwhile: run again, or give each checkout its CARGO_TARGET_DIR")
 
 
 def test_environment(programs: pathlib.Path, scratch: str) -> dict[str, str]:

@@ -25,7 +25,7 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     tier = parser.add_mutually_exclusive_group()
     tier.add_argument("--ci", action="store_true", help="only the second tier")
-    tier.add_argument("--all", action="store_true", help="all tiers, optimised; LAKE_BIN names a folder with other programs")
+    tier.add_argument("--all", action="store_true", help="all tiers, with optimised programs, or those in the folder LAKE_BIN")
     parser.add_argument("--list", action="store_true", help="print each test with its tier, and run none")
     parser.add_argument("--build", action="store_true", help="install and build, and run nothing")
     parser.add_argument("-p", dest="crates", action="append", default=[], metavar="CRATE", help="build and test only this crate")

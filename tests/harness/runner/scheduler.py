@@ -7,6 +7,7 @@ import signal
 import subprocess
 import tempfile
 import time
+import uuid
 from collections.abc import Callable, Iterator
 
 from .jobs import Job, Result, command_line, libtest_results, suite_result
@@ -18,6 +19,8 @@ MAX_JOBS_PER_CORE = 4
 GRACE_SECONDS = 30
 # For a PostgreSQL that tests have shared to give back its shared memory.
 SERVER_GRACE_SECONDS = 1
+# Its value tells the processes of this run from all others.
+MARK_VARIABLE = "LAKE_TEST_RUN"
 
 
 def run_jobs(jobs: list[Job], environment: dict[str, str], report: Callable[[list[Result], str], None]) -> None:
@@ -28,11 +31,17 @@ def run_jobs(jobs: list[Job], environment: dict[str, str], report: Callable[[lis
     waiting = collections.deque(jobs)
     running: list[RunningJob] = []
     load = CpuLoad()
+    mark = uuid.uuid4().hex
+    environment = {**environment, MARK_VARIABLE: mark}
     try:
         while waiting or running:
             slots = len(load.cores) * (MAX_JOBS_PER_CORE if load.sample_idle_cores() >= 0.5 else 1)
             if waiting and has_room(waiting[0], [process.job for process in running], slots):
-                running.append(RunningJob(waiting.popleft(), environment))
+                job = waiting.popleft()
+                try:
+                    running.append(RunningJob(job, environment))
+                except OSError as error:
+                    report([Result(test.name, 0, failed=1) for test in job], f"it does not start: {error}")
                 continue
             time.sleep(POLL_SECONDS)
             for process in [process for process in running if process.poll()]:
@@ -47,6 +56,7 @@ def run_jobs(jobs: list[Job], environment: dict[str, str], report: Callable[[lis
             signal_session(process.child.pid, signal.SIGINT)
         for process in running:
             process.finish()
+        end_marked_processes(mark)
 
 
 def has_room(job: Job, running: list[Job], slots: int) -> bool:
@@ -69,7 +79,7 @@ class RunningJob:
     def poll(self) -> bool:
         """Whether it has ended, or has run out of time."""
         self.read_lines()
-        if self.seconds() > self.program.timeout_s:
+        if self.child.poll() is None and self.seconds() > self.program.timeout_s:
             self.has_timed_out = True
             signal_session(self.child.pid, signal.SIGINT)
         return self.has_timed_out or self.child.poll() is not None
@@ -125,6 +135,14 @@ def end_session(session: int) -> None:
     while any(live_processes(session)) and time.monotonic() < deadline:
         time.sleep(POLL_SECONDS)
     signal_session(session, signal.SIGKILL)
+
+
+def end_marked_processes(mark: str) -> None:
+    """A daemon in a session of its own outlives a suite that was killed."""
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError):
+            if f"{MARK_VARIABLE}={mark}".encode() in pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):
+                os.kill(int(pid), signal.SIGKILL)
 
 
 def signal_session(session: int, number: signal.Signals) -> None:
