@@ -8,6 +8,7 @@ mod older;
 mod reconcile;
 mod recopy;
 mod refreshed;
+pub(crate) mod retract;
 mod streams;
 mod topics;
 mod usage;
@@ -33,7 +34,7 @@ use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, Result, new_rows, older_versions};
 use lake_engine_connectors::source::stream::{Cursor, Reader, Whole};
 use lake_engine_connectors::source::{self, Opened, Shown};
-use lake_engine_delta::publication::SnapshotSet;
+use lake_engine_delta::transaction::publication::SnapshotSet;
 use lake_engine_delta::{Snapshot, Written, table_schema};
 use lake_engine_files::with_file_names;
 use lake_engine_postgres::wal;
@@ -51,10 +52,9 @@ pub(super) use self::changes::{followed_source, is_log_lost, slot_name};
 pub(super) use self::older::is_only_older;
 pub(super) use self::recopy::unlike_copy;
 pub(super) use self::refreshed::{changed_query, same_query};
+use self::retract::Identity;
 pub(super) use self::streams::{has_news, streamed};
 pub(super) use self::usage::{ChangeUsage, UsageCache, strategy};
-use super::retract::Identity;
-use super::run::transaction;
 
 /// Delta tables that a step opens at once.
 const MAX_OPENING_TABLES: usize = 16;
@@ -474,6 +474,16 @@ async fn missing(pipeline: &Pipeline, name: &TableName, stores: &Arc<Stores>) ->
         let _ = write!(message, "; did you mean '{meant}'?");
     }
     EngineError::not_found("table", message)
+}
+
+/// Application id and version of the transaction with which a run commits to a table.
+pub(crate) fn transaction(pipeline: &Pipeline, table: &lake_job::Table, run_number: i64) -> (String, i64) {
+    (format!("lake/{}/{}", pipeline.name, table.name), run_number)
+}
+
+/// What digests of a step's definition contain for `job.ansi`. The default adds nothing, so that stored digests stay valid.
+pub(crate) fn mode_marker(pipeline: &Pipeline) -> Option<&'static str> {
+    (!pipeline.ansi).then_some("ansi = false")
 }
 
 #[cfg(test)]

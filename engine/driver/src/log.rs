@@ -8,7 +8,7 @@ use lake_job::{ParseMode, Table};
 use lake_proto::v1::StepRecord;
 use lake_proto::{ErrorClass, StepState};
 
-use super::report::StepEvent;
+use crate::report::event::StepEvent;
 
 /// Writes the line of an event that has one. While a step runs, its span names the table.
 pub(super) fn take(table: &Table, event: StepEvent<'_>) {

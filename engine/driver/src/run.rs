@@ -1,40 +1,40 @@
-//! Which step next: every step starts when the steps it reads have ended, independent ones at once. Edge.
+//! One run of a pipeline: what all of its steps share. Edge.
+//!
+//! Never here: what a step does, or which one is next.
+
+pub(crate) mod background;
+pub(crate) mod staging;
+pub(crate) mod table_checks;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use chrono::{DateTime, Utc};
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::ScalarUDF;
+use lake_engine_base::Result;
 use lake_engine_base::read_set::ReadSet;
-use lake_engine_base::{EngineError, Result, author, cancellation};
 use lake_engine_connectors::source::script::Python;
 use lake_engine_postgres::wal;
 use lake_engine_session::runner::QueryRunner;
 use lake_engine_stores::Stores;
 use lake_engine_tables::catalog;
-use lake_job::{Pipeline, Publish, Start};
+use lake_job::{Pipeline, Start};
 use lake_proto::v1::{StepProgress, StepRecord};
-use lake_proto::{ErrorClass, StepState, codes};
 use lake_telemetry::lineage::Catalogue;
 use lake_telemetry::mlflow::Tracking;
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
-use tracing::Instrument;
 
-use super::connection_limits::ConnectionLimits;
-use super::inputs::{Planned, Planning, UsageCache};
-use super::lineage::{RunLineage, UnderWay};
-use super::other_writers::TableChecks;
-use super::progress::Progress;
-use super::publish::{self, Staging};
-use super::report::StepEvent;
-use super::upkeep::Beside;
-use super::{acknowledge, spans, step, unchanged};
+use self::background::Beside;
+use self::staging::Staging;
+use self::table_checks::TableChecks;
+use crate::inputs::{Planned, Planning, UsageCache};
+use crate::log;
+use crate::report::event::StepEvent;
+use crate::report::lineage::RunLineage;
+use crate::report::progress::Progress;
 
 /// What a run is called in the tables it writes, and when it takes place: the same for every attempt of it.
 #[derive(Debug, Clone)]
@@ -245,157 +245,18 @@ impl Run {
         }
     }
 
-    /// Runs every step that is not in `recorded`; each result is recorded before steps that read it start.
-    /// After a failure no further step starts; those that run are finished.
-    ///
-    /// # Errors
-    /// The first failure.
-    pub(super) async fn execute(self, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {
-        let timeout = self.pipeline.timeout_ms;
-        let name = self.pipeline.name.clone();
-        let steps = self.execute_steps(recorded);
-        let Some(limit) = timeout.map(Duration::from_millis) else { return steps.await };
-        let began = Instant::now();
-        let is_late = move || began.elapsed() >= limit;
-        match tokio::time::timeout(limit, cancellation::scope(is_late, steps)).await {
-            Ok(Err(error)) if error.class() == ErrorClass::Cancelled && is_late() => {}
-            Ok(outcome) => return outcome,
-            Err(_) => {}
+    /// Shows everywhere what has happened to the step at `index`.
+    pub(crate) fn report(&self, index: usize, event: StepEvent<'_>) {
+        let Some(table) = self.pipeline.step(index) else { return };
+        if !self.is_further || log::is_news(event) {
+            log::take(table, event);
         }
-        let message = format!("job '{name}' did not end within its timeout of {} s", limit.as_secs());
-        Err(EngineError::new(ErrorClass::Resource, codes::TIMEOUT, message))
-    }
-
-    async fn execute_steps(self, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {
-        let lineage = self.lineage.clone();
-        lineage.run_started();
-        let _under_way = UnderWay(lineage.clone());
-        let outcome = match Box::pin(self.placed()).await {
-            Ok(run) => {
-                // A run is killed by dropping it, which alone does not end a task that is planning.
-                let dropped = CancellationToken::new();
-                let _guard = dropped.clone().drop_guard();
-                cancellation::scope(move || dropped.is_cancelled(), Arc::new(run).execute_planned(recorded)).await
-            }
-            Err(error) => Err(error),
-        };
-        lineage.run_ended(outcome.as_ref().err());
-        outcome
-    }
-
-    async fn execute_planned(self: Arc<Self>, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {
-        let outcome = match self.pipeline.publish {
-            Publish::Each => {
-                let done = Box::pin(self.begin(&recorded)).await?;
-                self.schedule(&Vec::from_iter(0..self.pipeline.steps().count()), done).await
-            }
-            Publish::Together => Box::pin(publish::execute(&self, &recorded)).await,
-        };
-        // A job that keeps running does both for several rounds at once.
-        if !self.is_further {
-            self.progress.settled().await;
-            Box::pin(acknowledge::acknowledge(&self, outcome.as_ref().err())).await;
-        }
-        outcome
-    }
-
-    /// Checks stores and plans, and returns the steps that need not run: `recorded` ones, and those with nothing to do.
-    ///
-    /// # Errors
-    /// The first mistake in any step.
-    pub(super) async fn begin(self: &Arc<Self>, recorded: &[StepRecord]) -> Result<Vec<StepRecord>> {
-        let unchanged = Box::pin(unchanged::steps(self, recorded)).await;
-        if !self.is_further {
-            self.preflight(&unchanged).await?;
-        }
-        let mut done = Vec::new();
-        for (index, table) in self.pipeline.steps().enumerate() {
-            let name = table.name.to_string();
-            if let Some(earlier) = recorded.iter().find(|step| step.table == name) {
-                self.report(index, StepEvent::Recorded(earlier));
-                done.push(earlier.clone());
-            } else if let Some(step) = unchanged.get(&index) {
-                self.commits.record(step.clone()).await?;
-                self.report(index, StepEvent::Ended(step));
-                done.push(step.clone());
-            }
-        }
-        Ok(done)
-    }
-
-    /// Runs the `selected` steps that are not `done`, and returns all that are done then.
-    ///
-    /// # Errors
-    /// The first failure, when the steps that were under way have ended.
-    pub(super) async fn schedule(
-        self: &Arc<Self>,
-        selected: &[usize],
-        mut done: Vec<StepRecord>,
-    ) -> Result<Vec<StepRecord>> {
-        let (mut waits, mut left) = (self.pipeline.dependencies(), selected.to_vec());
-        for index in done.iter().filter_map(|step| self.index_of(step)) {
-            mark_ended(&mut waits, index);
-            left.retain(|other| *other != index);
-        }
-        let mut running: JoinSet<(usize, Result<StepRecord>)> = JoinSet::new();
-        let limits = Arc::new(ConnectionLimits::new(&self.pipeline));
-        let mut failure: Option<EngineError> = None;
-        loop {
-            for index in left.extract_if(.., |index| failure.is_none() && waits.get(*index).is_some_and(Vec::is_empty))
-            {
-                let step = cancellation::inherit(self.clone().execute_step(index, limits.clone()));
-                running.spawn(author::scope(author::current(), Box::pin(step)).instrument(spans::step(self, index)));
-            }
-            let Some(joined) = running.join_next().await else { break };
-            let (index, outcome) =
-                joined.map_err(|error| EngineError::internal(format!("a step panicked: {error}")))?;
-            let outcome = match outcome {
-                Ok(step) => self.commits.record(step.clone()).await.map(|()| step),
-                Err(error) => Err(error),
-            };
-            match outcome {
-                Ok(step) => {
-                    let is_staged = self.staging.is_some() && step.outcome == StepState::Committed.name();
-                    self.report(index, if is_staged { StepEvent::Staged(&step) } else { StepEvent::Ended(&step) });
-                    done.push(step);
-                    mark_ended(&mut waits, index);
-                }
-                Err(error) => {
-                    self.report(index, StepEvent::Failed(&error));
-                    let table = self.pipeline.step(index);
-                    let kind = if self.pipeline.export(index).is_some() { "step" } else { "table" };
-                    let place = table.map(|table| format!("{kind} {} ({})", table.name, table.origin));
-                    failure.get_or_insert(error.within(place.unwrap_or_default()));
-                }
-            }
-        }
-        failure.map_or(Ok(done), Err)
+        self.progress.take(index, event);
+        self.lineage.take(index, event);
     }
 
     /// The position of a step in the pipeline.
     pub(super) fn index_of(&self, step: &StepRecord) -> Option<usize> {
         self.pipeline.steps().position(|table| table.name.to_string() == step.table)
-    }
-
-    /// A step that waits for its limit has started: the failure of another one does not keep it from its table.
-    async fn execute_step(self: Arc<Self>, index: usize, limits: Arc<ConnectionLimits>) -> (usize, Result<StepRecord>) {
-        let _permits = limits.acquire(&self.pipeline, index).await;
-        let outcome = match &self.staging {
-            Some(staging) => Box::pin(staging.execute_step(&self, index)).await,
-            None => Box::pin(step::execute(&self, index)).await,
-        };
-        spans::ended(&outcome, |record| Some(record.version));
-        (index, outcome)
-    }
-}
-
-/// Application id and version of the transaction with which a run commits to a table.
-pub(super) fn transaction(pipeline: &Pipeline, table: &lake_job::Table, run_number: i64) -> (String, i64) {
-    (format!("lake/{}/{}", pipeline.name, table.name), run_number)
-}
-
-fn mark_ended(waits: &mut [Vec<usize>], ended: usize) {
-    for wait in waits {
-        wait.retain(|index| *index != ended);
     }
 }

@@ -44,9 +44,9 @@ use tokio::sync::watch;
 use tracing::Instrument;
 
 use super::inputs::profiles;
-use super::local::Alone;
 use super::run::{Commits, Identity, Run};
 use super::{Resources, Stop, run_guarded, run_local};
+use crate::commands::local::Alone;
 
 /// A folder with a source `numbers` of three rows, and a line that does not parse.
 fn folder() -> TempDir {
@@ -110,10 +110,10 @@ async fn run_job(
 async fn a_dry_run_says_how_many_rows_would_be_gone() {
     let (folder, keys) = (folder(), "from = \"numbers\"\nmode = \"append\"");
     run(&folder, keys, 1).await.unwrap();
-    let added = super::dry_run(job(&folder, keys)).await.unwrap();
+    let added = crate::dry_run(job(&folder, keys)).await.unwrap();
     assert_eq!(added.steps[0].rows_replaced, None);
     let anew = job_with(&folder, keys, |options| options.full_refresh = true);
-    let anew = super::dry_run(anew).await.unwrap();
+    let anew = crate::dry_run(anew).await.unwrap();
     assert_eq!(anew.steps[0].rows_replaced, Some(3));
     assert!(anew.to_string().contains("replaces all rows that are there: 3 rows"), "{anew}");
 }
@@ -197,7 +197,7 @@ async fn what_a_step_could_not_do_is_refused_by_a_dry_run_and_before_a_run() {
         (expect("id"), "check-type", "job.toml:17: expectation 'few': 'id' is of type bigint: expected a condition"),
         (expect("count(id) > 1"), "check-type", "expectation 'few': 'count(id) > 1' uses the aggregate function count"),
     ] {
-        let dry = super::dry_run(job(&folder, &keys)).await.unwrap_err();
+        let dry = crate::dry_run(job(&folder, &keys)).await.unwrap_err();
         let real = run(&folder, &keys, 1).await.unwrap_err().0;
         for fault in [dry, real] {
             assert_eq!((fault.class, fault.code.as_str()), (ErrorClass::InvalidJob, code), "{fault}");
@@ -206,7 +206,7 @@ async fn what_a_step_could_not_do_is_refused_by_a_dry_run_and_before_a_run() {
         assert!(!folder.path().join("lake").exists(), "{keys}");
     }
     let named = query("SELECT numbers.id, (word), 1 AS \\\"a number\\\" FROM numbers");
-    let planned = super::dry_run(job(&folder, &named)).await.unwrap();
+    let planned = crate::dry_run(job(&folder, &named)).await.unwrap();
     assert_eq!(planned.steps[0].columns, ["id bigint", "word string", "a number bigint"]);
 }
 
@@ -270,7 +270,7 @@ fn line_at<'a>(level: &str, log: &'a str, words: &str) -> &'a str {
 async fn each_move_of_a_step_is_a_line_of_the_log_and_a_repeat_is_shown_as_it_was_committed() {
     let (log, _logging) = logged();
     let folder = folder();
-    let application = || super::spans::application("run-1", "", "");
+    let application = || crate::report::spans::application("run-1", "", "");
     let keys = "from = \"numbers\"\nmode = \"append\"";
 
     let first = run(&folder, keys, 1).instrument(application()).await.unwrap();
@@ -313,7 +313,8 @@ async fn malformed_records_are_in_the_log_also_when_the_rows_that_stay_cannot_be
     log.take();
     std::fs::write(folder.path().join("numbers.csv"), "id,word\n2,two\n?,bad\n").unwrap();
     let keys = "from = \"numbers\"\nmode = \"replace_where\"\nreplace_where = \"id = 2\"";
-    let failed = run(&folder, keys, 2).instrument(super::spans::application("run-1", "", "")).await.unwrap_err();
+    let failed =
+        run(&folder, keys, 2).instrument(crate::report::spans::application("run-1", "", "")).await.unwrap_err();
     assert_eq!(failed.class(), ErrorClass::NotFound, "{failed}");
     let text = log.take();
     assert!(line_at("WARN", &text, "malformed records were left out").contains("records=1"), "{text}");

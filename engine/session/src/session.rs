@@ -20,7 +20,7 @@ use lake_engine_base::dialect::{EvalMode, ExpressionPlanner, SparkExpressionPlan
 use lake_engine_base::large_values;
 use lake_engine_base::moment::Moment;
 use lake_engine_delta::UsedFields;
-use lake_engine_delta::char_comparisons::CharComparisons;
+use lake_engine_delta::scan::char_comparisons::CharComparisons;
 use lake_engine_kafka::spark::avro_functions;
 use lake_engine_models as models;
 use lake_engine_optimizer::clock_changes;
@@ -50,10 +50,8 @@ use lake_engine_optimizer::workarounds::{
     summed_sums, zoned_times,
 };
 use lake_engine_sql::long_chains::GroupConjuncts;
-use lake_engine_sql::spark;
-use lake_engine_sql::spark_sql;
 use lake_engine_sql::version1::{Correlated, CountedSets, LongUnions, MarkedRows, NestedCoalesce};
-use lake_engine_sql::{overflow, postgres, replace_statistic};
+use lake_engine_sql::{overflow, postgres, replace_statistic, spark, spark_sql};
 use lake_engine_stores::Stores;
 use lake_job::Language;
 use lake_proto::{QueryId, v1};

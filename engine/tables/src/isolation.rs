@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use chrono::{DateTime, Utc};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::newest::written_at;
-use lake_engine_delta::publication::SnapshotSet;
+use lake_engine_delta::transaction::newest::written_at;
+use lake_engine_delta::transaction::publication::SnapshotSet;
 use lake_engine_delta::{CONFLICT, Snapshot, has_changed_since};
 use lake_job::TableName;
 use lake_proto::ErrorClass;

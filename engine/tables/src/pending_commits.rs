@@ -11,9 +11,9 @@ use deltalake_core::kernel::Add;
 use lake_engine_base::Result;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::malformed::Malformed;
-use lake_engine_delta::commit::MayWrite;
-use lake_engine_delta::pending::{self, Fate, Note, Pending, Replaces, Slice};
-use lake_engine_delta::replace::parse_predicate;
+use lake_engine_delta::operations::pending::{self, Fate, Note, Pending, Replaces, Slice};
+use lake_engine_delta::transaction::commit::MayWrite;
+use lake_engine_delta::transaction::replace::parse_predicate;
 use lake_engine_delta::{
     Change, CommitOutcome, CommitRequest, DeltaTable, LiveFile, Snapshot, WriteSpec, Written, checkpoint_if_due,
     commit_while, split_replace,

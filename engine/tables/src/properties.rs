@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::constraints::CONSTRAINT;
-use lake_engine_delta::definition::{MAPPING_MODE, is_protocol_property};
+use lake_engine_delta::schema::constraints::CONSTRAINT;
+use lake_engine_delta::schema::definition::{MAPPING_MODE, is_protocol_property};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_iceberg::properties::OLDEST_VERSION;
 use lake_job::{SENSITIVE, check_property, property_spelling};

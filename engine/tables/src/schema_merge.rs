@@ -7,8 +7,8 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema};
 use lake_engine_base::Result;
 use lake_engine_base::batches::plain;
-use lake_engine_delta::protocol::is_true;
-use lake_engine_delta::widening::{self, is_widening};
+use lake_engine_delta::schema::protocol::is_true;
+use lake_engine_delta::schema::widening::{self, is_widening};
 use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot, table_schema};
 
 /// Which columns get the wider type of their new values.

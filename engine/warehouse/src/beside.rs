@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lake_engine_base::Result;
-use lake_engine_delta::protocol::is_true;
+use lake_engine_delta::schema::protocol::is_true;
 use lake_engine_delta::{Snapshot, Written, checkpoint_if_due, wants_checkpoint};
 use lake_engine_tables::maintain::{AUTO_COMPACT, merge_unasked, wants_merge};
 use lake_job::TableName;

@@ -16,7 +16,8 @@ use datafusion::logical_expr::{
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{Change, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written, stats};
+use lake_engine_delta::log::stats;
+use lake_engine_delta::{Change, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written};
 use lake_engine_keyed::decision::{OUTCOME, ROWS};
 use lake_engine_session::{planning, sensitive};
 use lake_engine_sql::rounding::rounded;
@@ -30,16 +31,14 @@ use lake_job::{Language, TableName};
 use lake_proto::quantity::counted;
 use lake_proto::v1::RowChanges;
 
-use super::assignment;
 use super::changes::{NUMBERED, RowChange, Upsert, When};
 use super::char_types::fit_lengths;
 use super::column_types::table_fields;
-use super::mistakes;
 use super::names::Names;
 use super::session::Session;
 use super::statement::refused;
 use super::view::{Planned, as_stored, plan, view_plan};
-use super::writes;
+use super::{assignment, mistakes, writes};
 
 /// Counts the partners of a row of the table.
 const MATCH_NUMBER: &str = "_lake_match";

@@ -12,7 +12,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::StreamExt as _;
 use lake_engine_base::batches::shaped;
-use lake_engine_delta::column_origin::column_origin;
+use lake_engine_delta::scan::column_origin::column_origin;
 use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider};
 use lake_engine_sql::interval_units::{Units, qualified_type_name};
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{Field, Fields, Schema};
 use datafusion::catalog::TableProvider;
-use lake_engine_delta::char_type::{CHAR_TYPE, CharType};
+use lake_engine_delta::schema::char_type::{CHAR_TYPE, CharType};
 use lake_engine_delta::{DeltaTableProvider, Snapshot};
 use lake_engine_pg_functions::{PG_MODIFIER, PG_TYPE};
 use lake_pg_values::Type;

@@ -6,7 +6,7 @@ use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
-use lake_engine_delta::ledger::describe;
+use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
 

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arrow::datatypes::SchemaRef;
 use chrono::{DateTime, Utc};
 use lake_engine_base::{EngineError, Result, cancellation};
-use lake_engine_delta::publication::SnapshotSet;
+use lake_engine_delta::transaction::publication::SnapshotSet;
 use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot};
 use lake_engine_tables::catalog::{Edit, Objects, Tables};
 use lake_engine_tables::isolation::Isolation;

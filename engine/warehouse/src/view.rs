@@ -22,7 +22,7 @@ use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::DeltaTableProvider;
-use lake_engine_delta::char_comparisons::CharComparisons;
+use lake_engine_delta::scan::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_operators::python::Called;
 use lake_engine_session::planning::view::view_size;

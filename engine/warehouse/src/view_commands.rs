@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::Schema;
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::definition::COMMENT;
+use lake_engine_delta::schema::definition::COMMENT;
 use lake_engine_session::planning;
 use lake_engine_tables::catalog::{Edit, Otherwise, View, name_taken};
 use lake_job::{Language, TableName};

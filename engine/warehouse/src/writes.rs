@@ -22,7 +22,7 @@ use chrono::{DateTime, Utc};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::definition::TableDefinition;
+use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_delta::{
     CONFLICT, Change, DeltaTable, LiveFile, NewTable, Reads, Snapshot, WriteSpec, Written, table_schema,
 };

@@ -21,7 +21,7 @@ const FIRST_PLANNING_SPEC: i32 = 1 << 24;
 /// The table's metadata after it has caught up with the log, and the URL of its file; `None` when it has none.
 pub(super) async fn load(table: &Snapshot) -> Result<Option<(TableMetadata, String)>, Fault> {
     let table = table.clone();
-    Ok(apart(move || async move { lake_engine_delta::iceberg::metadata(&table).await }).await?)
+    Ok(apart(move || async move { lake_engine_delta::transaction::iceberg::metadata(&table).await }).await?)
 }
 
 /// Adds the specs that [`tasks`] names for PyIceberg, which takes no NULL in a partition. A spec without that column says the same.

@@ -18,7 +18,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use bytes::Bytes;
-use lake_engine_delta::columns::Mapping;
+use lake_engine_delta::schema::columns::Mapping;
 use lake_engine_delta::{LiveFile, Snapshot};
 use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
 use lake_engine_warehouse::audit::{Event, Kind};

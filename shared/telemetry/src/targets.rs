@@ -1,4 +1,4 @@
-//! Log filters that name a module of release 0.1.0 select the same code in today's crates. Pure.
+//! Log filters that name a module of an earlier release select the same code in today's crates. Pure.
 //!
 //! A filter matches the beginning of a target, so `lake_engine` and `lake_gateway` alone need no alias.
 
@@ -27,6 +27,17 @@ const ALIASES: &[(&str, &str)] = &[
     ("lake_gateway::wire::login", "lake_gateway_base::login"),
 ];
 
+/// Modules that release 0.2.0 had at the root of a crate, by the crate and the layer that has them now.
+const LAYERS: &[(&str, &str, &[&str])] = &[
+    ("lake_engine_delta", "operations", &["pending"]),
+    ("lake_engine_delta", "snapshot", &["table"]),
+    ("lake_engine_delta", "transaction", &["checkpoint", "commit", "expire", "iceberg", "publication", "receipts"]),
+    ("lake_engine_driver", "commands", &["attached", "job_tests", "program", "settle", "upgrade"]),
+    ("lake_engine_driver", "report", &["lineage", "progress", "spans"]),
+    ("lake_engine_driver", "schedule", &["acknowledge", "preflight", "publish", "rounds", "stop"]),
+    ("lake_engine_driver", "step", &["export", "failed_cast", "trained", "unchanged", "upkeep"]),
+];
+
 /// The filter with further directives for the current targets of those that it names.
 pub(crate) fn expand_aliases(filter: &str) -> String {
     let mut directives: Vec<(&str, &str)> = filter.split(',').map(split_target).collect();
@@ -41,7 +52,16 @@ pub(crate) fn expand_aliases(filter: &str) -> String {
         }
     }
     expanded.push(filter.to_owned());
-    expanded.join(",")
+    expanded.iter().flat_map(|part| part.split(',')).map(with_layer).collect::<Vec<_>>().join(",")
+}
+
+fn with_layer(directive: &str) -> String {
+    let Some((name, rest)) = directive.split_once("::") else { return directive.to_owned() };
+    let module = rest.split([':', '=', '[']).next().unwrap_or(rest);
+    match LAYERS.iter().find(|(own, _, modules)| *own == name && modules.contains(&module)) {
+        Some((_, layer, _)) => format!("{name}::{layer}::{rest}"),
+        None => directive.to_owned(),
+    }
 }
 
 fn split_target(directive: &str) -> (&str, &str) {
@@ -55,6 +75,16 @@ mod tests {
     use tracing_subscriber::{EnvFilter, Registry};
 
     use super::*;
+
+    #[test]
+    fn a_filter_finds_a_module_in_its_layer() {
+        for filter in ["lake_engine::delta::commit=debug", "warn,lake_engine_delta::commit"] {
+            let subscriber = Registry::default().with(EnvFilter::try_new(expand_aliases(filter)).unwrap());
+            let _guard = tracing::subscriber::set_default(subscriber);
+            assert!(enabled!(target: "lake_engine_delta::transaction::commit", Level::DEBUG), "{filter}");
+            assert!(!enabled!(target: "lake_engine_delta::transaction::expire", Level::DEBUG), "{filter}");
+        }
+    }
 
     #[test]
     fn a_filter_of_the_first_release_selects_the_same_code() {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::publication::SnapshotSet;
+use lake_engine_delta::transaction::publication::SnapshotSet;
 use lake_engine_delta::{DeltaTable, DeltaTableProvider, Snapshot, Wanted, as_it_was};
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::DeltaSource;

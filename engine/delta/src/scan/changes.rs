@@ -18,9 +18,8 @@ use lake_job::change;
 use lake_macros::async_impl;
 
 use super::provider::DeltaTableProvider;
-use crate::feed::{AFTER, BEFORE, COMMIT_VERSION, COMMITTED, DELETE, Feed, INSERT};
-use crate::table::Snapshot;
-use crate::write::CHANGE_TYPE;
+use crate::snapshot::feed::{AFTER, BEFORE, CHANGE_TYPE, COMMIT_VERSION, COMMITTED, DELETE, Feed, INSERT};
+use crate::snapshot::table::Snapshot;
 
 /// Inserted, updated and deleted rows of a table.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use datafusion::physical_expr::utils::{collect_columns, conjunction, split_conju
 use lake_engine_optimizer::comparisons::is_comparison;
 use lake_engine_parquet::selection::RowCondition;
 
-use crate::widening::is_widening;
+use crate::schema::widening::is_widening;
 
 /// The least and the greatest value that a wanted row may have, by the place of a column among those that are read.
 pub(super) type Ranges = BTreeMap<usize, (i128, i128)>;

@@ -30,7 +30,8 @@ use super::layout::Layout;
 use super::pieces::Piece;
 use super::reader::{Reader, is_dynamic};
 use super::row_filter::RowFilter;
-use crate::{Snapshot, wire};
+use super::wire;
+use crate::Snapshot;
 
 /// Reads the data files named by its child's rows. Partition `i` reads the pieces of the child's partition `i`, so
 /// the child can be cut into tasks like any table in memory.

@@ -21,9 +21,9 @@ use datafusion::physical_expr_adapter::{
 use lake_engine_base::EngineError;
 use parquet::arrow::is_virtual_column;
 
-use crate::columns::{FIELD_ID, FILE_NAMES};
-use crate::fit::{fit, place_of};
-use crate::rename::retype;
+use crate::schema::columns::{FIELD_ID, FILE_NAMES};
+use crate::schema::fit::{fit, place_of};
+use crate::schema::rename::retype;
 
 /// Makes adapters between the columns of a file and those of the table.
 #[derive(Debug)]

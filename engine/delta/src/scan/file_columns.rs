@@ -5,8 +5,8 @@ use chrono::DateTime;
 use lake_engine_base::Result;
 use url::Url;
 
-use crate::files::LiveFile;
-use crate::paths::absolute;
+use crate::log::files::LiveFile;
+use crate::log::paths::absolute;
 
 /// Its URL.
 pub const URL: &str = "_lake_file_url";

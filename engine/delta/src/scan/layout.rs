@@ -13,9 +13,9 @@ use lake_engine_base::EngineError;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use crate::columns::{Columns, Mapping, TableColumn};
-use crate::fit::fit;
-use crate::rename::retype;
+use crate::schema::columns::{Columns, Mapping, TableColumn};
+use crate::schema::fit::fit;
+use crate::schema::rename::retype;
 
 /// Schemas and projection of one scan.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

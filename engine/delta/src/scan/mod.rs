@@ -11,6 +11,8 @@
 mod blocks;
 mod cached;
 mod changes;
+pub mod char_comparisons;
+pub mod column_origin;
 mod conditions;
 mod decoding;
 pub mod exact_filter;
@@ -26,6 +28,7 @@ mod reader;
 mod readers;
 mod row_filter;
 mod used_fields;
+pub(crate) mod wire;
 
 pub use changes::{ChangesProvider, with_changes};
 pub use exec::DeltaFilesScanExec;

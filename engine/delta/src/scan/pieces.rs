@@ -17,9 +17,9 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::readers::{TAIL_BYTES, footer};
-use crate::columns::Columns;
-use crate::files::LiveFile;
-use crate::paths::locate;
+use crate::log::files::LiveFile;
+use crate::log::paths::locate;
+use crate::schema::columns::Columns;
 
 /// Files smaller than this are not worth a look at their footer.
 const MIN_CUT_BYTES: u64 = 8 << 20;

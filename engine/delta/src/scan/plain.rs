@@ -21,7 +21,7 @@ use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, RowGroupMetaData
 use super::known::{groups_to_read, with_groups};
 use super::reader::Reader;
 use super::readers::Readers;
-use crate::columns::Mapping;
+use crate::schema::columns::Mapping;
 
 /// Each portion has so many times the row groups or files of the one before.
 const GROWTH: usize = 4;

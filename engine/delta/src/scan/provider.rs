@@ -23,11 +23,11 @@ use super::exec::{DeltaFilesScanExec, ScannedFiles};
 use super::layout::Layout;
 use super::pieces::{Footers, plan};
 use super::{file_columns, row_filter};
-use crate::columns::Columns;
-use crate::files::LiveFile;
-use crate::partition_zone::with_offsets;
-use crate::stats;
-use crate::table::Snapshot;
+use crate::log::files::LiveFile;
+use crate::log::partition_zone::with_offsets;
+use crate::log::stats;
+use crate::schema::columns::Columns;
+use crate::snapshot::table::Snapshot;
 
 /// A column of [`DeltaTableProvider::numbered`]: which file a row is in.
 pub const FILE: &str = "_lake_file";
@@ -179,7 +179,7 @@ impl DeltaTableProvider {
         let (schema, all) = (DFSchema::try_from(self.columns.scan.as_ref().clone())?, self.files(session).await?);
         let filters = conditions.iter().map(|filter| session.create_physical_expr(filter.clone(), &schema));
         let files = self.pruned(&all, &filters.collect::<Result<Vec<_>>>()?)?;
-        files.iter().map(|file| crate::paths::absolute(&self.location, &file.path)).collect()
+        files.iter().map(|file| crate::log::paths::absolute(&self.location, &file.path)).collect()
     }
 
     async fn files(&self, session: &dyn Session) -> lake_engine_base::Result<Arc<[LiveFile]>> {

@@ -39,10 +39,10 @@ use super::pieces::{Footers, Piece, object_meta};
 use super::plain::{Batches, PlainScan};
 use super::readers::Readers;
 use super::row_filter::RowFilter;
-use crate::columns::Mapping;
-use crate::dv;
-use crate::files::partition_value;
-use crate::paths::locate;
+use crate::log::deletion_vectors;
+use crate::log::files::partition_value;
+use crate::log::paths::locate;
+use crate::schema::columns::Mapping;
 
 /// Deletion vectors and footers loaded at once before a task's first row.
 pub(super) const PREPARED_AT_ONCE: usize = 32;
@@ -136,7 +136,7 @@ impl Reader {
             }));
         };
         let (deleted, footer) =
-            futures::try_join!(dv::load(stores, &self.layout.location, vector), footers.read(piece))?;
+            futures::try_join!(deletion_vectors::load(stores, &self.layout.location, vector), footers.read(piece))?;
         let wanted = |group: usize| {
             piece.row_groups.is_none_or(|groups| (groups.first..groups.first + groups.count).contains(&group))
         };
@@ -145,7 +145,8 @@ impl Reader {
         for (index, group) in footer.row_groups().iter().enumerate() {
             let rows = u64::try_from(group.num_rows()).unwrap_or(0);
             access.push(match wanted(index) {
-                true => dv::surviving(&deleted, first, rows).map_or(RowGroupAccess::Scan, RowGroupAccess::Selection),
+                true => deletion_vectors::surviving(&deleted, first, rows)
+                    .map_or(RowGroupAccess::Scan, RowGroupAccess::Selection),
                 false => RowGroupAccess::Skip,
             });
             first += rows;

@@ -22,7 +22,7 @@ use lake_engine_optimizer::workarounds::lossy_casts;
 
 use super::conditions::cannot_fail;
 use super::layout::Layout;
-use crate::columns::Columns;
+use crate::schema::columns::Columns;
 
 /// It pays while at most one of so many rows stays. Shorter runs between them are decoded all the same.
 const MIN_ROWS_PER_KEPT: usize = 16;

@@ -12,9 +12,9 @@ use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
 use serde_json::json;
 
-use super::super::dv::tests::inline;
 use super::features::{add, field, metadata, protocol};
 use super::*;
+use crate::log::deletion_vectors::tests::inline;
 
 /// A table of the numbers from 0 on, in `files` files of `groups` row groups with `rows` each. `m` is `n % 1000`.
 async fn numbers(lake: &Lake, [files, groups, rows]: [usize; 3], hidden: &[u64]) -> (Arc<Bucket>, Snapshot) {

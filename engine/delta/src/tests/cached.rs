@@ -15,9 +15,9 @@ use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
 use serde_json::json;
 
-use super::super::dv::tests::inline;
 use super::features::{add, field, metadata, protocol};
 use super::*;
+use crate::log::deletion_vectors::tests::inline;
 
 fn counts(lake: &Lake) -> CacheCounts {
     column_cache::counts(lake.session.runtime_env().memory_pool.as_ref())

@@ -10,9 +10,9 @@ use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
 use serde_json::{Value, json};
 
-use super::super::dv::tests::inline;
 use super::features::{add, field, metadata, protocol, write_file};
 use super::*;
+use crate::log::deletion_vectors::tests::inline;
 
 /// The answer, and the rows that the scan has given and the bytes that it has read.
 async fn scanned(lake: &Lake, plan: Arc<dyn ExecutionPlan>) -> (Vec<String>, usize, usize) {

@@ -1,6 +1,7 @@
 //! Estimates of whole tables, from sketches that were written with their files.
 
 use super::*;
+use crate::log::stats;
 
 const COLUMNS: [(&str, DataType); 4] =
     [("id", DataType::Int64), ("kind", DataType::Utf8), ("share", DataType::Float64), ("p", DataType::Int64)];

@@ -7,8 +7,8 @@ use parquet::arrow::ArrowWriter;
 use parquet::file::properties::WriterProperties;
 use serde_json::{Value, json};
 
-use super::super::dv::tests::{encode, inline};
 use super::*;
+use crate::log::deletion_vectors::tests::{encode, inline};
 
 pub(super) fn protocol(reader: &[&str], writer: &[&str]) -> Value {
     json!({"protocol": {"minReaderVersion": 3, "minWriterVersion": 7, "readerFeatures": reader, "writerFeatures": writer}})

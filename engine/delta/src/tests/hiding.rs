@@ -6,9 +6,10 @@ use lake_proto::ErrorClass;
 use parquet::arrow::arrow_reader::ParquetRecordBatchReaderBuilder;
 use serde_json::{Value, json};
 
-use super::super::dv::tests::inline;
 use super::features::{add, field, mapped_table, metadata, numbers, protocol};
 use super::*;
+use crate::log::deletion_vectors::tests::inline;
+use crate::operations::hide;
 
 /// A table with the numbers from 0 to 999, each of which is that of its row, in row groups of 100.
 async fn thousand(lake: &Lake, hidden: &[u64]) -> Snapshot {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::features::{field, metadata, write_file};
 use super::*;
-use crate::replace::parse_predicate;
+use crate::transaction::replace::parse_predicate;
 
 /// Partition value, folder and path in the log, as Spark spells them; the last one is encoded more than it needs to be.
 const SPELLED: [(&str, &str, &str); 5] = [

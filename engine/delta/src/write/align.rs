@@ -10,9 +10,9 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 
 use super::Target;
-use crate::fit::{fit, place_of};
-use crate::types::table_schema;
-use crate::widening::remedy;
+use crate::schema::fit::{fit, place_of};
+use crate::schema::types::table_schema;
+use crate::schema::widening::remedy;
 
 /// Which input column fills which table column.
 #[derive(Debug, Clone)]

@@ -23,7 +23,7 @@ use super::outcome::{SCHEMA, answer};
 use super::quarantine::{Quarantine, QuarantineSpec};
 use super::sink::Sink;
 use super::{Check, CheckKind, Target, WriteSpec};
-use crate::wire;
+use crate::scan::wire;
 
 /// Writes the rows of its child into new data files of a table and gives one batch of actions per partition. A
 /// repeat writes other files: only the actions of one attempt per partition may be committed.

@@ -29,7 +29,7 @@ use super::statistics::{NaNs, trimmed};
 use super::uploads::UPLOADS_PER_FILE;
 use super::writer::Writer;
 use super::{Codec, PREFIX_LENGTH, Target, dictionaries};
-use crate::rename::retype;
+use crate::schema::rename::retype;
 
 /// A row group ends at this size at the latest, which bounds what an open file holds in memory.
 const ROW_GROUP_BYTES: usize = 64 << 20;

@@ -10,6 +10,7 @@
 
 mod align;
 mod checks;
+pub mod clustered;
 mod deferred;
 mod dictionaries;
 mod exec;
@@ -42,18 +43,18 @@ use lake_job::{STATS_COLUMNS, column_names};
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use super::columns::{Columns, Mapping, physical_path};
-use super::create::planned_schema;
-use super::definition::{MAPPING_MODE, TableDefinition};
-use super::table::{NewTable, Snapshot};
+use crate::schema::columns::{Columns, Mapping, physical_path};
+use crate::schema::definition::{MAPPING_MODE, TableDefinition};
+use crate::schema::new_table::{NewTable, planned_schema};
+use crate::snapshot::table::Snapshot;
 pub use align::as_in_table;
 pub use exec::DeltaWriteExec;
 pub use outcome::{ExpectationCount, Written, is_actions};
 pub use quarantine::{QuarantineSpec, columns_of_rows, quarantine_columns};
 pub use samples::Samples;
 
-/// The column of a change data feed that has what became of a row.
-pub const CHANGE_TYPE: &str = "_change_type";
+use crate::snapshot::feed::CHANGE_TYPE;
+
 /// Where files of the feed are, below the table's root.
 pub const CHANGES: &str = "_change_data";
 /// Columns with statistics when the table does not say: the protocol's default.
@@ -181,7 +182,7 @@ impl WriteSpec {
     /// when its first step fails.
     ///
     /// # Errors
-    /// As [`super::DeltaTable::create`].
+    /// As [`crate::DeltaTable::create`].
     pub fn create(location: &Url, table: &NewTable, file_bytes: u64) -> Result<Self> {
         let schema = planned_schema(table)?;
         let build =
@@ -306,7 +307,7 @@ impl WriteSpec {
         let mut target = self.target.clone();
         if let Some(field) = target.schema.fields().iter().find(|field| field.name().eq_ignore_ascii_case(CHANGE_TYPE))
         {
-            return Err(crate::create::reserved_by_feed(target.location.as_str(), field.name()));
+            return Err(crate::schema::new_table::reserved_by_feed(target.location.as_str(), field.name()));
         }
         (target.stores_partition_columns, target.hidden_partitioning) = (false, Vec::new());
         // Constraints were checked on the table's own rows.

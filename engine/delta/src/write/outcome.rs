@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::checks::Checks;
 use super::{CheckKind, Samples};
-use crate::stats;
+use crate::log::stats;
 
 /// One schema for every task: `kind` is `add`, `quarantine`, `input`, `expectation` or `source`.
 pub(super) static SCHEMA: LazyLock<SchemaRef> = LazyLock::new(|| {

@@ -30,7 +30,7 @@ use super::pending::PendingBatches;
 use super::statistics::NaNs;
 use super::uploads::{Failure, Uploads};
 use super::writer::Writer;
-use crate::stats::sketches::Sketches;
+use crate::log::stats::sketches::Sketches;
 
 /// Files open at once in one task.
 const OPEN_FILES: usize = 128;

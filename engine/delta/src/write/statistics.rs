@@ -11,7 +11,7 @@ use lake_engine_base::parquet_file::has_nan;
 use lake_engine_base::{EngineError, Result};
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::stats::EXACT_DIGITS;
+use crate::log::stats::EXACT_DIGITS;
 
 /// Values are kept as text: numbers of 17 digits do not survive being read and written.
 type Object = BTreeMap<String, Box<RawValue>>;

@@ -7,7 +7,7 @@ use deltalake_core::kernel::Add;
 use lake_engine_base::Result;
 
 use super::flat::FlatWriter;
-use crate::fit::fit;
+use crate::schema::fit::fit;
 
 pub(super) enum Writer {
     Flat(Box<FlatWriter>),

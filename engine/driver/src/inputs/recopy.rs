@@ -14,13 +14,12 @@ use lake_job::{OnChange, Pipeline, PostgresSource, Source, Table, TableInput, Wr
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 
-use super::Pinned;
 use super::archive::archive;
 use super::reconcile::Recopied;
+use super::retract::applies_deletes;
 use super::streams::Opening;
 use super::usage::identity;
-use crate::retract::applies_deletes;
-use crate::run::transaction;
+use super::{Pinned, transaction};
 
 /// What the log has between a table's position and its copy.
 #[derive(Default)]

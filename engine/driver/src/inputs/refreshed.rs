@@ -7,8 +7,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
 use lake_job::{OnChange, Pipeline, Read, Source, Start, Table, TableInput, WriteMode, tokens};
 
-use super::digest;
-use crate::run::transaction;
+use super::{digest, transaction};
 
 /// Hexadecimal digits of a digest that fit into the version of a transaction, which is not negative.
 const DIGITS: usize = 15;
@@ -92,6 +91,6 @@ fn of_query(pipeline: &Pipeline, table: &Table) -> Option<(String, i64)> {
 }
 
 fn query_number(pipeline: &Pipeline, mut words: Vec<String>) -> Option<i64> {
-    words.extend(crate::made_from::mode_marker(pipeline).map(str::to_owned));
+    words.extend(super::mode_marker(pipeline).map(str::to_owned));
     i64::from_str_radix(digest(words.iter().map(String::as_str)).get(..DIGITS)?, 16).ok()
 }

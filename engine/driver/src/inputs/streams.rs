@@ -17,8 +17,8 @@ use lake_job::{FilesSource, IcebergSource, OnChange, Pipeline, Read, Source, Sou
 use lake_proto::v1::StepRead;
 
 use super::kept::as_taken;
+use super::retract::Identity;
 use super::{ChangeUsage, Needed, Pinned, Planned, open_source, open_table, reference};
-use crate::retract::Identity;
 
 /// What the table says of an input of which it reads only what is new; `None` for any other.
 pub(crate) fn streamed<'a>(table: &'a Table, read: &Read) -> Option<&'a Stream> {

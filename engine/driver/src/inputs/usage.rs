@@ -18,8 +18,8 @@ use lake_job::{ExpectationAction, NullKeys, OnChange, Pipeline, Table, TableInpu
 use parking_lot::Mutex;
 
 use super::recopy::has_other_writers;
+use super::retract::{self, Branch, Identity, Strategy, current_rows};
 use super::streams::Opening;
-use crate::retract::{self, Branch, Identity, Strategy, current_rows};
 
 const NUMBER: &str = "_lake_number";
 const RANK: &str = "_lake_rank";

@@ -196,7 +196,7 @@ async fn a_column_that_may_have_been_renamed_is_a_warning() {
     run(&folder, &query("SELECT id, word FROM numbers"), 1).await.unwrap();
     log.take();
     let keys = step("SELECT id, word AS name FROM numbers", "append", "add_columns");
-    run(&folder, &keys, 2).instrument(crate::spans::application("run-1", "", "")).await.unwrap();
+    run(&folder, &keys, 2).instrument(crate::report::spans::application("run-1", "", "")).await.unwrap();
     let text = log.take();
     let warning = line_at("WARN", &text, "step warning");
     assert!(

@@ -28,7 +28,7 @@ async fn an_export_follows_the_table_that_it_reads_and_keeps_the_order_of_its_qu
         let text = std::fs::read_to_string(folder.path().join("out/numbers.csv")).unwrap();
         assert_eq!(text, "word;id\nthree;3\ntwo;2\none;1\n");
     }
-    let planned = super::super::dry_run(pipeline.clone()).await.unwrap();
+    let planned = crate::dry_run(pipeline.clone()).await.unwrap();
     assert_eq!((planned.steps[1].table.as_str(), planned.steps[1].files_read), ("export.partner", 1));
     let only = Pipeline { tables: Vec::new(), ..pipeline };
     let (record, shown) = run_job(&folder, only, 3, Arc::new(Alone)).await;
@@ -45,7 +45,7 @@ async fn what_could_not_be_exported_is_refused_before_the_first_table_is_written
         (format!("from = \"gold.numbers\"\n{file}"), "export-column"),
         ("sql = \"SELECT nosuch FROM gold.numbers\"\npath = \"x.csv\"".to_owned(), "sql-plan"),
     ] {
-        let dry = super::super::dry_run(exporting(&folder, &keys)).await.unwrap_err();
+        let dry = crate::dry_run(exporting(&folder, &keys)).await.unwrap_err();
         let wet = run_job(&folder, exporting(&folder, &keys), 1, Arc::new(Alone)).await.0.unwrap_err();
         assert_eq!([dry.code.as_str(), wet.code()], [code, code], "{wet}");
         assert!(wet.to_string().contains("step export.partner (job.toml:"), "{wet}");
@@ -72,6 +72,6 @@ async fn a_target_that_is_away_fails_its_step_and_the_tables_are_filled() {
     let error = run_job(&folder, exporting(&folder, &keys), 1, Arc::new(Alone)).await.0.unwrap_err();
     assert_eq!((error.class(), error.code()), (ErrorClass::Unavailable, "source-unavailable"), "{error}");
     assert!(folder.path().join("lake/gold/numbers/_delta_log/00000000000000000001.json").exists());
-    let dry = super::super::dry_run(exporting(&folder, &keys)).await.unwrap_err();
+    let dry = crate::dry_run(exporting(&folder, &keys)).await.unwrap_err();
     assert_eq!(dry.code, "source-unavailable");
 }

@@ -6,7 +6,7 @@ use lake_proto::v1::{RowChanges, StepRounds};
 
 use super::tables::rows;
 use super::*;
-use crate::rounds;
+use crate::schedule::rounds;
 
 /// The masters of a driver: another run takes place when it first asks whether it may commit.
 pub(super) struct Meanwhile(Mutex<Option<(Pipeline, i64)>>);

@@ -8,7 +8,7 @@ use arrow::array::{
 };
 use datafusion::common::DFSchema;
 use lake_engine_base::Result;
-use lake_engine_delta::constraints::condition;
+use lake_engine_delta::schema::constraints::condition;
 
 use crate::session::{local_config, session};
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use arrow::datatypes::{DataType, FieldRef};
 use lake_engine_base::Result;
-use lake_engine_delta::columns::{Columns, Mapping};
+use lake_engine_delta::schema::columns::{Columns, Mapping};
 use lake_job::TableName;
 
 use super::functions::SqlFunction;

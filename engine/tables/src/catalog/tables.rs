@@ -8,8 +8,8 @@ use std::sync::{Arc, OnceLock};
 
 use futures::future::join_all;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::newest::{Mark, is_newest, mark};
-use lake_engine_delta::{DeltaTable, Snapshot, elsewhere};
+use lake_engine_delta::transaction::newest::{is_newest, mark};
+use lake_engine_delta::{DeltaTable, Mark, Snapshot, elsewhere};
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::{Pipeline, TableName};
 use lake_proto::ErrorClass;

@@ -7,7 +7,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::Result;
 use lake_engine_delta::Snapshot;
-use lake_engine_delta::ledger::{Description, describe, describe_in_full, log_of};
+use lake_engine_delta::snapshot::ledger::{Description, describe, describe_in_full, log_of};
 use lake_proto::Fault;
 use lake_proto::quantity::count;
 use lake_proto::visible::{aligned, one_line};

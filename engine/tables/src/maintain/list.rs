@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, stream};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::ledger::describe;
+use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_delta::{DeltaTable, Size};
 use lake_engine_stores::Stores;
 use lake_proto::Fault;

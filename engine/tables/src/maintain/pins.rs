@@ -3,8 +3,9 @@
 use std::fmt;
 
 use lake_engine_base::Result;
-use lake_engine_delta::ledger::describe;
-use lake_engine_delta::{Snapshot, Wanted, pins as stored, version_of};
+use lake_engine_delta::snapshot::ledger::describe;
+use lake_engine_delta::snapshot::pins as stored;
+use lake_engine_delta::{Snapshot, Wanted, version_of};
 use lake_job::{AsOf, PinName};
 use lake_proto::Fault;
 use lake_proto::visible::aligned;

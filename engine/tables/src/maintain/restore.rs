@@ -6,7 +6,7 @@
 use std::fmt;
 
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::ledger::describe;
+use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_delta::{
     Back, CONFLICT, CommitOutcome, Size, Snapshot, Wanted, checkpoint_if_due, commit, version_of, written_since,
 };

@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 
 use futures::future::try_join_all;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::change::RESTORE;
-use lake_engine_delta::commit::MayWrite;
-use lake_engine_delta::ledger::{Description, describe};
+use lake_engine_delta::snapshot::ledger::{Description, describe};
+use lake_engine_delta::transaction::commit::MayWrite;
 use lake_engine_delta::{
-    Change, CommitRequest, Snapshot, changed_states, checkpoint_if_due, commit_while, restored_version,
+    Change, CommitRequest, RESTORE, Snapshot, changed_states, checkpoint_if_due, commit_while, restored_version,
 };
 use lake_proto::ErrorClass;
 

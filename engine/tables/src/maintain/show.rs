@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use lake_engine_base::sql_type;
-use lake_engine_delta::ledger::describe;
+use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_delta::{LiveFile, Size, readable_since};
 use lake_proto::Fault;
 use lake_proto::quantity::{bytes, count, counted};

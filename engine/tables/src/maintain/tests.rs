@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arrow::datatypes::{DataType, Field, Schema};
-use lake_engine_delta::hide::hide;
+use lake_engine_delta as delta;
+use lake_engine_delta::operations::hide::hide;
 use lake_engine_delta::{
-    self as delta, Change, CommitOutcome, DeltaTable, DeltaTableProvider, FILE, LiveFile, NewTable, ROW_NUMBER, Reads,
-    Removes, checkpoint_if_due, commit,
+    Change, CommitOutcome, DeltaTable, DeltaTableProvider, FILE, LiveFile, NewTable, ROW_NUMBER, Reads, Removes,
+    checkpoint_if_due, commit,
 };
 use lake_engine_session::runner::local::LocalRunner;
 use proptest::prelude::*;

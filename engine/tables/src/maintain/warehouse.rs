@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::pending::{self, Pending};
+use lake_engine_delta::operations::pending::{self, Pending};
 use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_stores::branch::Branch;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};

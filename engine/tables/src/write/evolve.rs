@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, FieldRef, Fields, Schema};
 use lake_engine_base::{EngineError, Result, sql_type};
-use lake_engine_delta::protocol::is_true;
-use lake_engine_delta::widening::ENABLED as WIDENING;
+use lake_engine_delta::schema::protocol::is_true;
+use lake_engine_delta::schema::widening::ENABLED as WIDENING;
 use lake_engine_delta::{Shape, Snapshot, table_schema};
 use lake_job::{Evolution, Replaced, SENSITIVE, Table, TableInput};
 

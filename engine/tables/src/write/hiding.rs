@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use datafusion::logical_expr::{ident, lit};
 use datafusion::prelude::DataFrame;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{FILE, LiveFile, ROW_NUMBER, Snapshot, hide, stats};
+use lake_engine_delta::log::stats;
+use lake_engine_delta::operations::hide;
+use lake_engine_delta::{FILE, LiveFile, ROW_NUMBER, Snapshot};
 use lake_proto::quantity::counted;
 
 use super::Writer;

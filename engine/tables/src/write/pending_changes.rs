@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use deltalake_core::kernel::{Add, AddCDCFile};
 use lake_engine_base::Result;
-use lake_engine_delta::files::FileKey;
+use lake_engine_delta::log::files::FileKey;
 use lake_engine_delta::{Change, LiveFile, Reads, Removes, Snapshot, Written};
 use lake_proto::v1::RowChanges;
 

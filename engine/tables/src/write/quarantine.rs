@@ -10,10 +10,9 @@ use chrono::{DateTime, Utc};
 use datafusion::logical_expr::ident;
 use datafusion::prelude::DataFrame;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::pending::{Replaces, Slice};
-use lake_engine_delta::{
-    DeltaTable, NewTable, Shape, Snapshot, WriteSpec, columns_of_rows, quarantine_columns, widening,
-};
+use lake_engine_delta::operations::pending::{Replaces, Slice};
+use lake_engine_delta::schema::widening;
+use lake_engine_delta::{DeltaTable, NewTable, Shape, Snapshot, WriteSpec, columns_of_rows, quarantine_columns};
 use lake_engine_keyed::decision::ABSENT;
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::{Evolution, Pipeline, Replaced, SENSITIVE, Table};

@@ -12,7 +12,7 @@ use datafusion::logical_expr::{BinaryExpr, Expr, Operator, ident};
 use datafusion::physical_expr::PhysicalExpr;
 use deltalake_core::kernel::Add;
 use lake_engine_base::{EngineError, Result, places};
-use lake_engine_delta::replace::{gives_other_answers, parse_predicate};
+use lake_engine_delta::transaction::replace::{gives_other_answers, parse_predicate};
 use lake_engine_delta::{
     Change, Check, CheckKind, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Removes, Replacement, Snapshot,
     WriteSpec, split_replace,

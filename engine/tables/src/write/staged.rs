@@ -15,9 +15,10 @@ use datafusion::logical_expr::{Expr, ident, lit};
 use datafusion::prelude::{DataFrame, SessionContext};
 use futures::TryStreamExt;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::columns::Mapping;
+use lake_engine_delta::log::stats;
+use lake_engine_delta::schema::columns::Mapping;
 use lake_engine_delta::{
-    Columns, DeltaTableProvider, LiveFile, NewTable, WriteSpec, Written, plan_write, stats, table_schema,
+    Columns, DeltaTableProvider, LiveFile, NewTable, WriteSpec, Written, plan_write, table_schema,
 };
 use lake_engine_stores::Stores;
 use object_store::ObjectStoreExt;

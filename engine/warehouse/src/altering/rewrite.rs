@@ -5,9 +5,9 @@
 use arrow::datatypes::{Field, Schema};
 use lake_engine_base::Result;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_delta::char_type::CHAR_TYPE;
-use lake_engine_delta::columns::Mapping;
-use lake_engine_delta::definition::{MAPPING_MODE, TableDefinition};
+use lake_engine_delta::schema::char_type::CHAR_TYPE;
+use lake_engine_delta::schema::columns::Mapping;
+use lake_engine_delta::schema::definition::{MAPPING_MODE, TableDefinition};
 use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_pg_functions::{PG_TYPE, column_modifier};
 use lake_engine_tables::schema_merge::find;

@@ -7,7 +7,7 @@ use arrow::array::{
     ArrayRef, BooleanArray, Float64Array, Int64Array, RecordBatch, StringArray, StructArray, new_null_array,
 };
 use lake_engine_base::Result;
-use lake_engine_delta::adopt::CloneMetrics;
+use lake_engine_delta::operations::adopt::CloneMetrics;
 use lake_engine_tables::maintain::Optimized;
 
 /// `path` and the struct `metrics`, for a table with so many columns.

@@ -1,8 +1,8 @@
 //! Reads CLONE, CONVERT TO DELTA, GENERATE, and the changes of a protocol. Pure.
 
 use lake_engine_base::Result;
-use lake_engine_delta::adopt::CloneDepth;
-use lake_engine_delta::protocol::ProtocolChange;
+use lake_engine_delta::operations::adopt::CloneDepth;
+use lake_engine_delta::schema::protocol::ProtocolChange;
 use lake_engine_tables::catalog::{Otherwise, Right, Scope};
 use lake_job::{AsOf, Language, TableName};
 

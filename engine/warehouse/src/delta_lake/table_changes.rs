@@ -11,7 +11,7 @@ use datafusion::sql::sqlparser::ast::{
     Expr, FunctionArg, FunctionArgExpr, Ident, ObjectName, TableAlias, TableFactor, Value, VisitorMut,
 };
 use lake_engine_base::{EngineError, Result, older_versions};
-use lake_engine_delta::ledger::describe;
+use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_delta::{ChangesProvider, Feed, Snapshot, Wanted, elsewhere, schemas_since};
 use lake_job::walk::walk_mut;
 use lake_job::{AsOf, Language, TableName};

@@ -8,7 +8,7 @@ use datafusion::catalog::TableProvider as _;
 use lake_engine_base::batches::plain;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::export::{Found, has_delta_table};
-use lake_engine_delta::definition::{DEFAULT, GENERATED};
+use lake_engine_delta::schema::constraints::{DEFAULT, GENERATED};
 use lake_engine_files::spark::Format;
 use lake_engine_session::planning;
 use lake_engine_stores::parse_url;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use lake_engine_base::Result;
-use lake_engine_delta::definition::{COMMENT, ColumnPosition};
+use lake_engine_delta::schema::definition::{COMMENT, ColumnPosition};
 use lake_engine_iceberg::partition::HiddenField;
 use lake_engine_tables::catalog::{Edit, User};
 use lake_job::TableName;

@@ -1,7 +1,7 @@
 //! PRIMARY KEY, UNIQUE and CHECK in PostgreSQL's CREATE TABLE. Pure.
 
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::constraints::CONSTRAINT;
+use lake_engine_delta::schema::constraints::CONSTRAINT;
 use lake_syntax::{Parser, portable_sql};
 
 use super::create::TableClauses;

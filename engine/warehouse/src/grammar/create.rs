@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use datafusion::sql::sqlparser::ast::{CastKind, Expr, SetExpr};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::constraints::CONSTRAINT;
-use lake_engine_delta::definition::{COMMENT, ColumnPosition, DEFAULT, GENERATED, TableDefinition};
+use lake_engine_delta::schema::constraints::{CONSTRAINT, DEFAULT, GENERATED};
+use lake_engine_delta::schema::definition::{COMMENT, ColumnPosition, TableDefinition};
 use lake_engine_iceberg::partition::HiddenField;
 use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
 use lake_engine_sql::trees::{expression, named, template};

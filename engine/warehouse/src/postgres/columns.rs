@@ -2,7 +2,7 @@
 
 use arrow::datatypes::Field;
 use lake_engine_base::Result;
-use lake_engine_delta::definition::TableDefinition;
+use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_pg_functions::{Conversion, PG_MODIFIER, PG_TYPE};
 use lake_engine_tables::schema_merge::find;
 use lake_job::Language;

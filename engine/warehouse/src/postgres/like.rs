@@ -1,9 +1,9 @@
 //! `CREATE TABLE t (LIKE model INCLUDING …)`. Edge: it opens the model.
 
 use lake_engine_base::Result;
-use lake_engine_delta::char_type::CHAR_TYPE;
-use lake_engine_delta::constraints::CONSTRAINT;
-use lake_engine_delta::definition::{COMMENT, DEFAULT, GENERATED, TableDefinition};
+use lake_engine_delta::schema::char_type::CHAR_TYPE;
+use lake_engine_delta::schema::constraints::{CONSTRAINT, DEFAULT, GENERATED};
+use lake_engine_delta::schema::definition::{COMMENT, TableDefinition};
 use lake_engine_tables::unique_keys::UNIQUE;
 
 use crate::altering::not_null_key;

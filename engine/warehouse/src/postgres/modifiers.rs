@@ -9,7 +9,7 @@ use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use lake_engine_delta::DeltaTableProvider;
-use lake_engine_delta::column_origin::{ColumnSource, column_source};
+use lake_engine_delta::scan::column_origin::{ColumnSource, column_source};
 use lake_engine_pg_functions::{Conversion, PG_MODIFIER, UNCONSTRAINED_NUMERIC, cast_modifier, column_modifier};
 use lake_job::Language;
 use lake_pg_values::Modifier;

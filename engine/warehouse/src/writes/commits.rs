@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use chrono::Utc;
 use lake_engine_base::Result;
-use lake_engine_delta::publication::{PENDING, Publication};
+use lake_engine_delta::transaction::publication::{PENDING, Publication};
 use lake_engine_delta::{CONFLICT, CommitRequest, DeltaTable, Snapshot, commit};
 use lake_engine_stores::Stores;
 use lake_engine_tables::unique_keys::has_keys;

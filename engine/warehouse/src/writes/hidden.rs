@@ -2,7 +2,7 @@
 
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::definition::TableDefinition;
+use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_session::planning;
 use lake_engine_tables::write::target::Target;

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use deltalake_core::kernel::Add;
-use lake_engine_delta::{LiveFile, Removes, stats};
+use lake_engine_delta::log::stats;
+use lake_engine_delta::{LiveFile, Removes};
 use lake_engine_tables::write::target::Target;
 use lake_engine_tables::write::{UNMATCHED_DELETED, UNMATCHED_UPDATED, Uncommitted};
 use serde_json::json;

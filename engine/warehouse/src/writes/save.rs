@@ -3,9 +3,9 @@
 use arrow::datatypes::Schema;
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::definition::{TableDefinition, is_protocol_property};
-use lake_engine_delta::iceberg::check_folder;
-use lake_engine_delta::partition_zone::with_offsets;
+use lake_engine_delta::log::partition_zone::with_offsets;
+use lake_engine_delta::schema::definition::{TableDefinition, is_protocol_property};
+use lake_engine_delta::transaction::iceberg::check_folder;
 use lake_engine_delta::{CONFLICT, Change, Removes, Snapshot};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_session::sensitive;

@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::source::iceberg::{IcebergTable, MetadataTable, RestCatalog, Selection};
 use lake_engine_delta::Snapshot;
-use lake_engine_delta::ledger::log_of;
+use lake_engine_delta::snapshot::ledger::log_of;
 use lake_engine_iceberg::export::FIRST_SNAPSHOT_ID;
 use lake_engine_iceberg::properties::{UNIVERSAL_FORMAT, has_metadata};
 use lake_engine_iceberg::unsupported;
@@ -66,7 +66,7 @@ pub(crate) async fn own_table(warehouse: &Held<Arc<Warehouse>>, name: TableName,
 
 /// Its snapshots have the times by which time travel finds them, which a store gives more exactly in a listing.
 async fn open_own(table: Snapshot) -> Result<IcebergTable> {
-    let found = lake_engine_delta::iceberg::metadata(&table).await?;
+    let found = lake_engine_delta::transaction::iceberg::metadata(&table).await?;
     let (mut metadata, _) =
         found.ok_or_else(|| EngineError::not_found("table", "the table has lost its Iceberg metadata"))?;
     let first = metadata.snapshots.first().map_or(0, |snapshot| snapshot.snapshot_id - FIRST_SNAPSHOT_ID);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, Fields, TimeUnit};
 use lake_engine_base::Result;
 use lake_engine_delta::Columns;
-use lake_engine_delta::columns::{COLUMN_ID, FILE_NAMES, Mapping};
+use lake_engine_delta::schema::columns::{COLUMN_ID, FILE_NAMES, Mapping};
 use lake_engine_iceberg::metadata::TableMetadata;
 use lake_engine_iceberg::scan::LiveEntry;
 use lake_engine_iceberg::schema::{self, FileNames, Nested, Primitive, Schema, Type};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::stats::times;
+use lake_engine_delta::log::stats::times;
 use lake_engine_delta::{
     ChangesProvider, DeltaTableProvider, Feed, LiveFile, Obstacle, Snapshot, Wanted, as_it_was, news, with_changes,
 };

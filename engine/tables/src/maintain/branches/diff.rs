@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{DeltaTable, Snapshot, Wanted, as_it_was, branching};
+use lake_engine_delta::snapshot::branching;
+use lake_engine_delta::{DeltaTable, Snapshot, Wanted, as_it_was};
 use lake_engine_stores::branch::Branch;
 use lake_engine_stores::parse_url;
 use lake_job::{BranchName, change};

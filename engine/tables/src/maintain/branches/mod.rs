@@ -16,7 +16,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::branching;
+use lake_engine_delta::snapshot::branching;
 use lake_engine_stores::branch::{Base, Branch, Seal};
 use lake_job::BranchName;
 use lake_proto::Fault;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
-use lake_engine_delta::publication::{
+use lake_engine_delta::transaction::publication::{
     INCOMPLETE, PENDING, Publication, has_reached_production, is_published, stage_branch,
 };
 use lake_engine_stores::branch::{Branch, Seal};

@@ -5,9 +5,10 @@
 use std::sync::Arc;
 
 use lake_engine_base::Result;
-use lake_engine_delta::ledger::objects;
-use lake_engine_delta::mentions::{self, Mention};
-use lake_engine_delta::{DeltaTable, branching, remove_objects};
+use lake_engine_delta::log::file_objects::objects;
+use lake_engine_delta::log::mentions::{self, Mention};
+use lake_engine_delta::snapshot::branching;
+use lake_engine_delta::{DeltaTable, remove_objects};
 use lake_engine_stores::Stores;
 use lake_engine_stores::branch::{Branch, Seal, forks_at};
 use lake_job::BranchName;

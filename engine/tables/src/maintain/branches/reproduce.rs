@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use chrono::NaiveDateTime;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::ledger::{describe_in_full, log_of};
+use lake_engine_delta::snapshot::ledger::{describe_in_full, log_of};
 use lake_engine_delta::{DeltaTable, Snapshot, Wanted, as_it_was, reads_of, written_since};
 use lake_engine_stores::branch::{Base, Branch};
 use lake_engine_stores::parse_url;

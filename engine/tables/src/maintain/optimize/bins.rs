@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use lake_engine_delta::{LiveFile, stats};
+use lake_engine_delta::LiveFile;
+use lake_engine_delta::log::stats;
 
 use super::clusters::{is_clustered, is_free};
 

@@ -27,15 +27,16 @@ use datafusion::physical_plan::union::UnionExec;
 use datafusion::prelude::SessionContext;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::change::COMPACTION;
-use lake_engine_delta::clustered::positions;
-use lake_engine_delta::commit::MayWrite;
-use lake_engine_delta::files::FileKey;
-use lake_engine_delta::partition_zone::has_local_value;
-use lake_engine_delta::replace::parse_predicate;
+use lake_engine_delta::log::files::FileKey;
+use lake_engine_delta::log::partition_zone::has_local_value;
+use lake_engine_delta::log::stats;
+use lake_engine_delta::transaction::change::COMPACTION;
+use lake_engine_delta::transaction::commit::MayWrite;
+use lake_engine_delta::transaction::replace::parse_predicate;
+use lake_engine_delta::write::clustered::positions;
 use lake_engine_delta::{
     CONFLICT, Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, LiveFile, Removes, Size, Snapshot,
-    WriteSpec, Written, checkpoint_if_due, commit_while, plan_write, stats,
+    WriteSpec, Written, checkpoint_if_due, commit_while, plan_write,
 };
 use lake_engine_session::planning::estimated_scan_bytes;
 use lake_engine_session::runner::local::LocalRunner;

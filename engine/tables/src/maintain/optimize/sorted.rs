@@ -13,7 +13,8 @@ use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use futures::TryStreamExt;
 use lake_engine_base::curve::{Sample, places};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot, stats};
+use lake_engine_delta::log::stats;
+use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot};
 
 /// Files that a sample is of. Only the columns that the curve goes through are read.
 const SAMPLED_FILES: usize = 32;

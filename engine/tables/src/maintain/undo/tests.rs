@@ -1,7 +1,7 @@
 //! Runs over several tables on disk, taken back.
 
 use arrow::datatypes::DataType;
-use lake_engine_delta::pending::Pending;
+use lake_engine_delta::operations::pending::Pending;
 use lake_engine_delta::{Change, CommitRequest, reads_metric};
 use lake_proto::ErrorClass;
 

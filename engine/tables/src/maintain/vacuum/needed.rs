@@ -11,11 +11,13 @@ use std::sync::Arc;
 use deltalake_core::kernel::DeletionVectorDescriptor;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::ledger::{Removed, objects};
-use lake_engine_delta::log_files::Log;
-use lake_engine_delta::mentions::{self, Mention};
-use lake_engine_delta::pending::Replaces;
-use lake_engine_delta::{Back, DeltaTable, LiveFile, Snapshot, branching, pins, state, written_since};
+use lake_engine_delta::log::file_objects::objects;
+use lake_engine_delta::log::listing::Log;
+use lake_engine_delta::log::mentions::{self, Mention};
+use lake_engine_delta::operations::pending::Replaces;
+use lake_engine_delta::snapshot::ledger::Removed;
+use lake_engine_delta::snapshot::{branching, entries, pins, state};
+use lake_engine_delta::{Back, DeltaTable, LiveFile, Snapshot, written_since};
 use lake_engine_stores::Stores;
 use lake_engine_stores::branch::Branch;
 use lake_proto::ErrorClass;
@@ -65,8 +67,7 @@ impl Names {
     /// `None` when the log has no entry of this version.
     async fn of(table: &Snapshot, version: i64) -> Result<Option<Self>> {
         let mut names = Self::default();
-        let is_there =
-            Box::pin(mentions::each(table, version, |mention| names.take(table.location(), mention))).await?;
+        let is_there = Box::pin(entries::each(table, version, |mention| names.take(table.location(), mention))).await?;
         Ok(is_there.then_some(names))
     }
 

@@ -1,7 +1,7 @@
 //! What lies in the folder of a table, and what of it is rubbish. Pure.
 
-use lake_engine_delta::publication::RECORDS;
-use lake_engine_delta::state::is_memory;
+use lake_engine_delta::snapshot::state::is_memory;
+use lake_engine_delta::transaction::publication::RECORDS;
 
 /// Files that no commit names yet are those of running jobs, however short the retention is.
 pub(super) const YOUNG_MS: i64 = 24 * 60 * 60 * 1000;

@@ -3,8 +3,8 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use arrow::datatypes::DataType;
-use lake_engine_delta::change::COMPACTION;
-use lake_engine_delta::pending::{Pending, Replaces};
+use lake_engine_delta::operations::pending::{Pending, Replaces};
+use lake_engine_delta::transaction::change::COMPACTION;
 use lake_engine_delta::{Back, Change, CommitRequest, Memory, NewTable, Removes, checkpoint_if_due, commit};
 use serde_json::json;
 

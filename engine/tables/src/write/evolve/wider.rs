@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, FieldRef, Fields};
 use lake_engine_base::{Result, sql_type};
-use lake_engine_delta::widening::is_widening;
+use lake_engine_delta::schema::widening::is_widening;
 
 use super::{Difference, as_column, find};
 

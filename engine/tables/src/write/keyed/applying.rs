@@ -10,10 +10,10 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExecBuilder;
 use datafusion::prelude::{DataFrame, JoinType};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::partition_zone::with_offsets;
+use lake_engine_delta::log::partition_zone::with_offsets;
+use lake_engine_delta::log::stats;
 use lake_engine_delta::{
-    Change, Check, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Reads, Removes, Snapshot, Written, stats,
-    table_schema,
+    Change, Check, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Reads, Removes, Snapshot, Written, table_schema,
 };
 use lake_engine_keyed::decision::{self, ABSENT, IS_DELETE, LEFT_OUT, ORIGIN, Origin, Outcome, Plan};
 use lake_engine_keyed::exec::DecideExec;

@@ -1,0 +1,53 @@
+//! The metadata that programs give to columns, such as a comment or a unit. Pure.
+//!
+//! On its way into the log it is one JSON object in the Arrow field, because Arrow's own metadata has only strings as values.
+
+use std::sync::Arc;
+
+use arrow::datatypes::{Schema, SchemaRef};
+use serde_json::Value;
+
+use super::Snapshot;
+use crate::schema::char_type;
+use crate::schema::constraints::DEFAULT;
+use crate::schema::definition::COMMENT;
+use crate::schema::metadata::is_reserved;
+
+impl Snapshot {
+    /// What programs have attached to a column, as a JSON object; `None` when there is nothing.
+    pub fn column_metadata(&self, column: &str) -> Option<String> {
+        let schema = self.inner.kernel.schema();
+        let entries = schema.field(column)?.metadata().iter().filter(|(key, _)| !is_reserved(key));
+        let mut entries: Vec<(String, Value)> =
+            entries.filter_map(|(key, value)| Some((key.clone(), serde_json::to_value(value).ok()?))).collect();
+        entries.sort_by(|one, other| one.0.cmp(&other.0));
+        (!entries.is_empty()).then(|| Value::Object(entries.into_iter().collect()).to_string())
+    }
+
+    /// Its columns with the comments of its log.
+    pub fn commented_schema(&self) -> SchemaRef {
+        let mut fields = self.schema().fields().to_vec();
+        for (field, stored) in fields.iter_mut().zip(self.inner.schema.fields()) {
+            if let Some(comment) = stored.metadata().get(COMMENT) {
+                Arc::make_mut(field).metadata_mut().insert(COMMENT.to_owned(), comment.clone());
+            }
+        }
+        Arc::new(Schema::new(fields))
+    }
+
+    /// A condition over its columns in Spark's SQL, rewritten so that the padding of a `CHAR` does not count.
+    pub fn ignore_padding(&self, condition: &str) -> String {
+        char_type::ignore_padding(condition, self.inner.schema.fields())
+    }
+
+    /// The default of a column, in Spark's SQL.
+    pub fn default_expression(&self, column: &str) -> Option<&str> {
+        self.inner.schema.field_with_name(column).ok()?.metadata().get(DEFAULT).map(String::as_str)
+    }
+
+    /// The expression of a generated column, in Spark's SQL.
+    pub fn generation_expression(&self, column: &str) -> Option<&str> {
+        let field = self.inner.schema.field_with_name(column).ok()?;
+        field.metadata().get("delta.generationExpression").map(String::as_str)
+    }
+}
