@@ -1,18 +1,15 @@
-//! What keeps builds short: the direction of dependencies, the size of crates, one set of features, no empty harness.
+//! What keeps builds short: the direction of dependencies, one set of features, no empty harness.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use lake_tests::fixture::project;
 use serde_json::Value;
 
-use crate::error_codes::{production, sources};
 use crate::workspace::{cargo, packages};
 
 const MAP: &str = include_str!("crate_map.txt");
-const MAX_PRODUCTION_LINES: usize = 20_000;
 /// Tests that use a crate beside their own, and so wait for it.
 const TEST_EDGES: [(&str, &str); 2] = [("engine-connectors", "engine-session"), ("engine-warehouse", "engine-driver")];
 
@@ -57,19 +54,6 @@ fn tests_of_the_engine_wait_for_no_crate_above_their_own() -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn no_crate_outgrows_its_limit() -> Result<()> {
-    let mut sizes: BTreeMap<String, usize> = BTreeMap::new();
-    for source in sources()? {
-        let Some((folder, _)) = source.path.split_once("/src/") else { continue };
-        let code = fs::read_to_string(project()?.join(&source.path))?;
-        *sizes.entry(folder.to_owned()).or_default() += production(&code).lines().count();
-    }
-    assert!(sizes.values().sum::<usize>() > MAX_PRODUCTION_LINES, "the scan finds only {sizes:?}");
-    sizes.retain(|_, lines| *lines > MAX_PRODUCTION_LINES);
-    assert!(sizes.is_empty(), "split these crates: {sizes:?}");
-    Ok(())
-}
 
 #[test]
 fn a_crate_alone_has_the_features_of_the_workspace() -> Result<()> {

@@ -7,12 +7,12 @@ use std::path::Path;
 use anyhow::{Context, Result};
 use lake_tests::fixture::project;
 
-const CRATES: [&str; 8] = ["cli", "proto", "shared", "master", "engine", "worker", "client", "gateway"];
+const CRATES: [&str; 9] = ["cli", "console", "proto", "shared", "master", "engine", "worker", "client", "gateway"];
 /// Files and folders of tests: what they make up is not documented.
 const TESTS: [&str; 5] = ["testing", "tests", "tests.rs", "simulation.rs", "bench"];
 const DOCUMENTS: [&str; 2] = ["docs/errors.md", "docs/job-toml.md"];
 /// Where codes are the names of an enum's variants.
-const JOB_CODES: &str = "engine/job/src/code.rs";
+const JOB_CODES: &str = "engine/jobs/job/src/code.rs";
 /// The codes by which another crate than the one that gives them decides.
 const SHARED_CODES: &str = "proto/src/codes.rs";
 /// Functions that take a code first.
@@ -140,7 +140,7 @@ fn relative(path: &Path, root: &Path) -> String {
 }
 
 /// The text before the tests at its end.
-pub(crate) fn production(text: &str) -> &str {
+fn production(text: &str) -> &str {
     let mut end = 0;
     let mut lines = text.split_inclusive('\n').peekable();
     while let Some(line) = lines.next() {

@@ -27,7 +27,7 @@ const IMPURE: [&str; 8] =
 const CLOCKS: [&str; 4] = ["Instant", "SystemTime", "Utc", "Local"];
 
 /// Modules as large as crates, by folder and name: their own modules are not to need each other in a circle either.
-const LARGE: [(&str, &str); 2] = [("shared/web/src/api", "api"), ("shared/web/src/pages", "pages")];
+const LARGE: [(&str, &str); 2] = [("console/src/api", "api"), ("console/src/pages", "pages")];
 
 pub(crate) fn cargo(arguments: &[&str]) -> Result<String> {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
@@ -118,10 +118,10 @@ fn a_circle_is_found_over_other_modules_and_in_lists_of_names() {
 fn a_circle_is_found_below_a_large_module_too() {
     let sources = [("a", "use crate::pages::b::{self, c};"), ("b/deeper", "use crate::pages::a;")];
     let sources =
-        sources.map(|(file, text)| Source { path: format!("shared/web/src/pages/{file}.rs"), tokens: tokens(text) });
+        sources.map(|(file, text)| Source { path: format!("console/src/pages/{file}.rs"), tokens: tokens(text) });
     let modules = modules(&sources);
-    assert_eq!(circles(&modules["shared/web/src/pages"]).into_iter().collect::<Vec<_>>(), [["a", "b"]]);
-    assert!(circles(&modules["shared/web"]).is_empty());
+    assert_eq!(circles(&modules["console/src/pages"]).into_iter().collect::<Vec<_>>(), [["a", "b"]]);
+    assert!(circles(&modules["console"]).is_empty());
 }
 
 /// The modules below a root, each with the names that it takes from there.

@@ -1,4 +1,4 @@
-"""Calls of the engine's functions for MLlib, which engine/models/src/mllib describes. Edge."""
+"""Calls of the engine's functions for MLlib, which engine/execution/models/src/mllib describes. Edge."""
 from __future__ import annotations
 
 import json

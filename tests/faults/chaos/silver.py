@@ -18,7 +18,8 @@ ROUNDS = 4
 
 def unit(figures: Figures, what: str, crate: str, tests: str, variable: str, cases: int, seed: int) -> None:
     started = time.monotonic()
-    done = subprocess.run([unit_tests(f"lake_engine_{crate}"), tests], capture_output=True, text=True, cwd=ROOT / "engine" / crate,
+    [folder] = ROOT.glob(f"engine/*/{crate}")
+    done = subprocess.run([unit_tests(f"lake_engine_{crate}"), tests], capture_output=True, text=True, cwd=folder,
                           env={**os.environ, variable: str(cases), "LAKE_SEED": str(seed)})
     if "running 0 tests" in done.stdout:
         raise SystemExit(f"no unit test is named {tests}: it may have moved to another module or crate")

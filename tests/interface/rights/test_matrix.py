@@ -127,7 +127,7 @@ def test_each_route_gives_each_caller_what_is_theirs(gateway, user):
 
 def test_each_route_of_the_sources_has_a_row():
     sources = "".join(file.read_text().partition("#[cfg(test)]")[0] for file in (processes.ROOT / "gateway/src").rglob("*.rs"))
-    constants = dict(re.findall(r'const (\w+): &str = "(/[^"]*)"', (processes.ROOT / "shared/web/src/pages/link/gateway.rs").read_text()))
+    constants = dict(re.findall(r'const (\w+): &str = "(/[^"]*)"', (processes.ROOT / "console/src/pages/link/gateway.rs").read_text()))
     computed = {"asset.path": None, "&route": "an endpoint", "&format!": "the description of endpoints"}
     routes = set()
     for first in re.findall(r'\.route\(\s*("[^"]*"|[&\w:.!]+)', sources):

@@ -115,7 +115,7 @@ def test_no_route_of_the_masters_shows_a_hidden_value_to_any_token(site):
     def get(caller, path):
         return doors.request(root + path, {"Authorization": f"Bearer {tokens[caller]}"})
 
-    pages = re.findall(r'pub const \w+: &str = "(/[^"]*)"', (processes.ROOT / "shared/web/src/pages/link.rs").read_text())
+    pages = re.findall(r'pub const \w+: &str = "(/[^"]*)"', (processes.ROOT / "console/src/pages/link.rs").read_text())
     routes = {*pages, "/metrics", *(f"/api/v1{path}" for path in json.loads(get("view", "/api/v1/openapi.json")[1])["paths"])} - {"/events"}
     # A route with another kind of part fails here.
     parts = {"query": 0, "job_id": 0, "stage_id": 0, "attempt": 0, "verb": "pause", "job_name": "shown"}

@@ -29,8 +29,8 @@ fn every_http_route_has_a_rule_and_every_rule_a_route() {
     let sources = [
         "master/src",
         "worker/src",
-        "shared/web/src/pages",
-        "shared/web/assets/src",
+        "console/src/pages",
+        "shared/assets/src",
         "shared/metrics/src",
         "shared/oidc/src",
     ];

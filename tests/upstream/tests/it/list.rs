@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::probe::Catalog;
 use crate::{in_repository, read};
 
-const FOLDER: &str = "engine/optimizer/src/workarounds";
+const FOLDER: &str = "engine/execution/optimizer/src/workarounds";
 
 /// A row of the list, with the crate and version of the heading above it.
 struct Workaround {
