@@ -43,6 +43,15 @@ fn a_change_to_the_reader_of_job_toml_compiles_no_crate_of_the_engine() {
 }
 
 #[test]
+fn a_change_to_the_parser_compiles_no_operator_and_no_store() {
+    for name in
+        ["engine-iceberg", "engine-models", "engine-operators", "engine-optimizer", "engine-parquet", "engine-postgres"]
+    {
+        assert!(!reachable(name).contains("syntax"), "{name} links syntax");
+    }
+}
+
+#[test]
 fn tests_of_the_engine_wait_for_no_crate_above_their_own() -> Result<()> {
     for package in packages()?.iter().filter(|package| short_name(package).starts_with("engine-")) {
         let name = short_name(package);
@@ -53,7 +62,6 @@ fn tests_of_the_engine_wait_for_no_crate_above_their_own() -> Result<()> {
     }
     Ok(())
 }
-
 
 #[test]
 fn a_crate_alone_has_the_features_of_the_workspace() -> Result<()> {

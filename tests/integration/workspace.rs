@@ -10,12 +10,13 @@ use serde_json::Value;
 use crate::error_codes::{Source, Token, after, path, sources, tokens};
 
 /// Pure crates: no runtime, no sockets, no engine.
-const PURE: [&str; 10] = [
+const PURE: [&str; 11] = [
     "lake-assets",
     "lake-master-core",
     "lake-scheduler-core",
     "lake-job",
     "lake-job-file",
+    "lake-job-sql",
     "lake-kernels",
     "lake-pg-values",
     "lake-record",

@@ -45,7 +45,8 @@ const SMALL: &[(&str, &str)] = &[
 
 /// Folders with what users read: messages, help texts and pages.
 const SOURCES: [&str; 13] = [
-    "cli", "client", "console", "docker", "docs", "engine", "examples", "gateway", "master", "proto", "python", "shared", "worker",
+    "cli", "client", "console", "docker", "docs", "engine", "examples", "gateway", "master", "proto", "python",
+    "shared", "worker",
 ];
 
 fn ask(words: &str) -> Result<String, String> {

@@ -1,16 +1,12 @@
 //! What crates below the SQL planner know of a session's SQL. Pure.
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use datafusion::common::{DFSchema, internal_err, plan_err};
+use datafusion::common::{DFSchema, internal_err};
 use datafusion::error::Result;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::Expr;
 use datafusion::prelude::SessionConfig;
-use datafusion::sql::sqlparser::ast::{Expr as Sql, FunctionArg, FunctionArgExpr, FunctionArguments, Value};
-use lake_job::strftime;
-use lake_job::walk::{Tree, each_expression_mut};
 
 /// DataFusion has it, for scans of its own. Ours answer it in sessions that have a rule of this name.
 pub const FILE_NAME: &str = "input_file_name";
@@ -26,9 +22,6 @@ pub const COLUMN_METADATA: &str = "lake.spark.metadata";
 
 /// The key of a column's metadata that has its collation, if that is not `UTF8_BINARY`.
 pub const COLLATION: &str = "lake.collation";
-
-/// Functions whose arguments after the first are patterns of dates.
-const WITH_PATTERNS: [&str; 4] = ["date_format", "to_date", "to_timestamp", "try_to_timestamp"];
 
 /// Marks the sessions whose SQL is Spark's.
 #[derive(Debug)]
@@ -97,36 +90,5 @@ pub fn plan_spark_expression(state: &SessionState, sql: &str, schema: &DFSchema)
     match state.config().get_extension::<SparkExpressionPlanner>() {
         Some(planner) => planner.0(state, sql, schema),
         None => internal_err!("the session has no planner for Spark's SQL"),
-    }
-}
-
-/// Writes patterns such as `dd/MM/yyyy` with the letters that DataFusion's functions take.
-///
-/// # Errors
-/// What is wrong with a pattern.
-pub fn use_strftime(sql: &mut dyn Tree) -> Result<()> {
-    let visited = each_expression_mut(sql, |node| {
-        let Sql::Function(function) = node else { return ControlFlow::Continue(()) };
-        let name = function.name.to_string().to_ascii_lowercase();
-        let FunctionArguments::List(arguments) = &mut function.args else { return ControlFlow::Continue(()) };
-        if !WITH_PATTERNS.contains(&name.as_str()) {
-            return ControlFlow::Continue(());
-        }
-        for argument in arguments.args.iter_mut().skip(1) {
-            if let FunctionArg::Unnamed(FunctionArgExpr::Expr(Sql::Value(value))) = argument
-                && let Value::SingleQuotedString(pattern) = &mut value.value
-                && !pattern.contains('%')
-            {
-                match strftime(pattern) {
-                    Ok(converted) => *pattern = converted,
-                    Err(problem) => return ControlFlow::Break(format!("the pattern '{pattern}' of {name}: {problem}")),
-                }
-            }
-        }
-        ControlFlow::Continue(())
-    });
-    match visited {
-        ControlFlow::Continue(()) => Ok(()),
-        ControlFlow::Break(problem) => plan_err!("{problem}"),
     }
 }

@@ -2,8 +2,7 @@
 //! its own. Pure.
 
 use datafusion::common::TableReference;
-use datafusion::sql::sqlparser::ast::{Ident, ObjectName, TableAlias, TableFactor};
-use lake_job::{AsOf, TableName, older};
+use lake_job::{AsOf, TableName};
 
 /// No table of a warehouse can be in it: its name is no identifier.
 pub const SCHEMA: &str = "older versions";
@@ -34,25 +33,6 @@ pub fn parts(table: &str) -> Option<(Vec<String>, AsOf)> {
     // Times have their `T` and `Z` in capitals.
     let as_of = as_of.to_uppercase().parse().ok()?;
     Some((name.split('.').map(str::to_owned).collect(), as_of))
-}
-
-/// Puts the name of an older version in the place of what a query writes.
-pub(crate) fn rewrite(factor: &mut TableFactor) {
-    if let TableFactor::Table { name, alias, args: None, .. } = factor
-        && let Some((parts, as_of)) = older(name)
-    {
-        let table = format!("{}@{as_of}", parts.join(".")).to_lowercase();
-        put(name, alias, &parts, [SCHEMA, &table]);
-    }
-}
-
-/// Puts another table in the place of one that a query names by these parts. As of any table, the last one stands before
-/// columns.
-pub(crate) fn put(name: &mut ObjectName, alias: &mut Option<TableAlias>, parts: &[String], table: [&str; 2]) {
-    let last = parts.last().map(|part| part.to_lowercase()).unwrap_or_default();
-    let own = || TableAlias { explicit: true, name: Ident::new(last), columns: Vec::new(), at: None };
-    alias.get_or_insert_with(own);
-    *name = ObjectName::from(table.map(|part| Ident::with_quote('"', part)).to_vec());
 }
 
 #[cfg(test)]

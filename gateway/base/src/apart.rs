@@ -19,8 +19,8 @@ use lake_engine_warehouse::{
     Answer, Entry, Grants, LocalVariables, Part, Prepared, Session, TreeStatement, User, Warehouse,
 };
 use lake_job::TableName;
-use lake_job::syntax::Query;
 use lake_proto::program::STACK_BYTES;
+use lake_syntax::Query;
 use tokio_util::sync::CancellationToken;
 
 use crate::compute;

@@ -71,7 +71,7 @@ impl Settings {
     pub(super) fn with_plain_strings<'a>(&self, sql: Cow<'a, str>) -> Cow<'a, str> {
         let is_joined = (sql.contains("''") || sql.contains("\"\""))
             && self.get(JOINED_STRINGS).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
-        if is_joined { Cow::Owned(lake_job::drop_doubled_quotes(&sql)) } else { sql }
+        if is_joined { Cow::Owned(lake_job_sql::drop_doubled_quotes(&sql)) } else { sql }
     }
 
     pub(super) fn is_case_sensitive(&self) -> bool {

@@ -15,8 +15,8 @@ use lake_gateway_postgres::connection::Connection;
 use lake_gateway_postgres::connection::answer::{Answer, Batches};
 use lake_gateway_postgres::statement::pieces::pieces;
 use lake_gateway_postgres::wire::Shared;
-use lake_job::script::Script;
 use lake_job::{Language, TableName};
+use lake_job_sql::script::Script;
 use lake_web::pages::gateway::{Column, Dialect, Failure, Grid};
 use tokio::sync::OwnedSemaphorePermit;
 

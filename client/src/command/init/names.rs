@@ -127,7 +127,7 @@ fn ascii(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use lake_job::syntax::{Expr, ExprId, Plan, Query};
+    use lake_syntax::{Expr, ExprId, Plan, Query};
     use sqlparser::keywords::ALL_KEYWORDS;
 
     use super::*;
@@ -193,7 +193,7 @@ mod tests {
             "SELECT {written}, x AS {written}, {written} AS y, sum({written}) AS z, CAST({written} AS date) AS d,\n    \
              {written}\nFROM t WHERE {written} IS NOT NULL AND {written} >= 0 AND {written} IN ('a')"
         );
-        let Ok(Query { tree, root }) = lake_job::spark_query(&text) else { return false };
+        let Ok(Query { tree, root }) = lake_job_sql::spark_query(&text) else { return false };
         let Plan::Select(select) = &tree[root] else { return false };
         let [first, alias, aliased, _, _, last] = select.items[..] else { return false };
         let is_it = |item: ExprId| matches!(&tree[item], Expr::Column { parts, .. } if *parts == [name]);

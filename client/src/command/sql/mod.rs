@@ -48,7 +48,7 @@ use crate::engine::local_memory;
 use crate::options::Output;
 use crate::report::{Failed, headline};
 use crate::signals::Signals;
-use lake_job::script::{Script, Statement};
+use lake_job_sql::script::{Script, Statement};
 
 /// Rows of a table on a terminal or in a pipe: all of them are held until they are drawn.
 const ROWS_OF_TABLES: u64 = 1000;

@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 
 use super::words::Words;
 use super::{Client, Next, explained, note, say, until};
-use lake_job::script::Script;
+use lake_job_sql::script::Script;
 
 const PROMPT: &str = "lake> ";
 const HISTORY: &str = ".lake_sql_history";

@@ -50,9 +50,9 @@ use lake_engine_optimizer::workarounds::{
     summed_sums, zoned_times,
 };
 use lake_engine_sql::long_chains::GroupConjuncts;
-use lake_engine_sql::version1::{Correlated, CountedSets, LongUnions, MarkedRows, NestedCoalesce};
 use lake_engine_sql::{overflow, postgres, replace_statistic, spark, spark_sql};
 use lake_engine_stores::Stores;
+use lake_engine_version1::{Correlated, CountedSets, LongUnions, MarkedRows, NestedCoalesce};
 use lake_job::Language;
 use lake_proto::{QueryId, v1};
 
@@ -182,7 +182,7 @@ pub fn builder(
     analyzer.rules.push(Arc::new(ApplyFunctionRewrites::new(vec![
         Arc::new(ShortTimes),
         Arc::new(WrittenDecimals),
-        Arc::new(NestedCoalesce),
+        Arc::new(NestedCoalesce { may_fail: lake_engine_sql::spark::may_fail }),
         Arc::new(UnorderedCalls),
     ])));
     let mut physical_rules = lake_engine_optimizer::workarounds::dynamic_filters::guarded(crate::join_order::rules());

@@ -359,7 +359,7 @@ pub(super) fn by_name(name: &str) -> TableReference {
         return older_versions::written(name);
     }
     let name = name.to_lowercase();
-    match lake_job::stream_of(&name) {
+    match lake_job_sql::stream_of(&name) {
         Some(stream) => new_rows::reference(&catalog::named(stream)),
         None => reference(&catalog::named(&name)),
     }

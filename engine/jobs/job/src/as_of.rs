@@ -54,7 +54,7 @@ impl AsOf {
     }
 
     /// What stands behind a name and an `@`: `v12`, `pin_close`, or a time as `20261201080000000` or as [`Self::time`] has it.
-    pub(crate) fn behind_name(text: &str) -> Option<Self> {
+    pub fn behind_name(text: &str) -> Option<Self> {
         if let Some(name) = text.to_ascii_lowercase().strip_prefix(PIN) {
             return name.parse().ok().map(Self::Pin);
         }

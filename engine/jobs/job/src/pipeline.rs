@@ -10,7 +10,7 @@ use lake_proto::{AlertSettings, ErrorClass, Fault};
 use serde::{Deserialize, Serialize};
 
 use crate::branch_name::BranchName;
-use crate::sql::Language;
+use crate::language::Language;
 
 mod contract;
 mod endpoint;

@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lake_job::{
-    Code, Export, Maintain, Pipeline, Publish, Table, TableName, Trigger, language, location_under, names, sql,
-};
+use lake_job::{Code, Export, Maintain, Pipeline, Publish, Table, TableName, Trigger, language, location_under, names};
 
 use crate::decode::decode;
 use crate::document::{Node, Place};
@@ -182,7 +180,7 @@ fn job_name(job: &spec::Job, root: &Node, lowering: &mut Lowering<'_>) -> String
 fn time_zone(job: &spec::Job, root: &Node, lowering: &mut Lowering<'_>) -> Option<String> {
     let written = job.time_zone.as_ref()?;
     let job = root.get("job")?;
-    if lowering.language == sql::Language::DataFusion {
+    if lowering.language == lake_job::Language::DataFusion {
         let message = "'time_zone' goes with version = 2; in version 1 times are in UTC";
         lowering.error(job.key_place("time_zone"), Code::KeyCombination, "job.time_zone", message);
     }
@@ -198,7 +196,7 @@ fn time_zone(job: &spec::Job, root: &Node, lowering: &mut Lowering<'_>) -> Optio
 /// `job.ansi`: a mode that only Spark's SQL has.
 fn ansi(job: &spec::Job, root: &Node, lowering: &mut Lowering<'_>) -> bool {
     if job.ansi.is_some()
-        && lowering.language == sql::Language::DataFusion
+        && lowering.language == lake_job::Language::DataFusion
         && let Some(node) = root.get("job")
     {
         let message = "'ansi' goes with version = 2; in version 1 write TRY_CAST where a cast may fail";

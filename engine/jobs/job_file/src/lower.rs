@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use lake_job::{Code, Endpoint, Model, Origin, location, sql};
+use lake_job::{Code, Endpoint, Model, Origin, location};
+use lake_job_sql as sql;
 use serde::de::DeserializeOwned;
 
 use crate::decode::decode;
@@ -40,7 +41,7 @@ pub(crate) struct Lowering<'a> {
     /// Absolute folder of job.toml.
     pub(crate) folder: PathBuf,
     /// Of the job's SQL, by its version.
-    pub(crate) language: sql::Language,
+    pub(crate) language: lake_job::Language,
     pub(crate) params: Params,
     pub(crate) sql_files: &'a SqlFiles<'a>,
     pub(crate) declared: Declared,

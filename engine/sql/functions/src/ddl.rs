@@ -6,7 +6,7 @@ use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, Fields};
 use datafusion::common::plan_datafusion_err;
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
-use lake_job::syntax as ast;
+use lake_syntax as ast;
 
 use super::arguments::time_of_day;
 use super::times::{timestamp, wall_clock};

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, FieldRef, IntervalUnit, TimeUnit};
 use datafusion::common::metadata::FieldMetadata;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND};
-use lake_job::syntax::{IntervalField, IntervalFields};
+use lake_syntax::{IntervalField, IntervalFields};
 
 /// What a column's units are called in its metadata. A cast to another type drops this key, and would keep any other one:
 /// then the columns of a table had it.

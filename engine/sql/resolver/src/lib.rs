@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! SQL ─► spark_sql ─┬─ Spark's or PostgreSQL's ─► tree ─► resolver ─► unnest ─┬─► LogicalPlan
-//!                   └─ version1 ─► DataFusion's planner ──────────────────────┘
+//!                   └─ lake-engine-version1 ──────────────────────────────────┘
 //! ```
 //!
 //! Data frames arrive as trees. `spark` and `postgres` have the sessions whose plans the resolver makes, with their rules.
@@ -14,7 +14,6 @@ pub mod collapse;
 pub mod conditions;
 pub mod join_hints;
 pub mod legacy_times;
-pub mod limits;
 pub mod long_chains;
 pub mod overflow;
 pub mod postgres;
@@ -26,6 +25,5 @@ pub mod spark;
 pub mod spark_sql;
 pub mod token_cursor;
 pub mod trees;
-pub mod version1;
 
 pub use lake_engine_functions::{interval_units, replace_statistic, variant_type};

@@ -7,13 +7,12 @@ use datafusion::logical_expr::Expr;
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::dialect;
 use lake_engine_base::memory::Account;
+use lake_engine_base::plan_limits::PlanSize;
+use lake_engine_version1::planner;
 use lake_job::Language;
 
-use crate::limits::PlanSize;
 use crate::postgres::is_postgres;
 use crate::resolver::{is_deterministic, resolve_expression, resolve_job_query};
-use crate::version1::planner;
-pub use crate::version1::planner::plan;
 
 /// Whose SQL the session has.
 pub fn language(state: &SessionState) -> Language {
@@ -33,7 +32,9 @@ pub fn language(state: &SessionState) -> Language {
 pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
     let (state, account) = (session.state(), Account::current());
     let plan = match language(&state) {
-        Language::Spark => account.scope(Box::pin(resolve_job_query(&state, &lake_job::spark_query(text)?))).await?,
+        Language::Spark => {
+            account.scope(Box::pin(resolve_job_query(&state, &lake_job_sql::spark_query(text)?))).await?
+        }
         Language::DataFusion | Language::Postgres => account.scope(Box::pin(planner::query(&state, text))).await?,
     };
     account.enter(|| PlanSize::measure(&plan, |_| None))?;
@@ -46,7 +47,7 @@ pub async fn query(session: &SessionContext, text: &str) -> Result<DataFrame> {
 /// As [`query`].
 pub fn expression(state: &SessionState, text: &str, schema: &DFSchema) -> Result<Expr> {
     match language(state) {
-        Language::Spark => resolve_expression(state, &lake_job::spark_expression(text)?, schema),
+        Language::Spark => resolve_expression(state, &lake_job_sql::spark_expression(text)?, schema),
         Language::DataFusion | Language::Postgres => planner::expression(state, text, schema),
     }
 }
@@ -54,10 +55,10 @@ pub fn expression(state: &SessionState, text: &str, schema: &DFSchema) -> Result
 /// Whether a query in Spark's SQL gives the same rows at any time while its tables stay the same: it asks no clock and is
 /// deterministic. `false` for a text that is no query.
 pub fn is_settled_query(state: &SessionState, text: &str) -> bool {
-    lake_job::spark_query(text).is_ok_and(|query| is_deterministic(state, &query.tree, query.root.into()))
+    lake_job_sql::spark_query(text).is_ok_and(|query| is_deterministic(state, &query.tree, query.root.into()))
 }
 
 /// The same of an expression over the columns of a row.
 pub fn is_settled_expression(state: &SessionState, text: &str) -> bool {
-    lake_job::spark_expression(text).is_ok_and(|parsed| is_deterministic(state, &parsed.tree, parsed.root.into()))
+    lake_job_sql::spark_expression(text).is_ok_and(|parsed| is_deterministic(state, &parsed.tree, parsed.root.into()))
 }

@@ -124,7 +124,7 @@ pub(super) fn fit_lengths(rows: LogicalPlan, table: &Snapshot) -> Result<Logical
 /// Generated columns are computed before values are padded, and checked afterwards. So they and their inputs stay as they are.
 fn is_in_formula(table: &Snapshot, column: &str) -> bool {
     let formulas = table.computed_columns().filter_map(|name| table.generation_expression(name));
-    let mut words = formulas.filter_map(|formula| lake_job::tokens(Language::Spark, formula)).flatten();
+    let mut words = formulas.filter_map(|formula| lake_job_sql::tokens(Language::Spark, formula)).flatten();
     table.generation_expression(column).is_some()
         || words.any(|word| word.trim_matches('`').eq_ignore_ascii_case(column))
 }

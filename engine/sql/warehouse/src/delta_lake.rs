@@ -44,7 +44,7 @@ impl Reading<'_> {
             return Ok(None);
         }
         // What has no tokens is for the parser to refuse.
-        let all = lake_job::tokens(self.language, text).unwrap_or_default();
+        let all = lake_job_sql::tokens(self.language, text).unwrap_or_default();
         let end = all.iter().rposition(|word| word != ";").map_or(0, |last| last + 1);
         let mut words = Words::new(all.iter().take(end).map(String::as_str));
         if let Some(command) = self.delta_command(words.clone())? {

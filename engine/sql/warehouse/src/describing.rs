@@ -94,7 +94,7 @@ fn of_view(name: &TableName, view: &View) -> String {
         }
         return text;
     }
-    match lake_job::parse_statement(view.language, &view.definition) {
+    match lake_job_sql::parse_statement(view.language, &view.definition) {
         Ok(Statement::CreateView(mut parsed)) if reading.table(&parsed.name).is_ok_and(|first| first != *name) => {
             parsed.name = ObjectName::from(parts(name).map(Ident::new).collect::<Vec<_>>());
             Statement::CreateView(parsed).to_string()

@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use datafusion::sql::sqlparser::ast::{self as sql, Ident, ObjectName, ObjectNamePart, Spanned, TableFactor, Visitor};
-use lake_job::walk::walk;
-use lake_job::{older, streamed};
+use lake_job_sql::walk::walk;
+use lake_job_sql::{older, streamed};
 use lake_syntax::{self as ast, Plan, PlanId, Tree};
 
 #[derive(Debug, Clone)]

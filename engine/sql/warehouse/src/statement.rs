@@ -8,7 +8,8 @@ use datafusion::sql::sqlparser::ast::{
 };
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::catalog::{Edit, Grant, Otherwise};
-use lake_job::{Language, TableName, older};
+use lake_job::{Language, TableName};
+use lake_job_sql::older;
 
 use super::Upkeep;
 use super::changes::RowChange;

@@ -20,6 +20,7 @@ use datafusion::prelude::SessionContext;
 use lake_engine_activity::identity;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
+use lake_engine_base::plan_limits::PlanSize;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::scan::char_comparisons::CharComparisons;
@@ -28,17 +29,16 @@ use lake_engine_operators::python::Called;
 use lake_engine_session::planning::view::view_size;
 pub(super) use lake_engine_session::planning::view::{PlannedView, reads_view, view_plan};
 use lake_engine_sql::legacy_times::mark_patterns;
-use lake_engine_sql::limits::PlanSize;
 use lake_engine_sql::postgres::{LiteralZone, stored_columns};
 use lake_engine_sql::resolver::{resolve_job_query, resolve_query};
 use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
-use lake_engine_sql::version1::byte_texts::with_bytes;
-use lake_engine_sql::version1::doubles::beside_doubles;
-use lake_engine_sql::version1::local_times::in_zone;
 use lake_engine_tables::catalog::View;
 use lake_engine_tables::catalog::view_options::is_security_invoker;
 use lake_engine_unnest::shared_rows::RandomSources;
+use lake_engine_version1::byte_texts::with_bytes;
+use lake_engine_version1::doubles::beside_doubles;
+use lake_engine_version1::local_times::in_zone;
 use lake_job::{Language, TableName};
 
 pub(super) use self::restriction::restricted;
@@ -118,8 +118,8 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         }
         Query::Version1(_) if language != Language::DataFusion => return Err(unsupported()),
         Query::Version1(query) => {
-            lake_job::check_query(&query).map_err(|error| mistakes::located(error.into()))?;
-            Box::pin(spark_sql::plan(&state, query)).await
+            lake_job_sql::check_query(&query).map_err(|error| mistakes::located(error.into()))?;
+            Box::pin(lake_engine_version1::planner::plan(&state, query)).await
         }
     };
     match planned {

@@ -31,7 +31,8 @@ use lake_engine_tables::catalog::{Edit, Otherwise, Outside, check_spark_folder, 
 use lake_engine_tables::unique_keys::{self, has_keys};
 use lake_engine_tables::write::target::{self, Destination, Target};
 use lake_engine_tables::write::{self, Placed, Rows, Staged, Uncommitted, Writer};
-use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, Unnamed, WriteMode, unnamed_columns};
+use lake_job::{Evolution, Language, Origin, Table, TableInput, TableName, WriteMode};
+use lake_job_sql::{Unnamed, unnamed_columns};
 use url::Url;
 
 use self::commits::commit_request;

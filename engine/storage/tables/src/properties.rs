@@ -7,7 +7,8 @@ use lake_engine_delta::schema::constraints::CONSTRAINT;
 use lake_engine_delta::schema::definition::{MAPPING_MODE, is_protocol_property};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_iceberg::properties::OLDEST_VERSION;
-use lake_job::{SENSITIVE, check_property, property_spelling};
+use lake_job::{SENSITIVE, property_spelling};
+use lake_job_sql::check_property;
 
 use crate::maintain::AUTO_COMPACT;
 

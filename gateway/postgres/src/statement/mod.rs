@@ -17,7 +17,7 @@ pub(crate) mod words;
 use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
 use datafusion::sql::sqlparser::tokenizer::{TokenWithSpan, Tokenizer};
 use lake_engine_base::EngineError;
-use lake_engine_sql::limits::ensure_room_to_parse;
+use lake_engine_base::plan_limits::ensure_room_to_parse;
 use lake_gateway_base::problem::Problem;
 
 /// The tokens of a text, each with its place.

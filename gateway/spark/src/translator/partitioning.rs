@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use lake_engine_connectors::export::FILE_NUMBER;
-use lake_job::MAKE_ROWS;
+use lake_job_sql::MAKE_ROWS;
 use lake_proto::Fault;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::{Expression, RepartitionByExpression};

@@ -6,7 +6,7 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use arrow::datatypes::{DataType, Schema};
-use lake_job::MAKE_ROWS;
+use lake_job_sql::MAKE_ROWS;
 use lake_proto::Fault;
 use lake_spark_proto::{Sample, StatSampleBy};
 use lake_syntax::{

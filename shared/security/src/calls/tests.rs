@@ -26,14 +26,8 @@ fn every_call_of_the_protos_has_a_rule_and_every_rule_a_call() {
 #[test]
 fn every_http_route_has_a_rule_and_every_rule_a_route() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let sources = [
-        "master/src",
-        "worker/src",
-        "console/src/pages",
-        "shared/assets/src",
-        "shared/metrics/src",
-        "shared/oidc/src",
-    ];
+    let sources =
+        ["master/src", "worker/src", "console/src/pages", "shared/assets/src", "shared/metrics/src", "shared/oidc/src"];
     let mut texts = Vec::new();
     for folder in sources {
         read(&root.join(folder), &mut texts);

@@ -1,6 +1,6 @@
-use lake_job::syntax::{Expr, ExprId, Plan, Query};
 use lake_job::{Pipeline, SourceInput, TableInput};
 use lake_job_file::LoadOptions;
+use lake_syntax::{Expr, ExprId, Plan, Query};
 
 use super::*;
 
@@ -56,7 +56,7 @@ fn sql<'a>(pipeline: &'a Pipeline, table: &str) -> &'a str {
 
 /// Columns of a SELECT list: what each is of, and its name.
 fn columns(sql: &str) -> Vec<(String, String)> {
-    let Query { tree, root } = lake_job::spark_query(sql).unwrap();
+    let Query { tree, root } = lake_job_sql::spark_query(sql).unwrap();
     let Plan::Select(select) = &tree[root] else { panic!("{sql}") };
     let column = |item: ExprId| match &tree[item] {
         Expr::Column { parts, .. } if parts.len() == 1 => parts[0].clone(),

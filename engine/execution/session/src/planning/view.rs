@@ -15,10 +15,9 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use lake_engine_base::plan_limits::PlanSize;
 use lake_engine_base::redaction::Redaction;
-use lake_engine_base::switches;
-use lake_engine_base::{EngineError, Result};
-use lake_engine_sql::limits::PlanSize;
+use lake_engine_base::{EngineError, Result, switches};
 use lake_engine_unnest::determinism::view_type;
 use lake_engine_unnest::shared_rows::SharedId;
 use lake_job::{Language, TableName};

@@ -42,7 +42,7 @@ pub async fn check_endpoints(pipeline: Pipeline, endpoints: &[Endpoint]) -> Resu
 pub(crate) async fn warnings(planning: Planning<'_>, endpoints: &[Endpoint]) -> Vec<String> {
     let mut found = Vec::new();
     for endpoint in endpoints {
-        let Some(step) = endpoint.sample_step() else { continue };
+        let Some(step) = lake_job_sql::sample_step(endpoint) else { continue };
         if let Err(error) = Box::pin(plan(planning, endpoint, &step)).await
             && is_mistake(&error)
         {
@@ -57,7 +57,7 @@ async fn plan(planning: Planning<'_>, endpoint: &Endpoint, step: &Table) -> Resu
     let session = planning.session(local_config(1))?;
     let _inputs = Box::pin(inputs::register(planning, step, &session, None, Needed::Columns)).await?;
     // DataFusion's planner has no error of its own for a function that only a gateway may have.
-    if !has_functions(&session.state(), &endpoint.version_1_functions()) {
+    if !has_functions(&session.state(), &lake_job_sql::version_1_functions(endpoint)) {
         return Ok(());
     }
     Box::pin(spark_sql::query(&session, text)).await?;

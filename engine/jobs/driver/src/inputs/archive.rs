@@ -2,7 +2,8 @@
 
 use lake_engine_connectors::source::stream::LogPosition;
 use lake_engine_postgres::wal::Fingerprint;
-use lake_job::{Pipeline, Table, TableInput, tokens};
+use lake_job::{Pipeline, Table, TableInput};
+use lake_job_sql::tokens;
 
 const CLOCK_FUNCTIONS: [&str; 6] = ["now", "today", "curdate", "current_date", "current_timestamp", "localtimestamp"];
 const CONDITIONS: [&str; 3] = ["where", "on", "qualify"];

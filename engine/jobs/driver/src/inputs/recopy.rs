@@ -10,7 +10,8 @@ use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_delta::Snapshot;
 use lake_engine_postgres::wal::{self, Clock, Copied, Drift, DriftKind, Fingerprint};
 use lake_engine_tables::write::Staged;
-use lake_job::{OnChange, Pipeline, PostgresSource, Source, Table, TableInput, WriteMode, change, tokens};
+use lake_job::{OnChange, Pipeline, PostgresSource, Source, Table, TableInput, WriteMode, change};
+use lake_job_sql::tokens;
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 

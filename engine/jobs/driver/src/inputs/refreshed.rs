@@ -5,7 +5,8 @@
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::Snapshot;
-use lake_job::{OnChange, Pipeline, Read, Source, Start, Table, TableInput, WriteMode, tokens};
+use lake_job::{OnChange, Pipeline, Read, Source, Start, Table, TableInput, WriteMode};
+use lake_job_sql::tokens;
 
 use super::{digest, transaction};
 

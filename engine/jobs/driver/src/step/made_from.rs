@@ -10,7 +10,8 @@ use lake_engine_base::sql_type;
 use lake_engine_delta::transaction::change::COMPACTION;
 use lake_engine_delta::{Snapshot, Written, history, last_change, reads_metric};
 use lake_engine_sql::spark_sql;
-use lake_job::{Origin, Pipeline, Read, SourceInput, Table, TableInput, WriteMode, tokens};
+use lake_job::{Origin, Pipeline, Read, SourceInput, Table, TableInput, WriteMode};
+use lake_job_sql::tokens;
 
 use crate::inputs::{Pinned, digest, mode_marker};
 use crate::run::Run;

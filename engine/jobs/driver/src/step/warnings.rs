@@ -6,7 +6,8 @@ use arrow::datatypes::Schema;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{Result, switches};
-use lake_job::{Language, Pipeline, Table, TableInput, tokens};
+use lake_job::{Language, Pipeline, Table, TableInput};
+use lake_job_sql::tokens;
 
 /// Warns of each string among the columns of `sequence_by`.
 pub(crate) fn string_sequences(table: &Table, columns: &Schema) -> Vec<String> {

@@ -3,7 +3,7 @@
 //! Never here: anything that a submission carries. Gateways read endpoints, runs do not.
 
 use super::{Origin, ParamType};
-use crate::sql::Language;
+use crate::language::Language;
 
 /// A query that a gateway answers over HTTP.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::TableName;
-use crate::sql::MODELS;
+use crate::language::MODELS;
 
 /// What is learned from the rows of a step. Its table gets one row: the model and how good it is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use lake_job::{Code, Endpoint, EndpointParameter, PathPart, TableInput, names, sql};
+use lake_job::{Code, Endpoint, EndpointParameter, PathPart, TableInput, names};
+use lake_job_sql as sql;
 
 use super::tables::{self, InputKeys};
 use super::{Lowering, origin};

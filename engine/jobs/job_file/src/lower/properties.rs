@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use lake_job::properties::{CONSTRAINT, STATS_COLUMNS, column_names, problem, suggestion};
-use lake_job::{AUDIT, Code, FileFormat, ParseMode, RESCUED, SourceInput, names, sql};
+use lake_job::{AUDIT, Code, FileFormat, ParseMode, RESCUED, SourceInput, names};
+use lake_job_sql as sql;
 
 use super::Lowering;
 use crate::document::Node;

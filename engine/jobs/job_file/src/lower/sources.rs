@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use lake_job::{
     AsOf, Code, Column, CsvOptions, DeltaSource, ExcelOptions, FileFormat, FilesSource, MaxMalformed, ParseMode,
     PostgresSource, RESCUED, Relation, Source, SourceInput, TIME_RULE, TableName, TimePattern, location_under, names,
-    sql,
 };
+use lake_job_sql as sql;
 
 use super::{Lowering, character, origin, tables, unknown_type};
 use crate::document::{Node, Place};

@@ -4,8 +4,9 @@ use std::path::Path;
 
 use lake_job::{
     AsOf, Code, Evolution, ModeName, OnChange, SENSITIVE, Script, Table, TableInput, TableName, WriteMode, location,
-    names, sql,
+    names,
 };
+use lake_job_sql as sql;
 use lake_proto::quantity::parse_bytes;
 
 use super::{Lowering, has_pattern, origin, properties, streams};
@@ -263,7 +264,7 @@ pub(crate) fn input(
         (None, Some(text), None) => sql_input(text, keys.sql, lowering),
         (None, None, Some(path)) => {
             let text = read_sql_file(&path.text, node.place_of("sql_file"), keys.sql_file, lowering)?;
-            let has_markers = lowering.language == sql::Language::Spark && keys.section != "endpoint";
+            let has_markers = lowering.language == lake_job::Language::Spark && keys.section != "endpoint";
             let bound = has_markers.then(|| bind(&text, Syntax::Query, &lowering.params)).flatten();
             sql_input(&bound.unwrap_or(text), keys.sql_file, lowering)
         }

@@ -41,9 +41,9 @@ fn an_endpoint_of_version_1_names_the_functions_that_it_calls() {
         "path = \"a\"\nsql = \"SELECT Sum(abs(id)) AS n FROM gold.sales WHERE id = gold.f(:id)\"\n\
          params = { id = { type = \"int\" } }",
     );
-    assert!(endpoints(&text)[0].version_1_functions().is_empty());
+    assert!(lake_job_sql::version_1_functions(&endpoints(&text)[0]).is_empty());
     let older = text.replace("version = 2\ntime_zone = \"Europe/Berlin\"\n", "");
-    assert_eq!(endpoints(&older)[0].version_1_functions(), ["sum", "abs", "gold.f"]);
+    assert_eq!(lake_job_sql::version_1_functions(&endpoints(&older)[0]), ["sum", "abs", "gold.f"]);
 }
 
 #[test]

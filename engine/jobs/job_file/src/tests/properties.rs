@@ -63,11 +63,11 @@ proptest! {
 
     #[test]
     fn any_sql_gives_reads_or_a_problem(text in "[ -~\n]{0,60}") {
-        for language in [sql::Language::DataFusion, sql::Language::Spark] {
-            let _ = sql::query_reads(language, &text);
-            let _ = sql::check_expression(language, &text);
+        for language in [lake_job::Language::DataFusion, lake_job::Language::Spark] {
+            let _ = lake_job_sql::query_reads(language, &text);
+            let _ = lake_job_sql::check_expression(language, &text);
         }
-        let _ = sql::check_postgres_query(&text);
+        let _ = lake_job_sql::check_postgres_query(&text);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use arrow::datatypes::{DataType, Decimal128Type, Int64Type, IntervalMonthDayNano
 use datafusion::common::exec_err;
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
-use lake_job::syntax::{parse_calendar_interval, parse_interval};
+use lake_syntax::{parse_calendar_interval, parse_interval};
 
 use super::{NANOS_PER_MICRO, from_counts, micros, multiply_by_fraction, to_calendar, to_counts};
 use crate::call::OnError;

@@ -7,11 +7,11 @@ use arrow::datatypes::FieldRef;
 use datafusion::common::{Column, DFSchema, ExprSchema, internal_datafusion_err};
 use datafusion::error::Result;
 use lake_engine_base::dialect::COLLATION;
+use lake_engine_base::plan_limits::is_oversized;
 use lake_engine_functions::Collation;
 
 use super::hints::Hints;
 use super::relation::same_name;
-use crate::limits::is_oversized;
 
 /// Gives each column an id, which is its name in the logical plan: `amount` for the first of that name, then `amount#7`.
 ///

@@ -13,6 +13,7 @@ use datafusion::logical_expr::expr_rewriter::FunctionRewrite as _;
 use datafusion::logical_expr::{Expr, LogicalPlan, TableSource};
 use lake_engine_base::dialect::{COLLATION, COLUMN_METADATA};
 use lake_engine_base::moment::Moment;
+use lake_engine_base::plan_limits::{MAX_HEIGHT, height};
 use lake_engine_functions::BY_SEED;
 use lake_engine_pg_functions::MULTIDIMENSIONAL;
 use lake_syntax as ast;
@@ -22,7 +23,6 @@ use super::scope::Scope;
 use super::sharing::repeated_frames;
 use super::state::{Naming, Resolver};
 use crate::collapse::{MIN_WIDTH, align_union_names, collapse};
-use crate::limits::{MAX_HEIGHT, height};
 use crate::spark::flatten_sums;
 
 /// Joins, aggregates, windows and their like on top of each other. DataFusion plans and runs them recursively.

@@ -12,6 +12,7 @@ use datafusion::logical_expr::{Expr, ExprSchemable, Subquery, TableSource};
 use lake_engine_base::EngineError;
 use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::plan_limits::{MAX_EXPRESSIONS, PlanSize, TOO_LARGE, check_count, oversized_type};
 use lake_engine_unnest::shared_rows::SharedId;
 use lake_syntax::{NodeId, Origin, PlanId, Position, Tree};
 
@@ -19,7 +20,6 @@ use super::columns::ColumnTable;
 use super::ctes::CteScope;
 use super::postgres_notes::PostgresNotes;
 use super::provenance::Provenance;
-use crate::limits::{MAX_EXPRESSIONS, PlanSize, TOO_LARGE, check_count, oversized_type};
 use crate::postgres::is_postgres;
 
 pub(super) use super::relation::same_name;

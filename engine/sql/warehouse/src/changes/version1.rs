@@ -14,9 +14,9 @@ use datafusion::sql::sqlparser::ast::{
     TableWithJoins, Update, UpdateTableFromKind, Value, VisitorMut,
 };
 use lake_engine_base::{EngineError, Result};
-use lake_engine_sql::trees::{expression, named, template};
-use lake_job::walk::{each_expression_mut, walk_mut};
-use lake_job::{EVERY_COLUMN, EVOLVING_MERGE};
+use lake_engine_version1::templates::{expression, named, template};
+use lake_job_sql::walk::{each_expression_mut, walk_mut};
+use lake_job_sql::{EVERY_COLUMN, EVOLVING_MERGE};
 use lake_syntax::{self as ast, BinaryOp, ExprId, FrameId, JoinKind, Literal, Plan, PlanId, Tree, UnaryOp};
 
 use super::{
@@ -107,7 +107,7 @@ struct Builder<'a> {
 
 impl<'a> Builder<'a> {
     /// Columns of the statement may be written after the whole name of the target. They get its alias.
-    fn new(reading: Reading<'a>, target: &TableFactor, statement: &mut dyn lake_job::walk::Tree) -> Result<Self> {
+    fn new(reading: Reading<'a>, target: &TableFactor, statement: &mut dyn lake_job_sql::walk::Tree) -> Result<Self> {
         let (TableFactor::Table { name, args: None, .. }, Some(alias)) = (target, name_of(target)) else {
             return Err(refused(&format!("'{target}' is no table that can be changed")));
         };

@@ -13,8 +13,8 @@ use datafusion::sql::sqlparser::ast::{
 use lake_engine_base::{EngineError, Result, older_versions};
 use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_delta::{ChangesProvider, Feed, Snapshot, Wanted, elsewhere, schemas_since};
-use lake_job::walk::walk_mut;
 use lake_job::{AsOf, Language, TableName};
+use lake_job_sql::walk::walk_mut;
 use lake_syntax::{self as ast, Literal, NodeId, Plan};
 
 use super::{ident, timestamp};

@@ -9,15 +9,15 @@ use lake_job::Language;
 /// The one statement in `text`.
 pub(super) fn parse_command(text: &str) -> Result<Statement, ParserError> {
     let mut tokens = Tokenizer::new(&PostgreSqlDialect {}, text).tokenize_with_location()?;
-    lake_job::check_depth(&tokens)?;
+    lake_job_sql::check_depth(&tokens)?;
     for token in &mut tokens {
         if let Token::DollarQuotedString(text) = &mut token.token {
             token.token = Token::SingleQuotedString(std::mem::take(&mut text.value));
         }
     }
-    let tokens = lake_job::unchained(&PostgreSqlDialect {}, lake_job::with_older(with_role(tokens))?);
+    let tokens = lake_job_sql::unchained(&PostgreSqlDialect {}, lake_job_sql::with_older(with_role(tokens))?);
     let mut parser = Parser::new(&PostgreSqlDialect {}).with_tokens_with_locations(tokens);
-    let mut statement = lake_job::parse_rest(Language::Postgres, &mut parser)?;
+    let mut statement = lake_job_sql::parse_rest(Language::Postgres, &mut parser)?;
     // To PostgreSQL an empty comment is none.
     if let Statement::Comment { comment, .. } = &mut statement {
         comment.take_if(|text| text.is_empty());

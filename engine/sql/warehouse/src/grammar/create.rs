@@ -8,9 +8,10 @@ use lake_engine_delta::schema::constraints::{CONSTRAINT, DEFAULT, GENERATED};
 use lake_engine_delta::schema::definition::{COMMENT, ColumnPosition, TableDefinition};
 use lake_engine_iceberg::partition::HiddenField;
 use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
-use lake_engine_sql::trees::{expression, named, template};
 use lake_engine_tables::catalog::{Edit, Otherwise};
-use lake_job::{Language, TableName, Unnamed};
+use lake_engine_version1::templates::{expression, named, template};
+use lake_job::{Language, TableName};
+use lake_job_sql::Unnamed;
 use lake_syntax::{self as ast, Literal, Plan, Select, Tree};
 
 use super::constraints::UniqueKey;
@@ -139,7 +140,7 @@ impl Cursor<'_> {
         clauses.check()?;
         clauses.resolve_keys()?;
         if let (Some(Query::Tree(query)), Language::Spark) = (&select, self.reading.language) {
-            clauses.unnamed = lake_job::unnamed_columns_of(query, self.text);
+            clauses.unnamed = lake_job_sql::unnamed_columns_of(query, self.text);
         }
         if clauses.is_dropped_at_commit && !(is_temporary && self.is_postgres()) {
             clauses.ignored.push("ON COMMIT DROP");

@@ -41,7 +41,7 @@ impl<'a> Cursor<'a> {
             Language::Spark => Tokens::Tree(Box::new(ast::Parser::new(text))),
             Language::Postgres => Tokens::Tree(Box::new(ast::Parser::postgres(text))),
             language @ Language::DataFusion => {
-                Tokens::Version1(Box::new(lake_job::statement_parser(language, text).map_err(syntax)?))
+                Tokens::Version1(Box::new(lake_job_sql::statement_parser(language, text).map_err(syntax)?))
             }
         };
         let mut cursor = Self { reading, text, tokens };
@@ -219,7 +219,7 @@ impl<'a> Cursor<'a> {
     pub(super) fn expression(&mut self) -> Result<String> {
         self.require_spark()?;
         let (_, text) = self.read_with_text(ast::Parser::expression)?;
-        lake_job::spark_expression(&text).map_err(syntax)?;
+        lake_job_sql::spark_expression(&text).map_err(syntax)?;
         Ok(text)
     }
 
@@ -246,7 +246,7 @@ impl<'a> Cursor<'a> {
             let root = self.read(ast::Parser::query)?;
             return Ok(Query::tree(self.finish()?, root));
         };
-        match lake_job::parse_rest(self.reading.language, parser).map_err(syntax)? {
+        match lake_job_sql::parse_rest(self.reading.language, parser).map_err(syntax)? {
             Statement::Query(query) => Ok(Query::Version1(query)),
             _ => Err(refused("CREATE TABLE … AS takes a SELECT")),
         }
@@ -301,7 +301,7 @@ impl<'a> Cursor<'a> {
                     // Only Spark's strings have escapes.
                     let language =
                         if self.reading.language == Language::Spark { Language::Spark } else { Language::DataFusion };
-                    lake_job::statement_parser(language, &self.peek()).map_err(syntax)?.peek_token().token
+                    lake_job_sql::statement_parser(language, &self.peek()).map_err(syntax)?.peek_token().token
                 }
             };
             match token {
@@ -326,7 +326,7 @@ impl<'a> Cursor<'a> {
 }
 
 fn tree_syntax(error: ParseError) -> EngineError {
-    syntax(lake_job::parser_error(error))
+    syntax(lake_job_sql::parser_error(error))
 }
 
 pub(super) fn syntax(error: ParserError) -> EngineError {

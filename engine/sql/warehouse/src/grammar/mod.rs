@@ -55,7 +55,7 @@ impl Reading<'_> {
     /// # Errors
     /// As [`Self::parse_ddl`].
     pub(super) fn parse(self, text: &str) -> Result<Asked> {
-        lake_engine_sql::limits::ensure_room_to_parse(text)?;
+        lake_engine_base::plan_limits::ensure_room_to_parse(text)?;
         if self.language != Language::DataFusion
             && let Some(asked) = Cursor::new(self, text)?.dml()?
         {
@@ -66,7 +66,7 @@ impl Reading<'_> {
         }
         let statement = match self.language {
             Language::Postgres => commands::parse_command(text),
-            Language::DataFusion | Language::Spark => lake_job::parse_statement(self.language, text),
+            Language::DataFusion | Language::Spark => lake_job_sql::parse_statement(self.language, text),
         };
         self.asked(statement.map_err(syntax)?, text)
     }

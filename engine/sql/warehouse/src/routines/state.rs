@@ -73,5 +73,5 @@ pub(super) fn invalid(condition: &str, message: impl Display) -> EngineError {
 }
 
 pub(super) fn syntax(error: ParseError) -> EngineError {
-    mistakes::located(lake_job::parser_error(error).into())
+    mistakes::located(lake_job_sql::parser_error(error).into())
 }

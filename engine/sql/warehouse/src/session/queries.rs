@@ -10,16 +10,16 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_sql::spark::has_reordered_structs;
-use lake_job::{Language, MAKE_ROWS};
+use lake_job::Language;
+use lake_job_sql::MAKE_ROWS;
 use lake_syntax::{Expr, Plan};
 
 use super::Session;
-use crate::assignment;
 use crate::inserts::depends_on_table;
-use crate::parameters;
 use crate::query::Query;
 use crate::statement::Asked;
 use crate::view::{JobNaming, Planned, plan};
+use crate::{assignment, parameters};
 
 /// Further functions that name their columns.
 const SELF_NAMING: [&str; 4] = ["window", "session_window", "variant_explode", "variant_explode_outer"];

@@ -3,7 +3,7 @@
 //! Not every writer pads a `CHAR`. So comparisons remove trailing blanks from both sides, where Spark adds them.
 
 use arrow::datatypes::{Field, Fields};
-use lake_job::syntax::{BinaryOp, Expr, ExprId, Literal, NodeId, Span, Tree};
+use lake_syntax::{BinaryOp, Expr, ExprId, Literal, NodeId, Span, Tree};
 
 /// Spark's key among the metadata of such a column.
 pub const CHAR_TYPE: &str = "__CHAR_VARCHAR_TYPE_STRING";
@@ -71,7 +71,9 @@ pub(crate) fn constraints(fields: &Fields) -> impl Iterator<Item = (String, Stri
 /// A condition in Spark's SQL with `rtrim` around the operands that need it. The rest stays as written.
 pub(crate) fn ignore_padding(condition: &str, fields: &Fields) -> String {
     let has_char = fields.iter().any(|field| CharType::from_field(field).is_some_and(|kind| kind.is_padded));
-    let Some(Ok(parsed)) = has_char.then(|| lake_job::spark_expression(condition)) else { return condition.to_owned() };
+    let Some(Ok(parsed)) = has_char.then(|| lake_job_sql::spark_expression(condition)) else {
+        return condition.to_owned();
+    };
     let mut trimmed: Vec<Span> = Vec::new();
     for node in parsed.tree.descendants(parsed.root) {
         let NodeId::Expr(node) = node else { continue };

@@ -24,10 +24,11 @@ use lake_engine_delta::transaction::replace::gives_other_answers;
 use lake_engine_delta::{DeltaTableProvider, Snapshot, Wanted, as_it_was, opens_since, version_of};
 use lake_engine_session::session::{local_config, spark_at};
 use lake_engine_sql::resolver::resolve_query;
-use lake_job::{AsOf, syntax as ast};
+use lake_job::AsOf;
 use lake_proto::quantity::counted;
 use lake_proto::visible::one_line;
 use lake_proto::{AppId, Fault};
+use lake_syntax as ast;
 use serde::Serialize;
 
 use super::figures::{known, time};
@@ -172,7 +173,7 @@ impl Answer {
 impl<'a> Trial<'a> {
     fn new(table: &'a Snapshot, wanted: &'a BisectOptions, to: i64) -> Result<Self> {
         let within = |error: EngineError| error.within(format!("condition '{}'", wanted.condition));
-        let parsed = lake_job::spark_expression(&wanted.condition);
+        let parsed = lake_job_sql::spark_expression(&wanted.condition);
         let ast::Expression { mut tree, root: value } =
             parsed.map_err(|error| within(DataFusionError::from(error).into()))?;
         let rows = ast::Plan::Table { name: vec![TABLE.to_owned()], version: None, is_stream: false };

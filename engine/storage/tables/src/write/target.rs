@@ -9,7 +9,8 @@ use lake_engine_base::{EngineError, Result, places};
 use lake_engine_delta::{Check, NewTable, Snapshot, WriteSpec};
 use lake_engine_session::session;
 use lake_engine_sql::spark_sql;
-use lake_job::{Language, Table, TableInput, Unnamed, unnamed_columns};
+use lake_job::{Language, Table, TableInput};
+use lake_job_sql::{Unnamed, unnamed_columns};
 use lake_proto::quantity::counted;
 use url::Url;
 

@@ -73,7 +73,7 @@ pub fn builtin_functions(session: &SessionState) -> BTreeSet<String> {
     let tree = Tree::default();
     let mut names: BTreeSet<String> = Resolver::new(session, &tree).function_names().map(str::to_owned).collect();
     names.extend(session.table_functions().keys().cloned());
-    names.extend(SPECIAL_FORMS.split(' ').chain(lake_job::MAKE_ROWS).map(str::to_owned));
+    names.extend(SPECIAL_FORMS.split(' ').chain(lake_job_sql::MAKE_ROWS).map(str::to_owned));
     names
 }
 
@@ -161,7 +161,7 @@ impl Resolver<'_> {
             let message = format!("cannot call {name} with this number of arguments");
             return self.error(at, "WRONG_NUM_ARGS.WITHOUT_SUGGESTION", message);
         }
-        if lake_job::MAKE_ROWS.contains(&name) {
+        if lake_job_sql::MAKE_ROWS.contains(&name) {
             let message = format!("{name} makes rows: write it as a whole column of SELECT, or in LATERAL VIEW");
             return self.error(at, "UNSUPPORTED_GENERATOR.NESTED_IN_EXPRESSIONS", message);
         }

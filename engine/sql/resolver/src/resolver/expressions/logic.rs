@@ -9,12 +9,12 @@ use datafusion::common::{ExprSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::logical_expr::utils::split_binary;
 use datafusion::logical_expr::{BinaryExpr, Case, Expr, Operator, binary_expr, lit};
+use lake_engine_base::plan_limits::count_expressions;
 use lake_engine_base::sql_type::sql_type;
 use lake_syntax::{self as ast, BinaryOp, ExprId, NodeId};
 
 use super::operand::Operand;
 use crate::balance::balanced;
-use crate::limits::count_expressions;
 use crate::resolver::scope::{Layer, Scope};
 use crate::resolver::state::Resolver;
 use crate::spark::guard::{can_guard, guarded};

@@ -17,6 +17,7 @@ use datafusion::common::{ScalarValue, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Limit, LogicalPlan, lit};
 use lake_engine_base::cancellation::checkpoint;
+use lake_engine_base::plan_limits::MAX_PARTS;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_unnest::determinism::is_deterministic;
 use lake_engine_unnest::shared_rows::SharedRows;
@@ -29,7 +30,6 @@ use super::scope::Scope;
 use super::select::DroppedColumns;
 use super::sharing::share;
 use super::state::Resolver;
-use crate::limits::MAX_PARTS;
 
 /// Right sides, subqueries and CTEs inside each other. Each level takes room on the stack.
 const MAX_NESTING: usize = 1_000;

@@ -148,7 +148,7 @@ impl Resolver<'_> {
     }
 
     fn as_of(&mut self, at: PlanId, version: &ast::TableVersion) -> Result<AsOf> {
-        if let Some(as_of) = lake_job::as_of(self.tree, version) {
+        if let Some(as_of) = lake_job_sql::as_of(self.tree, version) {
             return Ok(as_of);
         }
         if let ast::TableVersion::Timestamp(id) = version {

@@ -3,12 +3,12 @@
 use arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, Operator, lit};
+use lake_engine_base::plan_limits::count_expressions;
 use lake_pg_values::Type;
 use lake_syntax::{self as ast, BinaryOp, ExprId, LikeKind, Literal, NodeId, SubqueryKind, UnaryOp};
 
 use super::operators::symbol;
 use super::typed::Typed;
-use crate::limits::count_expressions;
 use crate::resolver::scope::Scope;
 use crate::resolver::state::Resolver;
 

@@ -6,10 +6,9 @@ use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, cast, lit};
+use lake_engine_base::plan_limits::{MAX_EXPRESSIONS, check_count, count_expressions};
 use lake_engine_pg_functions::{pg_type, read_scalar};
 use lake_pg_values::{Type, Value};
-
-use crate::limits::{MAX_EXPRESSIONS, check_count, count_expressions};
 
 /// DataFusion walks the whole expression each time that it is asked for the type.
 #[derive(Debug, Clone)]

@@ -9,7 +9,7 @@ use datafusion::logical_expr::expr::Unnest;
 use datafusion::logical_expr::{Expr, cast, lit};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_functions::variant_type;
-use lake_job::MAKE_ROWS;
+use lake_job_sql::MAKE_ROWS;
 use lake_proto::quantity::counted;
 use lake_syntax::{self as ast, ExprId, NodeId, PlanId};
 

@@ -137,7 +137,7 @@ impl TableDefinition {
         let checks =
             constraints::of_properties(&self.properties).map(|(name, sql)| (format!("constraint {name}"), sql));
         for (name, sql) in checks.chain(constraints::of_columns(self.schema()?.fields())) {
-            let tokens = lake_job::tokens(Language::Spark, &sql).unwrap_or_default();
+            let tokens = lake_job_sql::tokens(Language::Spark, &sql).unwrap_or_default();
             let is_named = |part: &String| tokens.iter().any(|token| is_same(token.trim_matches('`'), part));
             if path.iter().all(is_named) && !is_same(&name, &own_formula) {
                 return Err(invalid(format!("the {name} depends on column '{}': drop that first", path.join("."))));

@@ -1,0 +1,172 @@
+//! Where the statements of a text begin and end. Pure.
+//!
+//! Only quotes, comments and BEGIN … END matter for that; everything else is for the parser. A line that begins with a backslash is a command
+//! of the shell.
+
+use lake_job::Language;
+use lake_syntax::Parser;
+
+/// One statement, or a command of the shell.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Statement<'a> {
+    /// Without the `;` at its end.
+    pub text: &'a str,
+    /// The line in which it begins, 1-based.
+    pub line: usize,
+    /// The bytes before it.
+    pub offset: usize,
+}
+
+/// A text in its statements.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Script<'a> {
+    /// Those that have an end.
+    pub statements: Vec<Statement<'a>>,
+    /// What follows the last `;`.
+    pub rest: Option<Statement<'a>>,
+}
+
+impl<'a> Script<'a> {
+    /// Splits a text.
+    pub fn read(text: &'a str, language: Language) -> Self {
+        let mut script = Self::default();
+        let statement = |begin: usize, end: usize| {
+            let line = text.get(..begin).unwrap_or_default().matches('\n').count() + 1;
+            Statement { text: text.get(begin..end).unwrap_or_default().trim_end(), line, offset: begin }
+        };
+        // Where the statement has begun that is being read.
+        let mut begin: Option<usize> = None;
+        let mut at = 0;
+        while let Some(rest) = text.get(at..).filter(|rest| !rest.is_empty()) {
+            let length = if begin.is_none() && rest.starts_with('\\') {
+                let length = rest.find('\n').unwrap_or(rest.len());
+                script.statements.push(statement(at, at + length));
+                length
+            } else {
+                // What has no end goes on to that of the text.
+                let length = length(rest, language).unwrap_or(rest.len());
+                let piece = rest.get(..length).unwrap_or_default();
+                if piece == ";" && !begin.is_some_and(|begin| is_within_block(&text[begin..at], language)) {
+                    script.statements.extend(begin.take().map(|begin| statement(begin, at)));
+                } else if begin.is_none() && !piece.trim().is_empty() && !is_comment(piece) {
+                    begin = Some(at);
+                }
+                length
+            };
+            at += length;
+        }
+        script.rest = begin.map(|begin| statement(begin, text.len()));
+        script
+    }
+
+    /// All statements, also the last one without an end.
+    pub fn all(self) -> impl Iterator<Item = Statement<'a>> {
+        self.statements.into_iter().chain(self.rest)
+    }
+}
+
+fn is_within_block(statement: &str, language: Language) -> bool {
+    language == Language::Spark
+        && Parser::head(statement).is_at_script()
+        && Parser::new(statement).is_unfinished_script()
+}
+
+fn is_comment(text: &str) -> bool {
+    text.starts_with("--") || text.starts_with("/*")
+}
+
+/// The length of a comment, of a text in quotes, or of one character; `None` for what has no end.
+fn length(text: &str, language: Language) -> Option<usize> {
+    if text.starts_with("--") {
+        return Some(text.find('\n').unwrap_or(text.len()));
+    }
+    if text.starts_with("/*") {
+        return comment(text);
+    }
+    let mut characters = text.char_indices();
+    let (_, first) = characters.next()?;
+    if language == Language::Spark && first.is_alphabetic() {
+        // A word, or a raw string, in which a backslash escapes nothing.
+        return Some(Parser::head(text).advance().len());
+    }
+    if !matches!(first, '\'' | '"' | '`') {
+        return Some(first.len_utf8());
+    }
+    // Two quotes inside stand for one: they end a text and begin the next.
+    let has_escapes = language == Language::Spark && first != '`';
+    let mut is_escaped = false;
+    for (at, character) in characters {
+        if is_escaped {
+            is_escaped = false;
+        } else if character == '\\' && has_escapes {
+            is_escaped = true;
+        } else if character == first {
+            return Some(at + first.len_utf8());
+        }
+    }
+    None
+}
+
+/// Comments may be inside each other.
+fn comment(text: &str) -> Option<usize> {
+    let (mut at, mut depth) = (0, 0_usize);
+    loop {
+        let rest = text.get(at..)?;
+        if rest.starts_with("/*") {
+            depth += 1;
+            at += 2;
+        } else if rest.starts_with("*/") {
+            depth -= 1;
+            at += 2;
+            if depth == 0 {
+                return Some(at);
+            }
+        } else {
+            at += rest.chars().next()?.len_utf8();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn texts(text: &str, language: Language) -> (Vec<&str>, Option<&str>) {
+        let Script { statements, rest } = Script::read(text, language);
+        (statements.iter().map(|statement| statement.text).collect(), rest.map(|rest| rest.text))
+    }
+
+    #[test]
+    fn a_statement_ends_where_no_quote_or_comment_is_open() {
+        let spark = Language::Spark;
+        for (text, statements, rest) in [
+            ("select 1", &[][..], Some("select 1")),
+            (
+                "begin begin select 1; end; end; begin; begin a;",
+                &["begin begin select 1; end; end", "begin"],
+                Some("begin a;"),
+            ),
+            (r"select r'\'; x or'\';'", &[r"select r'\'"], Some(r"x or'\';'")),
+            ("select 1; select 2;\n", &["select 1", "select 2"], None),
+            ("select ';', \";\", `;` -- ;\n; select 2", &["select ';', \";\", `;` -- ;"], Some("select 2")),
+            ("select 'it''s;' /* ; /* ; */ ; */;", &["select 'it''s;' /* ; /* ; */ ; */"], None),
+            (r"select 'a\';';", &[r"select 'a\';'"], None),
+            ("select 'open;\n", &[], Some("select 'open;")),
+            ("select /* open;", &[], Some("select /* open;")),
+            ("-- only a comment;\n;;", &[], None),
+            ("\\d gold.sales\nselect 1;", &["\\d gold.sales", "select 1"], None),
+            ("", &[], None),
+            ("sélect 'é'; ü", &["sélect 'é'"], Some("ü")),
+        ] {
+            assert_eq!(texts(text, spark), (statements.to_vec(), rest), "{text}");
+        }
+        // No escapes there: the text ends with the backslash.
+        assert_eq!(texts(r"select '\';", Language::DataFusion), (vec![r"select '\'"], None));
+    }
+
+    #[test]
+    fn a_statement_has_the_line_in_which_it_begins() {
+        let script = Script::read("-- first\nselect 1;\n\nselect\n2;", Language::Spark);
+        assert_eq!(script.all().map(|statement| statement.line).collect::<Vec<_>>(), [2, 4]);
+    }
+}
