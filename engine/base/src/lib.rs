@@ -31,6 +31,7 @@ pub mod origins;
 pub mod parquet_file;
 pub mod places;
 pub mod plan_limits;
+pub mod plan_wrapper;
 pub mod priority;
 pub mod program_activity;
 pub mod query_share;

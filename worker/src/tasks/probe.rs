@@ -16,16 +16,14 @@ use std::task::{Context, Poll};
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::{RecordBatchStream, SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, ReplaceChildrenOptions};
 use futures::{Stream, StreamExt};
-use lake_engine_base::EngineError;
 use lake_engine_base::batches::compact;
 use lake_engine_base::memory::Account;
+use lake_engine_base::{EngineError, plan_methods};
 use lake_engine_delta::is_actions;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
@@ -144,12 +142,11 @@ impl DisplayAs for ProbeExec {
 }
 
 impl ExecutionPlan for ProbeExec {
+    plan_methods!(input: properties);
+    plan_methods!(no_expressions);
+
     fn name(&self) -> &'static str {
         "ProbeExec"
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.input.properties()
     }
 
     fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
@@ -162,13 +159,6 @@ impl ExecutionPlan for ProbeExec {
 
     fn benefits_from_input_partitioning(&self) -> Vec<bool> {
         vec![false]
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
     }
 
     fn replace_children(

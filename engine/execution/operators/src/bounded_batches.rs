@@ -11,25 +11,22 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use datafusion::common::Statistics;
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::Boundedness;
 use datafusion::physical_plan::filter::FilterExec;
-use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::unnest::{ListUnnest, UnnestExec};
 use datafusion::physical_plan::{
-    ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties,
-    ReplaceChildrenOptions, StatisticsArgs,
+    ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions,
 };
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::large_values::batch_bytes;
+use lake_engine_base::plan_methods;
 
 use self::expressions::LargeExpressions;
 use self::slices::sliced;
@@ -171,9 +168,8 @@ impl DisplayAs for BoundedExec {
 }
 
 impl ExecutionPlan for BoundedExec {
-    fn name(&self) -> &str {
-        self.node.name()
-    }
+    plan_methods!(node: name, children, fetch, apply_expressions, child_stats_requests, statistics_from_inputs);
+    plan_methods!(running: metrics);
 
     fn downcast_delegate(&self) -> Option<&dyn ExecutionPlan> {
         Some(self.node.as_ref())
@@ -181,29 +177,6 @@ impl ExecutionPlan for BoundedExec {
 
     fn properties(&self) -> &Arc<PlanProperties> {
         &self.properties
-    }
-
-    fn children(&self) -> Vec<&Plan> {
-        self.node.children()
-    }
-
-    fn fetch(&self) -> Option<usize> {
-        self.node.fetch()
-    }
-
-    fn apply_expressions(
-        &self,
-        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        self.node.apply_expressions(visit)
-    }
-
-    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
-        self.node.child_stats_requests(partition)
-    }
-
-    fn statistics_from_inputs(&self, inputs: &[Arc<Statistics>], args: &StatisticsArgs) -> Result<Arc<Statistics>> {
-        self.node.statistics_from_inputs(inputs, args)
     }
 
     fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {
@@ -241,9 +214,5 @@ impl ExecutionPlan for BoundedExec {
             }
         };
         Ok(time_sliced(Box::pin(RecordBatchStreamAdapter::new(schema, batches))))
-    }
-
-    fn metrics(&self) -> Option<MetricsSet> {
-        self.running.metrics()
     }
 }

@@ -13,7 +13,6 @@ use arrow::buffer::{Buffer, OffsetBuffer};
 use arrow::compute::{cast, interleave};
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::common::hash_utils::create_hashes;
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -25,6 +24,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use futures::stream::Fuse;
 use futures::{StreamExt, TryStreamExt};
+use lake_engine_base::plan_methods;
 pub use lake_kernels::frames::Decoder;
 use lake_kernels::frames::{Encoder, used_bytes};
 use lake_kernels::partitions::{PartitionedBatch, positions};
@@ -109,6 +109,8 @@ impl DisplayAs for CompressExec {
 }
 
 impl ExecutionPlan for CompressExec {
+    plan_methods!(no_expressions);
+
     fn name(&self) -> &'static str {
         "CompressExec"
     }
@@ -119,13 +121,6 @@ impl ExecutionPlan for CompressExec {
 
     fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
         vec![&self.input]
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {

@@ -5,12 +5,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use datafusion::common::internal_datafusion_err;
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
+use datafusion::physical_expr::EquivalenceProperties;
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
+use lake_engine_base::plan_methods;
 use parking_lot::Mutex;
 
 /// Each call of `execute` takes the next stream.
@@ -62,6 +62,8 @@ impl DisplayAs for Side {
 }
 
 impl ExecutionPlan for Side {
+    plan_methods!(no_expressions);
+
     fn name(&self) -> &'static str {
         "JoinSideExec"
     }
@@ -72,13 +74,6 @@ impl ExecutionPlan for Side {
 
     fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
         vec![&self.origin]
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
     }
 
     fn with_new_children(self: Arc<Self>, _: Vec<Arc<dyn ExecutionPlan>>) -> Result<Arc<dyn ExecutionPlan>> {

@@ -8,22 +8,21 @@ use std::{fmt, iter};
 use arrow::array::{ArrayRef, RecordBatch};
 use arrow::datatypes::SchemaRef;
 use datafusion::common::runtime::SpawnedTask;
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, SpillFile, TaskContext};
-use datafusion::physical_expr::{PhysicalExpr, PhysicalExprRef};
+use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::metrics::{
     BaselineMetrics, ExecutionPlanMetricsSet, MetricsSet, RecordOutput, SpillMetrics, Time,
 };
 use datafusion::physical_plan::{
-    ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, ReplaceChildrenOptions,
+    ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, ReplaceChildrenOptions,
 };
 use futures::TryStreamExt;
 use futures::stream::BoxStream;
 use lake_engine_base::large_values::batch_bytes;
-use lake_engine_base::memory;
 use lake_engine_base::switches::Switches;
+use lake_engine_base::{memory, plan_methods};
 use lake_kernels::views::compact;
 
 pub(crate) use self::key_changes::KeyChanges;
@@ -62,27 +61,10 @@ impl DisplayAs for SpillingExec {
 }
 
 impl ExecutionPlan for SpillingExec {
-    fn name(&self) -> &str {
-        self.node.name()
-    }
+    plan_methods!(node: name, properties, children, apply_expressions);
 
     fn downcast_delegate(&self) -> Option<&dyn ExecutionPlan> {
         Some(self.node.as_ref())
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.node.properties()
-    }
-
-    fn children(&self) -> Vec<&Plan> {
-        self.node.children()
-    }
-
-    fn apply_expressions(
-        &self,
-        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        self.node.apply_expressions(visit)
     }
 
     fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {

@@ -12,10 +12,10 @@ mod top_rows;
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::{LexOrdering, PhysicalExpr};
+use datafusion::physical_expr::LexOrdering;
 use datafusion::physical_plan::limit::LimitStream;
 use datafusion::physical_plan::metrics::{
     BaselineMetrics, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet, SpillMetrics,
@@ -23,10 +23,11 @@ use datafusion::physical_plan::metrics::{
 use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::{
-    ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, PlanProperties,
+    ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties,
     ReplaceChildrenOptions,
 };
 use futures::{FutureExt, TryStreamExt, stream};
+use lake_engine_base::plan_methods;
 
 use self::sorter::Sorter;
 pub(crate) use self::top_rows::RankLimit;
@@ -127,31 +128,10 @@ impl DisplayAs for SpillingSortExec {
 }
 
 impl ExecutionPlan for SpillingSortExec {
-    fn name(&self) -> &str {
-        self.node.name()
-    }
+    plan_methods!(node: name, properties, children, fetch, apply_expressions);
 
     fn downcast_delegate(&self) -> Option<&dyn ExecutionPlan> {
         Some(self.node.as_ref())
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.node.properties()
-    }
-
-    fn children(&self) -> Vec<&Plan> {
-        self.node.children()
-    }
-
-    fn fetch(&self) -> Option<usize> {
-        self.node.fetch()
-    }
-
-    fn apply_expressions(
-        &self,
-        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        self.node.apply_expressions(visit)
     }
 
     /// It shares the metrics, as DataFusion's sort does.

@@ -15,22 +15,18 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
-use datafusion::common::Statistics;
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::joins::{
     HashJoinExec, NestedLoopJoinExec, NestedLoopJoinExecBuilder, SortMergeJoinExec,
 };
-use datafusion::physical_plan::metrics::MetricsSet;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{
-    ChildStats, ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties,
-    ReplaceChildrenOptions, StatisticsArgs,
+    ChildrenPropertiesMode, DisplayAs, DisplayFormatType, ExecutionPlan, ReplaceChildrenOptions,
 };
 use futures::{StreamExt, stream};
-use lake_engine_base::memory;
+use lake_engine_base::{memory, plan_methods};
 
 use self::checkpoint::{TIME_SLICE, pausing, unless_paused};
 pub(crate) use self::offload::start_blocking;
@@ -86,39 +82,11 @@ impl DisplayAs for YieldingExec {
 }
 
 impl ExecutionPlan for YieldingExec {
-    fn name(&self) -> &str {
-        self.node.name()
-    }
+    plan_methods!(node: name, properties, children, fetch, apply_expressions, child_stats_requests, statistics_from_inputs);
+    plan_methods!(running: metrics);
 
     fn downcast_delegate(&self) -> Option<&dyn ExecutionPlan> {
         Some(self.node.as_ref())
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.node.properties()
-    }
-
-    fn children(&self) -> Vec<&Plan> {
-        self.node.children()
-    }
-
-    fn fetch(&self) -> Option<usize> {
-        self.node.fetch()
-    }
-
-    fn apply_expressions(
-        &self,
-        visit: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        self.node.apply_expressions(visit)
-    }
-
-    fn child_stats_requests(&self, partition: Option<usize>) -> Vec<ChildStats> {
-        self.node.child_stats_requests(partition)
-    }
-
-    fn statistics_from_inputs(&self, inputs: &[Arc<Statistics>], args: &StatisticsArgs) -> Result<Arc<Statistics>> {
-        self.node.statistics_from_inputs(inputs, args)
     }
 
     fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {
@@ -142,10 +110,6 @@ impl ExecutionPlan for YieldingExec {
             Some(join) if join.filter.is_some() => offload::execute(join, partition, context),
             _ => Ok(time_sliced(self.running.execute(partition, context)?)),
         }
-    }
-
-    fn metrics(&self) -> Option<MetricsSet> {
-        self.running.metrics()
     }
 }
 

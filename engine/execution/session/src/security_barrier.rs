@@ -11,15 +11,14 @@ use std::sync::Arc;
 use datafusion::common::Statistics;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::stats::Precision;
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::filter_pushdown::{
     ChildPushdownResult, FilterPushdownPhase, FilterPushdownPropagation, PushedDown,
 };
 use datafusion::physical_plan::statistics::StatisticsContext;
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, StatisticsArgs};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, StatisticsArgs};
+use lake_engine_base::plan_methods;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input};
 use lake_engine_operators::python::PythonMapExec;
 
@@ -68,12 +67,11 @@ impl DisplayAs for SecurityBarrierExec {
 }
 
 impl ExecutionPlan for SecurityBarrierExec {
+    plan_methods!(input: properties);
+    plan_methods!(no_expressions);
+
     fn name(&self) -> &'static str {
         NAME
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.input.properties()
     }
 
     fn children(&self) -> Vec<&Plan> {
@@ -115,13 +113,6 @@ impl ExecutionPlan for SecurityBarrierExec {
             return Ok(result);
         }
         Ok(result.with_updated_node(Arc::new(Self { input, is_open: self.is_open })))
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&PhysicalExprRef) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
     }
 
     fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> Result<Plan> {

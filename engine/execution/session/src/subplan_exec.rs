@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{Statistics, not_impl_err};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
-use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use lake_engine_base::plan_methods;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, properties};
 use lake_engine_operators::python::PythonMapExec;
 pub use lake_engine_unnest::shared_rows::SharedId;
@@ -106,6 +106,8 @@ impl DisplayAs for SubplanExec {
 }
 
 impl ExecutionPlan for SubplanExec {
+    plan_methods!(no_expressions);
+
     fn name(&self) -> &'static str {
         NAME
     }
@@ -116,13 +118,6 @@ impl ExecutionPlan for SubplanExec {
 
     fn children(&self) -> Vec<&Plan> {
         if self.is_open { vec![&self.input] } else { Vec::new() }
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&PhysicalExprRef) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
     }
 
     fn with_new_children(self: Arc<Self>, mut children: Vec<Plan>) -> Result<Plan> {

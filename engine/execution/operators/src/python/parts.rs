@@ -11,11 +11,11 @@ use std::time::Duration;
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::tree_node::{Transformed, TreeNode as _, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::error::{DataFusionError, Result as DataFusionResult};
 use datafusion::execution::TaskContext;
 use datafusion::logical_expr::{Expr, TableType};
-use datafusion::physical_expr::{EquivalenceProperties, PhysicalExpr};
+use datafusion::physical_expr::EquivalenceProperties;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::stream::{RecordBatchReceiverStreamBuilder, RecordBatchStreamAdapter};
@@ -26,7 +26,7 @@ use datafusion::physical_plan::{
 use futures::StreamExt as _;
 use lake_engine_base::batches::{plain_columns, shaped};
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, Result, plan_methods};
 use lake_macros::async_impl;
 use prost::Message as _;
 use tokio::sync::mpsc::Sender;
@@ -160,6 +160,8 @@ impl DisplayAs for PythonMapExec {
 }
 
 impl ExecutionPlan for PythonMapExec {
+    plan_methods!(no_expressions);
+
     fn name(&self) -> &'static str {
         NAME
     }
@@ -170,13 +172,6 @@ impl ExecutionPlan for PythonMapExec {
 
     fn children(&self) -> Vec<&Arc<dyn ExecutionPlan>> {
         if self.is_open { vec![&self.input] } else { Vec::new() }
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> DataFusionResult<TreeNodeRecursion>,
-    ) -> DataFusionResult<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
     }
 
     fn with_new_children(

@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::internal_err;
-use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -21,6 +20,7 @@ use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, ExecutionPlanProperties, InputDistributionRequirements,
     PlanProperties, replace_children_if_necessary,
 };
+use lake_engine_base::plan_methods;
 use lake_engine_base::wire_node::{only_input, properties};
 use lake_engine_sql::join_hints::JoinHint;
 
@@ -109,6 +109,8 @@ impl DisplayAs for SpreadExec {
 }
 
 impl ExecutionPlan for SpreadExec {
+    plan_methods!(no_expressions);
+
     fn name(&self) -> &'static str {
         "SpreadExec"
     }
@@ -123,13 +125,6 @@ impl ExecutionPlan for SpreadExec {
 
     fn input_distribution_requirements(&self) -> InputDistributionRequirements {
         InputDistributionRequirements::new(vec![Distribution::KeyPartitioned(flat_columns(&self.input))])
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&PhysicalExprRef) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {

@@ -8,15 +8,15 @@
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
-use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
 use datafusion::physical_plan::limit::GlobalLimitExec;
 use datafusion::physical_plan::{
     DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SendableRecordBatchStream,
 };
+use lake_engine_base::plan_methods;
 use lake_engine_base::wire_node::only_input;
 
 use super::execute_in_order;
@@ -53,6 +53,8 @@ impl DisplayAs for OrderedCoalesceExec {
 }
 
 impl ExecutionPlan for OrderedCoalesceExec {
+    plan_methods!(no_expressions);
+
     fn name(&self) -> &'static str {
         NAME
     }
@@ -63,13 +65,6 @@ impl ExecutionPlan for OrderedCoalesceExec {
 
     fn children(&self) -> Vec<&Plan> {
         vec![&self.input]
-    }
-
-    fn apply_expressions(
-        &self,
-        _: &mut dyn FnMut(&Arc<dyn PhysicalExpr>) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        Ok(TreeNodeRecursion::Continue)
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {

@@ -6,15 +6,15 @@
 use std::fmt;
 use std::sync::Arc;
 
-use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExprRef;
 use datafusion::physical_expr::expressions::{Column, lit};
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_plan::filter::{FilterExec, FilterExecBuilder};
-use datafusion::physical_plan::metrics::MetricsSet;
-use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
+use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan};
+use lake_engine_base::plan_methods;
 use lake_engine_base::wire_node::only_input;
 
 use super::DeltaFilesScanExec;
@@ -74,31 +74,11 @@ impl DisplayAs for AppliedFilterExec {
 }
 
 impl ExecutionPlan for AppliedFilterExec {
-    fn name(&self) -> &str {
-        self.filter.name()
-    }
+    plan_methods!(filter: name, properties, children, fetch, apply_expressions);
+    plan_methods!(running: metrics);
 
     fn downcast_delegate(&self) -> Option<&dyn ExecutionPlan> {
         Some(&self.running)
-    }
-
-    fn properties(&self) -> &Arc<PlanProperties> {
-        self.filter.properties()
-    }
-
-    fn children(&self) -> Vec<&Plan> {
-        self.filter.children()
-    }
-
-    fn fetch(&self) -> Option<usize> {
-        self.filter.fetch()
-    }
-
-    fn apply_expressions(
-        &self,
-        visit: &mut dyn FnMut(&PhysicalExprRef) -> Result<TreeNodeRecursion>,
-    ) -> Result<TreeNodeRecursion> {
-        self.filter.apply_expressions(visit)
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
@@ -107,9 +87,5 @@ impl ExecutionPlan for AppliedFilterExec {
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         self.running.execute(partition, context)
-    }
-
-    fn metrics(&self) -> Option<MetricsSet> {
-        self.running.metrics()
     }
 }
