@@ -60,10 +60,11 @@ impl Deployment {
         Ok(Self { gateway: Process::start("gateway", command, directory.path())?, cluster, _directory: directory })
     }
 
-    pub(crate) fn address(&mut self, dialect: Dialect) -> Result<String> {
-        self.gateway.listening(match dialect {
-            Dialect::Spark => "connect",
-            Dialect::Postgres => "flight",
+    pub(crate) fn url(&mut self, dialect: Dialect) -> Result<String> {
+        Ok(match dialect {
+            Dialect::Spark => format!("http://{}", self.gateway.listening("connect")?),
+            Dialect::Version1 => format!("http://{}", self.gateway.listening("flight")?),
+            Dialect::Postgres => format!("postgres://lake@{}/lake", self.gateway.listening("postgres")?),
         })
     }
 

@@ -12,6 +12,7 @@ mod self_tests;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
+use lake_test_postgres::Server;
 use lake_tests::fixture::{files_below, project};
 use sqllogictest::Runner;
 use sqllogictest::harness::{self, Arguments, Trial};
@@ -36,6 +37,12 @@ fn main() -> Result<ExitCode> {
                         let (name, file) = (format!("{name}::{}::{}", dialect.name(), mode.name()), file.clone());
                         trial(&name, move || run(Script::read(&file)?, dialect, mode))
                     }));
+                    if matches!(dialect, Dialect::Postgres) {
+                        let file = file.clone();
+                        trials.push(trial(&format!("{name}::postgres::oracle"), move || {
+                            run_on_postgres(Script::read(&file)?)
+                        }));
+                    }
                 }
             }
             Err(error) => trials.push(trial(&name, || Err(error))),
@@ -49,20 +56,29 @@ fn main() -> Result<ExitCode> {
 /// Runs all records over an empty warehouse, and reports each one that fails.
 fn run(script: Script, dialect: Dialect, mode: Mode) -> Result<()> {
     let mut deployment = Deployment::start(mode)?;
-    let address = deployment.address(dialect)?;
-    let mut runner = Runner::new(|| std::future::ready(Client::connect(dialect, &address)));
+    let mut failures = run_records(script, dialect, mode, &deployment.url(dialect)?);
+    failures.extend(deployment.check_workers().context("on the cluster").err().map(|error| format!("{error:#}")));
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
+}
+
+/// Shows that the expected rows are those of a real server.
+fn run_on_postgres(script: Script) -> Result<()> {
+    let server = Server::start_with(|_| vec!["TimeZone=UTC"]);
+    let failures = run_records(script, Dialect::Postgres, Mode::Local, &server.url("postgres"));
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
+}
+
+/// The failures.
+fn run_records(script: Script, dialect: Dialect, mode: Mode, url: &str) -> Vec<String> {
+    let mut runner = Runner::new(|| std::future::ready(Client::connect(dialect, url)));
     runner.add_label(dialect.name());
     runner.add_label(mode.name());
     // The default comparison ignores whitespace.
     runner.with_validator(|_, found, expected| found.concat() == expected);
     runner.with_column_validator(|found, expected| found.len() == expected.len());
-    let mut failures = Vec::new();
-    for record in script.records {
-        failures.extend(runner.run(record).err().map(|error| error.to_string()));
-    }
-    failures.extend(deployment.check_workers().context("on the cluster").err().map(|error| format!("{error:#}")));
-    ensure!(failures.is_empty(), "{}", failures.join("\n"));
-    Ok(())
+    script.records.into_iter().filter_map(|record| runner.run(record).err()).map(|error| error.to_string()).collect()
 }
 
 fn trial(name: &str, test: impl FnOnce() -> Result<()> + Send + 'static) -> Trial {

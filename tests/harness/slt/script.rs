@@ -64,7 +64,7 @@ impl Script {
 /// A misspelt `onlyif` would skip its record everywhere.
 fn check_condition(record: &Record) -> Result<()> {
     if let Record::Condition(Condition::OnlyIf { label } | Condition::SkipIf { label }) = record {
-        let known = [Dialect::ALL.map(Dialect::name), Mode::ALL.map(Mode::name)].concat();
+        let known = [Dialect::ALL.map(Dialect::name).as_slice(), &Mode::ALL.map(Mode::name)].concat();
         ensure!(known.contains(&label.as_str()), "unknown condition '{label}': expected one of {}", known.join(", "));
     }
     Ok(())
