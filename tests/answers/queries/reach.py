@@ -27,9 +27,12 @@ class Coverage:
 
     def add_explanation(self, explained: pyarrow.Table) -> None:
         """Of EXPLAIN VERBOSE or EXPLAIN ANALYZE."""
-        for step, plan in zip(*(column.to_pylist() for column in explained.columns), strict=True):
+        steps = list(zip(*(column.to_pylist() for column in explained.columns), strict=True))
+        # The first physical rule is printed after the plan with its schemas, and so never has the text above it.
+        unchanged = ("SAME TEXT AS ABOVE", dict(steps).get("initial_physical_plan"))
+        for step, plan in steps:
             if rule := step.partition(" after ")[2]:
-                self.rules[rule] = self.rules.get(rule, False) or plan != "SAME TEXT AS ABOVE"
+                self.rules[rule] = self.rules.get(rule, False) or plan not in unchanged
             elif step in ("physical_plan", "Plan with Metrics"):
                 self.operators.update(set(re.findall(r"^ *(\w+Exec)", plan, re.MULTILINE)))
                 self.operators.update({f"spilling {name}" for name in re.findall(r"(\w+Exec).*spill_count=[1-9]", plan)})

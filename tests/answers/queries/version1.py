@@ -16,7 +16,8 @@ SHAPES = [
     "SELECT id, CAST(CAST(d AS varchar) AS decimal(20,2)) AS a FROM {r} r",
     "SELECT last_value({c} ORDER BY {c} DESC NULLS FIRST) AS a, array_agg({c} ORDER BY {c} DESC NULLS FIRST)[1] AS b "
     "FROM (SELECT {c} FROM {r} r ORDER BY {c} NULLS LAST LIMIT 50) r",
-    "SELECT k FROM {r} r" + "".join(f" UNION ALL SELECT {number}" for number in range(70)) + " UNION ALL SELECT d FROM {q} q",
+    "SELECT CAST(k AS double) AS a FROM (SELECT k FROM {r} r" + "".join(f" UNION ALL SELECT {number}" for number in range(70))
+    + " UNION ALL SELECT CAST(d AS double) FROM {q} q UNION ALL SELECT CAST(7 AS varchar)) u",
 ]
 
 
