@@ -1,4 +1,4 @@
-//! The driver: runs a pipeline's steps in the order of what they read, and is the only one that commits. Edge.
+//! The driver: runs a pipeline's steps in the order of what they read, and commits them. Edge.
 //!
 //! Each layer uses only those below it.
 //!

@@ -1,6 +1,6 @@
 //! The SQL of version 1: what DataFusion's planner needs for right answers, in jobs of that version and over Flight SQL. Pure.
 //!
-//! The dialect is frozen: stored jobs and views rely on its results, so it gets mends and no features. Its text is parsed in
+//! The dialect is frozen: stored jobs and views rely on its results, so it gets fixes and no features. Its text is parsed in
 //! `lake-job-sql`, because a client checks a job without DataFusion. Never here: Spark's SQL or PostgreSQL's.
 
 pub mod byte_texts;

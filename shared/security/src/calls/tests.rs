@@ -73,7 +73,7 @@ fn route(arguments: &str, prefix: &str, texts: &[String]) -> Option<String> {
     let path = match path.strip_prefix('"') {
         Some(text) => text.trim_end_matches('"').to_owned(),
         None if path.starts_with("gateway::") => {
-            let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../web/src/pages/link/gateway.rs");
+            let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../console/src/pages/link/gateway.rs");
             constant(path.rsplit("::").next()?, &[fs::read_to_string(file).unwrap()])?
         }
         None => constant(path.rsplit("::").next()?, texts)?,

@@ -1,4 +1,4 @@
-//! What a run says of its steps: progress, records, lineage and spans.
+//! What a run says of its steps: progress, records, lineage and spans. Edge.
 //!
 //! Never here: anything that a step waits for, or is decided by.
 

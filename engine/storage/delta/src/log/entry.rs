@@ -22,6 +22,15 @@ use url::Url;
 use super::files::{FileKey, Removal, Return};
 use super::marker::{MARKER, Marker};
 
+/// The operation of a commit that brings back an older version.
+pub const RESTORE: &str = "RESTORE";
+/// Code of a log that is damaged.
+pub(crate) const DAMAGED: &str = "delta-log";
+/// The code of a commit that does not stand after others have written the table.
+pub const CONFLICT: &str = "delta-conflict";
+/// How commits name their writer.
+pub(crate) const ENGINE: &str = concat!("lake/", env!("CARGO_PKG_VERSION"));
+
 /// The key in `commitInfo` that tells our own commit from one like it.
 pub(crate) const COMMIT_ID: &str = "lakeCommitId";
 /// The operation in `commitInfo` of a commit that has a transaction and no rows, so that nobody else has the transaction.
@@ -272,18 +281,6 @@ fn lines<A: Serialize>(body: &mut Vec<u8>, key: &str, actions: impl IntoIterator
     }
     Ok(())
 }
-
-/// The operation of a commit that brings back an older version.
-pub const RESTORE: &str = "RESTORE";
-
-/// Code of a log that is damaged.
-pub(crate) const DAMAGED: &str = "delta-log";
-
-/// The code of a commit that does not stand after others have written the table.
-pub const CONFLICT: &str = "delta-conflict";
-
-/// How commits name their writer.
-pub(crate) const ENGINE: &str = concat!("lake/", env!("CARGO_PKG_VERSION"));
 
 /// By what an entry of a log is known again.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! The files of `_delta_log`, their actions, and what these say of data files.
+//! The files of `_delta_log`, their actions, and what these say of data files. Edge.
 //!
 //! Never here: a table at a version. These functions take a store or values.
 

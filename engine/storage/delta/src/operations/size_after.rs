@@ -1,4 +1,4 @@
-//! What a commit has made of a table, for people: nothing is decided by it, so it is found out after the commit, and may be
+//! The size of a table after a commit, for people: nothing is decided by it, so it is found out after the commit, and may be
 //! left out. Edge (reads the log).
 
 use std::collections::BTreeSet;

@@ -13,6 +13,11 @@ use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use lake_engine_base::{Result, dialect};
 use serde_json::Value;
 
+/// The default of a column, in Spark's SQL.
+pub const DEFAULT: &str = "CURRENT_DEFAULT";
+/// What a column is computed from, in Spark's SQL.
+pub const GENERATED: &str = "delta.generationExpression";
+
 /// What the properties with CHECK constraints begin with; the name of the constraint follows.
 pub const CONSTRAINT: &str = "delta.constraints.";
 
@@ -72,9 +77,3 @@ pub fn executable(state: &SessionState, schema: &DFSchema, condition: Expr) -> R
     });
     Ok(replaced?.data)
 }
-
-/// The default of a column, in Spark's SQL.
-pub const DEFAULT: &str = "CURRENT_DEFAULT";
-
-/// What a column is computed from, in Spark's SQL.
-pub const GENERATED: &str = "delta.generationExpression";

@@ -11,6 +11,13 @@ use super::constraints;
 use super::protocol::is_true;
 use super::types::table_schema;
 
+/// The columns that readers of a change data feed add to those of the table.
+const FEED_COLUMNS: [&str; 3] = ["_change_type", "_commit_version", "_commit_timestamp"];
+/// Properties whose features need work at creation that we do not do.
+const REFUSED: [&str; 2] = ["delta.enableInCommitTimestamps", "delta.enableRowTracking"];
+/// The code of a table that cannot be created; with class `conflict`, because others have created another one there.
+pub const DIFFERENT: &str = "delta-create";
+
 /// What a new table is made of.
 #[derive(Debug, Clone)]
 pub struct NewTable {
@@ -30,15 +37,6 @@ impl NewTable {
         constraints::of_properties(&self.properties).collect()
     }
 }
-
-/// The columns that readers of a change data feed add to those of the table.
-const FEED_COLUMNS: [&str; 3] = ["_change_type", "_commit_version", "_commit_timestamp"];
-
-/// Characters that Spark allows in names of columns only with column mapping, which fewer programs can read.
-const SPARK_REFUSES: [char; 10] = [' ', ',', ';', '{', '}', '(', ')', '\n', '\t', '='];
-
-/// Properties whose features need work at creation that we do not do.
-const REFUSED: [&str; 2] = ["delta.enableInCommitTimestamps", "delta.enableRowTracking"];
 
 /// The columns the table will have.
 ///
@@ -67,18 +65,6 @@ pub(crate) fn reserved_by_feed(table: &str, column: &str) -> EngineError {
          delta.enableChangeDataFeed off"
     );
     EngineError::invalid("delta-cdf", message)
-}
-
-/// Warns of names of columns that Spark only puts up with, in a table whose files have them too.
-pub(crate) fn warn_of_names(schema: &Schema, table: &str) {
-    if let Some(name) = schema.fields().iter().map(|field| field.name()).find(|name| name.contains(SPARK_REFUSES)) {
-        tracing::warn!(
-            table,
-            column = name,
-            "Spark reads a table with such a column name and refuses to change its columns or properties; name it \
-             otherwise, with AS, if Spark is to do that"
-        );
-    }
 }
 
 /// Refuses a partitioning or properties that do not go with the columns.
@@ -125,6 +111,3 @@ pub(crate) fn check_layout(schema: &SchemaRef, table: &NewTable) -> Result<()> {
         None => Ok(()),
     }
 }
-
-/// The code of a table that cannot be created; with class `conflict`, because others have created another one there.
-pub const DIFFERENT: &str = "delta-create";

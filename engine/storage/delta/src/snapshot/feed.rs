@@ -31,6 +31,9 @@ use crate::schema::columns::Columns;
 use crate::schema::protocol::is_true;
 use crate::schema::widening::is_read_as;
 
+/// The column of a change data feed that has what became of a row.
+pub const CHANGE_TYPE: &str = "_change_type";
+
 /// How a row was changed, as [`CHANGE_TYPE`] says it.
 pub(crate) const INSERT: &str = "insert";
 pub(crate) const DELETE: &str = "delete";
@@ -258,9 +261,6 @@ fn retyped(table: &Snapshot, version: i64, then: &Columns) -> Option<Obstacle> {
     let (column, was) = found.next()?;
     Some(Obstacle::Retyped { version, column, was })
 }
-
-/// The column of a change data feed that has what became of a row.
-pub const CHANGE_TYPE: &str = "_change_type";
 
 #[cfg(test)]
 mod tests {

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use arrow::datatypes::Schema;
 use deltalake_core::kernel::{Add, CommitInfo, Transaction};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::Stores;
@@ -24,9 +25,11 @@ use crate::log::entry::{COMMIT_ID, CONFLICT, Draft, ENGINE, Entry, Put, RESTORE,
 use crate::log::files::{LiveFile, Removal, Return};
 use crate::log::{partition_zone, short_lived};
 use crate::schema::columns::Mapping;
-use crate::schema::new_table::warn_of_names;
 use crate::snapshot::branching::{self, BranchWrite};
 use crate::snapshot::table::Snapshot;
+
+/// Characters that Spark allows in names of columns only with column mapping, which fewer programs can read.
+const SPARK_REFUSES: [char; 10] = [' ', ',', ';', '{', '}', '(', ')', '\n', '\t', '='];
 
 /// Doubtful writes of one version before the error is given back.
 const DOUBTS: u32 = 4;
@@ -361,6 +364,18 @@ pub(crate) fn metrics(request: &CommitRequest, removed: &[LiveFile]) -> Value {
     }
     metrics.extend(request.metrics.clone());
     json!(metrics)
+}
+
+/// Warns of names of columns that Spark only puts up with, in a table whose files have them too.
+pub(crate) fn warn_of_names(schema: &Schema, table: &str) {
+    if let Some(name) = schema.fields().iter().map(|field| field.name()).find(|name| name.contains(SPARK_REFUSES)) {
+        tracing::warn!(
+            table,
+            column = name,
+            "Spark reads a table with such a column name and refuses to change its columns or properties; name it \
+             otherwise, with AS, if Spark is to do that"
+        );
+    }
 }
 
 #[cfg(test)]

@@ -12,11 +12,11 @@ use lake_proto::ErrorClass;
 use serde_json::json;
 use url::Url;
 
-use super::commit::{CommitRequest, metrics, transactions};
+use super::commit::{CommitRequest, metrics, transactions, warn_of_names};
 use super::iceberg;
 use crate::log::entry::{CONFLICT, Draft, Put, put_or_stage};
 use crate::schema::definition::{MAPPING_MODE, TableDefinition};
-use crate::schema::new_table::{DIFFERENT, NewTable, planned_schema, warn_of_names};
+use crate::schema::new_table::{DIFFERENT, NewTable, planned_schema};
 use crate::schema::protocol::Protocol;
 use crate::snapshot::branching;
 use crate::snapshot::table::{DeltaTable, Snapshot, normal};
