@@ -2,6 +2,9 @@
 //!
 //! DataFusion takes the result for sorted by the order of the streamed side, and then by that of the other. But two streamed rows
 //! with the same keys each meet all their partners in turn. So the other side hides its order.
+//!
+//! A join also forgets constants of its right input. A sort that has moved there leaves them out, and the plan is then refused for
+//! its missing order. So in such a plan they are hidden from the sort too.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,6 +15,7 @@ use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::ensure_requirements::EnsureRequirements;
+use datafusion::physical_optimizer::sanity_checker::SanityCheckPlan;
 use datafusion::physical_plan::joins::{HashJoinExec, SortMergeJoinExec};
 use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, replace_children_if_necessary};
 
@@ -39,8 +43,19 @@ impl PhysicalOptimizerRule for JoinOrderings {
         self.0.schema_check()
     }
 
+    fn optimize(&self, plan: Plan, config: &ConfigOptions) -> Result<Plan> {
+        let sorted = self.place_sorts(Arc::clone(&plan), config);
+        let is_valid = |sorted: &Plan| SanityCheckPlan::new().optimize(Arc::clone(sorted), config).is_ok();
+        if !plan.exists(|node| Ok(has_right_constants(node)))? || sorted.as_ref().is_ok_and(is_valid) {
+            return sorted;
+        }
+        self.place_sorts(transform_joins(plan, &mut |_, join| hide_right_constants(join, config))?, config)
+    }
+}
+
+impl JoinOrderings {
     /// Only the rule's result shows which inputs are sorted, and by then it has left out sorts. So it runs again.
-    fn optimize(&self, mut plan: Plan, config: &ConfigOptions) -> Result<Plan> {
+    fn place_sorts(&self, mut plan: Plan, config: &ConfigOptions) -> Result<Plan> {
         let mut mended = BTreeSet::new();
         loop {
             let mut found = BTreeSet::new();
@@ -100,4 +115,17 @@ fn claims_both_orders(node: &Plan) -> bool {
         })
     };
     inputs.iter().all(|input| input.output_ordering().is_some()) && !order.iter().all(|key| is_key(&key.expr))
+}
+
+fn has_right_constants(node: &Plan) -> bool {
+    buffered_side(node).is_some()
+        && node.children().last().is_some_and(|right| !right.equivalence_properties().constants().is_empty())
+}
+
+fn hide_right_constants(join: Plan, config: &ConfigOptions) -> Result<Transformed<Plan>> {
+    let mut inputs: Vec<Plan> = join.children().into_iter().cloned().collect();
+    let Some(right) = inputs.pop() else { return Ok(Transformed::no(join)) };
+    let known = right.equivalence_properties();
+    inputs.push(hide_columns(&right, config, &|column| known.is_expr_constant(column).is_some())?.data);
+    replace_children_if_necessary(join, inputs).map(Transformed::yes)
 }
