@@ -1,4 +1,4 @@
-//! All that writes into the log: commits with their check for conflicts, publications of several tables, and checkpoints. Edge.
+//! Commits with their check for conflicts, publications of several tables, and checkpoints. Edge.
 //!
 //! Never here: rows.
 
