@@ -1,4 +1,6 @@
 """Queries over relations with several right answers. A law determines their rows, and DuckDB gets only that result."""
+import re
+
 from relations import ALL, Relations
 from selections import Column, Selection, input_rows, own_columns
 from tree import Sql, sql, translated
@@ -64,7 +66,11 @@ def stable_ids(made: Relations) -> Selection:
     query = ("SELECT count_if(NOT (a.id <=> b.id AND a.k <=> b.k)) = 0 AND count(b.l) <= count(*) "
              "FROM (SELECT *, monotonically_increasing_id() AS u FROM {0} r) a "
              "FULL JOIN (SELECT *, monotonically_increasing_id() AS u FROM {0} r) b USING (u)")
-    return holds(query, made.side(1))
+    rows = made.side(1)
+    # Such a window may deal its values among ties differently each time, so they do not identify a row.
+    while re.search(r"ROWS BETWEEN|\b(lag|lead|first_value)\(", rows.text()):
+        rows = made.side(1)
+    return holds(query, rows)
 
 
 def undetermined(made: Relations) -> Sql:

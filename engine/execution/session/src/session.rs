@@ -39,6 +39,7 @@ use lake_engine_optimizer::workarounds::ordered_aggregates::OrderedAggregates;
 use lake_engine_optimizer::workarounds::padded_constants::PaddedConstants;
 use lake_engine_optimizer::workarounds::peer_frames::PeerFrames;
 use lake_engine_optimizer::workarounds::short_times::ShortTimes;
+use lake_engine_optimizer::workarounds::sorted_grouping_sets::SortedGroupingSets;
 use lake_engine_optimizer::workarounds::struct_fields::StructFields;
 use lake_engine_optimizer::workarounds::unique_keys::{self, KeylessTables};
 use lake_engine_optimizer::workarounds::unordered_calls::UnorderedCalls;
@@ -187,6 +188,7 @@ pub fn builder(
     ])));
     let mut physical_rules = lake_engine_optimizer::workarounds::dynamic_filters::guarded(crate::join_order::rules());
     physical_rules.insert(0, Arc::new(PaddedConstants));
+    physical_rules.insert(0, Arc::new(SortedGroupingSets));
     physical_rules.insert(0, Arc::new(FilterConstants));
     physical_rules.push(Arc::new(DistinctLimits));
     sorted_offsets::guard(&mut physical_rules);

@@ -23,6 +23,7 @@ pub mod padded_constants;
 pub mod peer_frames;
 pub mod short_times;
 mod sliding_xor;
+pub mod sorted_grouping_sets;
 pub mod sorted_offsets;
 pub mod sorted_unions;
 pub mod struct_fields;

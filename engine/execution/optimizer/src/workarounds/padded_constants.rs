@@ -1,4 +1,4 @@
-//! Columns with one value, to which an outer join or `ROLLUP` adds NULL: `a LEFT JOIN (SELECT id, 1 AS flag FROM b)`. Pure.
+//! Columns with one value, to which an outer join adds NULL: `a LEFT JOIN (SELECT id, 1 AS flag FROM b)`. Pure.
 //!
 //! DataFusion goes on taking them for constants. It then leaves them out of every order, also that of a window, and assumes that
 //! the rows of each group follow each other. So they pass through a call whose result it knows nothing about. The call stays in the
@@ -20,7 +20,6 @@ use datafusion::logical_expr::{
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::{AcrossPartitions, PhysicalExpr, ScalarFunctionExpr};
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
-use datafusion::physical_plan::aggregates::AggregateExec;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec, SortMergeJoinExec};
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::union::UnionExec;
@@ -75,9 +74,6 @@ impl PhysicalOptimizerRule for PaddedConstants {
 
 /// For the first and the second input, whether the node makes rows with NULL in its columns.
 fn padded_inputs(node: &Plan) -> [bool; 2] {
-    if let Some(aggregate) = node.downcast_ref::<AggregateExec>() {
-        return [!aggregate.group_expr().is_single(), false];
-    }
     let hashed = node.downcast_ref::<HashJoinExec>().map(|join| *join.join_type());
     let looped = node.downcast_ref::<NestedLoopJoinExec>().map(|join| *join.join_type());
     let merged = node.downcast_ref::<SortMergeJoinExec>().map(SortMergeJoinExec::join_type);
