@@ -14,6 +14,8 @@ from sail_server import sail_server
 from silver import JOBS, PYTHON
 
 SHAPES = ["local", "cluster"]
+# Before a shape: with the programs of `--earlier`.
+EARLIER = "earlier_"
 TABLES_IN_STORE = f"s3://{BUCKET}/tables"
 # For the programs of this package.
 MODULES = {"PYTHONPATH": str(JOBS), "PYTHONDONTWRITEBYTECODE": "1"}
@@ -40,6 +42,8 @@ class Run(NamedTuple):
     peer: Callable[[str], pathlib.Path]
     # Where the tables are read, if not in `data`.
     store: Store | None
+    # Lake's programs, if they are not those under test.
+    programs: pathlib.Path | None = None
 
     @property
     def tables(self) -> str:
@@ -73,7 +77,8 @@ def measure(engine: str, run: Run) -> Measured:
     requests = Requests()
     if run.store:
         run.store.proxy.requests = requests
-    seconds, peak_mb = {"local": local, "cluster": cluster, "duckdb": duckdb, "polars": polars, "sail": sail}[engine](run)
+    engines = {"local": local, "cluster": cluster, "duckdb": duckdb, "polars": polars, "sail": sail}
+    seconds, peak_mb = engines[engine.removeprefix(EARLIER)](run)
     files = len(list(run.answer_folder.rglob("*.parquet")))
     return Measured(seconds, peak_mb, files, dict(requests.by_method), requests.most_at_once)
 
@@ -87,7 +92,7 @@ def local(run: Run) -> tuple[float, float]:
 
 def cluster(run: Run) -> tuple[float, float]:
     if run.workload.kind != "python":
-        with Cluster(run.folder / "cluster", environment=run.environment) as daemons:
+        with Cluster(run.folder / "cluster", environment=run.environment, programs=run.programs or processes.BIN) as daemons:
             return submit(run, "--master", daemons.url)
     with (Cluster(run.folder / "cluster", worker_options=["--python", PYTHON]) as daemons,
           gateway(run, "--master", daemons.url, "--cluster-above", 1) as lake):
@@ -119,7 +124,7 @@ def sail(run: Run) -> tuple[float, float]:
 def submit(run: Run, *options: object) -> tuple[float, float]:
     job = run.folder / "job.toml"
     job.write_text(job_text(run))
-    watched = run.watch.run([processes.BIN / "lake-submit", *options, "--output", "json", job], run.environment)
+    watched = run.watch.run([(run.programs or processes.BIN) / "lake-submit", *options, "--output", "json", job], run.environment)
     if run.first_request_at:
         return watched.ended - run.first_request_at, watched.peak_mb
     [step] = json.loads(watched.output)["steps"]

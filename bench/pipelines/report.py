@@ -3,7 +3,7 @@ import dataclasses
 import statistics
 from typing import Any
 
-from pipelines.engines import SHAPES, Measured
+from pipelines.engines import EARLIER, SHAPES, Measured
 from pipelines.workloads import Workload
 
 # These kinds have goals of their own, and are in no mean with the others.
@@ -32,7 +32,8 @@ class Result:
 
 def report(results: list[Result], engines: list[str]) -> dict[str, Any]:
     """The figures of the section. It has failed when any answer differs, or when Lake has not finished a workload."""
-    pairs = [(shape, peer) for peer in engines if peer not in SHAPES for shape in engines if shape in SHAPES]
+    pairs = [(shape, peer) for peer in engines if peer not in SHAPES for shape in engines
+             if shape in SHAPES and (peer == EARLIER + shape or not peer.startswith(EARLIER))]
     means, summary = summarize(results, pairs)
     differences = [f"{result.workload.name}, {engine}: {how}" for result in results for engine, how in result.differences.items()]
     unfinished = [(engine, f"{result.workload.name}, {engine}: {why}") for result in results for engine, why in result.unfinished.items()]

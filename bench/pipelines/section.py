@@ -12,7 +12,7 @@ from typing import Any
 
 import processes
 from needs import python_with
-from pipelines.engines import MODULES, TABLES_IN_STORE, Run, measure
+from pipelines.engines import EARLIER, MODULES, TABLES_IN_STORE, Run, measure
 from pipelines.report import Result, progress, report
 from pipelines.store import distant_store, without_own_account
 from pipelines.watch import Unfinished, Watch
@@ -33,6 +33,7 @@ def pipelines(arguments: argparse.Namespace, scratch: pathlib.Path, peer: Callab
     """`peer` gives the Python of an environment that has a peer."""
     chosen = [workload for workload in WORKLOADS if {workload.name, workload.kind} & set(arguments.workloads)]
     engines = [*dict.fromkeys(arguments.shapes), *(name for name in PEERS if name in arguments.peers)]
+    earlier = {EARLIER + shape: arguments.earlier for shape in arguments.shapes if arguments.earlier}
     python_with(PYTHON, ["deltalake", "duckdb", "pyarrow", "pyspark"],
                 ["deltalake==1.6.6", "duckdb==2.0.1", "pyarrow>=18", "pyspark-client==4.3.0", "pandas<3"])
     events = arguments.rows // ROWS_OF_AN_EVENT
@@ -51,9 +52,10 @@ def pipelines(arguments: argparse.Namespace, scratch: pathlib.Path, peer: Callab
             call("tables", "upload", data / "input", TABLES_IN_STORE, *uploaded, environment=store.near)
         for workload in chosen:
             run = Run(workload, data, scratch, watch, peer, store if workload.kind == "s3" else None)
-            results.append(compare(run, [name for name in engines if name not in PEERS or name in peers_of(workload)], arguments.runs))
+            programs = dict.fromkeys(name for name in engines if name not in PEERS or name in peers_of(workload))
+            results.append(compare(run, programs if workload.kind == "python" else programs | earlier, arguments.runs))
             print(progress(results[-1]), flush=True)
-    return {"what": f"pipeline work over {events:,} events, medians of {arguments.runs}", **report(results, engines)}
+    return {"what": f"pipeline work over {events:,} events, medians of {arguments.runs}", **report(results, [*engines, *earlier])}
 
 
 def warehouse(data: pathlib.Path, events: int) -> pathlib.Path:
@@ -69,14 +71,15 @@ def warehouse(data: pathlib.Path, events: int) -> pathlib.Path:
     return folder
 
 
-def compare(template: Run, engines: list[str], runs: int) -> Result:
+def compare(template: Run, engines: dict[str, pathlib.Path | None], runs: int) -> Result:
     """The answers of the first round are compared. An engine that has not finished gets no further run."""
     result = Result(template.workload, {engine: [] for engine in engines})
     # Otherwise the first engine would fill the page cache for the others.
     for file in (file for table in template.workload.tables for file in (template.data / "input" / table).glob("*.parquet")):
         file.read_bytes()
     for number in range(runs):
-        turn = {engine: template._replace(folder=template.folder / f"{template.workload.name}-{engine}-{number}") for engine in result.runs}
+        turn = {engine: template._replace(folder=template.folder / f"{template.workload.name}-{engine}-{number}", programs=engines[engine])
+                for engine in result.runs}
         for engine, run in turn.items():
             try:
                 result.runs[engine].append(measure(engine, run))
