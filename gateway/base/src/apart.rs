@@ -15,12 +15,10 @@ use lake_engine_base::program_activity::Action;
 use lake_engine_base::statement_settings::StatementSettings;
 use lake_engine_base::{EngineError, Result, author, cancellation};
 use lake_engine_delta::{LiveFile, Snapshot};
-use lake_engine_warehouse::{
-    Answer, Entry, Grants, LocalVariables, Part, Prepared, Session, TreeStatement, User, Warehouse,
-};
+use lake_engine_warehouse::{Answer, Entry, Grants, LocalVariables, Part, Prepared, Session, User, Warehouse};
 use lake_job::TableName;
 use lake_proto::program::STACK_BYTES;
-use lake_syntax::Query;
+use lake_syntax::{Query, Statement};
 use tokio_util::sync::CancellationToken;
 
 use crate::compute;
@@ -35,17 +33,13 @@ pub async fn prepare(session: &Held<Session>, text: &str) -> Result<Held<Prepare
     apart(move || async move { session.prepare(&text).await.map(Held::new) }).await
 }
 
-/// Understands a statement over data frames.
+/// The same for a statement that has been parsed, or made of messages.
 ///
 /// # Errors
-/// As [`Session::prepare_tree`].
-pub async fn prepare_tree(
-    session: &Held<Session>,
-    statement: TreeStatement,
-    description: &str,
-) -> Result<Held<Prepared>> {
-    let (session, description) = (session.clone(), description.to_owned());
-    apart(move || async move { session.prepare_tree(statement, &description).await.map(Held::new) }).await
+/// As [`Session::prepare_statement`].
+pub async fn prepare_statement(session: &Held<Session>, statement: Statement) -> Result<Held<Prepared>> {
+    let session = session.clone();
+    apart(move || async move { session.prepare_statement(statement).await.map(Held::new) }).await
 }
 
 /// The rows of a query as a table.
@@ -87,6 +81,12 @@ pub async fn parts(session: &Held<Session>, prepared: &Held<Prepared>, values: V
 pub async fn commit(session: &Held<Session>) -> Result<()> {
     let session = session.clone();
     apart(move || async move { session.commit().await }).await
+}
+
+/// As [`Session::check_role`].
+pub async fn check_role(session: &Held<Session>, role: String) -> Result<()> {
+    let session = session.clone();
+    apart(move || async move { session.check_role(&role).await }).await
 }
 
 /// What a session sees.

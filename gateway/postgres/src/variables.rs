@@ -12,6 +12,9 @@ use lake_gateway_base::interrupts::stricter;
 use lake_gateway_base::problem::Problem;
 use lake_pg_values::Zone;
 
+/// The variable that SET ROLE sets, and its value for the login itself.
+pub(crate) const ROLE: &str = "role";
+pub(crate) const NO_ROLE: &str = "none";
 /// The version that clients are shown: they choose their statements by it.
 pub(crate) const VERSION: &str = concat!("15.0 (Lake ", env!("CARGO_PKG_VERSION"), ")");
 
@@ -115,7 +118,7 @@ static VARIABLES: &[Variable] = &[
     variable("plan_cache_mode", "auto", Rule::Free),
     variable("quote_all_identifiers", "off", Rule::Only(OFF)),
     variable("random_page_cost", "4", Rule::Free),
-    variable("role", "none", Rule::Only(&["none"])),
+    variable(ROLE, NO_ROLE, Rule::Free),
     variable("row_security", "on", Rule::Switch),
     variable("search_path", "\"$user\", public", Rule::Names),
     reported("server_encoding", "UTF8", Rule::Fixed),
@@ -197,15 +200,21 @@ impl Variables {
     pub(crate) fn reset(&mut self, name: Option<&str>) -> Result<(), Problem> {
         match name {
             Some(name) if is_custom(name) => self.custom(name)?.value = None,
+            Some("session_authorization") => drop(self.values.remove(ROLE)),
             Some(name) => drop(self.values.remove(find(name)?.name)),
             None => {
-                self.values.clear();
+                // As in PostgreSQL, RESET ALL gives no rights back.
+                self.values.retain(|name, _| *name == ROLE);
                 for custom in self.custom.values_mut() {
                     custom.value = None;
                 }
             }
         }
         Ok(())
+    }
+
+    pub(crate) fn role(&self) -> Option<String> {
+        self.show(ROLE).ok().map(|(_, role)| role).filter(|role| role != NO_ROLE)
     }
 
     /// Name, as PostgreSQL writes it, and value.
@@ -430,7 +439,7 @@ mod tests {
             ("Client_Encoding", "utf-8", "UTF8"),
             ("client_encoding", "'utf-8'", "UTF8"),
             ("client_encoding", "SQL_ASCII", "UTF8"),
-            ("role", "none", "none"),
+            ("role", "staff", "staff"),
             ("random_page_cost", "1.1", "1.1"),
             ("enable_seqscan", "false", "off"),
             ("datestyle", "iso", "ISO, MDY"),
@@ -451,7 +460,6 @@ mod tests {
             ("statement_timeout", "abc", "22023"),
             ("statement_timeout", "300d", "22023"),
             ("client_encoding", "LATIN1", "22023"),
-            ("role", "staff", "22023"),
             ("datestyle", "German", "22023"),
             ("extra_float_digits", "9", "22023"),
             ("timezone", "Mars/X", "22023"),

@@ -18,10 +18,10 @@ use super::answers::{columns, explanation, semantic_key};
 use super::client::Client;
 use super::columns::{of_field, of_row, tree, unreadable};
 use super::lending::lend;
+use super::names::columns_of;
 use super::plan::{is_local, is_streaming, query_of};
 use super::problem::unsupported;
 use super::rows::Rows;
-use super::statement::columns_of;
 
 /// The release of Spark whose SQL this is.
 const VERSION: &str = "4.0.0";

@@ -17,29 +17,30 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::{StreamExt as _, stream};
 use lake_engine_base::EngineError;
-use lake_engine_warehouse::{Answer, TreeStatement, show_intervals};
+use lake_engine_warehouse::{Answer, show_intervals};
 use lake_proto::v1::RowChanges;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::command::CommandType;
-use lake_syntax::{Expr, NodeId, Plan};
+use lake_syntax::{
+    AccessStatement, CacheCommand, CreateMode, CreateView, ExplainOptions, Expr, NodeId, Plan, Statement,
+    StatementKind, quote_name,
+};
 
 use self::sending::{send, send_relation};
-pub(super) use self::views::{as_drop_view, make_again, note_temporary};
-use self::views::{check_dropped_view, sql_over_files, view_of_plan};
+use self::views::view_of_plan;
+pub(super) use self::views::{make_again, run_in_engine};
 use super::client::{Client, Lent};
 use super::columns::plain_columns;
 use super::lending::{affected, collect, columns_of_query, lend};
 use super::merges::Change;
 use super::observed::{self, Observations};
 use super::operation::Operation;
-use super::part::Query;
+use super::part::{Query, SqlRequest};
 use super::plan::{self, Form, Frame, Print, Source, Work};
 use super::problem::unsupported;
 use super::python::{self, Function, Kind};
 use super::rows::Rows;
 use super::shown::{self, rows, texts};
-use super::statement::{Statement, begins_query, read, temporary_view};
-use super::words::name;
 use super::{catalog, pipelines, writing};
 use lake_engine_connectors::export::printed::Printed;
 
@@ -49,6 +50,15 @@ struct Found {
     rows: SendableRecordBatchStream,
     /// What the query reads of the client's.
     _lent: Vec<Lent>,
+}
+
+impl Found {
+    fn new(answer: Answer, lent: Vec<Lent>) -> Self {
+        match answer {
+            Answer::Rows(rows) => Self { columns: rows.schema(), rows, _lent: lent },
+            Answer::Done { .. } => Rows::none().into(),
+        }
+    }
 }
 
 impl From<Rows> for Found {
@@ -72,6 +82,7 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
                        run it again if it is not there";
         return Err(Fault::new(ErrorClass::Unavailable, "spark-in-doubt", message));
     }
+    Box::pin(check_role(client, &work)).await?;
     if matches!(work, Work::Pipeline(_) | Work::Stream(_)) {
         client.warehouse.stores().refuse_on_branch("a stream or a pipeline")?;
     }
@@ -86,8 +97,8 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
             observed::send(operation, Box::pin(observations.found(client)).await?).await;
             Ok(())
         }
-        Work::Sql { text, relation, is_rewritten, lent } => {
-            let found = Box::pin(sql_over_files(client, &text, lent, relation.clone())).await?;
+        Work::Sql { request, relation, is_rewritten } => {
+            let found = Box::pin(sql_command(client, *request, relation.clone())).await?;
             // Without an answer Python keeps the relation that it has sent. Other clients need it back.
             if found != relation || is_rewritten || !client.is_python() {
                 send_relation(operation, found).await;
@@ -140,6 +151,25 @@ pub(super) async fn note(client: &Client, operation: &Operation, plan: Option<By
     }
 }
 
+/// A stream would outlive the membership, or change its rights between two batches.
+pub(crate) fn stream_with_role() -> Fault {
+    unsupported("a stream or a pipeline together with SET ROLE", "run it in a session without a role")
+}
+
+/// A membership can end at any time, so each request checks it.
+async fn check_role(client: &Client, work: &Work) -> Result<(), Fault> {
+    if let Work::Sql { request, .. } | Work::Frame(Frame { source: Source::Statement(request), .. }) = work
+        && let StatementKind::Access(AccessStatement::SetRole(role)) = &request.statement.kind
+    {
+        return if role.is_some() && client.queries.has_active() { Err(stream_with_role()) } else { Ok(()) };
+    }
+    let Some(role) = client.session.role() else { return Ok(()) };
+    if matches!(work, Work::Pipeline(_) | Work::Stream(_)) && is_change(work) {
+        return Err(stream_with_role());
+    }
+    Ok(lake_gateway_base::apart::check_role(&client.session, role).await?)
+}
+
 /// Whether it may change what others see, so that it must not be done twice.
 fn is_change(work: &Work) -> bool {
     match work {
@@ -147,13 +177,18 @@ fn is_change(work: &Work) -> bool {
         Work::Pipeline(_) | Work::Merge(_) | Work::Save(_) | Work::Frame(Frame { source: Source::Change(_), .. }) => {
             true
         }
-        Work::Sql { text, .. }
-        | Work::Frame(Frame {
-            source: Source::Statement(text) | Source::Query(Query { text, tree: None, .. }), ..
-        }) => match read(text) {
-            Statement::Other(text) => !begins_query(&text) && temporary_view(&text).is_none(),
-            Statement::Shown(_) | Statement::Set(_) | Statement::Cache(_) | Statement::Schema(_) => false,
-        },
+        Work::Sql { request, .. } | Work::Frame(Frame { source: Source::Statement(request), .. }) => {
+            match &request.statement.kind {
+                StatementKind::CreateView(view) => !view.is_temporary,
+                StatementKind::Query(_)
+                | StatementKind::Explain(..)
+                | StatementKind::Show(_)
+                | StatementKind::Setting(_)
+                | StatementKind::Cache(_)
+                | StatementKind::UseSchema(_) => false,
+                _ => true,
+            }
+        }
         _ => false,
     }
 }
@@ -180,7 +215,14 @@ async fn name_function(client: &Client, function: &Function) -> Result<(), Fault
 async fn find(client: &Client, frame: Frame) -> Result<Found, Fault> {
     let found: Found = match frame.source {
         Source::Query(query) => Box::pin(found_by(client, query)).await?,
-        Source::Statement(text) => Box::pin(statement(client, &text)).await?.into(),
+        Source::Statement(request) => {
+            let lent = Box::pin(lend(client, &request.lent)).await?;
+            if request.statement.is_query() {
+                Found::new(Box::pin(client.run_statement(request.statement)).await?, lent)
+            } else {
+                Box::pin(run_command(client, request.statement, lent)).await?.into()
+            }
+        }
         Source::Change(change) => Box::pin(changed(client, change)).await?.into(),
         Source::Tail(query, most) => last(Box::pin(found_by(client, query)).await?, most).await?.into(),
         Source::Rows(rows) => rows.into(),
@@ -241,16 +283,13 @@ async fn printed(mut found: Found, print: Print, zone: &str) -> Result<Rows, Fau
 
 async fn found_by(client: &Client, query: Query) -> Result<Found, Fault> {
     let lent = lend(client, &query.lent).await?;
-    match client.run_query(&query).await? {
-        Answer::Rows(rows) => Ok(Found { columns: rows.schema(), rows, _lent: lent }),
-        Answer::Done { .. } => Ok(Rows::none().into()),
-    }
+    Ok(Found::new(client.run_query(&query).await?, lent))
 }
 
 /// Changes rows of a table, and gives their number, as Delta Lake does.
-async fn changed(client: &Client, Change { statement, query }: Change) -> Result<Rows, Fault> {
+async fn changed(client: &Client, Change { statement, tree, query }: Change) -> Result<Rows, Fault> {
     let _lent = lend(client, &query.lent).await?;
-    collect(client.run_tree(TreeStatement::Change(statement), &query.text).await?).await
+    collect(client.run_bound(Statement::new(StatementKind::Change(statement), tree, &query.text)).await?).await
 }
 
 /// The columns of a data frame. Only what is no query is run for them.
@@ -261,7 +300,12 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
     let frame = Box::pin(plan::frame_of(client, plan.as_ref())).await?;
     let query = match frame {
         Frame { source: Source::Query(query) | Source::Tail(query, _), print: None } => query,
-        Frame { source: Source::Statement(text), print: None } => Query::new(text),
+        Frame { source: Source::Statement(request), print: None }
+            if !matches!(request.statement.kind, StatementKind::Show(_)) =>
+        {
+            let _lent = lend(client, &request.lent).await?;
+            return Box::pin(client.statement_columns(request.statement)).await;
+        }
         // It would change the table.
         Frame { source: Source::Change(change), .. } => {
             let command = if change.statement.source.is_some() { "MERGE" } else { "UPDATE" };
@@ -308,47 +352,57 @@ pub(super) async fn semantic_key(client: &Client, plan: Option<Bytes>) -> Result
 pub(super) async fn explanation(client: &Client, plan: Option<Bytes>) -> Result<Rows, Fault> {
     let query = plan::query_of(client, plan.as_ref()).await?;
     let _lent = lend(client, &query.lent).await?;
-    collect(client.run_tree(TreeStatement::Explain(query.to_tree()?), &format!("EXPLAIN {}", query.text)).await?).await
+    let explain = |root| StatementKind::Explain(root, ExplainOptions { verbose: true, ..ExplainOptions::default() });
+    collect(client.run_frame(&query, explain, &format!("EXPLAIN {}", query.text)).await?).await
 }
 
 /// `spark.sql(…)`: a query is only checked, and comes back as it is; all else is run at once.
-async fn sql_command(client: &Client, text: &str, relation: Bytes) -> Result<Bytes, Fault> {
-    if begins_query(text) && !client.columns(text).await?.fields().is_empty() {
-        return Ok(relation);
+async fn sql_command(
+    client: &Client,
+    SqlRequest { statement, lent }: SqlRequest,
+    relation: Bytes,
+) -> Result<Bytes, Fault> {
+    let lent = Box::pin(lend(client, &lent)).await?;
+    if statement.is_query() {
+        return Box::pin(client.statement_columns(statement)).await.map(|_| relation);
     }
-    let rows = Box::pin(statement(client, text)).await?;
-    Ok(plan::relation_of(rows.encoded()?))
+    Ok(plan::relation_of(Box::pin(run_command(client, statement, lent)).await?.encoded()?))
 }
 
-/// Runs a statement that is no query.
-async fn statement(client: &Client, text: &str) -> Result<Rows, Fault> {
-    if client.session.is_interpreted(text) {
-        return Box::pin(scripts::interpret(client, text)).await;
+/// Runs a statement that is no query. A temporary view that it makes keeps what is `lent`.
+async fn run_command(client: &Client, statement: Statement, lent: Vec<Lent>) -> Result<Rows, Fault> {
+    if matches!(statement.kind, StatementKind::Script) {
+        return Box::pin(scripts::interpret(client, &statement.text)).await;
     }
-    Box::pin(plain_statement(client, text)).await
+    Box::pin(run_single(client, statement, lent)).await
 }
 
-async fn plain_statement(client: &Client, text: &str) -> Result<Rows, Fault> {
-    if let Some(rows) = Box::pin(iceberg_statements::run_statement(client, text)).await? {
+async fn run_single(client: &Client, mut statement: Statement, lent: Vec<Lent>) -> Result<Rows, Fault> {
+    if let Some(rows) = Box::pin(iceberg_statements::run_statement(client, &mut statement)).await? {
         return Ok(rows);
     }
-    match read(text) {
-        Statement::Shown(asked) => shown::answer(client, &asked).await,
-        Statement::Set(command) => client.run_setting_command(command),
-        Statement::Cache(command) => Box::pin(client.run_cache_command(command)).await.map(|()| Rows::none()),
-        Statement::Schema(schema) => {
-            if let Err(fault) = catalog::known(client, &name(&schema)).await {
+    match statement.kind.clone() {
+        StatementKind::Show(show) => Box::pin(shown::answer(client, &show, statement)).await,
+        StatementKind::Setting(command) => client.run_setting_command(command),
+        StatementKind::Cache(mut command) => {
+            if let CacheCommand::Cache { table, query, is_lazy: _ } = &mut command
+                && let Some(body) = query.take()
+            {
+                let view = Box::new(CreateView::temporary(CreateMode::Create, table.clone(), body));
+                Box::pin(run_in_engine(client, statement.with_kind(StatementKind::CreateView(view)), lent)).await?;
+            }
+            Box::pin(client.run_cache_command(command)).await.map(|()| Rows::none())
+        }
+        StatementKind::UseSchema(mut name) => {
+            let schema = name.pop().unwrap_or_default().to_lowercase();
+            if let Err(fault) = catalog::known(client, &quote_name(&schema)).await {
                 client.tolerate(fault)?;
             }
             client.set_schema(&schema).map(|()| Rows::none())
         }
-        Statement::Other(written) => {
-            check_dropped_view(client, &written)?;
-            let written = as_drop_view(client, &written).unwrap_or(written);
-            let rows = run(client, &written).await?;
-            note_temporary(client, &written);
-            client.adopt_engine_zone()?;
-            Ok(rows)
+        _ => {
+            let rows = Box::pin(run_in_engine(client, statement, lent)).await?;
+            client.adopt_engine_zone().map(|()| rows)
         }
     }
 }

@@ -13,17 +13,16 @@ use lake_proto::{Fault, store_url};
 use lake_spark_proto::read::ReadType;
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{Read, Relation};
+use lake_syntax::{CacheCommand, split_name};
 
-use crate::answers::{make_again, note_temporary, run};
-use crate::cache_commands::CacheCommand;
+use crate::answers::{make_again, run};
 use crate::client::{CachedFrame, Client, FrameKey, PersistedFrame};
 use crate::lending::lend;
 use crate::messages::decode;
+use crate::names::{joined, table};
 use crate::plan::number_of;
 use crate::shown::columns;
-use crate::statement::{parts, table};
 use crate::translator::Translator;
-use crate::words::joined;
 
 /// Persisted data frames of a session. One more takes the place of the oldest.
 const MAX_FRAMES: usize = 1_000;
@@ -85,17 +84,15 @@ impl Client {
         Ok(self.session.is_cached(&name))
     }
 
+    /// The view of `CACHE TABLE … AS` must have been made.
+    ///
     /// # Errors
     /// `not-found` for a table that is not there; those of its query.
     pub(crate) async fn run_cache_command(&self, command: CacheCommand) -> Result<(), Fault> {
         match command {
-            CacheCommand::Cache { table: parts, is_lazy, query } => {
+            CacheCommand::Cache { table: parts, is_lazy, query: _ } => {
                 let written = joined(&parts, ".");
-                if let Some(query) = query {
-                    let text = format!("CREATE TEMPORARY VIEW {written} AS {query}");
-                    run(self, &text).await?;
-                    note_temporary(self, &text);
-                }
+
                 let name = self.existing_table(&parts).await?;
                 self.session.cache_table(name);
                 if !is_lazy {
@@ -149,7 +146,7 @@ impl Client {
             Some(RelType::Read(Read { read_type: Some(ReadType::NamedTable(table)), .. }))
                 if table.options.is_empty() =>
             {
-                if let Some(parts) = parts(&table.unparsed_identifier) {
+                if let Some(parts) = split_name(&table.unparsed_identifier) {
                     let name = self.existing_table(&parts).await?;
                     self.session.cache_table(name.clone());
                     frame.table = Some(name);

@@ -9,18 +9,20 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::catalog::CatType;
 use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::{CreateTable, DataType};
+use lake_syntax::{
+    CacheCommand, CreateSchema, DropRelations, DropSchema, Listing, Name, RelationKind, Statement, StatementKind, Tree,
+    quote_name, quote_parts, split_name,
+};
 
-use super::answers::{as_drop_view, note_temporary, run};
-use super::cache_commands::CacheCommand;
+use super::answers::{run, run_in_engine};
 use super::client::Client;
 use super::messages::decode;
+use super::names::{DEFAULT, GLOBAL, fits, root_schema, unquoted};
 use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
 use super::shown::{self, CATALOG, Listed, columns, comment, entry, flags, rows, schemas, texts, visible};
-use super::statement::{DEFAULT, GLOBAL, Shown, Within, fits, parts, root_schema};
-use super::tables::dotted;
-use super::types::type_name;
-use super::words::{literal, name};
+use super::tables::{dotted, name_parts};
+use super::types::{column_definition, create_statement};
 
 /// What one question gives.
 ///
@@ -45,7 +47,15 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         }
         CatType::DatabaseExists(asked) => one_flag(was_found(known(client, &asked.db_name).await)?),
         CatType::ListTables(asked) => {
-            tables(client, &visible(client, &Within { schema: asked.db_name, pattern: asked.pattern }).await?).await
+            tables(
+                client,
+                &visible(
+                    client,
+                    &Listing { namespace: asked.db_name.map(|schema| vec![schema]), pattern: asked.pattern },
+                )
+                .await?,
+            )
+            .await
         }
         CatType::GetTable(asked) => {
             let parts = named(&asked.table_name, asked.db_name.as_deref());
@@ -75,7 +85,11 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             rows([("name", texts(names().map(Some))), ("description", texts(names().map(|_| None)))])
         }
         CatType::ListViews(asked) => {
-            let mut found = visible(client, &Within { schema: asked.db_name, pattern: asked.pattern }).await?;
+            let mut found = visible(
+                client,
+                &Listing { namespace: asked.db_name.map(|schema| vec![schema]), pattern: asked.pattern },
+            )
+            .await?;
             found.retain(|table| table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View));
             tables(client, &found).await
         }
@@ -96,38 +110,24 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             one_flag(find_function(client, &asked.function_name, asked.db_name.as_deref()).await?.is_some())
         }
         CatType::CreateTable(made) => {
-            let text = created(&made)?;
-            run(client, &text).await?;
+            Box::pin(run_in_engine(client, created(&made)?, Vec::new())).await?;
             // The client has a data frame of it. Python throws these rows away, and a table at a path may have many.
             let limit = if client.is_python() { " LIMIT 0" } else { "" };
             run(client, &format!("SELECT * FROM {}{limit}", dotted(&made.table_name))).await
         }
         CatType::GetTableProperties(asked) => {
             let table = named(&asked.table_name, None);
-            Box::pin(shown::answer(client, &Shown::Properties { table, key: None })).await
+            Box::pin(shown::properties(client, &table, None)).await
         }
         CatType::GetCreateTableString(asked) => {
-            Box::pin(shown::answer(client, &Shown::Definition(named(&asked.table_name, None)))).await
+            Box::pin(shown::definition(client, &named(&asked.table_name, None))).await
         }
         CatType::ListPartitions(asked) => {
             Box::pin(super::partitions::list(client, &named(&asked.table_name, None), &[])).await
         }
-        CatType::DropTempView(dropped) => {
-            let view = &dropped.view_name;
-            let is_there = client.views().contains(&view.to_lowercase());
-            if is_there {
-                run(client, &format!("DROP VIEW {}", name(view))).await?;
-                client.forget_view(view);
-            }
-            one_flag(is_there)
-        }
+        CatType::DropTempView(dropped) => drop_temporary(client, vec![unquoted(&dropped.view_name)]).await,
         CatType::DropGlobalTempView(dropped) => {
-            let view = format!("{GLOBAL}.{}", dropped.view_name.to_lowercase());
-            let is_there = client.forget_view(&view);
-            if is_there {
-                run(client, &format!("DROP VIEW {GLOBAL}.{}", name(&dropped.view_name))).await?;
-            }
-            one_flag(is_there)
+            drop_temporary(client, vec![GLOBAL.to_owned(), unquoted(&dropped.view_name)]).await
         }
         CatType::CacheTable(asked) => {
             let table = named(&asked.table_name, None);
@@ -147,39 +147,62 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             Box::pin(client.refresh_path(&refreshed(&asked)?)).await.map(|()| Rows::none())
         }
         CatType::RecoverPartitions(_) | CatType::AnalyzeTable(_) => Ok(Rows::none()),
-        other => match statement(&other) {
-            Some(text) => {
-                let text = as_drop_view(client, &text).unwrap_or(text);
-                run(client, &text).await.inspect(|_| note_temporary(client, &text))
-            }
-            None => Err(not_here()),
-        },
+        other => Box::pin(run_in_engine(client, statement(other).ok_or_else(not_here)?, Vec::new())).await,
     }
 }
 
-/// The statement that SQL has for a question.
-pub(super) fn statement(asked: &CatType) -> Option<String> {
-    let only_if = |exists: bool| if exists { "IF EXISTS " } else { "" };
-    Some(match asked {
+/// The statement that a call stands for.
+pub(super) fn statement(call: CatType) -> Option<Statement> {
+    let (description, kind) = match call {
         CatType::CreateDatabase(made) => {
-            let unless = if made.if_not_exists { "IF NOT EXISTS " } else { "" };
-            let properties =
-                (!made.properties.is_empty()).then(|| format!(" WITH DBPROPERTIES {}", pairs(made.properties.iter())));
-            format!("CREATE SCHEMA {unless}{}{}", name(&made.db_name), properties.unwrap_or_default())
+            let description = format!("CREATE SCHEMA {}", quote_name(&made.db_name));
+            let schema = CreateSchema {
+                name: vec![made.db_name],
+                if_not_exists: made.if_not_exists,
+                properties: made.properties.into_iter().collect(),
+                ..CreateSchema::default()
+            };
+            (description, StatementKind::CreateSchema(schema))
         }
-        CatType::DropDatabase(dropped) => {
-            let cascade = if dropped.cascade { " CASCADE" } else { "" };
-            format!("DROP SCHEMA {}{}{cascade}", only_if(dropped.if_exists), name(&dropped.db_name))
-        }
+        CatType::DropDatabase(dropped) => (
+            format!("DROP SCHEMA {}{}", quote_name(&dropped.db_name), if dropped.cascade { " CASCADE" } else { "" }),
+            StatementKind::DropSchema(DropSchema {
+                name: vec![dropped.db_name],
+                if_exists: dropped.if_exists,
+                is_cascade: dropped.cascade,
+            }),
+        ),
         CatType::DropTable(dropped) => {
-            format!("DROP TABLE {}{}", only_if(dropped.if_exists), dotted(&dropped.table_name))
+            return Some(drop_statement(RelationKind::Table, name_parts(&dropped.table_name), dropped.if_exists));
         }
         CatType::DropView(dropped) => {
-            format!("DROP VIEW {}{}", only_if(dropped.if_exists), dotted(&dropped.view_name))
+            return Some(drop_statement(RelationKind::View, name_parts(&dropped.view_name), dropped.if_exists));
         }
-        CatType::TruncateTable(table) => format!("TRUNCATE TABLE {}", dotted(&table.table_name)),
+        CatType::TruncateTable(table) => (
+            format!("TRUNCATE TABLE {}", dotted(&table.table_name)),
+            StatementKind::Truncate(name_parts(&table.table_name)),
+        ),
         _ => return None,
-    })
+    };
+    Some(Statement::new(kind, Tree::default(), &description))
+}
+
+fn drop_statement(kind: RelationKind, name: Name, if_exists: bool) -> Statement {
+    let description = format!("DROP {} {}", kind.keyword(), quote_parts(&name));
+    let drop = DropRelations { kind, names: vec![name], if_exists, is_cascade: false, is_purge: false };
+    Statement::new(StatementKind::Drop(drop), Tree::default(), &description)
+}
+
+/// Says whether there was such a view.
+async fn drop_temporary(client: &Client, name: Name) -> Result<Rows, Fault> {
+    let is_there = match name.as_slice() {
+        [view] => client.views().contains(&view.to_lowercase()),
+        global => client.has_view(&global.join(".")),
+    };
+    if is_there {
+        Box::pin(run_in_engine(client, drop_statement(RelationKind::View, name, false), Vec::new())).await?;
+    }
+    one_flag(is_there)
 }
 
 pub(super) fn not_here() -> Fault {
@@ -188,7 +211,7 @@ pub(super) fn not_here() -> Fault {
 
 /// A schema by its name, which may stand behind that of the catalogue.
 pub(super) async fn known(client: &Client, called: &str) -> Result<String, Fault> {
-    let schema = parts(called).and_then(|mut parts| parts.pop()).unwrap_or_default().to_lowercase();
+    let schema = split_name(called).and_then(|mut parts| parts.pop()).unwrap_or_default().to_lowercase();
     let is_known = root_schema(&schema).is_empty() || schemas(client).await?.contains(&schema);
     if is_known && !schema.is_empty() { Ok(schema) } else { Err(no_schema(called)) }
 }
@@ -229,27 +252,24 @@ fn split_function(listed: &str) -> (Option<&str>, &str) {
 }
 
 /// The statement that makes a table.
-fn created(made: &CreateTable) -> Result<String, Fault> {
+fn created(made: &CreateTable) -> Result<Statement, Fault> {
     let kind = made.schema.clone().unwrap_or_default();
     let kind: DataType = decode(&kind)?;
     let mut columns = Vec::new();
     if let Some(Kind::Struct(row)) = kind.kind {
         for field in row.fields {
-            columns.push(format!("{} {}", name(&field.name), type_name(&field.data_type.unwrap_or_default())?));
+            columns.push(column_definition(field.name, &field.data_type.unwrap_or_default())?);
         }
     }
-    let mut parts = vec![format!("CREATE TABLE {} ({})", dotted(&made.table_name), columns.join(", "))];
-    parts
-        .extend(made.source.iter().filter(|source| !source.is_empty()).map(|source| format!("USING {}", name(source))));
-    parts.extend(made.path.iter().map(|path| format!("LOCATION {}", literal(path))));
-    parts.extend(made.description.iter().map(|text| format!("COMMENT {}", literal(text))));
-    parts.push(format!("OPTIONS {}", pairs(made.options.iter())));
-    Ok(parts.join(" "))
-}
-
-fn pairs<'a>(pairs: impl Iterator<Item = (&'a String, &'a String)>) -> String {
-    let pairs: Vec<String> = pairs.map(|(key, value)| format!("{} = {}", literal(key), literal(value))).collect();
-    format!("({})", pairs.join(", "))
+    Ok(create_statement(lake_syntax::CreateTable {
+        name: name_parts(&made.table_name),
+        columns,
+        format: made.source.as_deref().filter(|source| !source.is_empty()).map(str::to_lowercase),
+        location: made.path.clone(),
+        comment: made.description.clone(),
+        options: made.options.clone().into_iter().collect(),
+        ..lake_syntax::CreateTable::default()
+    }))
 }
 
 fn functions(names: &[String]) -> Result<Rows, Fault> {
@@ -271,7 +291,7 @@ fn functions(names: &[String]) -> Result<Rows, Fault> {
 
 /// The parts of a table's name, where its schema may be an argument of its own.
 fn named(table: &str, schema: Option<&str>) -> Vec<String> {
-    let table = parts(table).unwrap_or_else(|| vec![table.to_owned()]);
+    let table = split_name(table).unwrap_or_else(|| vec![table.to_owned()]);
     match schema {
         Some(schema) if table.len() == 1 => std::iter::once(schema.to_owned()).chain(table).collect(),
         _ => table,

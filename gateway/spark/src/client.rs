@@ -3,6 +3,7 @@
 //! `queries` runs its statements, `lent` has its rows and functions in SQL, `views` its temporary views, `restarts` its record,
 //! `cache` its cached data frames, `configuration` what follows from its settings.
 
+mod binding;
 mod cache;
 mod configuration;
 mod lent;
@@ -38,13 +39,13 @@ pub(super) use self::lent::Lent;
 use self::queries::Checked;
 use self::warnings::Warnings;
 use super::files::{Files, Listings};
+use super::names::{DEFAULT, root_schema};
 use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
 use super::python::Function;
 use super::record::View;
 use super::records::Stored;
 use super::settings::{ANSI, MAP_KEYS, Settings, TIME_ZONE};
-use super::statement::{DEFAULT, root_schema};
 use super::streams::Queries;
 
 /// What a client may keep here for its data frames.
@@ -157,7 +158,7 @@ impl Client {
 
     /// For whom its statements run.
     pub(super) fn user(&self) -> User {
-        self.session.user().clone()
+        self.session.user()
     }
 
     /// Notes how the client names itself, as in `_SPARK_CONNECT_PYTHON spark/4.3.0 os/linux python/3.11.7`, and gives one

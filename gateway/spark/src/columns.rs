@@ -19,7 +19,6 @@ use serde_json::Value;
 
 use super::messages::encode;
 use super::problem::unsupported;
-use super::words::words;
 
 /// The one user-defined type that is known.
 pub(super) const VECTOR_CLASS: &str = "org.apache.spark.ml.linalg.VectorUDT";
@@ -217,12 +216,23 @@ pub(super) fn described_with_metadata(text: &str, zone: &str) -> Result<SchemaRe
     Ok(Arc::new(Schema::new(fields)))
 }
 
+fn has_collation(data_type: &lake_syntax::DataType) -> bool {
+    use lake_syntax::DataType::{Array, Map, String, Struct};
+    match data_type {
+        String { collation } => collation.as_ref().is_some_and(|name| !name.eq_ignore_ascii_case("utf8_binary")),
+        Array(element) => has_collation(element),
+        Map(key, value) => has_collation(key) || has_collation(value),
+        Struct(fields) => fields.iter().any(|field| has_collation(&field.data_type)),
+        _ => false,
+    }
+}
+
 /// Refuses a collation in a schema or type, as JSON or in SQL, of a `place` that would drop it.
 pub(super) fn refuse_collations(schema: &str, place: &str) -> Result<(), Fault> {
     let is_collated = if schema.starts_with('{') {
         schema.contains(COLLATIONS) || schema.contains("\"string collate ")
     } else {
-        words(schema).windows(3).any(|three| matches!(three, [kind, word, name] if kind.is("string") && word.is("collate") && !name.is("utf8_binary")))
+        lake_syntax::parse_schema(schema).is_ok_and(|schema| has_collation(&schema))
     };
     if is_collated {
         Err(unsupported(&format!("a collation in {place}"), "use F.collate() on the strings"))

@@ -1,34 +1,30 @@
 //! Delta Lake's own messages, which `DeltaTable` of its Python package sends within those of Spark. Pure.
 //!
 //! They are few and small, so they are written here. Relations and expressions in them are bytes, as everywhere (`messages`).
-//! `calls` and `builder` have those that are statements. `read` has the options of readers, `table_names` the strings of SQL that name tables.
+//! `calls` and `builder` have those that are statements. `read` has the options of readers.
 
 mod builder;
 mod calls;
 mod read;
-mod table_names;
 
 use bytes::Bytes;
-use lake_engine_warehouse::When;
 use lake_proto::Fault;
 use lake_spark_proto::merge_action::{ActionType, Assignment};
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{MergeAction, Relation};
-use lake_syntax::FrameId;
+use lake_syntax::{FrameId, Name, Statement, When, path_name, quote_parts};
 use prost::{Message, Oneof};
 use prost_types::Any;
 
 pub(crate) use self::calls::command;
 use self::calls::{Convert, Optimize, Restore};
 pub(crate) use self::read::read_source;
-pub(crate) use self::table_names::with_table_names;
 use super::columns::unreadable;
 use super::merges::ChangeRequest;
 use super::messages::decode;
 use super::part::Asked;
 use super::problem::unsupported;
-use super::statement::parts;
-use super::tables::{by_path, dotted};
+use super::tables::{by_path, name_or_path};
 
 const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
 
@@ -153,7 +149,7 @@ pub(super) enum Extension {
     /// It changes a table, and gives the number of rows that have changed.
     Change(Box<ChangeRequest>),
     /// It is this statement, and gives its rows.
-    Statement(String),
+    Statement(Box<Statement>),
 }
 
 /// What such a relation is.
@@ -166,9 +162,9 @@ pub(super) fn extension(bytes: &Bytes) -> Result<Extension, Fault> {
         Some(Kind::History(of)) => Extension::Known(Asked::History { table: named(of.table)?, most: None }),
         Some(Kind::Detail(of)) => Extension::Known(Asked::Detail(named(of.table)?)),
         Some(Kind::IsTable(path)) => Extension::Known(Asked::IsTable(by_path(&path.path))),
-        Some(Kind::Convert(call)) => Extension::Statement(call.statement()?),
-        Some(Kind::Restore(call)) => Extension::Statement(call.statement()?),
-        Some(Kind::Optimize(call)) => Extension::Statement(call.statement()?),
+        Some(Kind::Convert(call)) => Extension::Statement(Box::new(call.statement()?)),
+        Some(Kind::Restore(call)) => Extension::Statement(Box::new(call.statement()?)),
+        Some(Kind::Optimize(call)) => Extension::Statement(Box::new(call.statement()?)),
         Some(Kind::Delete(call)) => Extension::Change(Box::new(call.request(ActionType::Delete)?)),
         Some(Kind::Update(call)) => Extension::Change(Box::new(call.request(ActionType::Update)?)),
         Some(Kind::Merge(call)) => Extension::Change(Box::new(call.request()?)),
@@ -213,11 +209,6 @@ impl Merge {
     }
 }
 
-/// The name in SQL of what a program gives as either. The client asks for a clone at a path by that path as its name.
-fn name_or_path(text: &str) -> String {
-    if parts(text).is_none() && text.contains('/') { by_path(text) } else { dotted(text) }
-}
-
 fn opened<M: Message + Default>(bytes: &Bytes, kind: &str) -> Result<M, Fault> {
     let wrong = |error: prost::DecodeError| unreadable(format!("a part of the plan cannot be read: {error}"));
     let any = Any::decode(bytes.clone()).map_err(wrong)?;
@@ -248,9 +239,14 @@ fn change_of(mut next: Option<Bytes>) -> Result<ChangeRequest, Fault> {
     Err(unsupported("a change of something else than a table", "begin with DeltaTable.forName(spark, 'schema.table')"))
 }
 
+/// In SQL.
 fn named(table: Option<Table>) -> Result<String, Fault> {
+    table_name(table).map(|name| quote_parts(&name))
+}
+
+fn table_name(table: Option<Table>) -> Result<Name, Fault> {
     match table {
-        Some(Table { path: Some(path), .. }) => Ok(by_path(&path.path)),
+        Some(Table { path: Some(path), .. }) => Ok(path_name(&path.path)),
         Some(Table { name, .. }) if !name.is_empty() => Ok(name_or_path(&name)),
         _ => Err(unreadable("a DeltaTable has neither a name nor a path".to_owned())),
     }
@@ -294,7 +290,7 @@ mod tests {
         let Extension::Known(Asked::History { table, .. }) = extension(&relation(HISTORY)).unwrap() else {
             panic!("no history")
         };
-        assert_eq!(table, "delta.`/lake/gold/t`");
+        assert_eq!(table, "`delta`.`/lake/gold/t`");
     }
 
     #[test]
@@ -302,6 +298,8 @@ mod tests {
         let Some(CommandType::Extension(bytes)) = Command::decode(CREATE).unwrap().command_type else { panic!("none") };
         let expected = "CREATE TABLE IF NOT EXISTS `gold`.`t` (`id` BIGINT COMMENT 'key') USING delta PARTITIONED BY (`id`) \
                         TBLPROPERTIES ('a.b' = 'c')";
-        assert_eq!(command(&bytes).unwrap(), expected);
+        let [made, parsed] =
+            [command(&bytes, &Default::default()).unwrap(), lake_syntax::Parser::new(expected).statement().unwrap()];
+        assert_eq!(format!("{:?}", made.kind), format!("{:?}", parsed.kind));
     }
 }

@@ -11,17 +11,15 @@ use lake_engine_warehouse::table_url;
 use lake_gateway_base::apart::{self, apart};
 use lake_job::TableName;
 use lake_proto::{ErrorClass, Fault};
+use lake_syntax::{Expr, Literal, Plan, PlanId, Statement, TableVersion, Tree, VersionSpec, split_name};
 
 use crate::client::Client;
 use crate::iceberg::catalogs::{Catalog, Catalogs, RestOptions};
-use crate::iceberg::names::{AsOf, DottedName, Role, dotted_names};
 use crate::iceberg::options::{self, FORMAT, TimeTravel};
 use crate::iceberg::provider::{IcebergProvider, Source};
 use crate::options::{Direction, check};
 use crate::problem::unsupported;
 use crate::shown::{CATALOG, entry};
-use crate::statement::{parts, temporary_view};
-use crate::words::{joined, name, words};
 
 /// What a query reads of a table with Iceberg metadata.
 #[derive(Debug, Clone)]
@@ -43,51 +41,28 @@ enum Place {
 }
 
 impl IcebergRead {
-    /// The text, in which `lend` has given another name to each such table.
+    /// Those that the queries of a statement name, each as of its version.
     ///
     /// # Errors
-    /// `invalid-job` for a time that is none, and for a stored view, which would outlive these tables.
-    pub(crate) async fn lend_all(
-        client: &Client,
-        text: &str,
-        mut lend: impl FnMut(Self) -> String,
-    ) -> Result<String, Fault> {
+    /// `invalid-job` for a timestamp that is none.
+    pub(crate) async fn find_all(client: &Client, statement: &Statement) -> Result<Vec<(PlanId, Self)>, Fault> {
         let catalogs = client.catalogs();
-        let mut written = text.to_owned();
-        if catalogs.is_empty() && !MetadataTable::may_be_in(text) {
-            return Ok(written);
+        let mut reads = Vec::new();
+        if catalogs.is_empty() && !MetadataTable::may_be_in(&statement.text) {
+            return Ok(reads);
         }
-        let names = dotted_names(text);
-        let mut lent: Vec<&DottedName> = Vec::new();
-        let mut replacements = Vec::new();
-        let is_described = words(text).first().is_some_and(|verb| verb.is("describe") || verb.is("desc"));
-        for found in names.iter().filter(|found| found.role == Role::Source && !is_described) {
-            let Some(mut read) = Box::pin(Self::find(client, &catalogs, &found.parts)).await? else { continue };
-            let mut end = found.place.end;
-            if let Some((as_of, clause_end)) = &found.as_of {
-                (read.selection, end) = (selection(client, as_of)?, *clause_end);
+        for id in statement.tree.plan_ids() {
+            let Plan::Table { name, version, is_stream: false } = &statement.tree[id] else { continue };
+            if name.len() > 1
+                && let Some(mut read) = Box::pin(Self::find(client, &catalogs, name)).await?
+            {
+                if let Some(version) = version {
+                    read.selection = selection(client, &version_spec(&statement.tree, version)?)?;
+                }
+                reads.push((id, read));
             }
-            let last = found.parts.last().map(|last| format!(" AS {}", name(last))).filter(|_| !found.has_alias);
-            replacements.push((found.place.start..end, format!("{}{}", lend(read), last.unwrap_or_default())));
-            lent.push(found);
         }
-        for column in names.iter().filter(|found| found.role == Role::Other) {
-            let table = lent.iter().find(|table| column.parts.starts_with(&table.parts));
-            let parts = table.and_then(|table| column.parts.get(table.parts.len() - 1..));
-            replacements.extend(parts.map(|parts| (column.place.clone(), joined(parts, "."))));
-        }
-        let head = words(text);
-        let is_stored =
-            head.first().is_some_and(|verb| verb.is("cache") || head.iter().take(5).any(|word| word.is("view")));
-        if !lent.is_empty() && is_stored && temporary_view(text).is_none() {
-            return Err(unsupported(
-                "a stored view or CACHE TABLE over a metadata table or another program's table",
-                "write CREATE TEMPORARY VIEW",
-            ));
-        }
-        replacements.sort_by_key(|(place, _)| std::cmp::Reverse(place.start));
-        replacements.into_iter().for_each(|(place, replacement)| written.replace_range(place, &replacement));
-        Ok(written)
+        Ok(reads)
     }
 
     /// What `spark.read` means by a name in SQL with these options; `None` for a table of ours, which is read as any other.
@@ -99,7 +74,7 @@ impl IcebergRead {
         table: &str,
         options: &HashMap<String, String>,
     ) -> Result<Option<Self>, Fault> {
-        let name = parts(table).unwrap_or_default();
+        let name = split_name(table).unwrap_or_default();
         let found = Box::pin(Self::find(client, &client.catalogs(), &name)).await?;
         let Some(read) = found.or_else(|| options::selects(options).then(|| Self::new(Place::Own(name)))) else {
             return Ok(None);
@@ -211,15 +186,30 @@ pub(crate) async fn is_foreign(client: &Client, path: &str) -> Result<bool, Faul
     Ok(apart(move || async move { IcebergTable::open(&stores, &url).await }).await?.is_some())
 }
 
-fn selection(client: &Client, as_of: &AsOf) -> Result<Selection, Fault> {
+fn version_spec(tree: &Tree, version: &TableVersion) -> Result<VersionSpec, Fault> {
+    Ok(match version {
+        TableVersion::Version(id) => VersionSpec::Version(id.to_string()),
+        TableVersion::Pin(reference) => VersionSpec::Version(reference.clone()),
+        TableVersion::Timestamp(timestamp) => VersionSpec::Timestamp(match &tree[*timestamp] {
+            Expr::Literal(Literal::String(value) | Literal::Typed { value, .. }) => value.clone(),
+            Expr::Literal(Literal::Int(seconds)) => seconds.to_string(),
+            Expr::Literal(Literal::BigInt(seconds)) => seconds.to_string(),
+            _ => {
+                return Err(unsupported("a computed timestamp after AS OF", "write one such as '2026-12-01 08:00:00'"));
+            }
+        }),
+    })
+}
+
+fn selection(client: &Client, as_of: &VersionSpec) -> Result<Selection, Fault> {
     Ok(match as_of {
-        AsOf::Version(version) => {
+        VersionSpec::Version(version) => {
             version.parse().map_or_else(|_| Selection::Reference(version.clone()), Selection::Snapshot)
         }
-        AsOf::Timestamp(seconds) if let Ok(seconds) = seconds.parse::<i64>() => {
+        VersionSpec::Timestamp(seconds) if let Ok(seconds) = seconds.parse::<i64>() => {
             Selection::At(seconds.saturating_mul(1_000))
         }
-        AsOf::Timestamp(timestamp) => Selection::At(timestamp_ms(client, timestamp)?),
+        VersionSpec::Timestamp(timestamp) => Selection::At(timestamp_ms(client, timestamp)?),
     })
 }
 

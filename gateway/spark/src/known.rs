@@ -19,8 +19,7 @@ use super::part::Asked;
 use super::problem::unsupported;
 use super::rows::Rows;
 use super::shown::{entry, flags, rows, texts};
-use super::statement::parts;
-use super::tables::foreign;
+use super::tables::{delta_path, name_parts};
 
 /// The answer to a question.
 ///
@@ -39,15 +38,17 @@ pub(super) async fn answer(client: &Client, asked: &Asked) -> Result<Rows, Fault
             let bytes = files.iter().map(|file| file.size).sum();
             let asked = table.clone();
             let last = apart(move || async move { commits(&asked, 1).await }).await?;
-            let is_unnamed = client.warehouse.is_private() && foreign(name).iter().any(|name| name.path.is_some());
+            let is_unnamed = client.warehouse.is_private() && delta_path(&name_parts(name)).is_some();
             let name = (!is_unnamed).then(|| name.replace('`', ""));
             detail(name, &table, files.len(), bytes, last.first().map(|commit| commit.committed_at_ms))
         }
         Asked::IsTable(name) => match table(client, name, "details").await {
             Ok(_) => rows([("value", flags([true].into_iter()))]),
             // A shared gateway opens no table there, but it must not deny that there is one.
-            Err(fault) if fault.code == "spark-unsupported" && foreign(name).iter().any(|name| name.path.is_some()) => {
-                let path = foreign(name).into_iter().find_map(|name| name.path).unwrap_or_default();
+            Err(fault)
+                if fault.code == "spark-unsupported"
+                    && let Some(path) = delta_path(&name_parts(name)).map(str::to_owned) =>
+            {
                 rows([("value", flags([client.files.has_delta_log(&path).await.ok_or(fault)?].into_iter()))])
             }
             Err(fault) if matches!(fault.class, ErrorClass::NotFound | ErrorClass::InvalidJob) => {
@@ -62,8 +63,8 @@ pub(super) async fn answer(client: &Client, asked: &Asked) -> Result<Rows, Fault
 async fn table(client: &Client, name: &str, wanted: &str) -> Result<Snapshot, Fault> {
     // The engine says what is wrong with a name.
     client.columns(&format!("SELECT * FROM {name}")).await?;
-    let parts = parts(&client.named(name).await?).unwrap_or_default();
-    let found = match entry(client, &parts).await? {
+
+    let found = match entry(client, &name_parts(name)).await? {
         Some(entry) => lake_gateway_base::apart::table(&client.warehouse, entry.name, client.user()).await?,
         None => None,
     };

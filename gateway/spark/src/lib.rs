@@ -6,8 +6,8 @@
 //! those of `spark.read` and writes those of `df.write`, `databases` has `spark.read.jdbc`. `saved` says where rows are written, and
 //! `writing` writes them. `merges` translates changes of tables, `delta` reads them from the messages of `DeltaTable`, `known` says
 //! what is known of a table, `tables` finds it by its path. `answers` gives the rows of a plan, and `observed` what else is asked
-//! about them. `statement` knows the statements that the gateway answers, `shown` and `catalog` answer
-//! them, and `analysis` says what a plan would give. `rows` and `columns` are the forms of rows and types, `settings`
+//! about them. `shown` and `catalog` answer SHOW and `spark.catalog` as Spark
+//! does, and `analysis` says what a plan would give. `rows` and `columns` are the forms of rows and types, `settings`
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
 //! programs send along, `pipelines` makes jobs of pipelines, and `streams` runs the streams of a private gateway.
 //! `record` is what is written down of a session, `records` keeps that
@@ -23,7 +23,6 @@
 mod analysis;
 mod answers;
 mod buckets;
-mod cache_commands;
 mod caching;
 mod catalog;
 mod check;
@@ -38,6 +37,7 @@ mod known;
 mod lending;
 mod merges;
 mod messages;
+mod names;
 mod observed;
 mod operation;
 pub mod options;
@@ -59,7 +59,6 @@ mod service;
 mod sessions;
 pub mod settings;
 mod shown;
-mod statement;
 mod stream_limits;
 mod stream_sources;
 mod streams;
@@ -69,8 +68,6 @@ mod translator;
 mod types;
 mod write_options;
 mod writing;
-
-use lake_gateway_spark_tokens::{reader, words};
 
 pub use self::check::{judge_facts, refused_calls};
 pub use self::files::Files;

@@ -1,12 +1,11 @@
 //! Changes of tables that programs describe with data frames and columns. Edge: translates them.
 
 use bytes::Bytes;
-use lake_engine_warehouse::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 use lake_proto::Fault;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::merge_action::ActionType;
 use lake_spark_proto::{Expression, MergeAction, MergeIntoTableCommand};
-use lake_syntax::{Expr, FrameId};
+use lake_syntax::{ChangeClause, ChangeStatement, Expr, FrameId, Predicate, RowAction, Tree, When};
 
 use super::client::Client;
 use super::messages::decode;
@@ -35,6 +34,7 @@ pub(super) struct ChangeRequest {
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) statement: Box<ChangeStatement>,
+    pub(super) tree: Tree,
     /// Its description, and what it reads.
     pub(super) query: Query,
 }
@@ -87,9 +87,17 @@ impl ChangeRequest {
         }
         translator.rename_tables().await?;
         let (table, query) = (client.table_name(&table).await?, translator.statement(text)?);
-        let tree = translator.tree;
-        let statement = ChangeStatement { tree, table, alias, frames, source, condition, clauses, evolves_schema };
-        Ok(Change { statement: Box::new(statement), query })
+        let statement = ChangeStatement {
+            table,
+            alias,
+            frames,
+            source,
+            condition,
+            clauses,
+            evolves_schema,
+            ..ChangeStatement::default()
+        };
+        Ok(Change { statement: Box::new(statement), tree: translator.tree, query })
     }
 }
 

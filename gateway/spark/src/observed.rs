@@ -8,12 +8,12 @@ use arrow::compute::cast;
 use arrow::datatypes::{DataType, Float64Type, Int64Type};
 use bytes::Bytes;
 use lake_engine_base::EngineError;
-use lake_engine_warehouse::TreeStatement;
 use lake_proto::Fault;
 use lake_spark_proto::ExecutePlanResponse;
 use lake_spark_proto::execute_plan_response::ObservedMetrics;
 use lake_spark_proto::expression::Literal;
 use lake_spark_proto::expression::literal::LiteralType;
+use lake_syntax::Statement;
 
 use super::client::Client;
 use super::columns::{of_value, plain};
@@ -43,7 +43,7 @@ impl Observations {
         let _lent = lend(client, &self.lent).await?;
         let mut found = Vec::with_capacity(self.observed.len());
         for Observed { name, query, description } in self.observed {
-            let rows = collect(client.run_tree(TreeStatement::Query(query), &description).await?).await?;
+            let rows = collect(client.run_bound(Statement::from_query(query, &description)).await?).await?;
             let (mut keys, mut values) = (Vec::new(), Vec::new());
             for (at, field) in rows.columns.fields().iter().enumerate() {
                 let column = rows.batches.iter().find(|batch| batch.num_rows() > 0).map(|batch| batch.column(at));

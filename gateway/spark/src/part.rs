@@ -6,6 +6,7 @@ use lake_engine_base::EngineError;
 use lake_engine_streaming::{Marker, Options};
 use lake_proto::Fault;
 use lake_syntax as ast;
+use lake_syntax::{CreateMode, CreateView, Name, PlanId, Statement, StatementKind, ViewBody};
 use ring::digest::{SHA256, digest};
 
 use super::client::CachedFrame;
@@ -44,6 +45,19 @@ impl Query {
             matches!(lent, Lendable::Cached(frame) if frame.is_plain)
                 || matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_))
         })
+    }
+}
+
+/// A statement with the files and other tables that are lent to it.
+#[derive(Debug)]
+pub(super) struct SqlRequest {
+    pub(super) statement: Statement,
+    pub(super) lent: Vec<(String, Lendable)>,
+}
+
+impl From<Statement> for Box<SqlRequest> {
+    fn from(statement: Statement) -> Self {
+        Self::new(SqlRequest { statement, lent: Vec::new() })
     }
 }
 
@@ -107,4 +121,10 @@ pub(super) enum Asked {
     Detail(String),
     /// Whether it is there.
     IsTable(String),
+}
+
+/// The statement of `df.createTempView(…)` and its like.
+pub(super) fn frame_view(name: Name, root: PlanId, replaces: bool) -> StatementKind {
+    let mode = if replaces { CreateMode::OrReplace } else { CreateMode::Create };
+    StatementKind::CreateView(Box::new(CreateView::temporary(mode, name, ViewBody::Frame(root))))
 }

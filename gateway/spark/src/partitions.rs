@@ -8,12 +8,13 @@ use arrow::datatypes::DataType;
 use lake_engine_base::EngineError;
 use lake_engine_connectors::export::partition_folder;
 use lake_proto::{ErrorClass, Fault};
+use lake_syntax::quote_name;
 
 use super::answers::run;
 use super::client::Client;
 use super::rows::Rows;
 use super::shown::{columns, entry, partition_columns, rows, texts};
-use super::words::{joined, name};
+use crate::names::joined;
 
 /// `wanted` has columns with their values in SQL.
 ///
@@ -32,9 +33,9 @@ pub(super) async fn list(client: &Client, table: &[String], wanted: &[(String, S
         if !keys.iter().any(|key| key.eq_ignore_ascii_case(column)) {
             return Err(invalid(format!("'{column}' is no partition column: {table} has {}", keys.join(", "))));
         }
-        condition.push_str(&format!(" AND ({} <=> {value})", name(column)));
+        condition.push_str(&format!(" AND ({} <=> {value})", quote_name(column)));
     }
-    let values: Vec<String> = keys.iter().map(|key| format!("CAST({0} AS STRING) AS {0}", name(key))).collect();
+    let values: Vec<String> = keys.iter().map(|key| format!("CAST({0} AS STRING) AS {0}", quote_name(key))).collect();
     let distinct = format!("SELECT DISTINCT {} FROM {table} WHERE {condition}", joined(&keys, ", "));
     let mut found = BTreeSet::new();
     for batch in run(client, &format!("SELECT {} FROM ({distinct}) AS t", values.join(", "))).await?.batches {

@@ -11,21 +11,21 @@ use lake_spark_proto::{
     Command, CreateDataFrameViewCommand, LocalRelation, PipelineCommand, Plan, Relation, Sql, SqlCommand,
     WriteOperation,
 };
+use lake_syntax::{Parser, Statement};
 
 use super::catalog::not_here;
 use super::client::Client;
 use super::delta::{self, Extension, extension};
 use super::merges::{Change, ChangeRequest};
 use super::messages::{decode, encode};
-use super::part::{Lendable, Query};
+use super::names::unquoted;
+use super::part::{Query, SqlRequest};
 use super::problem::unsupported;
 use super::python::{Function, Kind};
 use super::rows::Rows;
 use super::saved::{Save, saved, written_to};
-use super::statement::{Statement, begins_query, read};
 use super::streams::is_stream;
 use super::translator::{Streams, Translator};
-use super::words::{unquoted, words};
 
 const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
 
@@ -36,12 +36,10 @@ pub(super) enum Work {
     Frame(Frame),
     /// `spark.sql(…)`, with the relation that the client has for it.
     Sql {
-        text: String,
+        request: Box<SqlRequest>,
         relation: Bytes,
         /// Whether the relation has values in place of `${…}`, which the client must keep from now on.
         is_rewritten: bool,
-        /// The files that the text reads.
-        lent: Vec<(String, Lendable)>,
     },
     /// The same with data frames in the text, which is a query.
     Query { query: Query, relation: Bytes },
@@ -74,8 +72,7 @@ pub(super) struct Frame {
 #[derive(Debug)]
 pub(super) enum Source {
     Query(Query),
-    /// A statement that is no query.
-    Statement(String),
+    Statement(Box<SqlRequest>),
     /// A statement that changes rows of a table; their number is its answer.
     Change(Change),
     /// The last rows of a query.
@@ -244,17 +241,14 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
         }
         Some(RelType::Extension(bytes)) => match extension(&bytes)? {
             Extension::Change(change) => return Box::pin(change.translate(client)).await.map(Source::Change),
-            Extension::Statement(text) => return Ok(Source::Statement(text)),
+            Extension::Statement(statement) => return Ok(Source::Statement((*statement).into())),
             Extension::Table(_) | Extension::Known(_) => {}
         },
-        Some(RelType::Sql(query)) if !calls_python_table(client, &query.query)? => {
-            let query = translator.substitute(&query)?;
-            let text = translator.with_values(&query)?;
-            if client.session.is_interpreted(&text) || !matches!(read(&text), Statement::Other(_)) {
-                return Ok(Source::Statement(text));
+        Some(RelType::Sql(query)) => {
+            let statement = translator.parse(&translator.substitute(&query)?)?;
+            if !calls_python_table(client, &statement)? {
+                return Box::pin(translator.lend_sources(statement)).await.map(Source::Statement);
             }
-            let text = translator.with_sources(&text).await?;
-            return translator.statement(text).map(Source::Query);
         }
         _ => {}
     }
@@ -271,7 +265,12 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
         Some(CommandType::SqlCommand(command)) => sql(client, &mut translator, command).await,
         Some(CommandType::CreateDataframeView(view)) => {
             let CreateDataFrameViewCommand { input, name, is_global, replace: replaces } = view;
-            Ok(Work::View { name, is_global, replaces, query: translator.translate(input.as_ref()).await? })
+            Ok(Work::View {
+                name: unquoted(&name),
+                is_global,
+                replaces,
+                query: translator.translate(input.as_ref()).await?,
+            })
         }
         // Python sends one at exit and ignores the error. After a success it would not wait for the end of the stream, and
         // could deadlock: the interpreter stops grpc's thread while that holds the call's lock.
@@ -292,8 +291,8 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
             Box::pin(ChangeRequest::from_command(merge)?.translate(client)).await.map(Work::Merge)
         }
         Some(CommandType::Extension(bytes)) => {
-            let text = delta::command(&bytes)?;
-            Ok(Work::Frame(Frame { source: Source::Statement(text), print: None }))
+            let statement = delta::command(&bytes, &client.settings())?;
+            Ok(Work::Frame(Frame { source: Source::Statement(statement.into()), print: None }))
         }
         Some(CommandType::RegisterFunction(sent)) => {
             let function = Function::parse(&sent)?;
@@ -326,7 +325,11 @@ pub(super) fn query_in(plan: Option<&Bytes>) -> Result<Option<Bytes>, Fault> {
     let Some(CommandType::SqlCommand(command)) = command.command_type else { return Ok(None) };
     let relation = relation_in(command);
     let is_query = match decode::<Relation>(&relation)?.rel_type {
-        Some(RelType::Sql(text)) => begins_query(&text.query),
+        Some(RelType::Sql(text)) => match Parser::pipeline(&text.query).statement() {
+            Ok(statement) => statement.is_query(),
+            // Its parameters have no values yet.
+            Err(_) => Parser::head(&text.query).is_at_query(),
+        },
         Some(RelType::WithRelations(_)) => true,
         _ => false,
     };
@@ -345,34 +348,29 @@ fn relation_in(command: SqlCommand) -> Bytes {
 async fn sql(client: &Client, translator: &mut Translator<'_>, command: SqlCommand) -> Result<Work, Fault> {
     let relation = relation_in(command);
     let opened = decode::<Relation>(&relation)?;
-    match opened.rel_type {
-        Some(RelType::Sql(sent)) if !calls_python_table(client, &sent.query)? => {
-            let query = translator.substitute(&sent)?;
-            let (text, is_rewritten) = (translator.with_values(&query)?, query.query != sent.query);
+    if let Some(RelType::Sql(sent)) = opened.rel_type {
+        let query = translator.substitute(&sent)?;
+        let statement = translator.parse(&query)?;
+        if !calls_python_table(client, &statement)? {
+            let is_rewritten = query.query != sent.query;
             let rewritten = Relation { rel_type: Some(RelType::Sql(query)), common: opened.common };
-            let text = translator.with_sources(&text).await?;
-            let Query { text, lent, .. } = translator.statement(text)?;
-            Ok(Work::Sql {
-                text,
-                lent,
-                relation: if is_rewritten { encode(&rewritten) } else { relation },
+            let relation = if is_rewritten { encode(&rewritten) } else { relation };
+            return Ok(Work::Sql {
+                request: Box::pin(translator.lend_sources(statement)).await?,
+                relation,
                 is_rewritten,
-            })
+            });
         }
-        _ => Ok(Work::Query { query: translator.translate(Some(&relation)).await?, relation }),
     }
+    Ok(Work::Query { query: translator.translate(Some(&relation)).await?, relation })
 }
 
 /// Whether a query calls a table function in Python. Only the translator knows these, and it takes no other statements.
-fn calls_python_table(client: &Client, text: &str) -> Result<bool, Fault> {
+fn calls_python_table(client: &Client, statement: &Statement) -> Result<bool, Fault> {
     let functions = client.table_functions.lock();
-    let has_call = !functions.is_empty()
-        && words(text).windows(3).any(|three| {
-            let [before, function, bracket] = three else { return false };
-            let is_call = bracket.is("(") && ["from", "join", "lateral", ","].iter().any(|word| before.is(word));
-            is_call && functions.contains_key(&unquoted(function.text).to_lowercase())
-        });
-    if has_call && !begins_query(text) {
+    let tree = &statement.tree;
+    let has_call = tree.plan_ids().any(|id| matches!(&tree[id], lake_syntax::Plan::TableFunction(call) if call.qualifier.is_empty() && functions.contains_key(&call.name)));
+    if has_call && !statement.is_query() {
         return Err(unsupported(
             "a table function in Python outside a query",
             "read a view: spark.sql(query).createTempView(…)",
@@ -407,7 +405,9 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn what_the_engine_has_no_query_for_is_kept_apart() {
         assert!(matches!(frame(text("SELECT 1")).await.source, Source::Query(query) if query.text == "SELECT 1"));
-        assert!(matches!(frame(text("SHOW TABLES")).await.source, Source::Statement(text) if text == "SHOW TABLES"));
+        assert!(
+            matches!(frame(text("SHOW TABLES")).await.source, Source::Statement(request) if &*request.statement.text == "SHOW TABLES")
+        );
         let sent = Rows::none().encoded().unwrap();
         let limit = Limit { input: Some(relation_of(sent)), limit: 3 };
         assert!(matches!(frame(relation(RelType::Limit(limit))).await.source, Source::Rows(_)));
@@ -416,7 +416,9 @@ mod tests {
         let Source::Catalog(asked) = frame(relation(RelType::Catalog(catalog))).await.source else {
             panic!("no question")
         };
-        assert_eq!(statement(&asked).as_deref(), Some("CREATE SCHEMA IF NOT EXISTS `gold`"));
+        assert!(
+            matches!(statement(asked).unwrap().kind, lake_syntax::StatementKind::CreateSchema(schema) if schema.if_not_exists && schema.name == ["gold"])
+        );
     }
 
     #[tokio::test(flavor = "multi_thread")]

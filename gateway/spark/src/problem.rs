@@ -10,7 +10,7 @@ use prost::Message;
 use serde_json::json;
 use tonic::{Code, Status};
 
-use super::statement::DEFAULT;
+use super::names::DEFAULT;
 
 const INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
 const DOMAIN: &str = "org.apache.spark";

@@ -57,6 +57,9 @@ pub(super) struct Record {
     /// What the session has and the record does not, in words for its user.
     #[prost(string, repeated, tag = "7")]
     pub(super) left_out: Vec<String>,
+    /// The one that SET ROLE has named.
+    #[prost(string, optional, tag = "8")]
+    pub(super) role: Option<String>,
 }
 
 /// How a temporary view was made: by a statement, or by a plan.
@@ -131,6 +134,7 @@ mod tests {
             time_zone: "z".to_owned(),
             views: vec![view],
             left_out: vec!["l".to_owned()],
+            role: None,
         };
         assert_eq!(Record::decode(stored).unwrap(), expected);
     }

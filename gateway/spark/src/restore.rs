@@ -37,6 +37,7 @@ pub(super) async fn restore(client: &Client, record: &Record) -> Result<(), Faul
     }
     client.configure(OpType::Unset(Unset { keys: vec![TIME_ZONE.to_owned()] }))?;
     set(client, &record.settings)?;
+    client.session.set_role(record.role.clone());
     client.set_schema(&record.schema)?;
     client.set_engine_zone(&record.time_zone)?;
     let mut lost = record.left_out.clone();

@@ -128,7 +128,7 @@ impl Sessions {
         if let Some(client) = &here
             && is_meant(observed, &client.id)
             // An administrator may have ceased to be one.
-            && client.user() == caller.user
+            && client.session.login().user == caller.user
             && client.warehouse.branch() == branch.as_ref().or(self.warehouse.branch())
             && !Box::pin(self.has_moved(client)).await
         {

@@ -2,8 +2,8 @@
 //!
 //! `table` has all keys with their defaults and verdicts, `verdict` looks them up, and `commands` reads `SET`, `RESET` and `${…}`.
 
-mod commands;
 mod table;
+mod variables;
 mod verdict;
 
 use std::borrow::Cow;
@@ -14,8 +14,8 @@ use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
 use lake_spark_proto::config_request::{Set, Unset};
 
-pub(crate) use self::commands::{SettingCommand, Variables};
 pub use self::table::SETTINGS;
+pub(crate) use self::variables::Variables;
 pub use self::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, Setting, SettingRow, Verdict};
 pub(crate) use self::verdict::{
     PATH_WITHOUT_FORMAT, RANDOM_AGGREGATE, READS_PARTITION_ID, REPARTITION, Triggers, refusal, triggers,

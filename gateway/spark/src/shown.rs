@@ -17,17 +17,20 @@ use lake_gateway_base::apart;
 use lake_gateway_base::schemas::{self, PUBLIC};
 use lake_job::TableName;
 use lake_proto::Fault;
+use lake_syntax::{Listing, Show, Statement, StatementKind, quote_name, quote_parts, quote_string};
 
 use super::client::Client;
 use super::columns::{plain, tree};
+use super::lending::collect;
+use super::names::{DEFAULT, fits, root_schema, table};
+use super::part::Asked;
 use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
-use super::statement::{DEFAULT, Shown, Within, fits, root_schema, table};
-use super::words::{joined, literal, name};
 use super::{known, partitions};
+use crate::names::joined;
 
 /// The only catalogue.
-pub(super) const CATALOG: &str = "spark_catalog";
+pub(super) const CATALOG: &str = lake_engine_warehouse::SPARK_CATALOG;
 /// The writer version of Delta tables that name their features.
 const NAMES_FEATURES: i32 = 7;
 /// Tables belong to no one.
@@ -37,25 +40,35 @@ const OWNER: &str = "unknown";
 ///
 /// # Errors
 /// `not-found` for a schema or table that is not there; those of the store.
-pub(super) async fn answer(client: &Client, shown: &Shown) -> Result<Rows, Fault> {
-    match shown {
-        Shown::Schemas { pattern } => {
+pub(super) async fn answer(client: &Client, show: &Show, statement: Statement) -> Result<Rows, Fault> {
+    match show {
+        // There is one catalogue.
+        Show::Schemas(Listing { namespace: _, pattern }) => {
             let names = schemas(client).await?;
             let names = names.into_iter().filter(|name| fits(name, pattern.as_deref()));
             rows([("namespace", texts(names.map(Some)))])
         }
-        Shown::Definition(parts) => definition(client, parts).await,
-        Shown::Partitions(parts, wanted) => Box::pin(partitions::list(client, parts, wanted)).await,
-        Shown::Known(asked) => Box::pin(known::answer(client, asked)).await,
-        Shown::Tables(within) => of_tables(&visible(client, within).await?, "tableName"),
-        Shown::Views(within) => {
+        Show::CreateTable(parts) => definition(client, parts).await,
+        Show::Partitions(parts, wanted) => Box::pin(partitions::list(client, parts, wanted)).await,
+        Show::History(table, most) => {
+            Box::pin(known::answer(client, &Asked::History { table: quote_parts(table), most: *most })).await
+        }
+        Show::Detail(table) => Box::pin(known::answer(client, &Asked::Detail(quote_parts(table)))).await,
+        Show::Catalogs(_) | Show::CreateView(_) | Show::Grants { grantee: _, objects: _ } => {
+            collect(Box::pin(client.run_statement(statement)).await?).await
+        }
+        Show::DescribeColumn { table, column, is_extended } => {
+            describe_column(client, table, column, *is_extended).await
+        }
+        Show::Tables(within) => of_tables(&visible(client, within).await?, "tableName"),
+        Show::Views(within) => {
             let mut found = visible(client, within).await?;
             found.retain(|table| {
                 table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View && entry.file_storage().is_none())
             });
             of_tables(&found, "viewName")
         }
-        Shown::TablesAtLength(within) => {
+        Show::TablesExtended(within) => {
             let (found, catalog) = (listed(client, within).await?, catalog(client).await?);
             let mut details = Vec::with_capacity(found.len());
             for entry in found.iter().map(|table| table.entry.as_ref()) {
@@ -70,16 +83,20 @@ pub(super) async fn answer(client: &Client, shown: &Shown) -> Result<Rows, Fault
                 ("information", texts(details.iter().cloned())),
             ])
         }
-        Shown::Columns(parts) => {
+        Show::Columns(parts) => {
             let columns = columns(client, parts).await?;
             rows([("col_name", texts(columns.fields().iter().map(|field| Some(field.name().clone()))))])
         }
-        Shown::Properties { table: parts, key } => properties(client, parts, key.as_deref()).await,
-        Shown::Table { table: parts, is_extended } => {
+        Show::Properties(parts, key) => properties(client, parts, key.as_deref()).await,
+        Show::DescribeTable { table: parts, is_extended } => {
             described(client, &columns(client, parts).await?, entry(client, parts).await?, *is_extended).await
         }
-        Shown::Query(query) => described(client, &client.columns(query).await?, None, false).await,
-        Shown::Schema(schema) => {
+        Show::DescribeQuery(root) => {
+            let columns = Box::pin(client.statement_columns(statement.with_kind(StatementKind::Query(*root)))).await?;
+            described(client, &columns, None, false).await
+        }
+        Show::DescribeSchema(name) => {
+            let schema = &name.last().cloned().unwrap_or_default().to_lowercase();
             if !schemas(client).await?.contains(schema) {
                 return Err(no_schema(schema));
             }
@@ -166,8 +183,8 @@ pub(super) async fn schemas(client: &Client) -> Result<Vec<String>, Fault> {
 ///
 /// # Errors
 /// `not-found` (code `schema`) when there is no such schema.
-async fn listed(client: &Client, Within { schema, pattern }: &Within) -> Result<Vec<Listed>, Fault> {
-    let schema = schema.as_ref().map_or_else(|| client.schema(), |schema| schema.to_lowercase());
+async fn listed(client: &Client, Listing { namespace, pattern }: &Listing) -> Result<Vec<Listed>, Fault> {
+    let schema = namespace.iter().flatten().last().map_or_else(|| client.schema(), |schema| schema.to_lowercase());
     let schema = if root_schema(&schema).is_empty() { DEFAULT.to_owned() } else { schema };
     if !schemas(client).await?.contains(&schema) {
         return Err(no_schema(&schema));
@@ -179,7 +196,7 @@ async fn listed(client: &Client, Within { schema, pattern }: &Within) -> Result<
 }
 
 /// The same, and the temporary views of the session.
-pub(super) async fn visible(client: &Client, within: &Within) -> Result<Vec<Listed>, Fault> {
+pub(super) async fn visible(client: &Client, within: &Listing) -> Result<Vec<Listed>, Fault> {
     let mut found = listed(client, within).await?;
     let views = client.views().into_iter().filter(|view| fits(view, within.pattern.as_deref()));
     found.extend(views.map(Listed::temporary));
@@ -218,8 +235,8 @@ pub(super) async fn entry(client: &Client, parts: &[String]) -> Result<Option<En
     {
         return Ok(None);
     }
-    let resolved = super::statement::parts(&client.named(&joined(parts, ".")).await?);
-    let (wanted, warehouse) = (table(resolved.as_deref().unwrap_or(parts), &client.schema()), client.warehouse.clone());
+    let bound = client.bind_name(parts).await?;
+    let (wanted, warehouse) = (table(&bound, &client.schema()), client.warehouse.clone());
     Ok(apart::apart(move || async move { warehouse.entry(&wanted).await }).await?)
 }
 
@@ -309,22 +326,47 @@ async fn described(
     ])
 }
 
+/// Spark writes NULL as a string here. It has statistics only from ANALYZE, which keeps none in Lake.
+async fn describe_column(
+    client: &Client,
+    parts: &[String],
+    column: &[String],
+    is_extended: bool,
+) -> Result<Rows, Fault> {
+    const STATISTICS: [&str; 7] =
+        ["min", "max", "num_nulls", "distinct_count", "avg_col_len", "max_col_len", "histogram"];
+    let field = lake_engine_warehouse::find_column(&*columns(client, parts).await?, column)?;
+    let entry = entry(client, parts).await?.filter(|entry| entry.kind == EntryKind::Table);
+    let data_type = column_type(&field, opened(client, entry.as_ref()).await?.as_ref());
+    let mut facts =
+        vec![("col_name", Some(column.concat())), ("data_type", Some(data_type)), ("comment", comment(&field))];
+    facts.extend(STATISTICS.into_iter().filter(|_| is_extended).map(|name| (name, None)));
+    rows([
+        ("info_name", texts(facts.iter().map(|(name, _)| Some((*name).to_owned())))),
+        ("info_value", texts(facts.into_iter().map(|(_, value)| value.or_else(|| Some("NULL".to_owned()))))),
+    ])
+}
+
 /// The statement that would make a table like this one.
-async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
+pub(super) async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     let columns = columns(client, parts).await?;
     let entry = entry(client, parts).await?;
     let Some(table) = opened(client, entry.as_ref()).await? else {
         return Err(unsupported("SHOW CREATE TABLE of a view or of plain files", "DESCRIBE has its columns"));
     };
     let of_column = |field: &Arc<Field>| {
-        let comment = comment(field).map(|text| format!(" COMMENT {}", literal(&text))).unwrap_or_default();
+        let comment = comment(field).map(|text| format!(" COMMENT {}", quote_string(&text))).unwrap_or_default();
         let required = if field.is_nullable() { "" } else { " NOT NULL" };
-        format!("\n  {} {}{required}{comment}", name(field.name()), column_type(field, Some(&table)).to_uppercase())
+        format!(
+            "\n  {} {}{required}{comment}",
+            quote_name(field.name()),
+            column_type(field, Some(&table)).to_uppercase()
+        )
     };
     let columns: Vec<String> = columns.fields().iter().map(of_column).collect();
     let format = if has_metadata(table.properties()) { "iceberg" } else { "delta" };
     let mut text = format!("CREATE TABLE {} ({})\nUSING {format}", joined(parts, "."), columns.join(","));
-    let mut partitioning: Vec<String> = table.partition_columns().iter().map(|column| name(column)).collect();
+    let mut partitioning: Vec<String> = table.partition_columns().iter().map(|column| quote_name(column)).collect();
     partitioning.extend(HiddenField::from_properties(table.properties())?.iter().map(HiddenField::to_string));
     if !partitioning.is_empty() {
         text.push_str(&format!("\nPARTITIONED BY ({})", partitioning.join(", ")));
@@ -332,10 +374,10 @@ async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     if let Some(entry) = &entry
         && catalog(client).await?.is_external(&entry.name)
     {
-        text.push_str(&format!("\nLOCATION {}", literal(&entry.location)));
+        text.push_str(&format!("\nLOCATION {}", quote_string(&entry.location)));
     }
     if let Some(comment) = entry.and_then(|entry| entry.comment) {
-        text.push_str(&format!("\nCOMMENT {}", literal(&comment)));
+        text.push_str(&format!("\nCOMMENT {}", quote_string(&comment)));
     }
     if !table.cluster_columns().is_empty() {
         text.push_str(&format!("\nCLUSTER BY ({})", joined(table.cluster_columns(), ", ")));
@@ -344,13 +386,14 @@ async fn definition(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     let mut properties = table.properties().clone();
     properties.retain(|key, _| !key.starts_with("lake.") && key != "delta.columnMapping.maxColumnId");
     if !properties.is_empty() {
-        let pairs = properties.iter().map(|(key, value)| format!("\n  {} = {}", literal(key), literal(value)));
+        let pairs =
+            properties.iter().map(|(key, value)| format!("\n  {} = {}", quote_string(key), quote_string(value)));
         text.push_str(&format!("\nTBLPROPERTIES ({})", pairs.collect::<Vec<_>>().join(",")));
     }
     rows([("createtab_stmt", texts([Some(text)].into_iter()))])
 }
 
-async fn properties(client: &Client, parts: &[String], key: Option<&str>) -> Result<Rows, Fault> {
+pub(super) async fn properties(client: &Client, parts: &[String], key: Option<&str>) -> Result<Rows, Fault> {
     // For the error that names what is there.
     columns(client, parts).await?;
     let entry = entry(client, parts).await?;

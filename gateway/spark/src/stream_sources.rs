@@ -15,9 +15,9 @@ use lake_spark_proto::read::{DataSource, ReadType};
 
 use crate::client::Client;
 use crate::files::{Reading, file_format, path_option};
+use crate::names::table;
 use crate::options::{Direction, Verdict, check_stream, stream_verdict};
 use crate::problem::unsupported;
-use crate::statement::table;
 use crate::tables::{by_path, dotted};
 
 const CALL: &str = "spark.readStream";

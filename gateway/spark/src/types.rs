@@ -4,11 +4,14 @@ use bytes::Bytes;
 use lake_proto::Fault;
 use lake_spark_proto::DataType;
 use lake_spark_proto::data_type::Kind;
+use lake_syntax::{
+    ColumnDefinition, ColumnType, CreateMode, CreateTable, Statement, StatementKind, Tree, parse_data_type, quote_name,
+    quote_parts, quote_string,
+};
 
 use super::columns::VECTOR_CLASS;
 use super::messages::decode;
-use super::problem::unsupported;
-use super::words::name;
+use super::problem::{syntax_error, unsupported};
 
 const MAX_DEPTH: usize = 50;
 
@@ -16,6 +19,27 @@ const MAX_DEPTH: usize = 50;
 /// `invalid-job` for a type that SQL does not have.
 pub(super) fn type_name(data_type: &Bytes) -> Result<String, Fault> {
     nested_name(Some(data_type), 0)
+}
+
+/// A column of such a type.
+pub(super) fn column_definition(name: String, data_type: &Bytes) -> Result<ColumnDefinition, Fault> {
+    let written = type_name(data_type)?;
+    Ok(ColumnDefinition::new(name, ColumnType::Tree(parse_data_type(&written).map_err(syntax_error)?, written)))
+}
+
+/// Its description has the types, formulas and format, because settings are held against these.
+pub(super) fn create_statement(table: CreateTable) -> Statement {
+    let columns = table.columns.iter().map(|column| {
+        let (ColumnType::Tree(_, data_type) | ColumnType::Version1(data_type)) = &column.data_type;
+        let formula = column.generated.as_ref().map(|formula| format!(" GENERATED ALWAYS AS ({formula})"));
+        format!("{} {data_type}{}", quote_name(&column.name), formula.unwrap_or_default())
+    });
+    let verb = if matches!(table.mode, CreateMode::Create | CreateMode::IfNotExists) { "CREATE" } else { "REPLACE" };
+    let mut description =
+        format!("{verb} TABLE {} ({})", quote_parts(&table.name), columns.collect::<Vec<_>>().join(", "));
+    description.extend(table.format.iter().map(|format| format!(" USING {format}")));
+    description.extend(table.location.iter().map(|location| format!(" LOCATION {}", quote_string(location))));
+    Statement::new(StatementKind::CreateTable(Box::new(table)), Tree::default(), &description)
 }
 
 fn nested_name(data_type: Option<&Bytes>, depth: usize) -> Result<String, Fault> {
@@ -33,7 +57,7 @@ fn nested_name(data_type: Option<&Bytes>, depth: usize) -> Result<String, Fault>
         Kind::Double(_) => "DOUBLE".to_owned(),
         Kind::Decimal(number) => format!("DECIMAL({}, {})", number.precision.unwrap_or(10), number.scale.unwrap_or(0)),
         Kind::String(string) if !["", "UTF8_BINARY"].contains(&string.collation.as_str()) => {
-            format!("STRING COLLATE {}", name(&string.collation))
+            format!("STRING COLLATE {}", quote_name(&string.collation))
         }
         Kind::String(_) | Kind::VarChar(_) | Kind::Char(_) => "STRING".to_owned(),
         Kind::Binary(_) => "BINARY".to_owned(),
@@ -54,7 +78,7 @@ fn nested_name(data_type: Option<&Bytes>, depth: usize) -> Result<String, Fault>
         Kind::Struct(row) => {
             let mut fields = Vec::new();
             for field in &row.fields {
-                fields.push(format!("{}: {}", name(&field.name), within(&field.data_type)?));
+                fields.push(format!("{}: {}", quote_name(&field.name), within(&field.data_type)?));
             }
             format!("STRUCT<{}>", fields.join(", "))
         }

@@ -14,6 +14,7 @@ use lake_gateway_base::branch;
 use lake_gateway_base::credentials::{Credentials, of_scheme};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::login::{Proof, Users};
+use lake_job::Language;
 use lake_proto::listener::SlotHandle;
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
@@ -24,6 +25,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Code, Request, Status};
 
 use super::client::Client;
+use super::dialect;
 
 /// As the audit names it.
 const PROTOCOL: &str = "flight-sql";
@@ -93,6 +95,7 @@ impl Callers {
         let (login, visitor) = (self.login(request), visitor(request).cloned());
         let signed_on = header(request.metadata()).and_then(Credentials::parse).filter(|found| found.name.is_empty());
         let branch = branch::from_headers(request.metadata());
+        let language = dialect::from_headers(request.metadata());
         Box::pin(async move {
             let login = match (login, signed_on, &visitor) {
                 // A client with a token of its own needs no handshake.
@@ -103,10 +106,11 @@ impl Callers {
                 (login, ..) => login,
             };
             let client = self.confirmed(login, visitor).await?;
-            match branch.map_err(Fault::from)? {
-                Some(name) => Ok(client.on_branch(name).await?),
-                None => Ok(client),
-            }
+            let client = match branch.map_err(Fault::from)? {
+                Some(name) => client.on_branch(name).await?,
+                None => client,
+            };
+            Ok(if language? == Language::Spark { client.in_spark()? } else { client })
         })
     }
 

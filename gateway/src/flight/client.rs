@@ -11,7 +11,7 @@ use lake_job::{BranchName, Language};
 use lake_proto::{ErrorClass, Fault};
 use parking_lot::Mutex;
 
-use super::parameters;
+use super::{dialect, parameters};
 
 /// Plans that are kept between the calls of a statement: one asks for its columns, the next one for its rows.
 const MOST_KNOWN: usize = 64;
@@ -21,14 +21,37 @@ pub(super) struct Client {
     session: Held<Session>,
     /// Its session on the branch that a call has named last.
     on_branch: Mutex<Option<Arc<Self>>>,
+    pub(super) language: Language,
+    /// Its session in Spark's SQL, once a call has asked for that.
+    in_spark: Mutex<Option<Arc<Self>>>,
     /// By their text.
     known: Mutex<BTreeMap<String, Held<Prepared>>>,
 }
 
 impl Client {
     pub(super) fn new(warehouse: &Held<Arc<Warehouse>>, caller: Caller) -> Result<Self, Fault> {
-        let session = Held::new(warehouse.session_of(caller, Language::DataFusion)?);
-        Ok(Self { warehouse: warehouse.clone(), session, on_branch: Mutex::default(), known: Mutex::default() })
+        Self::with_language(warehouse, caller, Language::DataFusion)
+    }
+
+    fn with_language(warehouse: &Held<Arc<Warehouse>>, caller: Caller, language: Language) -> Result<Self, Fault> {
+        let session = Held::new(warehouse.session_of(caller, language)?);
+        Ok(Self {
+            warehouse: warehouse.clone(),
+            session,
+            on_branch: Mutex::default(),
+            language,
+            in_spark: Mutex::default(),
+            known: Mutex::default(),
+        })
+    }
+
+    /// The same client in Spark's SQL.
+    pub(super) fn in_spark(&self) -> Result<Arc<Self>, Fault> {
+        let mut known = self.in_spark.lock();
+        if let Some(known) = &*known {
+            return Ok(known.clone());
+        }
+        Ok(known.insert(Arc::new(Self::with_language(&self.warehouse, self.caller(), Language::Spark)?)).clone())
     }
 
     /// The same client on a branch.
@@ -40,7 +63,7 @@ impl Client {
         if let Some(known) = known.filter(|known| known.warehouse.branch() == Some(&name)) {
             return Ok(known);
         }
-        let warehouse = branch::open(&self.warehouse, Some(name), self.session.user()).await?;
+        let warehouse = branch::open(&self.warehouse, Some(name), &self.session.user()).await?;
         let client = Arc::new(Self::new(&warehouse, self.caller())?);
         *self.on_branch.lock() = Some(client.clone());
         Ok(client)
@@ -48,7 +71,7 @@ impl Client {
 
     /// For whom its statements run.
     pub(super) fn caller(&self) -> Caller {
-        Caller::clone(self.session.caller())
+        Caller::clone(self.session.login())
     }
 
     /// The schema of names without one.
@@ -62,7 +85,14 @@ impl Client {
     /// # Errors
     /// What is wrong with it.
     pub(super) async fn prepare(&self, text: &str) -> Result<Held<Prepared>, Fault> {
-        let prepared = apart::prepare(&self.session, text).await?;
+        let session = self.session.clone();
+        let sql = text.to_owned();
+        let prepared = apart::apart(move || async move {
+            let statement = session.parse(&sql)?;
+            dialect::check(&statement)?;
+            session.prepare_statement(statement).await.map(Held::new)
+        })
+        .await?;
         let mut known = self.known.lock();
         if known.len() >= MOST_KNOWN {
             known.clear();

@@ -8,10 +8,12 @@ use arrow_flight::{IpcMessage, SchemaAsIpc};
 use bytes::Bytes;
 use lake_engine_base::batches::stream;
 use lake_engine_warehouse::Part;
+use lake_job::Language;
 use lake_proto::{ErrorClass, Fault};
 use prost::Message as _;
 
 use super::answers;
+use super::dialect::HEADER;
 use super::ingest::invalid;
 
 /// Values of parameters in a handle, which is sent with each call.
@@ -30,6 +32,8 @@ pub(super) struct Handle {
     /// The part of the rows that it stands for; without it, it stands for all of them.
     #[prost(message, optional, tag = "4")]
     part: Option<PartOfRows>,
+    #[prost(bool, tag = "5")]
+    is_spark: bool,
 }
 
 /// [`Part`]
@@ -46,15 +50,22 @@ struct PartOfRows {
 impl Handle {
     /// # Errors
     /// `internal` when the columns cannot be written.
-    pub(super) fn new(text: String, columns: &Schema) -> Result<Self, Fault> {
+    pub(super) fn new(text: String, columns: &Schema, language: Language) -> Result<Self, Fault> {
         let columns = if columns.fields().is_empty() { Bytes::new() } else { encoded(&answers::plain(columns))? };
-        Ok(Self { text, columns, values: Bytes::new(), part: None })
+        Ok(Self { text, columns, values: Bytes::new(), part: None, is_spark: language == Language::Spark })
     }
 
     /// # Errors
     /// `invalid-job` (code `flight-data`) for what is no handle.
-    pub(super) fn read(bytes: &Bytes) -> Result<Self, Fault> {
-        Self::decode(bytes.clone()).map_err(|_| invalid("the statement is not known here: prepare it again"))
+    pub(super) fn read(bytes: &Bytes, language: Language) -> Result<Self, Fault> {
+        let handle =
+            Self::decode(bytes.clone()).map_err(|_| invalid("the statement is not known here: prepare it again"))?;
+        if handle.is_spark != (language == Language::Spark) {
+            return Err(invalid(&format!(
+                "the statement is in another dialect: send the header {HEADER} with each call"
+            )));
+        }
+        Ok(handle)
     }
 
     pub(super) fn written(&self) -> Bytes {
@@ -129,21 +140,24 @@ mod tests {
     #[test]
     fn a_handle_has_all_that_belongs_to_its_statement() {
         let columns = Schema::new(vec![Field::new("n", DataType::Int64, true)]);
-        let handle = Handle::new("select $1 as n".to_owned(), &columns).unwrap();
-        assert!(Handle::read(&handle.written()).unwrap().values().unwrap().is_empty());
+        let handle = Handle::new("select $1 as n".to_owned(), &columns, Language::DataFusion).unwrap();
+        assert!(Handle::read(&handle.written(), Language::DataFusion).unwrap().values().unwrap().is_empty());
         let handle = handle.with_values(&[values("a")]).unwrap();
-        let read = Handle::read(&handle.written()).unwrap();
+        let read = Handle::read(&handle.written(), Language::DataFusion).unwrap();
         assert_eq!((read.text.as_str(), read.values().unwrap()), ("select $1 as n", vec![values("a")]));
         assert_eq!(Schema::try_from(IpcMessage(read.columns.clone())).unwrap(), columns);
         let part = Part { version: 7, number: 1, count: 3 };
-        let of_part = Handle::read(&read.with_part(part).written()).unwrap();
+        let of_part = Handle::read(&read.with_part(part).written(), Language::DataFusion).unwrap();
         assert_eq!((read.part(), of_part.part(), of_part.values().unwrap()), (None, Some(part), vec![values("a")]));
     }
 
     #[test]
     fn what_is_no_handle_or_too_large_for_one_is_refused() {
-        assert_eq!(Handle::read(&Bytes::from_static(b"\xff\xff")).unwrap_err().code, "flight-data");
-        let handle = Handle::new("insert".to_owned(), &Schema::empty()).unwrap();
+        assert_eq!(
+            Handle::read(&Bytes::from_static(b"\xff\xff"), Language::DataFusion).unwrap_err().code,
+            "flight-data"
+        );
+        let handle = Handle::new("insert".to_owned(), &Schema::empty(), Language::DataFusion).unwrap();
         assert!(handle.columns.is_empty());
         let large = values(&"x".repeat(MOST_BYTES));
         assert_eq!(handle.with_values(&[large]).unwrap_err().code, "parameters");

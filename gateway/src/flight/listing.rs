@@ -12,6 +12,7 @@ use arrow_flight::sql::{
 };
 use lake_engine_warehouse::{Entry, EntryKind};
 use lake_gateway_base::schemas::PUBLIC;
+use lake_job::Language;
 
 use super::answers::plain;
 
@@ -81,13 +82,13 @@ pub(super) fn table_types(asked: CommandGetTableTypes) -> Result<RecordBatch> {
 }
 
 /// What this gateway is and does.
-pub(super) fn facts() -> Result<SqlInfoData> {
+pub(super) fn facts(language: Language) -> Result<SqlInfoData> {
     let mut facts = SqlInfoDataBuilder::new();
     for (name, value) in [
         (SqlInfo::FlightSqlServerName, "Lake"),
         (SqlInfo::FlightSqlServerVersion, env!("CARGO_PKG_VERSION")),
         (SqlInfo::FlightSqlServerArrowVersion, arrow::ARROW_VERSION),
-        (SqlInfo::SqlIdentifierQuoteChar, "\""),
+        (SqlInfo::SqlIdentifierQuoteChar, if language == Language::Spark { "`" } else { "\"" }),
         (SqlInfo::SqlSearchStringEscape, "\\"),
         (SqlInfo::SqlExtraNameCharacters, ""),
         (SqlInfo::SqlSchemaTerm, "schema"),
@@ -162,7 +163,7 @@ mod tests {
 
     #[test]
     fn clients_get_the_facts_that_they_ask_for() {
-        let facts = facts().unwrap();
+        let facts = facts(Language::DataFusion).unwrap();
         assert_eq!(facts.record_batch([0, 8]).unwrap().num_rows(), 2);
         assert!(facts.record_batch([]).unwrap().num_rows() > 20);
         assert_eq!((PRIMARY_KEYS.fields().len(), FOREIGN_KEYS.fields().len()), (6, 13));

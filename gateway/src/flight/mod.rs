@@ -10,6 +10,7 @@
 mod answers;
 mod callers;
 mod client;
+mod dialect;
 mod handle;
 mod ingest;
 mod listing;

@@ -26,6 +26,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use lake_engine_warehouse::Answer;
 use lake_gateway_base::grpc::Settings;
 use lake_gateway_base::{apart, schemas};
+use lake_job::Language;
 use lake_metrics::gateway::Tally;
 use lake_proto::{ErrorClass, Fault};
 use prost::Message as _;
@@ -37,7 +38,7 @@ use super::answers::{self, Frames, Limit};
 use super::callers::{Callers, credentials, visitor};
 use super::client::Client;
 use super::handle::{Handle, encoded};
-use super::{ingest, listing, parameters};
+use super::{dialect, ingest, listing, parameters};
 
 const CLOSE_SESSION: &str = "CloseSession";
 /// `CloseSessionResult` with the status CLOSED.
@@ -62,7 +63,7 @@ impl Service {
     /// `internal` when what is known of this gateway cannot be written.
     pub(super) fn new(settings: Settings) -> Result<Self, Fault> {
         let Settings { warehouse, users, statement_timeout, stopping, tally, .. } = settings;
-        let facts = listing::facts().map_err(|error| Fault::internal(error.to_string()))?;
+        let facts = listing::facts(Language::DataFusion).map_err(|error| Fault::internal(error.to_string()))?;
         let callers = Callers::new(warehouse, users);
         Ok(Self { callers, statement_timeout, stopping, tally, facts })
     }
@@ -206,7 +207,7 @@ impl FlightSqlService for Service {
         let client = self.callers.client(&request).await?;
         without_transaction(query.transaction_id.as_ref())?;
         let prepared = self.limited(client.prepare(&query.query)).await?;
-        let handle = Handle::new(query.query, prepared.columns())?;
+        let handle = Handle::new(query.query, prepared.columns(), client.language)?;
         let parts = self.parts(&client, &handle).await?;
         let ticket = |part: &Handle| TicketStatementQuery { statement_handle: part.written() };
         Ok(info(request, &parts.iter().map(ticket).collect::<Vec<_>>(), handle.columns))
@@ -214,7 +215,7 @@ impl FlightSqlService for Service {
 
     async fn do_get_statement(&self, ticket: TicketStatementQuery, request: Request<Ticket>) -> Answered<Frames> {
         let client = self.callers.client(&request).await?;
-        let handle = Handle::read(&ticket.statement_handle)?;
+        let handle = Handle::read(&ticket.statement_handle, client.language)?;
         Ok(Response::new(self.rows(&client, &handle).await?))
     }
 
@@ -260,13 +261,13 @@ impl FlightSqlService for Service {
     ) -> Result<ActionCreatePreparedStatementResult, Status> {
         let client = self.callers.client(&request).await?;
         without_transaction(query.transaction_id.as_ref())?;
-        let text = parameters::numbered(&query.query);
+        let text = if client.language == Language::Spark { query.query } else { parameters::numbered(&query.query) };
         let prepared = self.limited(client.prepare(&text)).await?;
         let parameter_schema = match prepared.parameters() {
             [] => Bytes::new(),
             types => encoded(&parameters::columns(types))?,
         };
-        let handle = Handle::new(text, prepared.columns())?;
+        let handle = Handle::new(text, prepared.columns(), client.language)?;
         Ok(ActionCreatePreparedStatementResult {
             prepared_statement_handle: handle.written(),
             dataset_schema: handle.columns,
@@ -289,8 +290,8 @@ impl FlightSqlService for Service {
         query: CommandPreparedStatementQuery,
         request: Request<PeekableFlightDataStream>,
     ) -> Result<DoPutPreparedStatementResult, Status> {
-        self.callers.client(&request).await?;
-        let handle = Handle::read(&query.prepared_statement_handle)?;
+        let client = self.callers.client(&request).await?;
+        let handle = Handle::read(&query.prepared_statement_handle, client.language)?;
         let mut received = ingest::received(request.into_inner());
         let (mut batches, mut bytes) = (Vec::new(), 0_usize);
         while let Some(batch) = received.try_next().await.map_err(ingest::refused)? {
@@ -311,7 +312,7 @@ impl FlightSqlService for Service {
         request: Asked,
     ) -> Answered<FlightInfo> {
         let client = self.callers.client(&request).await?;
-        let handle = Handle::read(&query.prepared_statement_handle)?;
+        let handle = Handle::read(&query.prepared_statement_handle, client.language)?;
         let parts = self.parts(&client, &handle).await?;
         let ticket = |part: &Handle| CommandPreparedStatementQuery { prepared_statement_handle: part.written() };
         Ok(info(request, &parts.iter().map(ticket).collect::<Vec<_>>(), handle.columns))
@@ -323,7 +324,7 @@ impl FlightSqlService for Service {
         request: Request<Ticket>,
     ) -> Answered<Frames> {
         let client = self.callers.client(&request).await?;
-        let handle = Handle::read(&query.prepared_statement_handle)?;
+        let handle = Handle::read(&query.prepared_statement_handle, client.language)?;
         Ok(Response::new(self.rows(&client, &handle).await?))
     }
 
@@ -334,7 +335,7 @@ impl FlightSqlService for Service {
         request: Request<PeekableFlightDataStream>,
     ) -> Result<i64, Status> {
         let client = self.callers.client(&request).await?;
-        let handle = Handle::read(&query.prepared_statement_handle)?;
+        let handle = Handle::read(&query.prepared_statement_handle, client.language)?;
         let mut received = ingest::received(request.into_inner());
         let (mut changed, mut has_run) = (0_i64, false);
         while let Some(batch) = received.try_next().await.map_err(ingest::refused)? {
@@ -363,7 +364,8 @@ impl FlightSqlService for Service {
     }
 
     async fn do_get_sql_info(&self, asked: CommandGetSqlInfo, request: Request<Ticket>) -> Answered<Frames> {
-        self.listed(&request, self.facts.record_batch(asked.info)).await
+        let facts = listing::facts(dialect::from_headers(request.metadata())?);
+        self.listed(&request, facts.and_then(|facts| facts.record_batch(asked.info))).await
     }
 
     async fn get_flight_info_catalogs(&self, asked: CommandGetCatalogs, request: Asked) -> Answered<FlightInfo> {

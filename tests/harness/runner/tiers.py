@@ -40,6 +40,7 @@ RULES = [
     ("it::*", Tier.CI),
     # Each .slt file runs in one process in the first tier, and again on a cluster in the second.
     ("sql::*::cluster", Tier.CI),
+    ("sql::*::law", Tier.CI),
     # Unit tests that search by chance, or try a fault at every point.
     ("lake-*::simulation::*", Tier.CI),
     ("lake-*::tests::chance::*", Tier.CI),

@@ -1,10 +1,11 @@
 //! Runs `tests/sql/**/*.slt` against a built `lake`. Each file is a test for each of its dialects and each deployment.
 //!
-//! `tests/sql/README.md` describes the files. Never here: a crate of the engine, so that the runner outlives its changes.
+//! `tests/sql/README.md` describes the files. Never here: a crate of the engine but the lexer, so that the runner outlives them.
 
 mod client;
 mod deployment;
 mod docs;
+mod law;
 mod rows;
 mod script;
 mod self_tests;
@@ -37,6 +38,10 @@ fn main() -> Result<ExitCode> {
                         let (name, file) = (format!("{name}::{}::{}", dialect.name(), mode.name()), file.clone());
                         trial(&name, move || run(Script::read(&file)?, dialect, mode))
                     }));
+                    let same = file.clone();
+                    trials.push(trial(&format!("{name}::{}::law", dialect.name()), move || {
+                        run_law(Script::read(&same)?, dialect)
+                    }));
                     if matches!(dialect, Dialect::Postgres) {
                         let file = file.clone();
                         trials.push(trial(&format!("{name}::postgres::oracle"), move || {
@@ -56,8 +61,17 @@ fn main() -> Result<ExitCode> {
 /// Runs all records over an empty warehouse, and reports each one that fails.
 fn run(script: Script, dialect: Dialect, mode: Mode) -> Result<()> {
     let mut deployment = Deployment::start(mode)?;
-    let mut failures = run_records(script, dialect, mode, &deployment.url(dialect)?);
+    let url = deployment.url(dialect)?;
+    let mut failures = run_records(script, dialect, mode, || Client::connect(dialect, &url));
     failures.extend(deployment.check_workers().context("on the cluster").err().map(|error| format!("{error:#}")));
+    ensure!(failures.is_empty(), "{}", failures.join("\n"));
+    Ok(())
+}
+
+fn run_law(script: Script, dialect: Dialect) -> Result<()> {
+    let mut deployment = Deployment::start(Mode::Local)?;
+    let url = deployment.url(dialect)?;
+    let failures = run_records(script, dialect, Mode::Local, || law::LawClient::connect(dialect, &url));
     ensure!(failures.is_empty(), "{}", failures.join("\n"));
     Ok(())
 }
@@ -65,14 +79,21 @@ fn run(script: Script, dialect: Dialect, mode: Mode) -> Result<()> {
 /// Shows that the expected rows are those of a real server.
 fn run_on_postgres(script: Script) -> Result<()> {
     let server = Server::start_with(|_| vec!["TimeZone=UTC"]);
-    let failures = run_records(script, Dialect::Postgres, Mode::Local, &server.url("postgres"));
+    let failures = run_records(script, Dialect::Postgres, Mode::Local, || {
+        Client::connect(Dialect::Postgres, &server.url("postgres"))
+    });
     ensure!(failures.is_empty(), "{}", failures.join("\n"));
     Ok(())
 }
 
 /// The failures.
-fn run_records(script: Script, dialect: Dialect, mode: Mode, url: &str) -> Vec<String> {
-    let mut runner = Runner::new(|| std::future::ready(Client::connect(dialect, url)));
+fn run_records<C: sqllogictest::DB<ColumnType = sqllogictest::DefaultColumnType> + Send>(
+    script: Script,
+    dialect: Dialect,
+    mode: Mode,
+    connect: impl Fn() -> Result<C, C::Error>,
+) -> Vec<String> {
+    let mut runner = Runner::new(|| std::future::ready(connect()));
     runner.add_label(dialect.name());
     runner.add_label(mode.name());
     // The default comparison ignores whitespace.

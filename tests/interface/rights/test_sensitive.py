@@ -205,3 +205,20 @@ def test_notes_on_types_and_other_columns_of_the_same_step_keep_the_canary(proje
     output = project.run()
     assert "column 'ssn'" in output and CANARY not in output, output
     assert marks(project, "hr.people") == "ssn,x"
+
+
+def test_a_statement_marks_columns(tmp_path):
+    with doors.start(tmp_path) as gateway, doors.postgres(gateway, "root") as root:
+        def error(table):
+            with pytest.raises(psycopg.Error) as caught:
+                root.execute(f"SELECT ssn::int FROM {table}")
+            return str(caught.value)
+
+        root.execute(f"CREATE TABLE people AS SELECT '{CANARY}' AS ssn, 'Rome' AS city")
+        root.execute("CREATE TABLE marked TBLPROPERTIES ('lake.sensitive' = 'ssn') AS SELECT * FROM people")
+        with pytest.raises(psycopg.Error, match="names 'snn'"):
+            root.execute("ALTER TABLE people SET TBLPROPERTIES ('lake.sensitive' = 'snn')")
+        assert CANARY in error("people")
+        root.execute("ALTER TABLE people SET TBLPROPERTIES ('lake.sensitive' = 'city, SSN')")
+        root.execute("CREATE TABLE derived TBLPROPERTIES ('lake.sensitive' = 'city') AS SELECT * FROM marked")
+        assert [table for table in ("people", "marked", "derived") if CANARY in error(table)] == []

@@ -99,3 +99,11 @@ def test_frames_keep_their_lists(spark):
     made = [frame.dropDuplicates(names), frame.dropna(subset=names), frame.join(frame, names)]
     names[0] = "a"
     assert [each.count() for each in made] == [1, 2, 4]
+
+
+def test_a_view_may_have_a_name_in_backticks(spark):
+    spark.range(1).createOrReplaceTempView("`load-1`")
+    spark.range(1, 2).createOrReplaceGlobalTempView("`load-1`")
+    assert values(spark.sql("SELECT * FROM `load-1`"), spark.table("`load-1`"), spark.table("global_temp.`load-1`")) == [0, 0, 1]
+    assert spark.catalog.dropTempView("load-1") and spark.catalog.dropGlobalTempView("load-1")
+    assert not spark.catalog.tableExists("`load-1`")

@@ -74,10 +74,10 @@ pub(crate) fn keyword(token: &Token) -> Keyword {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Language, parse_statement};
+    use super::super::parse_statement;
 
     fn parsed(text: &str) -> String {
-        parse_statement(Language::DataFusion, text).unwrap().to_string()
+        parse_statement(text).unwrap().to_string()
     }
 
     #[test]

@@ -57,7 +57,7 @@ fn taken(place: &mut Expr) -> Expr {
 mod tests {
     use sqlparser::ast::{Expr, SelectItem, SetExpr, Statement};
 
-    use super::super::{Language, expression, parse_statement};
+    use super::super::{expression, parse_statement};
 
     /// With brackets around each operator.
     fn shown(node: &Expr) -> String {
@@ -85,7 +85,7 @@ mod tests {
             ("NOT (a OR b) AND c", "[[NOT [a OR b]] AND c]"),
         ] {
             assert_eq!(shown(&expression(text).unwrap()), expected, "{text}");
-            let statement = parse_statement(Language::DataFusion, &format!("SELECT {text}")).unwrap();
+            let statement = parse_statement(&format!("SELECT {text}")).unwrap();
             let Statement::Query(query) = statement else { panic!("{text}") };
             let SetExpr::Select(select) = *query.body else { panic!("{text}") };
             let SelectItem::UnnamedExpr(selected) = &select.projection[0] else { panic!("{text}") };

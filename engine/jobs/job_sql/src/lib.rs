@@ -11,7 +11,6 @@ mod chains;
 mod columns;
 mod depth;
 mod distinct;
-mod doubled_quotes;
 mod endpoints;
 mod models;
 mod numeric_names;
@@ -35,13 +34,14 @@ use sqlparser::dialect::{Dialect, GenericDialect, PostgreSqlDialect};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
+pub use lake_syntax::drop_doubled_quotes;
+
 pub use self::balance::{MAX_UNBALANCED_LINKS, reassociate};
 pub use self::chains::unchained;
 pub use self::columns::{MAKE_ROWS, Unnamed};
 pub use self::depth::check_depth;
-pub use self::doubled_quotes::drop_doubled_quotes;
 pub use self::endpoints::{sample_step, version_1_functions};
-pub use self::older::{older, older_of, with_older};
+pub use self::older::{older, older_of};
 pub use self::properties::check_property;
 use self::reads::Reads;
 pub use self::spark::{as_of, parser_error, spark_expression, spark_query};
@@ -163,32 +163,34 @@ fn query(text: &str) -> Result<Box<Query>, Problem> {
     Ok(query)
 }
 
-/// The one statement in `text`, whatever it does, in the language of a job, with all forms of older versions. What it reads is
-/// checked by [`check_query`]. Spark's queries and expressions are for [`spark_query`] and [`spark_expression`].
+/// The one statement in `text`, in version 1, with all forms of older versions. What it reads is checked by [`check_query`].
 ///
 /// # Errors
 /// What is wrong with the text, with its place.
-pub fn parse_statement(language: Language, text: &str) -> Result<Statement, ParserError> {
-    parse_rest(language, &mut statement_parser(language, text)?)
+pub fn parse_statement(text: &str) -> Result<Statement, ParserError> {
+    let mut parser = statement_parser(text)?;
+    let (_, parsed) = first_statement(&mut parser, "a statement").map_err(Problem::into_error)?;
+    expect_end(&mut parser).map_err(Problem::into_error)?;
+    Ok(parsed)
 }
 
-/// A parser before the first token of `text`, for statements with a grammar of their own.
+/// What the lexer and the parser of statements call a language.
+pub const fn syntax_dialect(language: Language) -> lake_syntax::Dialect {
+    match language {
+        Language::DataFusion => lake_syntax::Dialect::Version1,
+        Language::Spark => lake_syntax::Dialect::Spark,
+        Language::Postgres => lake_syntax::Dialect::Postgres,
+    }
+}
+
+/// A parser before the first token of `text`, in version 1.
 ///
 /// # Errors
 /// What is wrong with its tokens, with the place.
-pub fn statement_parser(language: Language, text: &str) -> Result<Parser<'static>, ParserError> {
+pub fn statement_parser(text: &str) -> Result<Parser<'static>, ParserError> {
+    let language = Language::DataFusion;
     let tokens = located_tokens(language, text).and_then(older::in_names).map_err(Problem::into_error)?;
     Ok(parser_of(language, tokens))
-}
-
-/// The one statement in the tokens that are left, such as the query after `CREATE TABLE t AS`.
-///
-/// # Errors
-/// As [`parse_statement`].
-pub fn parse_rest(_: Language, parser: &mut Parser<'_>) -> Result<Statement, ParserError> {
-    let (_, parsed) = first_statement(parser, "a statement").map_err(Problem::into_error)?;
-    expect_end(parser).map_err(Problem::into_error)?;
-    Ok(parsed)
 }
 
 /// Refuses a query that a job could not have either.

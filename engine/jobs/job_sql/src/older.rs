@@ -5,7 +5,6 @@
 use lake_job::{AsOf, Language, TIME_RULE};
 use sqlparser::ast::ObjectName;
 use sqlparser::keywords::Keyword;
-use sqlparser::parser::ParserError;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::{Problem, is_word, not_sql, parser};
@@ -31,14 +30,6 @@ pub fn older_of(from: &str) -> Result<Option<(String, AsOf)>, Problem> {
     let mut parser = parser(Language::Spark, from)?;
     let name = parser.parse_object_name(false).ok().filter(|_| parser.peek_token_ref().token == Token::EOF);
     Ok(name.as_ref().and_then(older).map(|(parts, as_of)| (parts.join("."), as_of)))
-}
-
-/// Tokens in which names have the versions that follow them, as [`older`] reads them: for programs with a parser of their own.
-///
-/// # Errors
-/// When what follows `AS OF` is no version or no time, with its place.
-pub fn with_older(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>, ParserError> {
-    in_names(tokens).map_err(Problem::into_error)
 }
 
 /// Tokens in which names have the versions that follow them: `orders VERSION AS OF 12` becomes `orders@v12`.

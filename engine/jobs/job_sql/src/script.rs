@@ -43,8 +43,7 @@ impl<'a> Script<'a> {
                 script.statements.push(statement(at, at + length));
                 length
             } else {
-                // What has no end goes on to that of the text.
-                let length = length(rest, language).unwrap_or(rest.len());
+                let length = lake_syntax::token_length(crate::syntax_dialect(language), rest);
                 let piece = rest.get(..length).unwrap_or_default();
                 if piece == ";" && !begin.is_some_and(|begin| is_within_block(&text[begin..at], language)) {
                     script.statements.extend(begin.take().map(|begin| statement(begin, at)));
@@ -73,58 +72,6 @@ fn is_within_block(statement: &str, language: Language) -> bool {
 
 fn is_comment(text: &str) -> bool {
     text.starts_with("--") || text.starts_with("/*")
-}
-
-/// The length of a comment, of a text in quotes, or of one character; `None` for what has no end.
-fn length(text: &str, language: Language) -> Option<usize> {
-    if text.starts_with("--") {
-        return Some(text.find('\n').unwrap_or(text.len()));
-    }
-    if text.starts_with("/*") {
-        return comment(text);
-    }
-    let mut characters = text.char_indices();
-    let (_, first) = characters.next()?;
-    if language == Language::Spark && first.is_alphabetic() {
-        // A word, or a raw string, in which a backslash escapes nothing.
-        return Some(Parser::head(text).advance().len());
-    }
-    if !matches!(first, '\'' | '"' | '`') {
-        return Some(first.len_utf8());
-    }
-    // Two quotes inside stand for one: they end a text and begin the next.
-    let has_escapes = language == Language::Spark && first != '`';
-    let mut is_escaped = false;
-    for (at, character) in characters {
-        if is_escaped {
-            is_escaped = false;
-        } else if character == '\\' && has_escapes {
-            is_escaped = true;
-        } else if character == first {
-            return Some(at + first.len_utf8());
-        }
-    }
-    None
-}
-
-/// Comments may be inside each other.
-fn comment(text: &str) -> Option<usize> {
-    let (mut at, mut depth) = (0, 0_usize);
-    loop {
-        let rest = text.get(at..)?;
-        if rest.starts_with("/*") {
-            depth += 1;
-            at += 2;
-        } else if rest.starts_with("*/") {
-            depth -= 1;
-            at += 2;
-            if depth == 0 {
-                return Some(at);
-            }
-        } else {
-            at += rest.chars().next()?.len_utf8();
-        }
-    }
 }
 
 #[cfg(test)]

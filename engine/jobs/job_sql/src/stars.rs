@@ -53,16 +53,13 @@ pub(crate) fn named(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Language, parse_statement};
+    use super::super::parse_statement;
 
     #[test]
     fn all_columns_of_a_merge_have_a_name() {
-        for language in [Language::DataFusion, Language::Spark] {
-            let text =
-                "MERGE INTO t USING s ON t.a = s.a WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *";
-            let merge = parse_statement(language, text).unwrap().to_string();
-            assert!(merge.contains("SET \"*\" = \"*\"") && merge.contains("(\"*\") VALUES (\"*\")"), "{merge}");
-            assert_eq!(parse_statement(language, "SELECT 2 * 3 FROM t").unwrap().to_string(), "SELECT 2 * 3 FROM t");
-        }
+        let text = "MERGE INTO t USING s ON t.a = s.a WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *";
+        let merge = parse_statement(text).unwrap().to_string();
+        assert!(merge.contains("SET \"*\" = \"*\"") && merge.contains("(\"*\") VALUES (\"*\")"), "{merge}");
+        assert_eq!(parse_statement("SELECT 2 * 3 FROM t").unwrap().to_string(), "SELECT 2 * 3 FROM t");
     }
 }

@@ -87,11 +87,11 @@ fn long_chains_are_balanced_in_their_order() {
     for (start, link) in [("SELECT ", " OR x = "), ("SELECT ", " AND x <> "), ("SELECT 1, ", " UNION ALL SELECT 1, ")] {
         let chain = |links: usize| (0..=links).map(|number| number.to_string()).collect::<Vec<_>>().join(link);
         let text = format!("{start}{}", chain(6_000));
-        assert_eq!(super::parse_statement(Language::DataFusion, &text).unwrap().to_string(), text);
+        assert_eq!(super::parse_statement(&text).unwrap().to_string(), text);
         assert!(problem(&format!("{start}{}", chain(10_001))).message.contains("at most 10000"), "{link}");
     }
     for (link, most) in [(" EXCEPT SELECT 1", 1_500), (" EXCEPT ALL SELECT 1", 1_000)] {
-        super::parse_statement(Language::DataFusion, &format!("SELECT 1{}", link.repeat(most))).unwrap();
+        super::parse_statement(&format!("SELECT 1{}", link.repeat(most))).unwrap();
         assert!(problem(&format!("SELECT 1{}", link.repeat(most + 1))).message.contains("less deeply"), "{link}");
     }
     let links = " EXCEPT SELECT 1".repeat(800);

@@ -54,14 +54,15 @@ impl FunctionRewrite for Identity {
         };
         let is_number = |argument: &Expr| argument.get_type(schema).is_ok_and(|kind| kind.is_integer());
         let replaced = match call.args.as_slice() {
-            [] => lit(self.caller.name.clone()),
+            [] if call.name() == "session_user" => lit(self.caller.name.clone()),
+            [] => lit(self.caller.current_user()),
             // Tools ask by the ids of `pg_catalog` which of its rows they should show, and all are for everybody.
             arguments if call.name() == HAS_ROLE && !self.is_stored && arguments.iter().any(is_number) => lit(true),
             arguments if arguments.iter().any(is_number) => {
                 return plan_err!("{} takes the name of a role", call.name());
             }
-            [role] => self.is_member(role, &self.caller.name),
-            [role, _] => self.has_role(role, &self.caller.name),
+            [role] => self.is_member(role, self.caller.current_user()),
+            [role, _] => self.has_role(role, self.caller.current_user()),
             [user, role, ..] => {
                 let user =
                     constant(user).ok_or_else(|| plan_datafusion_err!("the user in {HAS_ROLE} must be a constant"))?;

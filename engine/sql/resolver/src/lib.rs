@@ -23,7 +23,6 @@ pub mod resolver;
 pub mod rounding;
 pub mod spark;
 pub mod spark_sql;
-pub mod token_cursor;
 pub mod trees;
 
 pub use lake_engine_functions::{interval_units, replace_statistic, variant_type};

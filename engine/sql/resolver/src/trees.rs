@@ -5,9 +5,6 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 use lake_syntax::{self as ast, ExprId, Tree};
 
-/// The queries of a WITH, and whether it is recursive.
-pub type Ctes = (Vec<ast::Cte>, bool);
-
 /// Adds a cast, unless SQL has no name for the type.
 pub fn add_cast(tree: &mut Tree, value: ExprId, to: &DataType) -> ExprId {
     let Ok(data_type) = ast::parse_data_type(&sql_type(to)) else { return value };

@@ -23,6 +23,12 @@ impl ParseError {
     pub const MISPLACED: &str = "INVALID_STATEMENT_OR_CLAUSE";
     /// The condition of a form that the dialect has, and Lake does not.
     pub const UNSUPPORTED: &str = "UNSUPPORTED_FEATURE";
+    /// The condition of a statement or one of its clauses that Lake does not run. Its message is complete without the position.
+    pub const REFUSED: &str = "UNSUPPORTED_STATEMENT";
+    /// The condition of an INSERT with more or fewer values than columns.
+    pub const ARITY: &str = "INSERT_COLUMN_ARITY_MISMATCH";
+    /// The condition of a FETCH of earlier rows, which is PostgreSQL's SQLSTATE.
+    pub const BACKWARD_FETCH: &str = "55000";
     /// The condition of a text without a statement.
     pub const EMPTY: &str = "PARSE_EMPTY_STATEMENT";
 

@@ -12,10 +12,17 @@ const TYPE_SUFFIXES: [&str; 7] = ["", "BD", "D", "F", "L", "S", "Y"];
 /// Spark refuses `a = 1AND b`, but stored views may have it.
 const GLUED_KEYWORDS: [&str; 8] = ["AND", "AS", "ELSE", "END", "FROM", "OR", "THEN", "WHEN"];
 
+const MAX_EXCERPT_CHARACTERS: usize = 60;
+
+/// Whose SQL a text is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dialect {
+pub enum Dialect {
+    /// Spark's, with the statements of Delta Lake and Iceberg.
     Spark,
+    /// PostgreSQL's.
     Postgres,
+    /// That of version 1 of job.toml. Its queries, expressions and types are left to sqlparser.
+    Version1,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +60,11 @@ impl Token<'_> {
         is_among(self.text, words)
     }
 
+    /// As much of it as a message shows.
+    pub(crate) fn excerpt(&self) -> String {
+        self.text.chars().take(MAX_EXCERPT_CHARACTERS).collect()
+    }
+
     pub(crate) fn is_name(&self) -> bool {
         matches!(self.kind, Kind::Word | Kind::QuotedName)
     }
@@ -81,10 +93,7 @@ pub(crate) fn tokenize(dialect: Dialect, text: &str, mut start: Position, limit:
     while let Some(first) = rest.chars().next()
         && tokens.len() < limit
     {
-        let (kind, length) = match dialect {
-            Dialect::Spark => scan(rest, first, &tokens),
-            Dialect::Postgres => postgres::scan(rest, first),
-        };
+        let (kind, length) = scan(dialect, rest, first, &tokens);
         let (text, after) = rest.split_at(length);
         let span = Span { start, end: start.after(text) };
         (rest, start) = (after, span.end);
@@ -104,14 +113,29 @@ pub(crate) fn tokenize(dialect: Dialect, text: &str, mut start: Position, limit:
     tokens
 }
 
-/// The bytes of the string or the comment that `rest` begins with in Spark's SQL; `None` when it begins with another token.
-pub fn string_or_comment_length(rest: &str) -> Option<usize> {
-    let (kind, length) = scan(rest, rest.chars().next()?, &[]);
-    matches!(kind, None | Some(Kind::String | Kind::Unclosed)).then_some(length)
+/// The bytes of the token, comment or blank that `rest` begins with. What is not closed takes all of it.
+pub fn token_length(dialect: Dialect, rest: &str) -> usize {
+    rest.chars().next().map_or(0, |first| scan(dialect, rest, first, &[]).1)
 }
 
 /// The kind and the bytes of what `rest` begins with. White space and comments have no kind.
-fn scan(rest: &str, first: char, before: &[Token<'_>]) -> (Option<Kind>, usize) {
+fn scan(dialect: Dialect, rest: &str, first: char, before: &[Token<'_>]) -> (Option<Kind>, usize) {
+    match (dialect, first) {
+        (Dialect::Spark, _) | (Dialect::Version1, '`' | '<' | '>' | '=' | '+' | '*' | '|' | '%' | '-' | '/') => {
+            scan_spark(rest, first, before)
+        }
+        (Dialect::Postgres, _) => postgres::scan(rest, first),
+        (Dialect::Version1, _) => match postgres::scan(rest, first) {
+            (kind, length) if kind == Some(Kind::Word) || matches!(first, '@' | '#') => {
+                let is_part = |next: char| next.is_alphanumeric() || "_@#$".contains(next);
+                (Some(Kind::Word), rest[length..].find(|next| !is_part(next)).map_or(rest.len(), |end| length + end))
+            }
+            other => other,
+        },
+    }
+}
+
+fn scan_spark(rest: &str, first: char, before: &[Token<'_>]) -> (Option<Kind>, usize) {
     let (kind, length) = match (first, rest.as_bytes().get(1).copied()) {
         ('(' | ')' | ',', _) => (Kind::Symbol, Some(1)),
         _ if first.is_whitespace() => return (None, first.len_utf8()),
@@ -186,7 +210,7 @@ fn comment_length(rest: &str) -> Option<usize> {
     Some(at)
 }
 
-fn quoted_length(bytes: &[u8]) -> Option<usize> {
+pub(crate) fn quoted_length(bytes: &[u8]) -> Option<usize> {
     let (quote, mut at) = (*bytes.first()?, 1_usize);
     loop {
         at += match *bytes.get(at)? {
@@ -202,7 +226,7 @@ fn digits_end(text: &str, from: usize) -> usize {
     from + text[from..].bytes().take_while(u8::is_ascii_digit).count()
 }
 
-fn word(text: &str) -> &str {
+pub(crate) fn word(text: &str) -> &str {
     &text[..text.find(|character: char| !character.is_alphanumeric() && character != '_').unwrap_or(text.len())]
 }
 

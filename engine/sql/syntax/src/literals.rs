@@ -1,5 +1,6 @@
 //! The values of numbers, strings and bytes as they are written. Pure.
 
+use crate::lexer::{quoted_length, word};
 use crate::tree::Literal;
 
 /// Spark has 38, but stored queries may have Arrow's widest decimals.
@@ -8,6 +9,35 @@ pub(crate) const MAX_PRECISION: u8 = 76;
 /// A name in backticks.
 pub fn quote_name(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
+}
+
+/// A name of several parts in Spark's SQL.
+pub fn quote_parts(parts: &[String]) -> String {
+    parts.iter().map(|part| quote_name(part)).collect::<Vec<_>>().join(".")
+}
+
+/// A string in Spark's SQL.
+pub fn quote_string(value: &str) -> String {
+    format!("'{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
+}
+
+/// The parts of a name that a program passes as an argument, where `2024` is a name too; `None` for what is no name.
+pub fn split_name(text: &str) -> Option<Vec<String>> {
+    let mut parts = Vec::new();
+    let mut rest = text.trim();
+    loop {
+        let is_quoted = rest.starts_with('`');
+        let (part, after) = rest.split_at(if is_quoted { quoted_length(rest.as_bytes())? } else { word(rest).len() });
+        parts.push(if is_quoted {
+            part.get(1..part.len() - 1)?.replace("``", "`")
+        } else {
+            Some(part).filter(|part| !part.is_empty())?.to_owned()
+        });
+        if after.is_empty() {
+            return Some(parts);
+        }
+        rest = after.trim_start().strip_prefix('.')?.trim_start();
+    }
 }
 
 /// A number with its sign and the letters of its type; `None` beyond the range of that type. Stored queries may write

@@ -1,6 +1,7 @@
 //! Conditions that mean the same in PostgreSQL's SQL and in Spark's, in which Delta tables keep them. Pure.
 
 use crate::literals::quote_name;
+use crate::quote_string;
 use crate::tree::{BinaryOp, DataType, Expr, ExprId, Literal, Tree, UnaryOp};
 
 /// Longer chains of operators would take room on the stack.
@@ -44,7 +45,7 @@ fn literal(value: &Literal) -> Option<String> {
         Literal::Typed { data_type: DataType::Named(named), value } if named.name == "numeric" => {
             value.parse::<f64>().is_ok_and(f64::is_finite).then(|| format!("{value}BD"))?
         }
-        Literal::String(text) => format!("'{}'", text.replace('\\', "\\\\").replace('\'', "\\'")),
+        Literal::String(text) => quote_string(text),
         _ => return None,
     })
 }

@@ -13,7 +13,6 @@ use datafusion::logical_expr::{Expr, ExprFunctionExt, LogicalPlan, LogicalPlanBu
 use datafusion::sql::sqlparser::ast::{
     Query, SetExpr, SetOperator, SetQuantifier, Statement, TableFactor, Values, VisitorMut,
 };
-use lake_job::Language;
 use lake_job_sql::walk::{Tree, walk_mut};
 
 /// The column with the numbers of equal rows.
@@ -133,7 +132,7 @@ pub(super) fn derived(body: Box<SetExpr>) -> Result<TableFactor> {
 }
 
 pub(super) fn template() -> Result<Box<Query>> {
-    match lake_job_sql::parse_statement(Language::DataFusion, "SELECT * FROM t")? {
+    match lake_job_sql::parse_statement("SELECT * FROM t")? {
         Statement::Query(query) => Ok(query),
         _ => internal_err!("a SELECT is no query"),
     }

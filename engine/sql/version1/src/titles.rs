@@ -119,7 +119,7 @@ mod tests {
             ("SELECT t.a, s.a, 1 AS a FROM t, s", "SELECT t.a, s.a, 1 AS \"a~2\" FROM t, s"),
             ("SELECT explode(a), explode(b) FROM t", "SELECT explode(a), explode(b) FROM t"),
         ] {
-            let mut query = lake_job_sql::parse_statement(lake_job::Language::DataFusion, text).unwrap();
+            let mut query = lake_job_sql::parse_statement(text).unwrap();
             assert_eq!(give(&mut query), text != expected, "{text}");
             assert_eq!(query.to_string(), expected.replace('~', &MARK.to_string()));
         }

@@ -16,7 +16,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::schema::char_type::CHAR_TYPE;
 use lake_engine_delta::schema::columns::Mapping;
 use lake_engine_delta::schema::constraints::{self, CONSTRAINT, DEFAULT};
-use lake_engine_delta::schema::definition::{CLUSTER_BY, COMMENT, MAPPING_MODE, TableDefinition};
+use lake_engine_delta::schema::definition::{CLUSTER_BY, COMMENT, ColumnPosition, MAPPING_MODE, TableDefinition};
 use lake_engine_delta::write::clustered;
 use lake_engine_delta::{CONFLICT, Change, Reads, Snapshot, Written, table_schema};
 use lake_engine_sql::spark_sql;
@@ -25,20 +25,22 @@ use lake_engine_tables::properties;
 use lake_engine_tables::schema_merge::find;
 use lake_engine_tables::unique_keys::{self, UNIQUE};
 use lake_engine_tables::write::Uncommitted;
+use lake_job::SENSITIVE;
 use lake_job::{Language, TableName, property_spelling};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
+use lake_syntax::{Alteration, ColumnDefinition};
 use serde_json::json;
 
 use self::rewrite::{apply_anew, needs_rewrite};
+use super::bound::refused;
 use super::char_types::check_lengths;
 use super::commands::done;
 use super::describing::quoted;
-use super::grammar::{Alteration, ColumnClauses};
 use super::session::Session;
-use super::statement::refused;
 use super::transaction::Sight;
 use super::{Answer, materialized, writes};
+use crate::bind::{column_metadata, hidden_field};
 
 impl Session {
     /// Changes the metadata of a table. `added` has the types of new columns. When others have changed the table meanwhile, it is
@@ -233,10 +235,36 @@ impl Session {
 
 /// Sets properties as a statement writes them. Spark takes the key `comment` for the comment of the table.
 pub(super) fn set_properties(definition: &mut TableDefinition, written: &BTreeMap<String, String>) -> Result<()> {
-    let mut properties = properties::normalize(written)?;
+    let mut written = written.clone();
+    if let Some(columns) = written.remove(SENSITIVE) {
+        mark_sensitive(definition, &columns)?;
+    }
+    let mut properties = properties::normalize(&written)?;
     definition.description = properties.remove(COMMENT).or(definition.description.take());
     definition.properties.extend(properties);
     Ok(())
+}
+
+/// Marks these columns as sensitive, and no others. A misspelled name would leave a column unmarked, so it is refused.
+fn mark_sensitive(definition: &mut TableDefinition, columns: &str) -> Result<()> {
+    let schema = definition.schema()?;
+    let names: Vec<String> =
+        columns.split(',').map(|name| name.trim().to_lowercase()).filter(|name| !name.is_empty()).collect();
+    if let Some(name) = names.iter().find(|name| find(schema.fields(), name).is_none()) {
+        let message = format!("'{SENSITIVE}' names '{name}': expected columns of the table, with commas between them");
+        return Err(EngineError::invalid("delta-property", message));
+    }
+    definition.properties.insert(SENSITIVE.to_owned(), names.join(","));
+    Ok(())
+}
+
+/// Gives a column in the definition of a table what its clauses say.
+pub(super) fn describe_column(column: &ColumnDefinition, definition: &mut TableDefinition) -> Result<()> {
+    let path = column.path();
+    for (key, value) in column_metadata(column) {
+        definition.set_column_metadata(&path, key, Some(value))?;
+    }
+    definition.set_nullable(&path, !column.is_required)
 }
 
 /// Notes the columns by which OPTIMIZE clusters the files of a table.
@@ -253,12 +281,12 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
         Alteration::AddColumns(columns) => {
             for (column, field) in columns.iter().zip(added.fields()) {
                 let field = field.as_ref().clone().with_name(&column.name);
-                definition.add_column(&column.parent, field, column.position.as_ref())?;
-                column.describe(definition)?;
+                definition.add_column(&column.parent, field, column.position.as_ref().map(delta_position).as_ref())?;
+                describe_column(column, definition)?;
             }
         }
         Alteration::AddMissingColumn(column) => {
-            apply(&Alteration::AddColumns(vec![ColumnClauses::clone(column)]), definition, added)?
+            apply(&Alteration::AddColumns(vec![ColumnDefinition::clone(column)]), definition, added)?
         }
         Alteration::DropColumns { columns, if_exists } => {
             for column in columns {
@@ -277,7 +305,7 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
             definition.rename_column(column, to)?;
             unique_keys::rename_column(&mut definition.properties, &column.join("."), to);
         }
-        Alteration::MoveColumn { column, position } => definition.move_column(column, position)?,
+        Alteration::MoveColumn { column, position } => definition.move_column(column, &delta_position(position))?,
         Alteration::CommentOnColumn { column, comment } => {
             definition.set_column_metadata(column, COMMENT, comment.as_deref())?
         }
@@ -290,7 +318,10 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
             definition.set_nullable(column, true)?;
             definition.properties.remove(&not_null_key(column));
         }
-        Alteration::Partitioning(dropped, added) => definition.change_partitioning(dropped.as_ref(), added.as_ref())?,
+        Alteration::Partitioning(dropped, added) => {
+            let [dropped, added] = [dropped, added].map(|transform| transform.as_ref().map(hidden_field).transpose());
+            definition.change_partitioning(dropped?.as_ref(), added?.as_ref())?;
+        }
         Alteration::Comment(comment) => definition.description.clone_from(comment),
         Alteration::SetProperties(properties) => set_properties(definition, properties)?,
         Alteration::UnsetProperties(keys) => {
@@ -319,7 +350,7 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
 }
 
 /// Files keep their values, so of its type only the length of a string can change.
-fn change_column(column: &ColumnClauses, definition: &mut TableDefinition, typed: &Schema) -> Result<()> {
+fn change_column(column: &ColumnDefinition, definition: &mut TableDefinition, typed: &Schema) -> Result<()> {
     let path = column.path();
     definition.set_column_metadata(&path, CHAR_TYPE, None)?;
     let row = DataType::Struct(definition.schema()?.fields);
@@ -336,10 +367,10 @@ fn change_column(column: &ColumnClauses, definition: &mut TableDefinition, typed
     if collation(&definition.schema()?) != collation(&wanted) {
         return Err(refused("a column keeps its collation: CREATE OR REPLACE TABLE … AS SELECT gives it another one"));
     }
-    if let Some(comment) = column.get(COMMENT) {
+    if let Some(comment) = column.comment.as_deref() {
         definition.set_column_metadata(&path, COMMENT, Some(comment))?;
     }
-    column.position.as_ref().map_or(Ok(()), |position| definition.move_column(&path, position))
+    column.position.as_ref().map_or(Ok(()), |position| definition.move_column(&path, &delta_position(position)))
 }
 
 pub(super) fn not_null_key(column: &[String]) -> String {
@@ -396,7 +427,13 @@ fn operation(alteration: &Alteration) -> (&'static str, Vec<(&'static str, Strin
         }
         Alteration::DropConstraint { name, .. } => ("DROP CONSTRAINT", vec![("name", name.clone())]),
         Alteration::Partitioning(dropped, added) => {
-            let field = |field: &Option<_>| field.as_ref().map(ToString::to_string).unwrap_or_default();
+            let field = |field: &Option<_>| {
+                field
+                    .as_ref()
+                    .and_then(|field| hidden_field(field).ok())
+                    .map(|field| field.to_string())
+                    .unwrap_or_default()
+            };
             ("CHANGE PARTITIONING", vec![("dropped", field(dropped)), ("added", field(added))])
         }
         Alteration::ClusterBy(columns) => ("CLUSTER BY", vec![("newClusteringColumns", columns.join(","))]),
@@ -410,7 +447,7 @@ fn moved_comments(name: &TableName, alteration: &Alteration, comments: &BTreeMap
         Alteration::RenameColumn { column, to } => (vec![column.clone()], Some(to)),
         // It would hide the new one in the log.
         Alteration::CommentOnColumn { column, .. } => (vec![column.clone()], None),
-        Alteration::ChangeColumn(column) if column.get(COMMENT).is_some() => (vec![column.path()], None),
+        Alteration::ChangeColumn(column) if column.comment.is_some() => (vec![column.path()], None),
         Alteration::Columns(parts) => {
             return parts.iter().flat_map(|part| moved_comments(name, part, comments)).collect();
         }
@@ -425,4 +462,11 @@ fn moved_comments(name: &TableName, alteration: &Alteration, comments: &BTreeMap
         }
     }
     edits
+}
+
+fn delta_position(position: &lake_syntax::ColumnPosition) -> ColumnPosition {
+    match position {
+        lake_syntax::ColumnPosition::First => ColumnPosition::First,
+        lake_syntax::ColumnPosition::After(column) => ColumnPosition::After(column.clone()),
+    }
 }

@@ -11,11 +11,12 @@ use lake_engine_delta::schema::protocol::is_true;
 use lake_engine_delta::{Snapshot, Written, checkpoint_if_due, wants_checkpoint};
 use lake_engine_tables::maintain::{AUTO_COMPACT, merge_unasked, wants_merge};
 use lake_job::TableName;
+use lake_syntax::Alteration;
 use tokio::sync::{Mutex, OwnedRwLockReadGuard, RwLock};
 use url::Url;
 
+use super::bound::BoundStatement;
 use super::session::Session;
-use super::statement::Asked;
 use super::warehouse::Warehouse;
 use super::writes::SaveMode;
 
@@ -105,19 +106,19 @@ impl Session {
     ///
     /// # Errors
     /// As [`Self::sight`].
-    pub(super) async fn hold(&self, asked: &Asked) -> Result<Option<Hold>> {
+    pub(super) async fn hold(&self, statement: &BoundStatement) -> Result<Option<Hold>> {
         let is_in_transaction = self.transaction().is_some();
-        let name: &TableName = match asked {
-            Asked::NewTable { name, is_temporary: false, .. } | Asked::Truncate(name) => name,
-            Asked::Write { name, write, .. } if write.mode != SaveMode::Append => name,
-            Asked::Rework(change) => &change.table,
-            Asked::Delta(command) => &command.table,
+        let name: &TableName = match statement {
+            BoundStatement::CreateTable { name, is_temporary: false, .. } | BoundStatement::Truncate(name) => name,
+            BoundStatement::Write { name, write, .. } if write.mode != SaveMode::Append => name,
+            BoundStatement::ChangeRows(change) => &change.table,
+            BoundStatement::Delta(command) => &command.table,
             // Later statements of the transaction change the version that the first one has seen.
-            Asked::MoreRows { insert, .. } if is_in_transaction || insert.write.mode != SaveMode::Append => {
+            BoundStatement::Insert { insert, .. } if is_in_transaction || insert.write.mode != SaveMode::Append => {
                 &insert.table
             }
-            Asked::Alter { name, alteration, .. } if is_in_transaction || alteration.may_rewrite() => name,
-            Asked::Relations(command) => match command.refreshed() {
+            BoundStatement::AlterTable { name, alteration, .. } if is_in_transaction || may_rewrite(alteration) => name,
+            BoundStatement::Relations(command) => match command.refreshed() {
                 Some(name) => name,
                 None => return Ok(None),
             },
@@ -131,4 +132,11 @@ impl Session {
         }
         Ok(Some(hold))
     }
+}
+
+/// Whether PostgreSQL's dialect may write all rows again for it.
+fn may_rewrite(alteration: &Alteration) -> bool {
+    alteration.parts().iter().any(|part| {
+        matches!(part, Alteration::DropColumns { .. } | Alteration::RenameColumn { .. } | Alteration::ChangeColumn(_))
+    })
 }

@@ -10,9 +10,9 @@ use lake_engine_tables::catalog::{Edit, Otherwise};
 use lake_engine_tables::isolation::{Isolation, IsolationLevel};
 use parking_lot::MutexGuard;
 
+use super::bound::BoundStatement;
 use super::column_types::with_types_and_modifiers;
 use super::session::Session;
-use super::statement::Asked;
 use super::transaction::{Sight, Transaction};
 use super::{Entry, EntryKind, Prepared, materialized, with_definition, writes};
 
@@ -63,12 +63,12 @@ impl Session {
     /// # Errors
     /// Those of the store.
     pub async fn fits_transaction(&self, prepared: &Prepared) -> Result<bool> {
-        let name = match prepared.asked.as_ref() {
-            Asked::DropTable { is_purge: true, .. } => return Ok(false),
-            Asked::NewTable { otherwise: Otherwise::Replace, .. } | Asked::Alter { .. } => {
-                prepared.asked.written_table()
+        let name = match prepared.statement.as_ref() {
+            BoundStatement::DropTable { is_purge: true, .. } => return Ok(false),
+            BoundStatement::CreateTable { otherwise: Otherwise::Replace, .. } | BoundStatement::AlterTable { .. } => {
+                prepared.statement.written_table()
             }
-            asked => asked.written_table().filter(|_| self.changes_only_rows(prepared)),
+            statement => statement.written_table().filter(|_| self.changes_only_rows(prepared)),
         };
         let Some(name) = name.filter(|_| self.has_changes()) else { return Ok(true) };
         let table = self.sight().await?.open(&self.warehouse.tables, name).await?;
@@ -77,8 +77,10 @@ impl Session {
 
     /// Whether all that a statement does is to change rows of a table of the warehouse, so that a rollback leaves nothing of it.
     pub fn changes_only_rows(&self, prepared: &Prepared) -> bool {
-        matches!(*prepared.asked, Asked::MoreRows { .. } | Asked::Rework(_) | Asked::Truncate(_))
-            && prepared.asked.written_table().is_some_and(|name| !self.tables.lock().contains_key(name))
+        matches!(
+            *prepared.statement,
+            BoundStatement::Insert { .. } | BoundStatement::ChangeRows(_) | BoundStatement::Truncate(_)
+        ) && prepared.statement.written_table().is_some_and(|name| !self.tables.lock().contains_key(name))
     }
 
     /// Whether the transaction, if there is one, can take a change of this table.
@@ -122,7 +124,7 @@ impl Session {
             return Ok(());
         }
         let committed =
-            lake_engine_base::author::scope(self.caller.author(), Box::pin(self.commit_changes(transaction)));
+            lake_engine_base::author::scope(self.login.author(), Box::pin(self.commit_changes(transaction)));
         committed.await.inspect_err(|_| self.restore_temporaries(temporaries))
     }
 
@@ -290,6 +292,9 @@ impl Session {
 
     /// The warehouse with what this client has changed in its transaction.
     pub(super) async fn sight(&self) -> Result<Sight> {
+        if let Some(role) = self.role() {
+            Box::pin(self.check_role(&role)).await?;
+        }
         let objects = self.warehouse.stored.objects().await?;
         let temporary = self.writable_temporaries();
         let (sight, isolation) = match self.transaction().as_ref() {

@@ -25,11 +25,11 @@ use parking_lot::Mutex;
 
 pub(crate) use self::rows::CachedTable;
 use self::rows::RowSlot;
+use super::bound::BoundStatement;
 use super::file_tables::FileStorage;
 use super::names::Names;
 use super::query::Query;
 use super::session::Session;
-use super::statement::Asked;
 use super::view::{self, PlannedView};
 use super::{Upkeep, Work};
 
@@ -77,7 +77,7 @@ impl CacheEntry {
     }
 
     /// Queries that are reading the rows keep them to their end.
-    fn clear(&self) {
+    pub(super) fn clear(&self) {
         *self.slot.lock() = Arc::default();
     }
 }
@@ -147,26 +147,26 @@ impl Session {
     }
 
     /// The folder of the table that a statement is about to change, if any cache could depend on it.
-    pub(super) async fn changed_location(&self, asked: &Asked) -> Option<String> {
-        let name = match asked {
-            Asked::DropTable { name, .. }
-            | Asked::Refresh(name)
-            | Asked::Rename { from: name, .. }
-            | Asked::Upkeep(Upkeep { table: name, work: Work::Restore { .. }, .. }) => name,
-            _ => asked.written_table()?,
+    pub(super) async fn changed_location(&self, statement: &BoundStatement) -> Option<String> {
+        let name = match statement {
+            BoundStatement::DropTable { name, .. }
+            | BoundStatement::Refresh(name)
+            | BoundStatement::Rename { from: name, .. }
+            | BoundStatement::Maintenance(Upkeep { table: name, work: Work::Restore { .. }, .. }) => name,
+            _ => statement.written_table()?,
         };
         Box::pin(self.location_for_caches(name)).await
     }
 
     /// Drops what a statement that has succeeded makes outdated. `location` is from [`Self::changed_location`].
-    pub(super) fn invalidate_caches(&self, asked: &Asked, location: Option<&str>) {
-        if let Asked::NewView { name, .. }
-        | Asked::DropTable { name, .. }
-        | Asked::Change { edit: Edit::DropView { name, .. }, .. } = asked
+    pub(super) fn invalidate_caches(&self, statement: &BoundStatement, location: Option<&str>) {
+        if let BoundStatement::CreateView { name, .. }
+        | BoundStatement::DropTable { name, .. }
+        | BoundStatement::EditCatalog { edit: Edit::DropView { name, .. }, .. } = statement
         {
             self.uncache(name);
         }
-        if let Asked::Refresh(name) = asked
+        if let BoundStatement::Refresh(name) = statement
             && let Some(entry) = self.caches.lock().get(name)
         {
             entry.clear();

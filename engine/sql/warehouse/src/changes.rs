@@ -5,7 +5,6 @@ mod assignments;
 mod computed;
 mod history;
 mod sides;
-mod statement;
 mod upsert;
 mod version1;
 
@@ -16,7 +15,7 @@ use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{FILE, ROW_NUMBER, Snapshot};
 use lake_engine_keyed::decision::{OUTCOME, Outcome};
-use lake_engine_sql::trees::{Ctes, add_cast, add_formula};
+use lake_engine_sql::trees::{add_cast, add_formula};
 use lake_engine_tables::catalog::Right;
 use lake_engine_tables::write::UNMATCHED;
 use lake_job::{Language, TableName};
@@ -24,20 +23,18 @@ use lake_syntax::{
     self as ast, BinaryOp, Expr, ExprId, FrameId, Join, JoinConstraint, JoinKind, Literal, Plan, PlanId, Select,
     Transform, Tree, UnaryOp,
 };
+use lake_syntax::{ChangeClause, ChangeStatement, Ctes, Predicate, RowAction, When};
 
-pub use self::statement::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 pub(crate) use self::upsert::Upsert;
 use self::version1::Leaves;
 use super::assignment::typed;
+use super::bound::{PUBLIC, refused};
 use super::column_types::table_fields;
 use super::query::Query;
-use super::statement::{PUBLIC, Reading, refused};
+use crate::bind::Binder;
 
 /// The name under which the query finds the rows of the table with their places, in the schema [`PUBLIC`].
 pub(super) const NUMBERED: &str = "_lake_numbered";
-pub(super) const DELETE_USAGE: &str = "DELETE FROM takes a table, USING and WHERE";
-pub(super) const UPDATE_USAGE: &str = "UPDATE takes a table, SET, FROM and WHERE";
-pub(super) const SET_USAGE: &str = "SET takes one column at a time: write a = 1, b = 2";
 const MERGE_USAGE: &str = "MERGE takes WHEN MATCHED THEN … or WHEN NOT MATCHED THEN …";
 /// A column that every row of a source has a value in.
 const GIVEN: &str = "_lake_given";
@@ -69,16 +66,27 @@ pub(super) struct RowChange {
 
 impl RowChange {
     /// One in Spark's or PostgreSQL's language.
-    pub(super) fn new(reading: Reading<'_>, statement: ChangeStatement) -> Result<Self> {
-        let ChangeStatement { tree, table, alias, frames, source, condition, clauses, evolves_schema } = statement;
+    pub(super) fn new(binder: Binder<'_>, statement: ChangeStatement, tree: Tree) -> Result<Self> {
+        let ChangeStatement { ctes, others, table, alias, frames, source, condition, clauses, evolves_schema } =
+            statement;
         if clauses.is_empty() {
             return Err(refused(MERGE_USAGE));
         }
         let alias = alias.unwrap_or_else(|| last_name(&table).to_owned());
-        let target = Self::without_clauses(reading.table(&reading.object_name(&table))?, alias);
-        let mut change =
-            Self { language: reading.language, evolves_schema, tree, frames, source, condition, clauses, ..target };
-        change.bind_whole_names(reading);
+        let target = Self::without_clauses(binder.table(&table)?, alias);
+        let mut change = Self {
+            language: binder.language,
+            ctes,
+            others,
+            evolves_schema,
+            tree,
+            frames,
+            source,
+            condition,
+            clauses,
+            ..target
+        };
+        change.bind_whole_names(binder);
         Ok(change)
     }
 

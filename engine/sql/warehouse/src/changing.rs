@@ -30,13 +30,14 @@ use lake_engine_version1::byte_texts::stored;
 use lake_job::{Language, TableName};
 use lake_proto::quantity::counted;
 use lake_proto::v1::RowChanges;
+use lake_syntax::When;
 
-use super::changes::{NUMBERED, RowChange, Upsert, When};
+use super::bound::refused;
+use super::changes::{NUMBERED, RowChange, Upsert};
 use super::char_types::fit_lengths;
 use super::column_types::table_fields;
 use super::names::Names;
 use super::session::Session;
-use super::statement::refused;
 use super::view::{Planned, as_stored, plan, view_plan};
 use super::{assignment, mistakes, writes};
 

@@ -11,21 +11,20 @@ use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_functions::fit_blanks;
 use lake_engine_tables::schema_merge::find;
 use lake_job::Language;
-use lake_syntax::DataType;
+use lake_syntax::{Alteration, ColumnDefinition, ColumnType, DataType};
 
-use super::grammar::{Alteration, ColumnClauses, ColumnType};
+use super::bound::refused;
 use super::session::Session;
-use super::statement::refused;
 
 const AS_STRING: &str = "spark.sql.legacy.charVarcharAsString";
 
 impl Session {
     /// Notes the lengths of new columns.
-    pub(super) fn declare_lengths(&self, columns: &[ColumnClauses], definition: &mut TableDefinition) -> Result<()> {
+    pub(super) fn declare_lengths(&self, columns: &[ColumnDefinition], definition: &mut TableDefinition) -> Result<()> {
         if self.has_setting(AS_STRING, "true") {
             return Ok(());
         }
-        for ColumnClauses { parent, name, data_type, .. } in columns {
+        for ColumnDefinition { parent, name, data_type, .. } in columns {
             let kind = match data_type {
                 ColumnType::Tree(DataType::Char(length), _) => format!("char({length})"),
                 ColumnType::Tree(DataType::Varchar(length), _) => format!("varchar({length})"),
@@ -71,7 +70,7 @@ pub fn string_type(column: &Field, table: Option<&Snapshot>) -> Option<String> {
 
 /// Refuses a new length of a column that its values may not have.
 pub(super) fn check_lengths(table: &Snapshot, definition: &TableDefinition, alteration: &Alteration) -> Result<()> {
-    for ColumnClauses { name, .. } in alteration.typed_columns() {
+    for ColumnDefinition { name, .. } in alteration.typed_columns() {
         let declared = |definition: &TableDefinition| -> Result<Option<Option<CharType>>> {
             Ok(find(definition.schema()?.fields(), &name)
                 .map(|field| CharType::parse(field.metadata().get(CHAR_TYPE)?)))

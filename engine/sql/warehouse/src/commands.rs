@@ -7,12 +7,12 @@ use lake_engine_delta::CONFLICT;
 use lake_engine_tables::catalog::{Edit, Grant, Otherwise, Outside, Scope, User, name_taken};
 use lake_job::TableName;
 
+use super::bound::{BoundStatement, refused};
 use super::changes::RowChange;
 use super::changing::Found;
 use super::file_tables::FileStorage;
 use super::inserts::Insert;
 use super::session::Session;
-use super::statement::{Asked, refused};
 use super::transaction::Sight;
 use super::view::Planned;
 use super::writes::{self, Matching, SaveMode, Writing};
@@ -41,26 +41,26 @@ impl Session {
     }
 
     /// All queries are planned before the first table is written, so that none reads what another has added.
-    pub(super) async fn insert_all(&self, inserts: &[Asked]) -> Result<Answer> {
+    pub(super) async fn insert_all(&self, inserts: &[BoundStatement]) -> Result<Answer> {
         let (mut plans, mut total) = (Vec::with_capacity(inserts.len()), 0);
-        for asked in inserts {
-            let Asked::MoreRows { insert, query } = asked else { continue };
-            Box::pin(self.permit(asked)).await?;
+        for statement in inserts {
+            let BoundStatement::Insert { insert, query } = statement else { continue };
+            Box::pin(self.permit(statement)).await?;
             self.check_there(&self.sight().await?, &insert.table).await?;
-            plans.push((asked, insert, Box::pin(self.plan_statement(asked, query)).await?));
+            plans.push((statement, insert, Box::pin(self.plan_statement(statement, query)).await?));
         }
-        for (asked, insert, planned) in plans {
-            let _held = Box::pin(self.hold(asked)).await?;
+        for (statement, insert, planned) in plans {
+            let _held = Box::pin(self.hold(statement)).await?;
             if let Answer::Done { rows: Some(rows), .. } = Box::pin(self.insert(insert, planned)).await? {
                 total += rows;
             }
-            self.invalidate_caches(asked, Box::pin(self.changed_location(asked)).await.as_deref());
+            self.invalidate_caches(statement, Box::pin(self.changed_location(statement)).await.as_deref());
         }
         Ok(writes::inserted(total))
     }
 
     /// Changes rows that are there. When others have written the table meanwhile, it is done again on what they have left.
-    pub(super) async fn rework(&self, change: &RowChange, parameters: &[ScalarValue]) -> Result<Answer> {
+    pub(super) async fn change_rows(&self, change: &RowChange, parameters: &[ScalarValue]) -> Result<Answer> {
         let mut attempt = 0;
         loop {
             attempt += 1;
@@ -180,7 +180,7 @@ impl Session {
 
     /// Whose is what this client makes. Until rights are granted, all belongs to the administrators.
     pub(super) fn owner(&self, sight: &Sight) -> User {
-        if sight.objects.grants.is_open() { User::Administrator } else { self.caller.user.clone() }
+        if sight.objects.grants.is_open() { User::Administrator } else { self.user() }
     }
 
     /// Gives or takes rights, also to each table and view that the schemas `within` have by now.
@@ -256,14 +256,10 @@ impl Session {
             }
             Edit::Rule { table, edit } => Box::pin(self.check_rule(table, edit)).await,
             Edit::Grant(Grant { scopes, columns, is_revoked: false, .. }) => {
+                self.check_scopes(sight, scopes).await?;
                 for scope in scopes {
-                    match scope {
-                        Scope::Table(name) => {
-                            self.check_there(sight, name).await?;
-                            self.check_columns(sight, name, columns).await?;
-                        }
-                        Scope::Schema(name) => self.check_schema(sight, name).await?,
-                        Scope::Warehouse | Scope::Role(_) => {}
+                    if let Scope::Table(name) = scope {
+                        self.check_columns(sight, name, columns).await?;
                     }
                 }
                 Ok(())
@@ -279,6 +275,18 @@ impl Session {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Refuses tables and schemas that are not there.
+    pub(super) async fn check_scopes(&self, sight: &Sight, scopes: &[Scope]) -> Result<()> {
+        for scope in scopes {
+            match scope {
+                Scope::Table(name) => self.check_there(sight, name).await?,
+                Scope::Schema(name) => self.check_schema(sight, name).await?,
+                Scope::Warehouse | Scope::Role(_) => {}
+            }
+        }
+        Ok(())
     }
 
     /// Refuses what is neither a table nor a view.

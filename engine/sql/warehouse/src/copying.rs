@@ -22,9 +22,9 @@ use lake_job::TableName;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 
+use super::bound::PUBLIC;
 use super::column_types::table_fields;
 use super::session::Session;
-use super::statement::PUBLIC;
 use super::{Answer, writes};
 
 /// The columns of a table that a client is about to fill.
@@ -59,7 +59,7 @@ impl Session {
         let table = writes::open(&self.warehouse, &sight, &name).await?;
         let is_temporary = sight.temporary_at(&table).is_some();
         if !is_temporary {
-            self.warehouse.tables.check_right(&sight.objects.grants, &self.caller.user, Right::Insert, &name)?;
+            self.warehouse.tables.check_right(&sight.objects.grants, &self.user(), Right::Insert, &name)?;
         }
         let (all, fits_transaction) = (Schema::new(table_fields(&table)), is_temporary || self.can_change(&table));
         let columns = if columns.is_empty() { all.fields().to_vec() } else { select(&all, columns, &name)? };

@@ -6,8 +6,7 @@ use arrow::datatypes::{FieldRef, Schema};
 use datafusion::common::DFSchema;
 use lake_engine_base::sql_type::{self, sql_type};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::schema::constraints::{DEFAULT, GENERATED};
-use lake_engine_delta::schema::definition::{CLUSTER_BY, COMMENT, TableDefinition, is_protocol_property};
+use lake_engine_delta::schema::definition::{CLUSTER_BY, TableDefinition, is_protocol_property};
 use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
@@ -20,17 +19,18 @@ use lake_engine_tables::unique_keys::{self, UNIQUE};
 use lake_job::{SENSITIVE, TableName};
 
 use super::altering::{set_clustering, set_properties};
+use super::bound::refused;
 use super::char_types::{forget_lengths, replace_collations};
 use super::column_metadata::annotated;
 use super::commands::{done, made};
 use super::file_tables::FileStorage;
-use super::grammar::TableClauses;
 use super::locations::{Placement, not_empty};
 use super::postgres::modifiers::with_modifiers;
 use super::session::Session;
-use super::statement::refused;
 use super::view::{Planned, view_plan};
 use super::{Answer, materialized, partition_columns, writes};
+use crate::altering::describe_column;
+use crate::bound::TableClauses;
 
 impl Session {
     /// Makes a table of the rows of a query. Its first commit has all that the statement says.
@@ -236,7 +236,7 @@ impl Session {
             }
         }
         for column in &clauses.columns {
-            column.describe(&mut definition)?;
+            describe_column(column, &mut definition)?;
         }
         self.declare_types(&mut definition, given.fields().iter().map(|field| (field.name(), field.as_ref())))?;
         self.declare_modifiers(&clauses.columns, &mut definition)?;
@@ -267,12 +267,12 @@ impl Session {
 
     /// Refuses defaults that read a column, and formulas that read a generated one.
     fn check_expressions(&self, columns: &Schema, clauses: &TableClauses) -> Result<()> {
-        let given = columns.fields().iter().zip(&clauses.columns).filter(|(_, column)| column.get(GENERATED).is_none());
+        let given = columns.fields().iter().zip(&clauses.columns).filter(|(_, column)| column.generated.is_none());
         let given: Vec<FieldRef> = given.map(|(field, _)| Arc::clone(field)).collect();
-        let scopes = [(GENERATED, DFSchema::try_from(Schema::new(given))?), (DEFAULT, DFSchema::empty())];
+        let inputs = DFSchema::try_from(Schema::new(given))?;
         for column in &clauses.columns {
-            for (key, scope) in &scopes {
-                let Some(text) = column.get(key) else { continue };
+            for (text, scope) in [(&column.generated, &inputs), (&column.default, &DFSchema::empty())] {
+                let Some(text) = text else { continue };
                 if spark_sql::expression(&self.context.state(), text, scope)?.is_volatile() {
                     return Err(refused(&format!(
                         "column {} would get other values each time: compute it in the query",
@@ -310,8 +310,11 @@ fn check_columns(table: &Snapshot, declared: &Schema, clauses: &TableClauses) ->
         find(stored, field.name()).is_some_and(|stored| {
             sql_type(stored.data_type()) == sql_type(field.data_type())
                 && !(column.is_required && stored.is_nullable())
-                && column.get(GENERATED).is_none_or(|text| table.generation_expression(stored.name()) == Some(text))
-                && column.get(DEFAULT).is_none_or(|text| table.default_expression(stored.name()) == Some(text))
+                && column
+                    .generated
+                    .as_deref()
+                    .is_none_or(|text| table.generation_expression(stored.name()) == Some(text))
+                && column.default.as_deref().is_none_or(|text| table.default_expression(stored.name()) == Some(text))
         })
     });
     if are_same && stored.len() == declared.fields().len() {
@@ -335,7 +338,7 @@ pub(super) fn comment_edits(name: &TableName, clauses: &TableClauses, stored: fn
         Some(Edit::CommentOnColumn {
             name: name.clone(),
             column: column.name.clone(),
-            comment: stored(column.get(COMMENT)?),
+            comment: stored(column.comment.as_deref()?),
         })
     });
     of_table.chain(of_columns).collect()

@@ -7,8 +7,8 @@ use lake_engine_tables::catalog::{Edit, Objects, View};
 use lake_job::TableName;
 
 use super::file_tables::FileStorage;
-use super::statement::Reading;
 use super::view::{default_schema, stored_query};
+use crate::bind::Binder;
 
 /// Names that a warning lists.
 const SHOWN: usize = 10;
@@ -72,6 +72,6 @@ pub(super) fn reads(view: &View, name: &TableName) -> bool {
 /// What the query of a view names; `None` when it cannot be read.
 pub(super) fn read_names(view: &View) -> Option<Vec<TableName>> {
     let (query, _) = stored_query(view).ok()?;
-    let reading = Reading { language: view.language, schema: default_schema(view) };
-    Some(query.tables().iter().filter_map(|table| reading.table(&table.name).ok()).collect())
+    let binder = Binder { language: view.language, schema: default_schema(view) };
+    Some(query.tables().iter().filter_map(|table| binder.object_table(&table.name).ok()).collect())
 }

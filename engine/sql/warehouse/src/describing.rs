@@ -1,7 +1,7 @@
 //! SHOW CREATE TABLE and DESCRIBE DETAIL. Edge.
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::{FieldRef, Schema};
+use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
@@ -10,12 +10,21 @@ use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
 
+use super::bound::PUBLIC;
 use super::char_types::string_type;
 use super::session::Session;
-use super::statement::{Asked, PUBLIC, Reading};
 use super::{shown, writes};
+use crate::bind::Binder;
+use crate::view;
 
 impl Session {
+    pub(super) async fn columns_of(&self, name: &TableName) -> Result<SchemaRef> {
+        match self.names().await?.find(name).await? {
+            Some(table) => Ok(table.schema()),
+            None => Err(self.no_table(name).await),
+        }
+    }
+
     /// The statement that makes a table or view.
     pub(super) async fn definition(&self, name: &TableName) -> Result<RecordBatch> {
         let temporary = self.views.lock().get(name).cloned();
@@ -77,25 +86,29 @@ fn of_table(kind: &str, name: &TableName, columns: &Schema, stored: Option<&Snap
 
 /// As it was written, but with the name that the view has now.
 fn of_view(name: &TableName, view: &View) -> String {
-    let reading = Reading { language: view.language, schema: PUBLIC };
+    let binder = Binder { language: view.language, schema: PUBLIC };
     if view.language != Language::DataFusion {
         let mut text = view.definition.clone();
-        if let Ok(Asked::NewView { name: first, clauses, .. }) = reading.parse(&text)
-            && first != *name
+        if let Some((first, bytes, _)) = view::written_parts(view.language, &text)
+            && binder.table(&first).is_ok_and(|first| first != *name)
         {
             let written = |part: &str| match view.language {
-                Language::Postgres if part.contains(char::is_uppercase) => format!("\"{part}\""),
-                _ => part.to_owned(),
+                _ if !part.starts_with(char::is_numeric)
+                    && part.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_')) =>
+                {
+                    part.to_owned()
+                }
+                Language::Postgres => format!("\"{}\"", part.replace('"', "\"\"")),
+                Language::Spark | Language::DataFusion => quoted(part),
             };
-            text.replace_range(
-                clauses.name_span,
-                &format!("{} ", parts(name).map(written).collect::<Vec<_>>().join(".")),
-            );
+            text.replace_range(bytes, &format!("{} ", parts(name).map(written).collect::<Vec<_>>().join(".")));
         }
         return text;
     }
-    match lake_job_sql::parse_statement(view.language, &view.definition) {
-        Ok(Statement::CreateView(mut parsed)) if reading.table(&parsed.name).is_ok_and(|first| first != *name) => {
+    match lake_job_sql::parse_statement(&view.definition) {
+        Ok(Statement::CreateView(mut parsed))
+            if binder.object_table(&parsed.name).is_ok_and(|first| first != *name) =>
+        {
             parsed.name = ObjectName::from(parts(name).map(Ident::new).collect::<Vec<_>>());
             Statement::CreateView(parsed).to_string()
         }

@@ -8,10 +8,10 @@ use lake_engine_tables::catalog::{self, Edit, Otherwise, Right, Scope};
 use lake_job::TableName;
 use url::Url;
 
+use super::bound::refused;
 use super::commands::{done, is_elsewhere, no_schema};
 use super::file_tables::FileStorage;
 use super::session::Session;
-use super::statement::refused;
 use super::transaction::Sight;
 use super::{Answer, EntryKind};
 
@@ -87,7 +87,7 @@ impl Session {
         let (mut edits, mut folders) = (Vec::with_capacity(tables.len() + 1), Vec::new());
         for table in &tables {
             // Only the list of the store says which tables there are, so their rights are not among those of the statement.
-            sight.objects.grants.check(&self.caller.user, Right::Own, &Scope::Table(table.clone()))?;
+            sight.objects.grants.check(&self.user(), Right::Own, &Scope::Table(table.clone()))?;
             let (edit, folder) = self.dropped(&sight, table).await?;
             edits.push(edit);
             folders.extend(folder);

@@ -10,8 +10,8 @@ use lake_engine_base::Result;
 use lake_engine_delta::DeltaTableProvider;
 use lake_engine_files::spark::FileTable;
 
+use super::bound::refused;
 use super::session::Session;
-use super::statement::refused;
 use super::view::PlannedView;
 
 impl Session {

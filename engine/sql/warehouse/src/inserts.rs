@@ -7,7 +7,6 @@ use arrow::datatypes::Schema;
 use datafusion::common::DFSchema;
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr;
-use datafusion::sql::sqlparser::ast::{self as sql, TableObject};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
@@ -16,15 +15,12 @@ use lake_engine_sql::spark_sql;
 use lake_engine_sql::trees::{add_cast, add_formula, is_default};
 use lake_engine_tables::schema_merge::find;
 use lake_job::TableName;
-use lake_syntax::{self as ast, Expr, ExprId, Literal, Plan, Tree};
+use lake_syntax as ast;
+use lake_syntax::{Expr, ExprId, Literal, Plan, Predicate, Tree};
 
-use super::changes::Predicate;
+use super::bound::refused;
 use super::query::Query;
-use super::statement::{Asked, Reading, refused};
-use super::{Matching, SaveMode, TableWrite};
-
-pub(super) const INSERT_USAGE: &str = "INSERT INTO only adds rows: MERGE INTO changes those with a key that is there";
-pub(super) const PARTITION_USAGE: &str = "PARTITION is Spark's SQL: give its columns their values in the query";
+use super::{Matching, TableWrite};
 
 /// What an INSERT says besides its query.
 #[derive(Debug, Clone)]
@@ -34,8 +30,6 @@ pub(super) struct Insert {
     pub(super) partition: Option<Partition>,
     /// The columns of the query take the place of a list.
     pub(super) is_by_name: bool,
-    /// What ON CONFLICT calls the table, unless by its name.
-    pub(super) alias: Option<String>,
 }
 
 /// The columns after PARTITION, each with its value as text. The query gives those without one.
@@ -46,38 +40,6 @@ pub(super) struct Partition(Vec<(String, Option<Constant>)>);
 enum Constant {
     Null,
     Text(String),
-}
-
-impl Reading<'_> {
-    /// What an INSERT in the SQL of version 1 asks for.
-    ///
-    /// # Errors
-    /// `invalid-job` (code `sql-unsupported`).
-    pub(super) fn more_rows(self, insert: sql::Insert) -> Result<Asked> {
-        let sql::Insert {
-            or, ignore, table, columns, overwrite, source, partitioned, on, returning, replace_into, ..
-        } = insert;
-        let (TableObject::TableName(name), Some(query)) = (table, source) else {
-            return Err(refused("INSERT INTO takes a table, and VALUES or a SELECT"));
-        };
-        if or.is_some() || ignore || on.is_some() || returning.is_some() || replace_into {
-            return Err(refused(INSERT_USAGE));
-        }
-        let mut into = Vec::with_capacity(columns.len());
-        for column in &columns {
-            match column.0.as_slice() {
-                [part] if part.as_ident().is_some() => into.extend(part.as_ident().map(|name| self.named(name))),
-                _ => return Err(refused(&format!("'{column}' is no column to insert into"))),
-            }
-        }
-        if partitioned.is_some() {
-            return Err(refused(PARTITION_USAGE));
-        }
-        let write = TableWrite::insert(if overwrite { SaveMode::Overwrite } else { SaveMode::Append }, into);
-        let insert =
-            Box::new(Insert { table: self.table(&name)?, write, partition: None, is_by_name: false, alias: None });
-        Ok(Asked::MoreRows { insert, query: Query::Version1(query) })
-    }
 }
 
 impl Insert {

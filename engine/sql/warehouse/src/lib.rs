@@ -1,34 +1,16 @@
-//! Statements of people over the tables of a warehouse, for the shell and for the gateway. Edge.
+//! Statements over the tables of a warehouse, for the shell and for the gateways. Edge.
 //!
-//! A process opens one [`Warehouse`]; each client has a [`Session`] in it, which prepares statements and runs them. `statement`
-//! says what one asks for, `names` what its names mean while it runs, `older` those of older versions, `view` plans what stands
-//! behind a view, `shown` makes the answers of SHOW and DESCRIBE, `writes` puts rows into tables, `changes` makes queries of
-//! UPDATE and its like, which `changing` applies, `grammar` reads statements, `delta_lake` those that no parser has,
-//! `commands` is what a session does with all of
-//! them, `transaction` what it keeps from BEGIN to COMMIT, which are in `block`, `grants` says who may run what, `mistakes`
-//! explains what went wrong, at its place. `rules` changes policies and masks.
-//! `rows` is how a query gets its rows, for
-//! which `remembered` has answers that would be the same again, and `parts` divides them among readers.
-//! `upkeep` keeps tables in order for those who own them, and `beside`
-//! does so by itself after commits.
+//! A process opens one [`Warehouse`], and each client has a [`Session`] in it. A parsed statement is bound (`bind`, `bound`), its
+//! query is planned (`view`, `names`), it is authorized (`grants`), and `session` calls its command.
 //!
-//! The types of `$1` and so on are in `parameters`, `inserts` reads an INSERT, and `dropping` takes tables and schemas away.
-//! `describing` answers SHOW CREATE TABLE and DESCRIBE DETAIL, and `dependents` finds views that lose a table.
-//! `program` is what only the warehouse of one PySpark program has, and `placement` has its queries and writes run on workers.
-//! `cache` keeps the rows of queries for a session, and `branches` has the warehouse as a branch sees it.
-//! `creating` makes tables, `locations` finds their places, and `altering` changes their metadata.
-//! `file_tables` has the tables that are no Delta tables, and `input_files` lists what a query reads.
-//! `routines` has variables, scripts and functions written in SQL.
-//! `postgres` has the search path and the parameters of PostgreSQL's language, `assignment` gives its values the types of their
-//! columns, and `column_types` reads the types that Delta tables lack.
-//! `copying` takes rows that a client streams.
-//! `temporary` has the tables of one session, and `materialized` the tables that keep their query.
-//! Never here: protocols of clients, how an answer is printed.
+//! Never here: the grammar, protocols of clients, how an answer is printed.
 
 mod altering;
 mod assignment;
 mod beside;
+mod bind;
 mod block;
+mod bound;
 mod branches;
 mod cache;
 mod changes;
@@ -45,7 +27,6 @@ mod describing;
 mod dropping;
 mod eval_mode;
 mod file_tables;
-mod grammar;
 mod grants;
 mod input_files;
 mod inserts;
@@ -63,12 +44,12 @@ mod postgres;
 mod program;
 mod query;
 mod remembered;
+mod roles;
 mod routines;
 mod rows;
 mod rules;
 mod session;
 mod shown;
-mod statement;
 mod temporary;
 #[cfg(test)]
 mod tests;
@@ -98,20 +79,19 @@ pub use lake_engine_tables::catalog::{Grants, Groups, Outside, Right, Scope, Use
 pub use lake_engine_tables::isolation::IsolationLevel;
 use lake_job::{Language, StorageProfile, TableName};
 
+pub use self::bind::{parse, parse_error};
+use self::bound::BoundStatement;
 pub use self::cache::ORDER_SENSITIVE;
-pub use self::changes::{ChangeClause, ChangeStatement, Predicate, RowAction, When};
 pub use self::char_types::string_type;
 pub use self::copying::CopyTarget;
 pub use self::file_tables::{FileStorage, ResolveOptions};
 pub use self::mistakes::place;
 pub use self::parts::Part;
-pub use self::postgres::ParsedStatement;
 use self::query::Query;
 pub use self::remembered::AnswerCounts;
 pub use self::routines::{Interpretation, LocalVariables, ResultSet};
-pub use self::session::{PinnedQuery, Session, TreeStatement};
-pub use self::shown::matches_pattern;
-use self::statement::Asked;
+pub use self::session::{PinnedQuery, Session};
+pub use self::shown::{SPARK_CATALOG, find_column, matches_pattern};
 pub use self::upkeep::{Upkeep, Work};
 pub use self::warehouse::Warehouse;
 pub use self::writes::{Creation, Matching, SaveMode, TableWrite, parse_transaction};
@@ -183,11 +163,11 @@ impl Entry {
     /// The query of a view or a materialized view; `None` for a table.
     pub fn query(&self) -> Option<String> {
         let text = self.columns.metadata().get(DEFINITION)?;
-        match self.languages().iter().find_map(|language| view::parse(*language, text).ok()) {
-            Some((Query::Version1(query), _)) => Some(query.to_string()),
-            Some((Query::Tree(_), clauses)) => text.get(clauses.query_start..).map(str::to_owned),
-            None => Some(text.clone()),
-        }
+        let query = |language: &Language| match view::parse(*language, text).ok()? {
+            (Query::Version1(query), _) => Some(query.to_string()),
+            (Query::Tree(_), _) => text.get(view::written_parts(*language, text)?.2).map(str::to_owned),
+        };
+        Some(self.languages().iter().find_map(query).unwrap_or_else(|| text.clone()))
     }
 
     /// The tables and views that the query of a view names; none for a table.
@@ -233,7 +213,7 @@ pub enum EntryKind {
 /// A statement that can be run many times.
 #[derive(Debug, Clone)]
 pub struct Prepared {
-    asked: Arc<Asked>,
+    statement: Arc<BoundStatement>,
     /// As its client has written it.
     text: Arc<str>,
     columns: SchemaRef,
@@ -257,7 +237,7 @@ impl Prepared {
 
     /// Whether it is a query, which gives rows even when it has no columns.
     pub fn is_query(&self) -> bool {
-        matches!(*self.asked, Asked::Rows(_))
+        matches!(*self.statement, BoundStatement::Query(_))
     }
 
     /// The same statement with the text that the journal shows, where it is a part of what its client has written.

@@ -15,11 +15,11 @@ use lake_job::TableName;
 use url::Url;
 
 use super::Answer;
+use super::bound::refused;
 use super::commands::done;
-use super::grammar::NewSchema;
 use super::session::Session;
-use super::statement::refused;
 use super::transaction::Sight;
+use crate::bound::CreateSchema;
 
 /// The place of a table that a statement makes or writes.
 pub(super) struct Placement {
@@ -48,7 +48,7 @@ impl Session {
         let (is_taken, mut edits) = (found.is_some(), Vec::new());
         if !is_taken && sight.objects.location(name).is_some() {
             // Its folder was removed, and its name and rights are still another user's.
-            sight.objects.grants.check(&self.caller.user, Right::Own, &Scope::Table(name.clone()))?;
+            sight.objects.grants.check(&self.user(), Right::Own, &Scope::Table(name.clone()))?;
         }
         let current = tables.location_by(&sight.objects, name);
         let url = match location {
@@ -60,7 +60,7 @@ impl Session {
                 // A table that was written by its path has the name of its folder, which it now gets for good.
                 if !sight.objects.places.contains_key(name) && !tables.is_elsewhere(name) {
                     if is_taken {
-                        sight.objects.grants.check(&self.caller.user, Right::Own, &Scope::Table(name.clone()))?;
+                        sight.objects.grants.check(&self.user(), Right::Own, &Scope::Table(name.clone()))?;
                     }
                     tables.check_location(&url)?;
                     edits.push(self.registration(name, &url, false));
@@ -80,7 +80,7 @@ impl Session {
                 tables.check_location(&url)?;
                 if tables.path_below_root(&url).is_some() {
                     // The folder may be that of any table, now or later.
-                    sight.objects.grants.check(&self.caller.user, Right::Own, &Scope::Warehouse)?;
+                    sight.objects.grants.check(&self.user(), Right::Own, &Scope::Warehouse)?;
                 }
                 // The name may be left over from a folder that was removed.
                 if let Some(Place::At(path) | Place::Located { url: path, .. }) = sight.objects.places.get(name) {
@@ -93,7 +93,7 @@ impl Session {
         }
         if !edits.is_empty() {
             super::writes::check_name(name)?;
-            sight.objects.grants.check(&self.caller.user, Right::Create, &Scope::Schema(name.schema.clone()))?;
+            sight.objects.grants.check(&self.user(), Right::Create, &Scope::Schema(name.schema.clone()))?;
             sight.objects = sight.objects.after_all(&edits)?.into();
         }
         let is_in_transaction = self.transaction().is_some();
@@ -125,8 +125,8 @@ impl Session {
     }
 
     /// CREATE SCHEMA. One that is there stays as it is.
-    pub(super) async fn create_schema(&self, schema: &NewSchema) -> Result<Answer> {
-        let (NewSchema { name, otherwise, comment, location, properties }, sight) = (schema, self.sight().await?);
+    pub(super) async fn create_schema(&self, schema: &CreateSchema) -> Result<Answer> {
+        let (CreateSchema { name, otherwise, comment, location, properties }, sight) = (schema, self.sight().await?);
         // For a program, a folder that it has written by a path is no schema yet.
         let is_there = sight.objects.schemas.contains_key(name)
             || (!self.warehouse.is_private() && self.has_schema(&sight, name).await?);

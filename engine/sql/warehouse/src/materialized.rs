@@ -14,14 +14,15 @@ use lake_engine_delta::CONFLICT;
 use lake_engine_tables::catalog::{Edit, Objects, Otherwise, View};
 use lake_job::{Language, TableName};
 
+use super::bound::refused;
 use super::commands::done;
-use super::grammar::{TableClauses, ViewClauses};
 use super::names::Own;
 use super::query::Query;
 use super::session::Session;
-use super::statement::{Reading, refused};
 use super::view::{self, Planned, as_stored, with_columns, with_listed_columns};
 use super::{Answer, with_definition, writes};
+use crate::bind::Binder;
+use crate::bound::{TableClauses, ViewClauses};
 
 /// In the place of a column's name. Its comment is a JSON array of the statement and the metadata of the view.
 const DEFINITION: &str = ".materializedView";
@@ -82,8 +83,8 @@ impl Session {
         otherwise: Otherwise,
     ) -> Result<Answer> {
         let (names, schema) = (self.names().await?, self.schema());
-        let reading = Reading { language: self.language, schema: &schema };
-        if query.tables().iter().any(|table| reading.table(&table.name).is_ok_and(|read| names.is_own(&read))) {
+        let binder = Binder { language: self.language, schema: &schema };
+        if query.tables().iter().any(|table| binder.object_table(&table.name).is_ok_and(|read| names.is_own(&read))) {
             return Err(refused("materialized views must not use temporary tables or views"));
         }
         let Planned { context, plan, has_time } = planned;

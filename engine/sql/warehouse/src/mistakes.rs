@@ -8,9 +8,9 @@ use lake_engine_base::{EngineError, places};
 use lake_engine_tables::catalog::{Outside, named};
 use lake_job::TableName;
 
+use super::bound::PUBLIC;
 use super::names::Names;
 use super::query::{Query, TableReference};
-use super::statement::PUBLIC;
 use super::{Entry, EntryKind};
 
 /// Names that a message lists.

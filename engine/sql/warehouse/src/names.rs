@@ -26,11 +26,11 @@ use lake_macros::async_impl;
 use lake_syntax::{Plan, Query};
 use parking_lot::Mutex;
 
+use super::bound::PUBLIC;
 use super::cache::CacheEntry;
 use super::changes::NUMBERED;
 use super::older::Older;
 use super::routines::{LocalVariables, Routines};
-use super::statement::PUBLIC;
 use super::temporary::TemporaryTable;
 use super::transaction::Sight;
 use super::warehouse::Warehouse;

@@ -13,9 +13,9 @@ use lake_engine_delta::{DeltaTableProvider, Wanted, as_it_was, schemas_since};
 use lake_job::{Language, TableName};
 use lake_macros::async_impl;
 
+use super::bound::{PUBLIC, refused};
 use super::delta_lake::feed_key;
 use super::names::Names;
-use super::statement::{PUBLIC, refused};
 use super::view::as_read_in;
 
 /// The schema in which plans look for them.

@@ -125,7 +125,6 @@ mod tests {
     use arrow::datatypes::Field;
     use datafusion::prelude::SessionContext;
     use datafusion::sql::sqlparser::ast::Statement;
-    use lake_job::Language;
 
     use super::*;
 
@@ -146,7 +145,7 @@ mod tests {
 
     #[test]
     fn a_parameter_that_is_inserted_has_the_type_of_its_column() {
-        let parsed = lake_job_sql::parse_statement(Language::DataFusion, "VALUES ($1, 7), ($2, $3)").unwrap();
+        let parsed = lake_job_sql::parse_statement("VALUES ($1, 7), ($2, $3)").unwrap();
         let Statement::Query(query) = parsed else { panic!("no query") };
         let columns = [("id", DataType::Int64), ("day", DataType::Date32)];
         let table = Schema::new(columns.map(|(name, kind)| Field::new(name, kind, true)).to_vec());

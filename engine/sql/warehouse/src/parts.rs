@@ -17,10 +17,10 @@ use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_proto::ErrorClass;
 
 use super::Prepared;
+use super::bound::BoundStatement;
 use super::names::Names;
 use super::query::Query;
 use super::session::Session;
-use super::statement::Asked;
 use super::view::{Planned, plan};
 
 /// Each part is a query, which takes a moment to be planned.
@@ -44,7 +44,7 @@ impl Session {
     /// # Errors
     /// As [`Session::run`].
     pub async fn parts(&self, prepared: &Prepared, parameters: Vec<ScalarValue>) -> Result<Vec<Part>> {
-        let query = prepared.asked.query().filter(|_| matches!(*prepared.asked, Asked::Rows(_)));
+        let query = prepared.statement.query().filter(|_| matches!(*prepared.statement, BoundStatement::Query(_)));
         // What is wrong with the parameters is for the one who reads the rows. A limit is for all of them together.
         let may_have_parts = parameters.len() == prepared.parameters.len() && self.warehouse.most_rows().is_none();
         let Some(query) = query.filter(|_| may_have_parts) else { return Ok(Vec::new()) };
@@ -70,7 +70,7 @@ impl Session {
     }
 
     async fn planned_at(&self, moment: DateTime<Utc>, query: &Query, parameters: &[ScalarValue]) -> Result<Planned> {
-        let (sight, caller) = (self.sight().await?, self.caller.clone());
+        let (sight, caller) = (self.sight().await?, self.caller());
         let names = Names::new(self.warehouse.clone(), sight, caller, self.own(), moment);
         let context = self.query_context();
         let mut planned = Box::pin(plan(context, &names, query)).await?;

@@ -56,13 +56,8 @@ impl Query {
     }
 }
 
-/// A name in Spark's SQL, where quotes make no difference.
-pub(super) fn object_name(parts: &[String]) -> ObjectName {
-    ObjectName::from(parts.iter().map(Ident::new).collect::<Vec<_>>())
-}
-
 /// A name whose case counts, unless its language ignores quotes.
-pub(super) fn exact_name(parts: &[String]) -> ObjectName {
+pub(crate) fn exact_name(parts: &[String]) -> ObjectName {
     ObjectName::from(parts.iter().map(|part| Ident::with_quote('"', part)).collect::<Vec<_>>())
 }
 

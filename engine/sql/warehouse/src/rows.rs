@@ -30,7 +30,6 @@ use lake_proto::pools::Pool;
 use lake_proto::{ErrorClass, quantity};
 use parking_lot::Mutex;
 
-use super::grammar::without_leading_comments;
 use super::remembered::Question;
 use super::session::{Session, fingerprint};
 use super::view::{Planned, PlannedView};
@@ -50,7 +49,7 @@ impl Session {
         let is_work = needs_place(query)?;
         let has_defaults = Switches::of(context.state_ref().read().config_options()) == Switches::default();
         let answers = self.warehouse.answers().filter(|_| is_work && has_defaults && self.may_remember_answers());
-        let question = answers.and_then(|_| Question::of(&self.caller.user, self.language, planned));
+        let question = answers.and_then(|_| Question::of(&self.user(), self.language, planned));
         if let (Some(answers), Some(question)) = (answers, &question)
             && let Some(rows) = answers.find(question)?
         {
@@ -80,8 +79,8 @@ impl Session {
             rows = Box::pin(self.warehouse.program_rows(context, query, &plan, &prepared.text)).await?;
         } else if let Some(cluster) = self.warehouse.cluster.get() {
             // Tools such as dbt begin each statement with a comment that would fill its label.
-            let text = Some(without_leading_comments(&prepared.text)).filter(|text| !text.is_empty());
-            let text = text.unwrap_or(&prepared.text);
+            let text =
+                prepared.text.get(lake_syntax::Parser::head(&prepared.text).position().offset..).unwrap_or_default();
             rows = Box::pin(cluster.rows(self.pool(), context, query, (&plan, trial), text)).await?;
             self.was_on_cluster.store(rows.is_some(), Ordering::Relaxed);
             if is_trial && rows.is_none() {
@@ -126,7 +125,7 @@ impl Session {
     /// The pool of its user; `None` where no pools are defined.
     pub fn pool(&self) -> Option<&Pool> {
         let queue = self.warehouse.queue().filter(|queue| queue.pools().are_configured())?;
-        Some(queue.pool(&self.caller.user).as_ref())
+        Some(queue.pool(&self.login.user).as_ref())
     }
 
     /// Waits until a query of this client may run. It may at once while another one has the place that they share.
@@ -146,7 +145,7 @@ impl Session {
                     watch.wait(number);
                     self.queue_number.send_replace(number);
                 };
-                Arc::new(queue.enter(&self.caller.user, size, report).await?)
+                Arc::new(queue.enter(&self.login.user, size, report).await?)
             }
         };
         if let Some(shared) = shared {

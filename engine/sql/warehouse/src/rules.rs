@@ -7,10 +7,10 @@ use arrow::datatypes::Schema;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::catalog::{Edit, Objects, Outside, Restriction, RuleEdit};
 use lake_job::TableName;
+use lake_syntax::Alteration;
 
-use super::grammar::Alteration;
+use super::bound::refused;
 use super::session::Session;
-use super::statement::refused;
 use super::transaction::Sight;
 use super::view;
 

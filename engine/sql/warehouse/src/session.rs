@@ -3,6 +3,7 @@
 mod audit;
 mod explain;
 mod frames;
+mod identity;
 mod pinned;
 mod queries;
 mod sensitive;
@@ -24,19 +25,21 @@ use lake_engine_activity::journal::Watch;
 use lake_engine_activity::queue::{Place, Size};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::memory::Account;
+use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::CONFLICT;
 use lake_engine_delta::transaction::publication::RACE;
 use lake_engine_session::{planning, unread};
 use lake_engine_sql::legacy_times::POLICY;
 use lake_engine_sql::rounding::rounded;
-use lake_engine_tables::catalog::{User, View};
-use lake_job::{Language, TableName};
+use lake_engine_tables::catalog::View;
+use lake_job::{AsOf, Language, TableName};
+use lake_syntax::{Statement, StatementKind, Tree};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-pub use self::frames::TreeStatement;
 pub use self::pinned::PinnedQuery;
+use super::bound::{BoundStatement, PUBLIC};
 use super::cache::CacheEntry;
 use super::column_metadata::{annotated, with_declared_types};
 use super::commands::done;
@@ -44,19 +47,22 @@ use super::file_tables::ResolveOptions;
 use super::names::{Names, Own, ReaderSettings};
 use super::routines::{LocalVariables, Routines};
 use super::rows::check_columns;
-use super::statement::{Asked, PUBLIC, Reading};
 use super::temporary::TemporaryTable;
 use super::transaction::Transaction;
 use super::view::{Planned, as_stored};
 use super::warehouse::Warehouse;
 use super::{Answer, Prepared, Upkeep, postgres, shown, writes};
+use crate::bind::Binder;
+use crate::upkeep::Work;
+use crate::{bind, roles};
 
 const CLAMPS_CHANGES: &str = "spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled";
 
 /// One client's: settings, current schema, temporary views. Sessions share nothing else but the warehouse.
 pub struct Session {
     pub(super) warehouse: Arc<Warehouse>,
-    pub(super) caller: Arc<Caller>,
+    pub(super) login: Arc<Caller>,
+    role: Mutex<Option<String>>,
     pub(super) language: Language,
     pub(super) context: SessionContext,
     /// Set when its client expects the answers of Delta Lake.
@@ -97,7 +103,8 @@ impl Session {
         let (queue_number, shared_place, place_of_parts) = (watch::Sender::new(0), OnceLock::new(), Mutex::default());
         Ok(Self {
             warehouse,
-            caller: Arc::new(caller),
+            login: Arc::new(caller),
+            role: Mutex::default(),
             language,
             context,
             delta_answers: OnceLock::new(),
@@ -144,11 +151,6 @@ impl Session {
         self.warning.lock().take()
     }
 
-    /// For whom its statements run.
-    pub fn user(&self) -> &User {
-        &self.caller.user
-    }
-
     /// For doors that register tables and functions of their own, such as `pg_catalog`. Tables of the warehouse are found by
     /// statements, not here.
     pub fn context(&self) -> &SessionContext {
@@ -178,58 +180,87 @@ impl Session {
     /// # Errors
     /// What is wrong with it; the message begins with the place where that is known, see [`super::place`].
     pub async fn prepare(&self, text: &str) -> Result<Prepared> {
+        self.prepare_statement(self.parse(text)?).await
+    }
+
+    /// Reads exactly one statement. `IDENTIFIER(…)` gets its value first.
+    ///
+    /// # Errors
+    /// As [`bind::parse`].
+    pub fn parse(&self, text: &str) -> Result<Statement> {
+        let text = self.expand_identifiers(text)?;
+        if self.is_interpreted(&text) {
+            return Ok(Statement::new(StatementKind::Script, Tree::default(), &text));
+        }
+        bind::parse(self.language, &text)
+    }
+
+    /// As [`Self::prepare`].
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub async fn prepare_statement(&self, statement: Statement) -> Result<Prepared> {
         if self.language == Language::Postgres {
-            return Box::pin(self.prepare_postgres(self.parse_postgres(text)?, &[], &[])).await;
+            return Box::pin(self.prepare_postgres(statement, &[], &[])).await;
         }
-        let text = &*self.expand_identifiers(text)?;
-        if let Some(asked) = self.parse_function_statement(text)? {
-            return self.prepare_asked(asked, text).await;
-        }
-        let mut asked = self.parse(text, &self.schema())?;
-        self.find_altered_view(&mut asked);
-        self.name_as_written(&mut asked, text);
-        self.prepare_asked(asked, text).await
+        let text = statement.text.clone();
+        let mut statement = self.bind(statement)?;
+        self.find_altered_view(&mut statement);
+        self.name_as_written(&mut statement, &text);
+        self.prepare_bound(statement, &text).await
     }
 
-    /// Names without a schema are in this one.
-    pub(super) fn parse(&self, text: &str, schema: &str) -> Result<Asked> {
-        match self.parse_upkeep(text, schema)? {
-            Some(asked) => Ok(asked),
-            None => Reading { language: self.language, schema }.parse(text),
+    /// Binds a statement in the schema and the time zone of the session.
+    pub(super) fn bind(&self, statement: Statement) -> Result<BoundStatement> {
+        let mut statement = Binder { language: self.language, schema: &self.schema() }.bind(statement)?;
+        if let BoundStatement::Maintenance(Upkeep { work: Work::Restore { then, .. }, .. }) = &mut statement
+            && let AsOf::Time(local) = *then
+        {
+            *then = AsOf::Instant(Zone::of(self.context.state_ref().read().config_options())?.instant(local));
         }
+        Ok(statement)
     }
 
-    async fn plan_asked(&self, asked: Arc<Asked>, text: &str) -> Result<Prepared> {
-        let planned = match (&*asked, asked.query()) {
-            (Asked::Rework(change), _) => Some(Account::current().scope(Box::pin(self.found(change))).await?.planned),
-            (_, Some(query)) => Some(Account::current().scope(Box::pin(self.plan_statement(&asked, query))).await?),
+    async fn plan_bound(&self, statement: Arc<BoundStatement>, text: &str) -> Result<Prepared> {
+        let planned = match (&*statement, statement.query()) {
+            (BoundStatement::ChangeRows(change), _) => {
+                Some(Account::current().scope(Box::pin(self.found(change))).await?.planned)
+            }
+            (_, Some(query)) => Some(Account::current().scope(Box::pin(self.plan_statement(&statement, query))).await?),
             (_, None) => None,
         };
         let parameters = match &planned {
             Some(planned) if self.language == Language::Postgres => postgres::parameters::inferred(&planned.plan)?,
-            Some(planned) => Box::pin(self.parameter_types(&asked, &planned.plan)).await?,
+            Some(planned) => Box::pin(self.parameter_types(&statement, &planned.plan)).await?,
             None => Vec::new(),
         };
-        let columns = match (&*asked, &planned) {
-            (Asked::Rows(_), Some(planned)) if self.language == Language::Spark => {
+        let columns = match (&*statement, &planned) {
+            (BoundStatement::Query(_), Some(planned)) if self.language == Language::Spark => {
                 annotated(columns(planned, &parameters)?.as_ref(), &planned.plan, &[])
             }
-            (Asked::Rows(_), Some(planned)) => columns(planned, &parameters)?,
-            (Asked::Explanation { .. }, _) => LogicalPlan::explain_schema(),
-            (Asked::Tables { .. } | Asked::Views { .. }, _) => shown::texts(shown::TABLES),
-            (Asked::Definition(_), _) => shown::texts(shown::DEFINITION),
-            (Asked::Schemas, _) => shown::texts(shown::SCHEMAS),
-            (Asked::Columns(_) | Asked::QueryColumns(_), _) => shown::texts(shown::COLUMNS),
-            (Asked::History { .. }, _) => shown::history_columns(),
-            (Asked::Detail(_), _) => shown::detail_columns(),
-            (Asked::Upkeep(Upkeep { is_dry_run: true, .. }), _) if !self.answers_as_delta() => {
+            (BoundStatement::Query(_), Some(planned)) => columns(planned, &parameters)?,
+            (BoundStatement::Explain { .. }, _) => LogicalPlan::explain_schema(),
+            (BoundStatement::ShowTables { .. } | BoundStatement::ShowViews { .. }, _) => shown::texts(shown::TABLES),
+            (BoundStatement::ShowCreate(_), _) => shown::texts(shown::DEFINITION),
+            (BoundStatement::ShowSchemas, _) => shown::texts(shown::SCHEMAS),
+            (BoundStatement::ShowCatalogs(_), _) => shown::texts(shown::CATALOGS),
+            (BoundStatement::ShowGrants { .. }, _) => shown::texts(roles::GRANT_COLUMNS),
+            (
+                BoundStatement::DescribeTable(_)
+                | BoundStatement::DescribeColumn(..)
+                | BoundStatement::DescribeQuery(_),
+                _,
+            ) => shown::texts(shown::COLUMNS),
+            (BoundStatement::DescribeHistory { .. }, _) => shown::history_columns(),
+            (BoundStatement::DescribeDetail(_), _) => shown::detail_columns(),
+            (BoundStatement::Maintenance(Upkeep { is_dry_run: true, .. }), _) if !self.answers_as_delta() => {
                 shown::texts(shown::TRIAL)
             }
             _ => Arc::new(Schema::empty()),
         };
-        let is_checked = matches!(*asked, Asked::Rows(_));
+        let is_checked = matches!(*statement, BoundStatement::Query(_));
         let fingerprint = planned.as_ref().filter(|_| is_checked).map(fingerprint);
-        Ok(Prepared { asked, text: text.into(), columns, parameters, fingerprint, part: None })
+        Ok(Prepared { statement, text: text.into(), columns, parameters, fingerprint, part: None })
     }
 
     /// Runs it over the tables as they are now. Dropping the answer's stream cancels the query and frees everything.
@@ -238,20 +269,20 @@ impl Session {
     /// What is wrong with the statement by now; `denied` (code `no-right`) when its user may not run it; those of the store. What
     /// a query meets on its way is in its stream.
     pub async fn run(&self, prepared: &Prepared, parameters: Vec<ScalarValue>) -> Result<Answer> {
-        let running = self.warehouse.journal.begin(self.event(&prepared.asked, &prepared.text));
+        let running = self.warehouse.journal.begin(self.event(&prepared.statement, &prepared.text));
         let watch = running.watch();
-        let changed = Box::pin(self.changed_location(&prepared.asked)).await;
-        let account = Account::open().with_quota(self.warehouse.quota(&self.caller.user));
+        let changed = Box::pin(self.changed_location(&prepared.statement)).await;
+        let account = Account::open().with_quota(self.warehouse.quota(&self.login.user));
         let start = account.scope(Box::pin(self.redacting(Box::pin(self.start(prepared, parameters, &watch)))));
         // The rows of other statements report a commit, which a kill must not turn into a failure.
-        let is_query = matches!(*prepared.asked, Asked::Rows(_) | Asked::Explanation { .. });
+        let is_query = matches!(*prepared.statement, BoundStatement::Query(_) | BoundStatement::Explain { .. });
         let answer = running.answer(start).await;
         self.end_statement();
         let answer = match answer? {
             Answer::Rows(rows) if is_query => Answer::Rows(account.stream(rows)),
             answer => answer,
         };
-        self.invalidate_caches(&prepared.asked, changed.as_deref());
+        self.invalidate_caches(&prepared.statement, changed.as_deref());
         Ok(match (answer, self.warehouse.longest_pause()) {
             (Answer::Rows(rows), Some(longest_pause)) => Answer::Rows(unread::limited(rows, longest_pause)),
             (answer, _) => answer,
@@ -266,24 +297,26 @@ impl Session {
         }
         let bound;
         let (prepared, parameters) = if self.language == Language::Postgres && expected > 0 {
-            let asked = Arc::new(postgres::parameters::bind(&prepared.asked, &prepared.parameters, &parameters)?);
-            bound = Prepared { asked, ..prepared.clone() };
+            let statement =
+                Arc::new(postgres::parameters::bind(&prepared.statement, &prepared.parameters, &parameters)?);
+            bound = Prepared { statement, ..prepared.clone() };
             (&bound, Vec::new())
         } else {
             (prepared, parameters)
         };
-        Box::pin(self.permit(&prepared.asked)).await?;
-        if prepared.asked.is_work() || (prepared.asked.query().is_some() && self.has_pending_cache()) {
+        Box::pin(self.permit(&prepared.statement)).await?;
+        if prepared.statement.is_work() || (prepared.statement.query().is_some() && self.has_pending_cache()) {
             self.take_place(watch, Size::Large, self.shared_place.get()).await?;
         }
-        let _held = Box::pin(self.hold(&prepared.asked)).await?;
-        if let Asked::Rework(change) = prepared.asked.as_ref() {
-            return Box::pin(self.rework(change, &parameters)).await;
+        let _held = Box::pin(self.hold(&prepared.statement)).await?;
+        if let BoundStatement::ChangeRows(change) = prepared.statement.as_ref() {
+            return Box::pin(self.change_rows(change, &parameters)).await;
         }
-        if let Asked::Write { name, query, write } = prepared.asked.as_ref() {
-            return Box::pin(self.save_rows(&prepared.asked, name, query, write)).await;
+        if let BoundStatement::Write { name, query, write } = prepared.statement.as_ref() {
+            return Box::pin(self.save_rows(&prepared.statement, name, query, write)).await;
         }
-        let is_write = matches!(*prepared.asked, Asked::MoreRows { .. } | Asked::NewTable { .. });
+        let is_write =
+            matches!(*prepared.statement, BoundStatement::Insert { .. } | BoundStatement::CreateTable { .. });
         let mut attempt = 0;
         loop {
             attempt += 1;
@@ -297,9 +330,9 @@ impl Session {
     }
 
     async fn plan_and_run(&self, prepared: &Prepared, parameters: Vec<ScalarValue>, watch: &Watch) -> Result<Answer> {
-        let planned = match prepared.asked.query() {
+        let planned = match prepared.statement.query() {
             Some(query) => {
-                let mut planned = Box::pin(self.plan_statement(&prepared.asked, query)).await?;
+                let mut planned = Box::pin(self.plan_statement(&prepared.statement, query)).await?;
                 if !parameters.is_empty() {
                     if prepared.fingerprint.is_some_and(|before| before != fingerprint(&planned)) {
                         // Before the values are in it, because these may give its columns other types.
@@ -327,38 +360,41 @@ impl Session {
                     other => other,
                 })
             }
-            Some(planned) => Box::pin(self.run_planned(&prepared.asked, planned)).await,
-            None => Box::pin(self.run_command(&prepared.asked)).await,
+            Some(planned) => Box::pin(self.run_planned(&prepared.statement, planned)).await,
+            None => Box::pin(self.run_command(&prepared.statement)).await,
         }
     }
 
-    async fn run_planned(&self, asked: &Asked, mut planned: Planned) -> Result<Answer> {
-        if matches!(asked, Asked::QueryColumns(_) | Asked::NewTable { .. } | Asked::Alter { .. }) {
+    async fn run_planned(&self, statement: &BoundStatement, mut planned: Planned) -> Result<Answer> {
+        if matches!(
+            statement,
+            BoundStatement::DescribeQuery(_) | BoundStatement::CreateTable { .. } | BoundStatement::AlterTable { .. }
+        ) {
             planned.plan = as_stored(planned.plan, self.language)?;
         }
-        match asked {
-            Asked::Explanation { verbose, analyze, format, .. } => {
+        match statement {
+            BoundStatement::Explain { verbose, analyze, format, .. } => {
                 let options = ExplainOption::default().with_verbose(*verbose).with_analyze(*analyze);
                 Box::pin(self.explain(planned, options.with_format(format.clone()))).await
             }
-            Asked::QueryColumns(_) => {
+            BoundStatement::DescribeQuery(_) => {
                 stream(shown::columns(planning::columns(&planned.context, &planned.plan)?.as_ref())?)
             }
-            Asked::NewView { name, query, clauses, otherwise, .. } if clauses.is_materialized => {
+            BoundStatement::CreateView { name, query, clauses, otherwise, .. } if clauses.is_materialized => {
                 Box::pin(self.create_materialized(name, query, planned, clauses, *otherwise)).await
             }
-            Asked::NewView { name, query, clauses, otherwise, is_temporary, .. } => {
+            BoundStatement::CreateView { name, query, clauses, otherwise, is_temporary, .. } => {
                 if !is_temporary {
                     Box::pin(self.check_stored_query(query)).await?;
                 }
-                Box::pin(self.check_replacement(asked, &planned.plan)).await?;
+                Box::pin(self.check_replacement(statement, &planned.plan)).await?;
                 let view = self.define_view(planned, clauses, *is_temporary)?;
                 match is_temporary {
                     true => self.make_temporary_view(name, view, *otherwise),
                     false => Box::pin(self.make_view(name, view, clauses, *otherwise)).await,
                 }
             }
-            Asked::NewTable { name, query, clauses, otherwise, is_temporary, command } => {
+            BoundStatement::CreateTable { name, query, clauses, otherwise, is_temporary, command } => {
                 if !self.answers_as_delta() && self.language != Language::Postgres {
                     writes::check_names(query, &clauses.unnamed, name, &planned.plan)?;
                 }
@@ -371,64 +407,100 @@ impl Session {
                     false => Box::pin(self.make_table(name, planned, clauses, *otherwise, command)).await,
                 }
             }
-            Asked::Alter { name, alteration, otherwise, .. } => {
+            BoundStatement::AlterTable { name, alteration, otherwise, .. } => {
                 let added = planning::columns(&planned.context, &planned.plan)?;
                 Box::pin(self.alter(name, alteration, &added, *otherwise)).await
             }
-            Asked::MoreRows { insert, .. } => Box::pin(self.insert(insert, planned)).await,
+            BoundStatement::Insert { insert, .. } => Box::pin(self.insert(insert, planned)).await,
             _ => Err(EngineError::internal("a command was planned")),
         }
     }
 
-    async fn run_command(&self, asked: &Asked) -> Result<Answer> {
-        let batch = match asked {
-            Asked::Tables { schema } => shown::tables(&self.entries().await?, schema.as_deref().map(in_names))?,
-            Asked::Views { schema } => shown::views(&self.entries().await?, schema.as_deref().map(in_names))?,
-            Asked::Definition(name) => Box::pin(self.definition(name)).await?,
-            Asked::Detail(name) => Box::pin(self.detail(name)).await?,
-            Asked::Schemas => shown::schemas(&self.warehouse.schemas().await?)?,
-            Asked::Columns(name) => {
-                let names = self.names().await?;
-                let Some(table) = names.find(name).await? else { return Err(self.no_table(name).await) };
-                shown::columns(&table.schema())?
+    async fn run_command(&self, statement: &BoundStatement) -> Result<Answer> {
+        let batch = match statement {
+            BoundStatement::ShowTables { schema } => {
+                shown::tables(&self.entries().await?, schema.as_deref().map(in_names))?
             }
-            Asked::History { table, most } => self.history(table, *most).await?,
-            Asked::Delta(command) => return Box::pin(self.run_delta_command(command)).await,
-            Asked::Upkeep(upkeep) if self.answers_as_delta() => Box::pin(self.maintain_as_delta(upkeep)).await?,
-            Asked::Upkeep(upkeep) => {
+            BoundStatement::ShowViews { schema } => {
+                shown::views(&self.entries().await?, schema.as_deref().map(in_names))?
+            }
+            BoundStatement::ShowCreate(name) => Box::pin(self.definition(name)).await?,
+            BoundStatement::DescribeDetail(name) => Box::pin(self.detail(name)).await?,
+            BoundStatement::ShowSchemas => shown::schemas(&self.warehouse.schemas().await?)?,
+            BoundStatement::ShowCatalogs(pattern) => shown::catalogs(self.language, pattern.as_deref())?,
+            BoundStatement::ShowGrants { grantee, scopes } => {
+                let sight = self.sight().await?;
+                Box::pin(self.check_scopes(&sight, scopes)).await?;
+                roles::show_grants(&sight.objects.grants, &self.user(), grantee.as_ref(), scopes)?
+            }
+            BoundStatement::DescribeTable(name) => shown::columns(&*self.columns_of(name).await?)?,
+            BoundStatement::DescribeColumn(name, column) => {
+                shown::columns(&Schema::new([shown::find_column(&*self.columns_of(name).await?, column)?]))?
+            }
+            BoundStatement::DescribeHistory { table, most } => self.history(table, *most).await?,
+            BoundStatement::Delta(command) => return Box::pin(self.run_delta_command(command)).await,
+            BoundStatement::Maintenance(upkeep) if self.answers_as_delta() => {
+                Box::pin(self.maintain_as_delta(upkeep)).await?
+            }
+            BoundStatement::Maintenance(upkeep) => {
                 let words = Box::pin(self.keep_in_order(upkeep)).await?;
                 if !upkeep.is_dry_run {
                     return Ok(done(words.trim_end()));
                 }
                 shown::trial(&words)?
             }
-            Asked::MultiInsert(inserts) => return Box::pin(self.insert_all(inserts)).await,
-            Asked::Function(statement, text) => return Box::pin(self.run_function_statement(statement, text)).await,
-            Asked::Relations(command) => return Box::pin(self.run_relation_command(command)).await,
-            Asked::Truncate(name) => return Box::pin(self.truncate(name)).await,
-            Asked::DropTable { name, otherwise, is_purge } => {
+            BoundStatement::MultiInsert(inserts) => return Box::pin(self.insert_all(inserts)).await,
+            BoundStatement::Function(statement, text) => {
+                return Box::pin(self.run_function_statement(statement, text)).await;
+            }
+            BoundStatement::Relations(command) => return Box::pin(self.run_relation_command(command)).await,
+            BoundStatement::Truncate(name) => return Box::pin(self.truncate(name)).await,
+            BoundStatement::DropTable { name, otherwise, is_purge } => {
                 return Box::pin(self.drop_table(name, *otherwise, *is_purge)).await;
             }
-            Asked::Rename { from, to, is_temporary: true, .. } => return self.rename_temporary_view(from, to),
-            Asked::Rename { from, to, otherwise, .. } => return Box::pin(self.rename(from, to, *otherwise)).await,
-            Asked::Alter { name, alteration, otherwise, .. } => {
+            BoundStatement::Rename { from, to, is_temporary: true, .. } => return self.rename_temporary_view(from, to),
+            BoundStatement::Rename { from, to, otherwise, .. } => {
+                return Box::pin(self.rename(from, to, *otherwise)).await;
+            }
+            BoundStatement::AlterTable { name, alteration, otherwise, .. } => {
                 return Box::pin(self.alter(name, alteration, &Schema::empty(), *otherwise)).await;
             }
-            Asked::Register { name, clauses, otherwise } => {
+            BoundStatement::RegisterTable { name, clauses, otherwise } => {
                 return Box::pin(self.register_table(name, clauses, *otherwise)).await;
             }
-            Asked::NewSchema(schema) => return Box::pin(self.create_schema(schema)).await,
-            Asked::Refresh(name) => return Box::pin(self.refresh(name)).await,
-            Asked::Grant { grant, within } => return Box::pin(self.grant(grant, within)).await,
-            Asked::Change { edit, command } => return self.change(edit, command).await,
-            Asked::NoSchema { name, otherwise, is_cascade } => {
+            BoundStatement::CreateSchema(schema) => return Box::pin(self.create_schema(schema)).await,
+            BoundStatement::Refresh(name) => return Box::pin(self.refresh(name)).await,
+            BoundStatement::Grant { grant, within } => return Box::pin(self.grant(grant, within)).await,
+            BoundStatement::EditCatalog { edit, command } => return self.change(edit, command).await,
+            BoundStatement::DropSchema { name, otherwise, is_cascade } => {
                 return Box::pin(self.drop_schema(name, *otherwise, *is_cascade)).await;
             }
-            Asked::Schema(name) => {
+            BoundStatement::CreateRole { name, if_not_exists } => {
+                let edit = roles::create(&self.sight().await?.objects.grants, name, *if_not_exists)?;
+                return Box::pin(self.change(&edit, "CREATE ROLE")).await;
+            }
+            BoundStatement::SetRole(role) => {
+                if let Some(role) = role {
+                    Box::pin(self.check_role(role)).await?;
+                }
+                self.set_role(role.clone());
+                return Ok(done("SET"));
+            }
+            BoundStatement::UseCatalog(name) => {
+                let own = shown::catalog_name(self.language);
+                let missing = || {
+                    EngineError::not_found(
+                        "schema",
+                        format!("there is no catalogue '{name}': expected {own} [CATALOG_NOT_FOUND]"),
+                    )
+                };
+                return name.eq_ignore_ascii_case(own).then(|| done("SET")).ok_or_else(missing);
+            }
+            BoundStatement::UseSchema(name) => {
                 self.set_schema(name)?;
                 return Ok(done("SET"));
             }
-            Asked::TimeZone(zone) => {
+            BoundStatement::SetTimeZone(zone) => {
                 self.set_time_zone(zone)?;
                 return Ok(done("SET"));
             }
@@ -439,7 +511,7 @@ impl Session {
 
     /// What names mean to a statement that begins now.
     pub(super) async fn names(&self) -> Result<Arc<Names>> {
-        Ok(Names::new(self.warehouse.clone(), self.sight().await?, self.caller.clone(), self.own(), self.timestamp()))
+        Ok(Names::new(self.warehouse.clone(), self.sight().await?, self.caller(), self.own(), self.timestamp()))
     }
 
     pub(super) fn own(&self) -> Own {

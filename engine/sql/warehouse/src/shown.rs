@@ -3,20 +3,28 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray, TimestampMicrosecondArray};
+use arrow::datatypes::FieldRef;
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
+use lake_engine_base::EngineError;
 use lake_engine_base::Result;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_delta::Snapshot;
 use lake_engine_tables::maintain::Commit;
+use lake_job::Language;
 use lake_job::TableName;
 
 use super::char_types::string_type;
 use super::{Entry, EntryKind};
+use crate::bound::refused;
 
 /// Columns of SHOW TABLES.
 pub(super) const TABLES: &[&str] = &["schema", "name", "kind", "comment"];
 /// Of SHOW SCHEMAS.
 pub(super) const SCHEMAS: &[&str] = &["schema"];
+/// Of SHOW CATALOGS.
+pub(super) const CATALOGS: &[&str] = &["catalog"];
+/// What Spark calls the warehouse.
+pub const SPARK_CATALOG: &str = "spark_catalog";
 /// Of DESCRIBE.
 pub(super) const COLUMNS: &[&str] = &["column", "type", "null"];
 /// Of SHOW CREATE TABLE.
@@ -140,6 +148,31 @@ pub(super) fn columns(table: &Schema) -> Result<RecordBatch> {
     rows(COLUMNS, &table.fields().iter().map(row).collect::<Vec<_>>())
 }
 
+/// The column after the table in DESCRIBE.
+///
+/// # Errors
+/// `invalid-job` for one that is not there, and for a field of a struct, which Spark refuses too.
+pub fn find_column(table: &Schema, path: &[String]) -> Result<FieldRef> {
+    let [name] = path else { return Err(refused("DESCRIBE takes a whole column, and no field or qualifier")) };
+    let missing = || {
+        EngineError::invalid(
+            "sql-plan",
+            format!("there is no column '{name}': DESCRIBE lists all [UNRESOLVED_COLUMN.WITH_SUGGESTION]"),
+        )
+    };
+    table.fields().iter().find(|field| field.name().to_lowercase() == name.to_lowercase()).cloned().ok_or_else(missing)
+}
+
+/// The name of the only catalogue.
+pub(super) fn catalog_name(language: Language) -> &'static str {
+    if language == Language::Spark { SPARK_CATALOG } else { "lake" }
+}
+
+pub(super) fn catalogs(language: Language, pattern: Option<&str>) -> Result<RecordBatch> {
+    let name = Some(catalog_name(language)).filter(|name| matches_pattern(name, pattern));
+    rows(CATALOGS, name.map(|name| vec![Some(name.to_owned())]).as_slice())
+}
+
 /// What would be done, line by line: clients of some protocols get nothing of a command but its end.
 pub(super) fn trial(words: &str) -> Result<RecordBatch> {
     rows(TRIAL, &words.lines().map(|line| vec![Some(line.to_owned())]).collect::<Vec<_>>())
@@ -190,7 +223,7 @@ pub(super) fn texts(names: &[&str]) -> SchemaRef {
     Arc::new(Schema::new(names.iter().map(|name| Field::new(*name, DataType::Utf8, true)).collect::<Vec<_>>()))
 }
 
-fn rows(columns: &[&str], rows: &[Vec<Option<String>>]) -> Result<RecordBatch> {
+pub(super) fn rows(columns: &[&str], rows: &[Vec<Option<String>>]) -> Result<RecordBatch> {
     let column = |at: usize| -> ArrayRef {
         Arc::new(rows.iter().map(|row| row.get(at).cloned().flatten()).collect::<StringArray>())
     };

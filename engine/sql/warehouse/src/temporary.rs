@@ -17,10 +17,10 @@ use url::Url;
 
 use super::Answer;
 use super::commands::{done, made};
-use super::grammar::TableClauses;
 use super::postgres::modifiers::with_modifiers;
 use super::session::{Session, in_names};
 use super::view::Planned;
+use crate::bound::TableClauses;
 
 /// The schema of a temporary table whose name a table or view of the warehouse has, too.
 const PG_TEMP: &str = "pg_temp";

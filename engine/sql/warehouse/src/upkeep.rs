@@ -9,7 +9,6 @@ use std::time::Duration;
 use arrow::array::RecordBatch;
 use lake_engine_activity::Caller;
 use lake_engine_activity::audit::{Event, Kind};
-use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::catalog::{Right, User, named};
@@ -18,8 +17,8 @@ use lake_engine_tables::maintain::{
 };
 use lake_job::{AsOf, PinName, TableName};
 
+use super::bound::refused;
 use super::session::Session;
-use super::statement::{Asked, Reading, refused};
 use super::warehouse::Warehouse;
 use super::{Answer, shown, writes};
 
@@ -196,20 +195,6 @@ impl Warehouse {
 }
 
 impl Session {
-    /// A statement of Delta Lake that no parser has; `None` for any other.
-    pub(super) fn parse_upkeep(&self, text: &str, schema: &str) -> Result<Option<Asked>> {
-        let Some(mut asked) = Reading { language: self.language, schema }.of_delta_lake(text)? else {
-            return Ok(None);
-        };
-        if let Asked::Upkeep(Upkeep { work: Work::Restore { then, .. }, .. }) = &mut asked
-            && let AsOf::Time(local) = *then
-        {
-            let state = self.context.state_ref();
-            *then = AsOf::Instant(Zone::of(state.read().config_options())?.instant(local));
-        }
-        Ok(Some(asked))
-    }
-
     /// Does it, and gives what `lake table` prints.
     pub(super) async fn keep_in_order(&self, upkeep: &Upkeep) -> Result<String> {
         let is_in_transaction = self.transaction().is_some();
@@ -217,7 +202,7 @@ impl Session {
             return Err(refused("OPTIMIZE, VACUUM and RESTORE are no part of a transaction: COMMIT first"));
         }
         self.check_table(&upkeep.table).await?;
-        let words = Box::pin(self.warehouse.work(upkeep, &self.caller.user)).await;
+        let words = Box::pin(self.warehouse.work(upkeep, &self.user())).await;
         if !upkeep.is_dry_run {
             self.warehouse.forget_names().await;
         }
@@ -227,7 +212,7 @@ impl Session {
     /// The last commits of a table.
     pub(super) async fn history(&self, table: &TableName, most: usize) -> Result<RecordBatch> {
         self.check_table(table).await?;
-        shown::history(&Box::pin(self.warehouse.history(table, &self.caller.user, most)).await?.commits)
+        shown::history(&Box::pin(self.warehouse.history(table, &self.user(), most)).await?.commits)
     }
 
     /// Refuses what is no table of the warehouse, and says which one was meant.

@@ -7,6 +7,7 @@ mod postgres_types;
 mod restriction;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
@@ -40,17 +41,19 @@ use lake_engine_version1::byte_texts::with_bytes;
 use lake_engine_version1::doubles::beside_doubles;
 use lake_engine_version1::local_times::in_zone;
 use lake_job::{Language, TableName};
+use lake_syntax::{SCHEMA_EVOLUTION, StatementKind, ViewBody};
 
 pub(super) use self::restriction::restricted;
+use super::bound::{BoundStatement, PUBLIC};
 use super::column_types::typed_scan;
 use super::delta_lake::with_feeds;
 use super::file_tables::FileStorage;
-use super::grammar::{SCHEMA_EVOLUTION, ViewClauses};
 use super::mistakes;
 use super::names::{Catalogs, Names, Own};
 use super::postgres::search_path;
 use super::query::Query;
-use super::statement::{Asked, PUBLIC, Reading, unsupported};
+use crate::bind::Binder;
+use crate::bound::ViewClauses;
 
 /// The key among the metadata of a view's columns that has its mode. Older releases keep it when they write the catalogue.
 const ANSI: &str = "spark.sql.ansi.enabled";
@@ -116,7 +119,9 @@ pub(super) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
                 None => Box::pin(resolve_query(&state, &query)).await,
             }
         }
-        Query::Version1(_) if language != Language::DataFusion => return Err(unsupported()),
+        Query::Version1(_) if language != Language::DataFusion => {
+            return Err(EngineError::internal("a query of version 1 is in a session of another dialect"));
+        }
         Query::Version1(query) => {
             lake_job_sql::check_query(&query).map_err(|error| mistakes::located(error.into()))?;
             Box::pin(lake_engine_version1::planner::plan(&state, query)).await
@@ -200,10 +205,17 @@ pub(super) fn parse(language: Language, definition: &str) -> Result<(Query, Box<
         let query = lake_syntax::parse_query(definition).map_err(|error| EngineError::internal(error.to_string()))?;
         return Ok((query.into(), Box::default()));
     }
-    match (Reading { language, schema: PUBLIC }).parse(definition)? {
-        Asked::NewView { query, clauses, .. } => Ok((query, clauses)),
+    match (Binder { language, schema: PUBLIC }).bind_sql(definition)? {
+        BoundStatement::CreateView { query, clauses, .. } => Ok((query, clauses)),
         _ => Err(EngineError::internal("its definition is no CREATE VIEW")),
     }
+}
+
+/// The name in a definition that is not in version 1, the bytes of that name, and those of the query.
+pub(super) fn written_parts(language: Language, definition: &str) -> Option<(Vec<String>, Range<usize>, Range<usize>)> {
+    let StatementKind::CreateView(view) = crate::bind::parse(language, definition).ok()?.kind else { return None };
+    let ViewBody::Sql { root: _, name, query } = view.body else { return None };
+    Some((view.name, name, query))
 }
 
 /// As [`parse`], with the tables that the view was made with.

@@ -10,13 +10,13 @@ use lake_engine_session::planning;
 use lake_engine_tables::catalog::{Edit, Otherwise, View, name_taken};
 use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
+use lake_syntax::Alteration;
 
 use crate::Answer;
+use crate::bound::{BoundStatement, ViewClauses, refused};
 use crate::commands::done;
 use crate::file_tables::FileStorage;
-use crate::grammar::{Alteration, ViewClauses};
 use crate::session::Session;
-use crate::statement::{Asked, refused};
 use crate::view::{
     PROPERTY, Planned, PlannedView, QUERY_COLUMNS, TABLE_SCHEMAS, as_stored, reads_view, with_listed_columns,
     with_settings,
@@ -47,9 +47,9 @@ impl Session {
     }
 
     /// Refuses a statement in Spark's SQL that would destroy the view which it replaces.
-    pub(crate) async fn check_replacement(&self, asked: &Asked, plan: &LogicalPlan) -> Result<()> {
-        let (Asked::NewView { name, otherwise: Otherwise::Replace, is_temporary, .. }, Language::Spark) =
-            (asked, self.language)
+    pub(crate) async fn check_replacement(&self, statement: &BoundStatement, plan: &LogicalPlan) -> Result<()> {
+        let (BoundStatement::CreateView { name, otherwise: Otherwise::Replace, is_temporary, .. }, Language::Spark) =
+            (statement, self.language)
         else {
             return Ok(());
         };
@@ -79,10 +79,11 @@ impl Session {
     }
 
     /// Decides whether an ALTER whose name can be that of a temporary view is about one.
-    pub(crate) fn find_altered_view(&self, asked: &mut Asked) {
-        match asked {
-            Asked::NewView { clauses, .. } if !clauses.must_exist => {}
-            Asked::NewView { name, is_temporary, .. } | Asked::Rename { from: name, is_temporary, .. } => {
+    pub(crate) fn find_altered_view(&self, statement: &mut BoundStatement) {
+        match statement {
+            BoundStatement::CreateView { clauses, .. } if !clauses.must_exist => {}
+            BoundStatement::CreateView { name, is_temporary, .. }
+            | BoundStatement::Rename { from: name, is_temporary, .. } => {
                 *is_temporary &= self.views.lock().contains_key(name);
             }
             _ => {}

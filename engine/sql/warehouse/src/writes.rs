@@ -108,8 +108,11 @@ pub(super) fn is_view(name: &TableName) -> EngineError {
 /// `invalid-job` (code `sql-plan`).
 pub(super) fn check_name(name: &TableName) -> Result<()> {
     let is_plain = |part: &str| {
-        part.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
-            && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+        // A name is that of a folder, and the catalogue compares paths with URLs, which would encode other characters.
+        !part.is_empty()
+            && !part.starts_with('-')
+            && part != "_delta_log"
+            && part.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c))
     };
     if lake_engine_tables::catalog::is_audit_table(name) {
         return Err(EngineError::invalid(
@@ -120,7 +123,7 @@ pub(super) fn check_name(name: &TableName) -> Result<()> {
     if is_plain(&name.table) && (name.schema.is_empty() || is_plain(&name.schema)) {
         return Ok(());
     }
-    let message = format!("'{name}' is no name for a table: expected letters, digits and '_'");
+    let message = format!("'{name}' is no name for a table: expected letters, digits, '_' and '-'");
     Err(EngineError::invalid("sql-plan", message))
 }
 

@@ -65,7 +65,7 @@ fn normal_value(key: &str, value: &str) -> Result<String, String> {
         && (key, value) != (SENSITIVE, "")
         && ![HIDDEN_PARTITIONING, OLDEST_VERSION].contains(&key)
     {
-        let or_empty = if key == SENSITIVE { ", or set it to '' to take all marks away" } else { "" };
+        let or_empty = if key == SENSITIVE { ", and set it with ALTER TABLE" } else { "" };
         return Err(format!("'{key}' is kept by Lake itself: leave it out{or_empty}"));
     }
     if !lower.starts_with("delta.") || is_protocol_property(key) {

@@ -25,7 +25,7 @@ pub(super) fn pg_stat_activity(facts: &Facts) -> Result<RecordBatch> {
     let activities: Vec<Activity> = backends.iter().map(|backend| backend.activity()).collect();
     let shown = backends.iter().zip(&activities);
     let shown: Vec<Option<(&Arc<Backend>, &Activity)>> =
-        shown.map(|both| facts.backend.controls(both.0).then_some(both)).collect();
+        shown.map(|both| facts.controls(both.0).then_some(both)).collect();
     let time = |of: fn(&Backend, &Activity) -> Option<i64>| {
         timestamps(shown.iter().map(|both| both.and_then(|(backend, activity)| of(backend, activity))))
     };
@@ -68,7 +68,7 @@ fn signal(name: &'static str, facts: &Arc<Facts>, send: fn(&Interrupts)) -> Scal
         }
         let signal = |process: i32| match facts.backends.find(process) {
             None => Ok(false),
-            Some(other) if facts.backend.controls(&other) => {
+            Some(other) if facts.controls(&other) => {
                 send(&other.interrupts);
                 Ok(true)
             }

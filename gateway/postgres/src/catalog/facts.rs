@@ -82,7 +82,7 @@ impl Facts {
             return Ok((!relation.is_temporary()).then_some(0));
         }
         let read = async {
-            let found = apart::table(&self.warehouse, relation.entry.name.clone(), self.backend.user.clone()).await?;
+            let found = apart::table(&self.warehouse, relation.entry.name.clone(), self.user(None)).await?;
             let Some(table) = found else { return Ok::<_, EngineError>(None) };
             Ok(Some(apart::files(&table).await?.iter().fold(0_u64, |bytes, file| bytes.saturating_add(file.size))))
         };
@@ -108,9 +108,18 @@ impl Facts {
         granted.is_some_and(|granted| column.is_none_or(|column| granted.contains(&column.to_lowercase())))
     }
 
+    /// Whether the client sees and may end the statements of a connection. In a role it is no administrator.
+    pub(crate) fn controls(&self, other: &Backend) -> bool {
+        self.backend.controls(other)
+            && (self.user(None) == self.backend.user || other.identity.user == self.identity.user)
+    }
+
     fn user(&self, name: Option<&str>) -> User {
         match name {
             Some(name) if name != self.identity.user => User::Named(name.to_owned()),
+            None if let Some(role) = self.variables.lock().role().filter(|role| *role != self.identity.user) => {
+                User::Named(role)
+            }
             _ => self.backend.user.clone(),
         }
     }

@@ -48,7 +48,7 @@ pub(super) fn roles(facts: &Facts) -> BTreeMap<String, Role> {
         roles.entry(name.clone()).or_default();
     }
     for backend in facts.backends.all().iter().chain([&facts.backend]) {
-        let is_administrator = backend.user == User::Administrator && facts.backend.controls(backend);
+        let is_administrator = backend.user == User::Administrator && facts.controls(backend);
         roles.insert(backend.identity.user.clone(), Role { can_log_in: true, is_administrator });
     }
     roles

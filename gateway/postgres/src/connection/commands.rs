@@ -7,16 +7,16 @@ use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use futures::StreamExt as _;
 use lake_engine_warehouse::IsolationLevel;
 use lake_gateway_base::problem::Problem;
+use lake_syntax::{Assignment, ConnectionCommand};
 
 use super::Connection;
 use super::answer::{Answer, Rows};
-use crate::statement::commands::{Assignment, Command};
 use crate::transaction::{Block, ISOLATION, Transaction, isolation_level};
-use crate::variables::Variables;
+use crate::variables::{NO_ROLE, ROLE, Variables};
 
 /// Whether a statement is heeded in a block that has failed.
-pub(super) fn ends_failure(command: &Command) -> bool {
-    matches!(command, Command::Commit | Command::Rollback | Command::RollbackTo(_))
+pub(super) fn ends_failure(command: &ConnectionCommand) -> bool {
+    matches!(command, ConnectionCommand::Commit | ConnectionCommand::Rollback | ConnectionCommand::RollbackTo(_))
 }
 
 /// The columns of SHOW.
@@ -32,44 +32,50 @@ pub(super) fn shown_columns(name: Option<&str>) -> SchemaRef {
 }
 
 impl Connection {
-    pub(super) async fn command(&self, command: &Command, is_failed: bool) -> Result<Answer, Problem> {
+    pub(super) async fn command(&self, command: &ConnectionCommand, is_failed: bool) -> Result<Answer, Problem> {
         let tag = match command {
-            Command::Set { variables, is_local } => {
+            ConnectionCommand::Set { variables, is_local } => {
+                if let [(name, values)] = variables.as_slice()
+                    && name.eq_ignore_ascii_case(ROLE)
+                    && values != &[NO_ROLE]
+                {
+                    lake_gateway_base::apart::check_role(&self.session, values.join(", ")).await?;
+                }
                 self.set(variables, *is_local)?;
                 "SET"
             }
-            Command::Reset(Some(name)) if name.eq_ignore_ascii_case(ISOLATION) => {
+            ConnectionCommand::Reset(Some(name)) if name.eq_ignore_ascii_case(ISOLATION) => {
                 let (_, level) = self.facts.variables().show("default_transaction_isolation")?;
                 self.set(&[(ISOLATION.to_owned(), vec![level])], true)?;
                 "RESET"
             }
-            Command::Reset(name) => {
+            ConnectionCommand::Reset(name) => {
                 self.change(|variables| variables.reset(name.as_deref()))?;
                 "RESET"
             }
-            Command::Show(name) => return self.show(name.as_deref()),
-            Command::Begin(modes) => {
+            ConnectionCommand::Show(name) => return self.show(name.as_deref()),
+            ConnectionCommand::Begin(modes) => {
                 self.begin(modes)?;
                 "BEGIN"
             }
-            Command::Commit if is_failed => {
+            ConnectionCommand::Commit if is_failed => {
                 self.session.roll_back();
                 self.end(Transaction::roll_back);
                 "ROLLBACK"
             }
-            Command::Commit => {
+            ConnectionCommand::Commit => {
                 let committed = Box::pin(self.commit_changes()).await;
                 self.end(if committed.is_ok() { Transaction::commit } else { Transaction::roll_back });
                 self.follow_variables().await?;
                 committed?;
                 "COMMIT"
             }
-            Command::Rollback => {
+            ConnectionCommand::Rollback => {
                 self.session.roll_back();
                 self.end(Transaction::roll_back);
                 "ROLLBACK"
             }
-            Command::Savepoint(name) => {
+            ConnectionCommand::Savepoint(name) => {
                 let variables = self.facts.variables();
                 self.in_block("SAVEPOINT", |transaction| {
                     transaction.save(name.clone(), variables);
@@ -79,47 +85,42 @@ impl Connection {
                 self.session.save(name);
                 "SAVEPOINT"
             }
-            Command::Release(name) => {
+            ConnectionCommand::Release(name) => {
                 self.in_block("RELEASE SAVEPOINT", |transaction| transaction.release(name))?;
                 self.session.release(name);
                 "RELEASE"
             }
-            Command::RollbackTo(name) => {
+            ConnectionCommand::RollbackTo(name) => {
                 let variables = self.in_block("ROLLBACK TO SAVEPOINT", |transaction| transaction.roll_back_to(name))?;
                 self.facts.set_variables(variables);
                 self.session.roll_back_to(name);
                 "ROLLBACK"
             }
-            Command::Deallocate(None) => "DEALLOCATE ALL",
-            Command::Deallocate(Some(name)) if self.forget_statement(name) => "DEALLOCATE",
-            Command::Deallocate(Some(name)) => {
+            ConnectionCommand::Deallocate(None) => "DEALLOCATE ALL",
+            ConnectionCommand::Deallocate(Some(name)) if self.forget_statement(name) => "DEALLOCATE",
+            ConnectionCommand::Deallocate(Some(name)) => {
                 return Err(Problem::new("26000", format!("prepared statement \"{name}\" does not exist")));
             }
-            Command::Discard("ALL") => {
+            ConnectionCommand::Discard("ALL") => {
                 if self.is_in_block() && !self.is_implicit() {
                     return Err(Problem::new("25001", "DISCARD ALL cannot run inside a transaction block"));
                 }
                 self.close(None)?;
                 self.session.drop_temporary();
-                self.change(|variables| variables.reset(None))?;
+                self.change(|variables| variables.reset(None).and_then(|()| variables.reset(Some(ROLE))))?;
                 "DISCARD ALL"
             }
-            Command::Discard("TEMP") => {
+            ConnectionCommand::Discard("TEMP") => {
                 self.session.drop_temporary();
                 "DISCARD TEMP"
             }
-            Command::Discard(what) => return Ok(Answer::done(&format!("DISCARD {what}"))),
-            Command::Close(name) => {
+            ConnectionCommand::Discard(what) => return Ok(Answer::done(&format!("DISCARD {what}"))),
+            ConnectionCommand::Close(name) => {
                 self.close(name.as_deref())?;
                 if name.is_some() { "CLOSE CURSOR" } else { "CLOSE CURSOR ALL" }
             }
-            Command::Unlisten => "UNLISTEN",
-            Command::CreateIndex => "CREATE INDEX",
-            Command::CopyFrom(_) => {
-                return Err(
-                    Problem::unsupported("COPY FROM STDIN needs a client that sends rows").with_hint("use psql")
-                );
-            }
+            ConnectionCommand::Unlisten => "UNLISTEN",
+            ConnectionCommand::CreateIndex => "CREATE INDEX",
         };
         self.follow_variables().await?;
         Ok(Answer::done(tag))
@@ -251,9 +252,10 @@ impl Connection {
         }
     }
 
-    /// Gives the engine's session the time zone and the schema of the variables.
+    /// Gives the engine's session the role, the time zone and the schema of the variables.
     pub(super) async fn follow_variables(&self) -> Result<(), Problem> {
         let variables = self.facts.variables();
+        self.session.set_role(variables.role());
         self.session.set_time_zone(&variables.time_zone()?.0)?;
         self.session.set_switches(&variables.switches())?;
         let path = variables.search_path();

@@ -7,11 +7,11 @@ use datafusion::common::ScalarValue;
 use lake_engine_warehouse::IsolationLevel;
 use lake_gateway_base::apart::{self, apart};
 use lake_gateway_base::problem::Problem;
+use lake_syntax::ConnectionCommand;
 
 use super::Connection;
 use super::answer::Answer;
 use super::prepared::{Action, Statement};
-use crate::statement::commands::Command;
 use crate::transaction::{Block, Transaction, isolation_level};
 use crate::variables::Variables;
 
@@ -104,7 +104,10 @@ impl Connection {
         let before = self.facts.variables();
         self.end(outcome);
         let after = self.facts.variables();
-        if before.search_path() == after.search_path() && before.show("timezone") == after.show("timezone") {
+        if before.role() == after.role()
+            && before.search_path() == after.search_path()
+            && before.show("timezone") == after.show("timezone")
+        {
             return Ok(());
         }
         self.follow_variables().await
@@ -154,7 +157,7 @@ impl Connection {
                 Ok(self.interrupts.unless(fits).await??)
             }
             // Its modes would come too late for what was changed.
-            Action::Command(Command::Begin(modes)) => Ok(modes.is_empty() || !self.session.has_changes()),
+            Action::Command(ConnectionCommand::Begin(modes)) => Ok(modes.is_empty() || !self.session.has_changes()),
             _ => Ok(true),
         }
     }
@@ -176,7 +179,7 @@ impl Connection {
     fn remember(&self, statement: &Statement, parameters: Vec<ScalarValue>, answer: &Answer) {
         let rows = match (statement.action(), answer) {
             // A lost race brings temporary tables back.
-            (Action::Command(Command::Discard(_)), _) => return self.forget_writes(),
+            (Action::Command(ConnectionCommand::Discard(_)), _) => return self.forget_writes(),
             (Action::Command(_), _) if !self.session.has_changes() => return,
             (Action::Query(query), Answer::Done { rows, .. }) if self.session.changes_only_rows(&query.prepared) => {
                 *rows

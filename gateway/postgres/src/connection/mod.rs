@@ -21,6 +21,7 @@ use lake_gateway_base::interrupts::Interrupts;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_base::{apart, branch};
 use lake_job::Language;
+use lake_syntax::{CopyDirection, CursorStatement, StatementKind};
 use parking_lot::Mutex;
 use pgwire::api::Type;
 use tokio::sync::watch;
@@ -30,9 +31,8 @@ use self::cursors::Cursor;
 use self::prepared::{Action, Query, Statement};
 use crate::catalog::{self, Backend, Facts, Identity};
 use crate::parsing::offload;
-use crate::statement::excerpt::Excerpt;
 use crate::statement::settings::settings;
-use crate::statement::{catalog_use, commands as session_commands, copy, cursors as cursor_statements, place, tokens};
+use crate::statement::{catalog_use, copy, located, parse};
 use crate::transaction::Transaction;
 use crate::variables::Variables;
 
@@ -69,11 +69,14 @@ impl Connection {
             branch::open(warehouse, variables.branch().map(branch::parse).transpose()?, &caller.user).await?;
         let session = Held::new(warehouse.session_of(caller, Language::Postgres)?);
         session.share_place();
-        let backend = Backend::new(identity, session.user().clone(), interrupts.clone());
+        let backend = Backend::new(identity, session.user(), interrupts.clone());
         let facts = Arc::new(Facts::new(backend, fixed.backends.clone(), warehouse, variables));
         facts.follow(&session);
         catalog::register(session.context(), fixed, &facts)?;
         let connection = Self { facts, interrupts, copied: Arc::default(), session, state: Mutex::default() };
+        if let Some(role) = connection.facts.variables().role() {
+            apart::check_role(&connection.session, role).await?;
+        }
         connection.follow_variables().await?;
         Ok(connection)
     }
@@ -83,7 +86,9 @@ impl Connection {
     /// # Errors
     /// `internal` when it cannot be made.
     pub fn sibling_session(&self, language: Language) -> Result<Held<Session>, Problem> {
-        Ok(Held::new(self.facts.warehouse().session_of(Caller::clone(self.session.caller()), language)?))
+        let session = self.facts.warehouse().session_of(Caller::clone(self.session.login()), language)?;
+        session.set_role(self.session.role());
+        Ok(Held::new(session))
     }
 
     /// The names of the built-in functions of a language, in order.
@@ -111,56 +116,49 @@ impl Connection {
     /// # Errors
     /// What is wrong with it, with its place in `text`.
     pub async fn prepare(&self, text: &str, types: &[Option<Type>]) -> Result<Statement, Problem> {
-        let tokens = Box::pin(offload(&self.interrupts, text, tokens)).await?;
-        if let Some(command) = session_commands::command(text, &tokens)? {
-            return Ok(Statement::new(Action::Command(command)));
-        }
-        if let Some(copy) = copy::copy(text, &tokens)? {
-            let query = Box::pin(self.query(text, Excerpt::from_tokens(text, &copy.query), types)).await?;
-            return Ok(Statement::new(Action::Copy { query, format: copy.format }));
-        }
-        if let Some(declare) = cursor_statements::declare(text, &tokens)? {
-            let query = Box::pin(self.query(text, Excerpt::from_tokens(text, &declare.query), types)).await?;
-            return Ok(Statement::new(Action::Declare { name: declare.name, is_held: declare.is_held, query }));
-        }
-        if let Some(fetch) = cursor_statements::fetch(text, &tokens)? {
-            let columns = self.cursor(&fetch.cursor)?.columns;
-            return Ok(Statement::new(Action::Fetch { fetch, columns }));
-        }
-        drop(tokens);
-        Ok(Statement::new(Action::Query(Box::pin(self.query(text, Excerpt::whole(text), types)).await?)))
+        let statement = Box::pin(offload(&self.interrupts, text, parse)).await?;
+        let kind = statement.kind.clone();
+        let query = |kind| Box::pin(self.query(statement.with_kind(kind), types));
+        Ok(Statement::new(match kind {
+            StatementKind::Connection(command) => Action::Command(command),
+            StatementKind::Copy(copy) => match copy.direction {
+                CopyDirection::To(kind) => {
+                    Action::Copy { format: copy::output_format(copy.options)?, query: query(kind).await? }
+                }
+                CopyDirection::From { table, columns } => {
+                    Action::CopyFrom(Box::new(copy::copy_from(table, columns, copy.options, text)?))
+                }
+            },
+            StatementKind::Cursor(CursorStatement::Declare { name, is_held, query: kind }) => {
+                Action::Declare { name, is_held, query: query(*kind).await? }
+            }
+            StatementKind::Cursor(CursorStatement::Fetch(fetch)) => {
+                Action::Fetch { columns: self.cursor(&fetch.cursor)?.columns, fetch }
+            }
+            kind => Action::Query(query(kind).await?),
+        }))
     }
 
-    /// Has the engine understand a part of the client's `text`.
-    async fn query(&self, text: &str, part: Excerpt, types: &[Option<Type>]) -> Result<Query, Problem> {
-        let (session, facts, mut types) = (self.session.clone(), self.facts.clone(), types.to_vec());
-        let (written, has_places) = (text.to_owned(), part.has_places);
+    /// Has the engine understand a statement.
+    async fn query(&self, statement: lake_syntax::Statement, types: &[Option<Type>]) -> Result<Query, Problem> {
+        let (session, facts, types) = (self.session.clone(), self.facts.clone(), types.to_vec());
+        let text = statement.text.clone();
         let mut path = facts.variables().search_path();
         path.retain(|schema| schema != "$user" && schema != "pg_catalog");
         let preparing = apart::apart(move || async move {
-            let statement = session.parse_postgres(&part.text)?;
-            let (mut needs_listing, mut assignments) = (false, Vec::new());
-            if let Some(query) = statement.outline() {
-                needs_listing = catalog_use::needs_listing(&query);
-                types = catalog_use::parameter_types(&query, &types);
-                assignments.extend(settings(&query).into_iter().filter(|_| statement.is_query()));
-            }
+            let needs_listing = catalog_use::needs_listing(&statement.tree);
+            let types = catalog_use::parameter_types(&statement.tree, &types);
+            let assignments = settings(&statement);
             if needs_listing {
                 // The resolver may compute constants.
                 facts.listing().await?;
             }
             let declared: Vec<_> =
                 types.iter().map(|wire| lake_pg_values::Type::from_name(wire.as_ref()?.name())).collect();
-            let prepared = Box::pin(session.prepare_postgres(statement, &declared, &path)).await?.with_text(&written);
+            let prepared = Box::pin(session.prepare_postgres(statement, &declared, &path)).await?;
             Ok(Query::new(Held::new(prepared), &types, needs_listing, assignments))
         });
-        self.interrupts.unless(preparing).await?.map_err(|error| {
-            let mut problem = Problem::from(error);
-            if !has_places {
-                problem.message = place::leading(&problem.message).1.to_owned();
-            }
-            located(text, problem)
-        })
+        self.interrupts.unless(preparing).await?.map_err(|error| located(&text, error.into()))
     }
 
     /// Runs a statement. `is_failed` says that the transaction block has failed before.
@@ -193,6 +191,9 @@ impl Connection {
                 }
                 warehouse::Answer::Done { .. } => Err(Problem::new("42601", "COPY takes a query that gives rows")),
             },
+            Action::CopyFrom(_) => {
+                Err(Problem::unsupported("COPY FROM STDIN needs a client that sends rows").with_hint("use psql"))
+            }
             Action::Declare { name, is_held, query } => self.declare(name, *is_held, query, parameters).await,
             Action::Fetch { fetch, columns } => {
                 let cursor = self.cursor(&fetch.cursor)?;
@@ -250,53 +251,5 @@ impl Connection {
     /// Whether there was a prepared statement of that name, which is forgotten.
     pub(crate) fn forget_statement(&self, name: &str) -> bool {
         self.state.lock().statements.remove(name)
-    }
-}
-
-/// The problem with its place, which the message begins with, or which is that of the name that it is about.
-fn located(text: &str, mut problem: Problem) -> Problem {
-    let (location, message) = place::leading(&problem.message);
-    let place = match location {
-        Some(location) => place::character(text, location),
-        None => tokens(text).ok().and_then(|tokens| place::mentioned(text, &tokens, message)),
-    };
-    if let Some(name) = tokens(text).ok().and_then(|tokens| place::double_quoted(&tokens, message)) {
-        let quotes =
-            format!("double quotes name a column, and a text takes single quotes: '{}'", name.replace('\'', "''"));
-        problem.hint = Some(match &problem.hint {
-            Some(hint) if hint.contains("did you mean") => hint.clone(),
-            Some(hint) => format!("{hint}; {quotes}"),
-            None => quotes,
-        });
-    }
-    let is_syntax = problem.state == "42601" && message.starts_with("expected ");
-    problem.message = if is_syntax { place::syntax_error(message) } else { message.to_owned() };
-    problem.at(place)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_problem_of_the_engine_has_its_place_in_the_clients_text() {
-        let text = "SELECT\n  amuont FROM gold.sales";
-        let with_place = located(text, Problem::new("42703", "2:3: there is no column 'amuont'"));
-        assert_eq!((with_place.place, with_place.message.as_str()), (Some(10), "there is no column 'amuont'"));
-        let without = located(text, Problem::new("42703", "there is no column 'amuont'"));
-        assert_eq!(without.place, Some(10));
-    }
-
-    #[test]
-    fn a_missing_column_between_double_quotes_may_be_meant_as_a_text() {
-        let hint = |value: &str, hint: &str| {
-            let problem = Problem::new("42703", "there is no column 'Bonn'").with_hint(hint);
-            located(&format!("SELECT * FROM t WHERE city = {value}"), problem).hint.unwrap()
-        };
-        let expected = "expected city; double quotes name a column, and a text takes single quotes: 'Bonn'";
-        assert_eq!(hint("\"Bonn\"", "expected city"), expected);
-        assert_eq!(hint("Bonn", "expected city"), "expected city");
-        assert_eq!(hint("t.\"Bonn\"", "expected city"), "expected city");
-        assert_eq!(hint("\"Bonn\"", "did you mean 'bonn'?"), "did you mean 'bonn'?");
     }
 }

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use arrow::datatypes::SchemaRef;
 use lake_engine_warehouse::Prepared;
 use lake_gateway_base::held::Held;
+use lake_syntax::{ConnectionCommand, Fetch};
 use pgwire::api::Type;
 
-use crate::statement::commands::Command;
 use crate::statement::copy;
-use crate::statement::cursors::Fetch;
 use crate::statement::settings::Setting;
 use crate::types::kinds;
 
@@ -23,11 +22,23 @@ pub struct Statement {
 
 #[derive(Debug)]
 pub(crate) enum Action {
-    Command(Command),
+    Command(ConnectionCommand),
     Query(Query),
-    Copy { query: Query, format: copy::Format },
-    Declare { name: String, is_held: bool, query: Query },
-    Fetch { fetch: Fetch, columns: SchemaRef },
+    Copy {
+        query: Query,
+        format: copy::Format,
+    },
+    /// Its rows follow in messages of their own.
+    CopyFrom(Box<copy::CopyFrom>),
+    Declare {
+        name: String,
+        is_held: bool,
+        query: Query,
+    },
+    Fetch {
+        fetch: Fetch,
+        columns: SchemaRef,
+    },
 }
 
 /// A statement of the engine.
@@ -55,7 +66,7 @@ impl Statement {
         match self.action() {
             Action::Query(query) if !query.is_command() => Some(query.columns()),
             Action::Fetch { columns, .. } => Some(columns.clone()),
-            Action::Command(Command::Show(name)) => Some(super::commands::shown_columns(name.as_deref())),
+            Action::Command(ConnectionCommand::Show(name)) => Some(super::commands::shown_columns(name.as_deref())),
             _ => None,
         }
     }
@@ -64,7 +75,7 @@ impl Statement {
     pub(crate) fn query(&self) -> Option<&Query> {
         match self.action() {
             Action::Query(query) | Action::Copy { query, .. } | Action::Declare { query, .. } => Some(query),
-            Action::Command(_) | Action::Fetch { .. } => None,
+            Action::Command(_) | Action::CopyFrom(_) | Action::Fetch { .. } => None,
         }
     }
 }

@@ -1,9 +1,7 @@
-//! `COPY … TO STDOUT` and `COPY table FROM STDIN`. Pure.
+//! The options of `COPY … TO STDOUT` and `COPY table FROM STDIN`. Pure.
 
-use datafusion::sql::sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 use lake_gateway_base::problem::Problem;
-
-use super::words::Words;
+use lake_syntax::{CopyOptions, Name};
 
 /// How rows are written and read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -11,13 +9,6 @@ pub enum Format {
     Text { delimiter: u8, null: String, has_header: bool },
     Csv { delimiter: u8, null: String, has_header: bool, quote: u8, escape: u8, quotes_all: bool },
     Binary,
-}
-
-/// What is written.
-#[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Copy {
-    pub(crate) query: Vec<TokenWithSpan>,
-    pub(crate) format: Format,
 }
 
 /// What is read.
@@ -38,111 +29,47 @@ pub(crate) struct CopyFrom {
     pub(crate) text: String,
 }
 
-#[derive(Default)]
-struct Options {
-    format: Option<String>,
-    delimiter: Option<String>,
-    null: Option<String>,
-    quote: Option<String>,
-    escape: Option<String>,
-    has_header: bool,
-    quotes_all: bool,
-    matches_header: bool,
-    force_null: Vec<String>,
-    force_not_null: Vec<String>,
-}
-
-impl Options {
-    fn has_forced_columns(&self) -> bool {
-        !self.force_null.is_empty() || !self.force_not_null.is_empty()
-    }
-}
-
-/// What a statement copies, if it does.
-///
 /// # Errors
-/// When it goes on otherwise, and for copies into a file.
-pub(crate) fn copy(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Copy>, Problem> {
-    let mut words = Words::of(text, tokens);
-    if !words.take("copy") {
-        return Ok(None);
-    }
-    let query = if words.take_mark(&Token::LParen) { within(&mut words)? } else { all_of(&mut words)? };
-    if !words.take("to") {
-        return Err(words.unexpected("TO STDOUT"));
-    }
-    if !words.take("stdout") {
-        return Err(Problem::unsupported("COPY writes to STDOUT only").with_hint("in psql, \\copy writes into a file"));
-    }
-    let options = options(&mut words)?;
-    words.end()?;
-    if options.matches_header || options.has_forced_columns() {
+/// For options that do not go together, or with COPY TO.
+pub(crate) fn output_format(options: CopyOptions) -> Result<Format, Problem> {
+    if options.matches_header || has_forced_columns(&options) {
         return Err(Problem::unsupported("HEADER MATCH, FORCE_NULL and FORCE_NOT_NULL are options of COPY FROM"));
     }
-    Ok(Some(Copy { query, format: format(options)? }))
+    format(options)
 }
 
-/// The table that a statement fills, if it is such a copy.
-///
 /// # Errors
-/// When it goes on otherwise, and for copies from a file or a program.
-pub(crate) fn copy_from(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<CopyFrom>, Problem> {
-    let mut words = Words::of(text, tokens);
-    if !words.take("copy") {
-        return Ok(None);
-    }
-    let is_binary = words.take("binary");
-    let Ok((mut parts, columns)) = target(&mut words) else { return Ok(None) };
-    let (Some(table), true) = (parts.pop(), words.take("from")) else { return Ok(None) };
-    if !words.take("stdin") {
-        return Err(Problem::unsupported("COPY reads from STDIN only").with_hint("in psql, \\copy reads a file"));
-    }
-    let mut options = options(&mut words)?;
-    if words.is_next("where") {
-        let hint = "copy into a table of its own, and INSERT the rows that you want";
-        return Err(Problem::unsupported("COPY FROM with WHERE is not supported").with_hint(hint));
-    }
-    words.end()?;
-    if is_binary {
-        once(&mut options.format, "binary".to_owned())?;
-    }
+/// For options that do not go together, or with COPY FROM.
+pub(crate) fn copy_from(
+    mut name: Name,
+    columns: Vec<String>,
+    options: CopyOptions,
+    text: &str,
+) -> Result<CopyFrom, Problem> {
     if options.quotes_all {
         return Err(Problem::unsupported("FORCE_QUOTE is an option of COPY TO"));
     }
-    if options.has_forced_columns() && options.format.as_deref() != Some("csv") {
+    if has_forced_columns(&options) && options.format.as_deref() != Some("csv") {
         return Err(Problem::unsupported("COPY has FORCE_NULL and FORCE_NOT_NULL in CSV mode only"));
     }
     let (force_null, force_not_null) = (options.force_null.clone(), options.force_not_null.clone());
     let (matches_header, format) = (options.matches_header, format(options)?);
     check_readable(&format)?;
-    let (schema, text) = (parts.pop(), text.to_owned());
-    Ok(Some(CopyFrom { schema, table, columns, format, matches_header, force_null, force_not_null, text }))
+    let table = name.pop().unwrap_or_default();
+    Ok(CopyFrom {
+        schema: name.pop(),
+        table,
+        columns,
+        format,
+        matches_header,
+        force_null,
+        force_not_null,
+        text: text.to_owned(),
+    })
 }
 
-/// `schema.table (column, …)`
-fn target(words: &mut Words<'_>) -> Result<(Vec<String>, Vec<String>), Problem> {
-    let mut parts = vec![words.name()?];
-    while parts.len() < 3 && words.take_mark(&Token::Period) {
-        parts.push(words.name()?);
-    }
-    let has_columns = words.clone().take_mark(&Token::LParen);
-    Ok((parts, if has_columns { enclosed_names(words)? } else { Vec::new() }))
-}
-
-fn enclosed_names(words: &mut Words<'_>) -> Result<Vec<String>, Problem> {
-    if !words.take_mark(&Token::LParen) {
-        return Err(words.unexpected("("));
-    }
-    let names = names(words)?;
-    if words.take_mark(&Token::RParen) { Ok(names) } else { Err(words.unexpected(", or )")) }
-}
-
-fn names(words: &mut Words<'_>) -> Result<Vec<String>, Problem> {
-    let mut names = vec![words.name()?];
-    while words.take_mark(&Token::Comma) {
-        names.push(words.name()?);
-    }
-    Ok(names)
+fn has_forced_columns(options: &CopyOptions) -> bool {
+    !options.force_null.is_empty() || !options.force_not_null.is_empty()
 }
 
 /// Refuses a format in which a value could be read in two ways.
@@ -165,131 +92,21 @@ fn check_readable(format: &Format) -> Result<(), Problem> {
     Ok(())
 }
 
-fn options(words: &mut Words<'_>) -> Result<Options, Problem> {
-    let has_delimiter = words.take_all(&["using", "delimiters"]) || words.take("delimiters");
-    let delimiter = has_delimiter.then(|| words.value()).transpose()?;
-    words.take("with");
-    let mut options = if words.take_mark(&Token::LParen) { named(words)? } else { listed(words)? };
-    if let Some(delimiter) = delimiter {
-        once(&mut options.delimiter, delimiter)?;
-    }
-    Ok(options)
-}
-
-fn once(option: &mut Option<String>, value: String) -> Result<(), Problem> {
-    option.replace(value).map_or(Ok(()), |_| Err(Problem::new("42601", "conflicting or redundant options")))
-}
-
-/// The tokens up to the parenthesis that closes.
-fn within(words: &mut Words<'_>) -> Result<Vec<TokenWithSpan>, Problem> {
-    let (mut query, mut depth) = (Vec::new(), 0_usize);
-    loop {
-        let Some(token) = words.take_next() else { return Err(words.unexpected(")")) };
-        match token.token {
-            Token::LParen => depth += 1,
-            Token::RParen if depth == 0 => return Ok(query),
-            Token::RParen => depth -= 1,
-            _ => {}
-        }
-        query.push(token.clone());
-    }
-}
-
-/// `schema.table (column, …)` as a query.
-fn all_of(words: &mut Words<'_>) -> Result<Vec<TokenWithSpan>, Problem> {
-    let mut name = Vec::new();
-    while !["to", "from"].iter().any(|word| words.is_next(word)) && !words.take_mark(&Token::LParen) {
-        name.push(words.take_next().cloned().ok_or_else(|| words.unexpected("TO STDOUT"))?);
-    }
-    let is_at_end = ["to", "from"].iter().any(|word| words.is_next(word));
-    let word = |word: &str| TokenWithSpan::new(Token::make_keyword(word), Span::empty());
-    let mut query = vec![word("SELECT")];
-    if is_at_end {
-        query.push(TokenWithSpan::new(Token::Mul, Span::empty()));
-    } else {
-        query.extend(within(words)?);
-    }
-    query.push(word("FROM"));
-    query.extend(name);
-    Ok(query)
-}
-
-/// `(FORMAT csv, HEADER true)`
-fn named(words: &mut Words<'_>) -> Result<Options, Problem> {
-    let mut options = Options::default();
-    loop {
-        let unknown = words.unexpected("an option of COPY");
-        let name = words.name()?;
-        match name.as_str() {
-            "format" => options.format = Some(words.value()?.to_lowercase()),
-            "delimiter" => options.delimiter = Some(words.value()?),
-            "null" => options.null = Some(words.value()?),
-            "quote" => options.quote = Some(words.value()?),
-            "escape" => options.escape = Some(words.value()?),
-            "encoding" => utf8(&words.value()?)?,
-            "force_quote" if words.take_mark(&Token::Mul) => options.quotes_all = true,
-            "force_null" => options.force_null.extend(enclosed_names(words)?),
-            "force_not_null" => options.force_not_null.extend(enclosed_names(words)?),
-            // It spares PostgreSQL a later VACUUM, and tables here need none for new rows.
-            "freeze" => drop(words.value()),
-            // Alone it means true.
-            "header" => match words.value().ok().map(|value| value.to_lowercase()).as_deref() {
-                None | Some("true" | "on" | "1") => options.has_header = true,
-                Some("false" | "off" | "0") => options.has_header = false,
-                Some("match") => (options.has_header, options.matches_header) = (true, true),
-                Some(_) => return Err(Problem::new("42601", "header requires a Boolean value or \"match\"")),
-            },
-            _ => return Err(unknown),
-        }
-        if words.take_mark(&Token::RParen) {
-            return Ok(options);
-        }
-        if !words.take_mark(&Token::Comma) {
-            return Err(words.unexpected(", or )"));
-        }
-    }
-}
-
-/// `CSV HEADER DELIMITER ';'`, as it was written before PostgreSQL 9.
-fn listed(words: &mut Words<'_>) -> Result<Options, Problem> {
-    let mut options = Options::default();
-    loop {
-        if words.take("csv") {
-            options.format = Some("csv".to_owned());
-        } else if words.take("binary") {
-            options.format = Some("binary".to_owned());
-        } else if words.take("header") {
-            options.has_header = true;
-        } else if words.take_all(&["force", "quote"]) {
-            if !words.take_mark(&Token::Mul) {
-                return Err(words.unexpected("*"));
-            }
-            options.quotes_all = true;
-        } else if words.take_all(&["force", "null"]) {
-            options.force_null.extend(names(words)?);
-        } else if words.take_all(&["force", "not", "null"]) {
-            options.force_not_null.extend(names(words)?);
-        } else if words.take("encoding") {
-            utf8(&words.value()?)?;
-        } else if let Some(option) =
-            ["delimiter", "null", "quote", "escape"].into_iter().find(|option| words.take(option))
-        {
-            words.take("as");
-            let value = Some(words.value()?);
-            match option {
-                "delimiter" => options.delimiter = value,
-                "null" => options.null = value,
-                "quote" => options.quote = value,
-                _ => options.escape = value,
-            }
-        } else {
-            return Ok(options);
-        }
-    }
-}
-
-fn format(options: Options) -> Result<Format, Problem> {
-    let Options { format, delimiter, null, quote, escape, has_header, quotes_all, .. } = options;
+fn format(options: CopyOptions) -> Result<Format, Problem> {
+    let CopyOptions {
+        format,
+        delimiter,
+        null,
+        quote,
+        escape,
+        encoding,
+        has_header,
+        quotes_all,
+        matches_header: _,
+        force_null: _,
+        force_not_null: _,
+    } = options;
+    encoding.map_or(Ok(()), |encoding| utf8(&encoding))?;
     let is_csv = format.as_deref() == Some("csv");
     if !is_csv && (quote.is_some() || escape.is_some() || quotes_all) {
         return Err(Problem::unsupported("COPY has QUOTE, ESCAPE and FORCE_QUOTE in CSV mode only"));
@@ -335,23 +152,32 @@ fn utf8(encoding: &str) -> Result<(), Problem> {
 
 #[cfg(test)]
 mod tests {
+    use lake_syntax::{CopyDirection, Query, StatementKind, parse_postgres_query};
+
     use super::*;
-    use crate::statement::tokens;
+    use crate::statement::parse;
 
-    fn read(text: &str) -> Result<Copy, Problem> {
-        copy(text, &tokens(text).unwrap()).map(|found| found.expect("no copy"))
-    }
-
-    fn sql(copy: &Copy) -> String {
-        copy.query.iter().map(|token| token.token.to_string()).collect::<Vec<_>>().join(" ")
+    fn read(text: &str) -> Result<Format, Problem> {
+        let StatementKind::Copy(copy) = parse(text)?.kind else { panic!("no copy") };
+        output_format(copy.options)
     }
 
     #[test]
     fn a_query_or_a_table_is_written() {
-        let copy = read("COPY (select (1), ')') TO STDOUT (FORMAT binary)").unwrap();
-        assert_eq!((sql(&copy).as_str(), &copy.format), ("select ( 1 ) , ')'", &Format::Binary));
-        assert_eq!(sql(&read("copy gold.t to stdout").unwrap()), "SELECT * FROM gold . t");
-        assert_eq!(sql(&read("copy t (a, b) to stdout with csv header").unwrap()), "SELECT a , b FROM t");
+        for (text, query) in [
+            ("COPY (select (1), ')') TO STDOUT (FORMAT binary)", "select (1), ')'"),
+            ("copy gold.t to stdout", "SELECT * FROM gold.t"),
+            ("copy t (a, b) to stdout with csv header", "SELECT a, b FROM t"),
+        ] {
+            let statement = parse(text).unwrap();
+            let StatementKind::Copy(copy) = statement.kind else { panic!("{text}") };
+            let CopyDirection::To(StatementKind::Query(root)) = copy.direction else { panic!("{text}") };
+            assert_eq!(
+                Query { tree: statement.tree, root }.canonical(),
+                parse_postgres_query(query).unwrap().canonical()
+            );
+        }
+        assert_eq!(read("COPY (select 1) TO STDOUT (FORMAT binary)"), Ok(Format::Binary));
     }
 
     #[test]
@@ -365,19 +191,21 @@ mod tests {
             quotes_all: true,
         };
         let new = "copy t to stdout with (format csv, header, null 'NULL', delimiter ';', force_quote *)";
-        assert_eq!(read(new).unwrap().format, csv);
+        assert_eq!(read(new).unwrap(), csv);
         let old = "copy t to stdout csv header null as 'NULL' delimiter ';' force quote *";
-        assert_eq!(read(old).unwrap().format, csv);
+        assert_eq!(read(old).unwrap(), csv);
         let text = Format::Text { delimiter: b'\t', null: "\\N".to_owned(), has_header: false };
-        assert_eq!(read("copy t to stdout").unwrap().format, text);
+        assert_eq!(read("copy t to stdout").unwrap(), text);
         for (value, has_header) in [("1", true), ("'True'", true), ("ON", true), ("0", false), ("false", false)] {
             let expected = Format::Text { delimiter: b'\t', null: "\\N".to_owned(), has_header };
-            assert_eq!(read(&format!("copy t to stdout (header {value})")).unwrap().format, expected, "{value}");
+            assert_eq!(read(&format!("copy t to stdout (header {value})")).unwrap(), expected, "{value}");
         }
     }
 
     fn read_from(text: &str) -> Result<Option<CopyFrom>, Problem> {
-        copy_from(text, &tokens(text).unwrap())
+        let StatementKind::Copy(copy) = parse(text)?.kind else { panic!("no copy") };
+        let CopyDirection::From { table, columns } = copy.direction else { return Ok(None) };
+        copy_from(table, columns, copy.options, text).map(Some)
     }
 
     #[test]

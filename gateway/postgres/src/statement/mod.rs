@@ -1,32 +1,42 @@
-//! What clients send, before anything is planned. Pure.
+//! What the gateway reads from a parsed statement, and where in its text a problem is. Pure.
 //!
-//! Rooms: [`pieces`] (the statements of a message), [`place`] (where in the text something stands), [`words`] (tokens one by
-//! one), [`commands`] (what concerns the connection alone, such as SET and BEGIN), [`cursors`], [`copy`], [`excerpt`] (the query
-//! inside these two), [`settings`] (calls of `set_config`), [`catalog_use`] (functions and casts that need the catalogue).
+//! Never here: the grammar, which `lake_syntax` has.
 
 pub(crate) mod catalog_use;
-pub(crate) mod commands;
 pub(crate) mod copy;
-pub(crate) mod cursors;
-pub(crate) mod excerpt;
 pub mod pieces;
-pub(crate) mod place;
+mod place;
 pub(crate) mod settings;
-pub(crate) mod words;
+#[cfg(test)]
+mod tests;
 
-use datafusion::sql::sqlparser::dialect::PostgreSqlDialect;
-use datafusion::sql::sqlparser::tokenizer::{TokenWithSpan, Tokenizer};
-use lake_engine_base::EngineError;
-use lake_engine_base::plan_limits::ensure_room_to_parse;
 use lake_gateway_base::problem::Problem;
+use lake_job::Language;
+use lake_syntax::Statement;
 
-/// The tokens of a text, each with its place.
-///
 /// # Errors
-/// For a string or comment without an end, and the like; for a text whose tree would not fit the memory.
-pub(crate) fn tokens(text: &str) -> Result<Vec<TokenWithSpan>, Problem> {
-    ensure_room_to_parse(text).map_err(EngineError::from)?;
-    Tokenizer::new(&PostgreSqlDialect {}, text).tokenize_with_location().map_err(|error| {
-        Problem::new("42601", place::sentence(&error.message)).at(place::character(text, error.location))
-    })
+/// What is wrong with the text, with its place.
+pub(crate) fn parse(text: &str) -> Result<Statement, Problem> {
+    lake_engine_warehouse::parse(Language::Postgres, text).map_err(|error| located(text, error.into()))
+}
+
+/// The problem with its place, which the message begins with, or which is that of the name that it is about.
+pub(crate) fn located(text: &str, mut problem: Problem) -> Problem {
+    let (location, message) = place::leading(&problem.message);
+    let place = match location {
+        Some(location) => place::character(text, location),
+        None => place::mentioned(text, message),
+    };
+    if let Some(name) = place::double_quoted(text, message) {
+        let quotes =
+            format!("double quotes name a column, and a text takes single quotes: '{}'", name.replace('\'', "''"));
+        problem.hint = Some(match &problem.hint {
+            Some(hint) if hint.contains("did you mean") => hint.clone(),
+            Some(hint) => format!("{hint}; {quotes}"),
+            None => quotes,
+        });
+    }
+    let is_syntax = problem.state == "42601" && message.starts_with("expected ");
+    problem.message = if is_syntax { place::syntax_error(message) } else { message.to_owned() };
+    problem.at(place)
 }

@@ -1,9 +1,8 @@
 //! One message may have several statements. Pure.
 
-use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan};
+use lake_engine_base::EngineError;
+use lake_engine_base::plan_limits::ensure_room_to_parse;
 use lake_gateway_base::problem::Problem;
-
-use super::tokens;
 
 /// A statement, where it stands in its message.
 #[derive(Debug, PartialEq, Eq)]
@@ -16,33 +15,20 @@ pub struct Piece<'a> {
 /// The statements of a message, without empty ones.
 ///
 /// # Errors
-/// As [`tokens`].
+/// For a string or comment without an end; for a text whose tree would not fit the memory.
 pub fn pieces(text: &str) -> Result<Vec<Piece<'_>>, Problem> {
-    let tokens = tokens(text)?;
-    let mut ends =
-        tokens.iter().filter(|token| token.token == Token::SemiColon).map(|token| token.span.start).peekable();
-    let mut contents = tokens.split(|token| token.token == Token::SemiColon);
-    let mut pieces = Vec::new();
-    let (mut line, mut column) = (1, 1);
-    let (mut begin_byte, mut begin) = (0, 0);
-    let mut keep = |piece, begin| {
-        if let (Some(text), Some(true)) = (piece, contents.next().map(has_content)) {
-            pieces.push(Piece { text, begin });
-        }
-    };
-    for (number, (byte, letter)) in text.char_indices().enumerate() {
-        if ends.next_if(|end| (end.line, end.column) == (line, column)).is_some() {
-            keep(text.get(begin_byte..byte), begin);
-            (begin_byte, begin) = (byte + 1, number + 1);
-        }
-        (line, column) = if letter == '\n' { (line + 1, 1) } else { (line, column + 1) };
+    ensure_room_to_parse(text).map_err(EngineError::from)?;
+    let statements = lake_syntax::split_statements(text)
+        .map_err(|error| super::located(text, lake_engine_warehouse::parse_error(error).into()))?;
+    let mut begin = 0;
+    let mut counted = 0;
+    let mut pieces = Vec::with_capacity(statements.len());
+    for bytes in statements {
+        begin += text.get(counted..bytes.start).unwrap_or_default().chars().count();
+        counted = bytes.start;
+        pieces.push(Piece { text: text.get(bytes).unwrap_or_default(), begin });
     }
-    keep(text.get(begin_byte..), begin);
     Ok(pieces)
-}
-
-fn has_content(tokens: &[TokenWithSpan]) -> bool {
-    tokens.iter().any(|token| !matches!(token.token, Token::Whitespace(_) | Token::EOF))
 }
 
 #[cfg(test)]

@@ -3,10 +3,9 @@
 //! A query may run its functions more than once, or never. So the connection sets the variables before the query runs.
 
 use datafusion::common::ScalarValue;
-use lake_syntax::{Expr, ExprId, Literal, Plan, Query, Tree};
+use lake_syntax::{Assignment, Expr, ExprId, Literal, Plan, Statement, StatementKind, Tree};
 
 use super::catalog_use::parameter_position;
-use super::commands::Assignment;
 use crate::variables::is_custom;
 
 /// A call of `set_config`: name, value, and whether it ends with the transaction.
@@ -36,7 +35,8 @@ impl Setting {
 }
 
 /// The calls with constants and parameters that a query without tables and conditions selects.
-pub(crate) fn settings(Query { tree, root }: &Query) -> Vec<Setting> {
+pub(crate) fn settings(Statement { kind, tree, .. }: &Statement) -> Vec<Setting> {
+    let StatementKind::Query(root) = kind else { return Vec::new() };
     match &tree[*root] {
         Plan::Select(select) if tree[select.input] == Plan::OneRow => {
             select.items.iter().filter_map(|item| setting(tree, *item)).collect()
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     fn set(text: &str) -> Vec<String> {
-        let found = settings(&lake_syntax::parse_postgres_query(text).unwrap());
+        let found = settings(&crate::statement::parse(text).unwrap());
         let assignments = found.iter().filter_map(|setting| setting.assignment(&[ScalarValue::from("8")]));
         assignments.map(|((name, values), is_local)| format!("{name} {} {is_local}", values.concat())).collect()
     }

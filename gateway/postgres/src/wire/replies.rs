@@ -9,6 +9,7 @@ use datafusion::common::ScalarValue;
 use futures::{Sink, SinkExt as _, StreamExt as _, TryStreamExt as _};
 use lake_gateway_base::interrupts::Interrupts;
 use lake_gateway_base::problem::Problem;
+use lake_syntax::ConnectionCommand;
 use pgwire::api::portal::Format;
 use pgwire::api::query::{send_execution_response, send_query_response};
 use pgwire::api::results::{CopyResponse, QueryResponse, Response, Tag};
@@ -27,7 +28,6 @@ use super::{copy_out, encoding};
 use crate::connection::Connection;
 use crate::connection::answer::{Answer, Rows};
 use crate::connection::prepared::{Action, Statement};
-use crate::statement::commands::Command;
 use crate::types::{Zone, rows};
 use crate::variables::Variables;
 
@@ -62,7 +62,7 @@ where
             client.send(PgWireBackendMessage::NoticeResponse(waiting(number, connection.pool_name()).into())).await?;
         }
     };
-    if answer.is_err() && matches!(statement.action(), Action::Command(Command::Commit)) {
+    if answer.is_err() && matches!(statement.action(), Action::Command(ConnectionCommand::Commit)) {
         // The block is over, though nothing of it is there.
         client.set_transaction_status(TransactionStatus::Idle);
     }
@@ -136,23 +136,25 @@ fn changed(before: &Variables, after: &Variables) -> Vec<ParameterStatus> {
 }
 
 /// What the protocol keeps of a command: the status of the transaction, and what ends with it or with the session.
-fn follow<C>(client: &mut C, connection: &Connection, command: &Command)
+fn follow<C>(client: &mut C, connection: &Connection, command: &ConnectionCommand)
 where
     C: ClientInfo + ClientPortalStore,
     C::PortalStore: PortalStore,
 {
     match command {
-        Command::Begin(_) | Command::RollbackTo(_) => client.set_transaction_status(TransactionStatus::Transaction),
-        Command::Commit | Command::Rollback => {
+        ConnectionCommand::Begin(_) | ConnectionCommand::RollbackTo(_) => {
+            client.set_transaction_status(TransactionStatus::Transaction)
+        }
+        ConnectionCommand::Commit | ConnectionCommand::Rollback => {
             client.set_transaction_status(TransactionStatus::Idle);
             client.portal_store().clear_portals();
         }
-        Command::Deallocate(None) | Command::Discard("ALL") => {
+        ConnectionCommand::Deallocate(None) | ConnectionCommand::Discard("ALL") => {
             for name in connection.take_statements() {
                 client.portal_store().rm_statement(&name);
             }
         }
-        Command::Deallocate(Some(name)) => client.portal_store().rm_statement(name),
+        ConnectionCommand::Deallocate(Some(name)) => client.portal_store().rm_statement(name),
         _ => {}
     }
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 
 use arrow::datatypes::{DataType, Fields, Schema};
 use lake_engine_sql::variant_type;
-use lake_engine_warehouse::{Answer, TreeStatement};
+use lake_engine_warehouse::Answer;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_proto::Fault;
 use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::{CachedRemoteRelation, CheckpointCommandResult, ExecutePlanResponse};
-use lake_syntax::{Origin, Plan, Transform};
+use lake_syntax::{CreateTable, Origin, Plan, StatementKind, TableSource, Transform, quote_name};
 
 use crate::client::{Client, LocalCheckpoint};
 use crate::columns::plain;
@@ -19,7 +19,6 @@ use crate::lending::lend;
 use crate::operation::Operation;
 use crate::part::Query;
 use crate::translator::numbered_names;
-use crate::words::name;
 
 pub(super) async fn create(client: &Client, operation: &Operation, mut query: Query) -> Result<(), Fault> {
     let relation_id = format!("kept_{}", uuid::Uuid::new_v4().simple());
@@ -28,7 +27,10 @@ pub(super) async fn create(client: &Client, operation: &Operation, mut query: Qu
     let columns = client.query_columns(&query).await?;
     if fit_delta(columns.fields()) {
         let name = vec![PUBLIC.to_owned(), relation_id.clone()];
-        client.run_tree(TreeStatement::TemporaryTable { name, query: query.to_tree()? }, &query.text).await?;
+        let table = CreateTable { name, is_temporary: true, ..CreateTable::default() };
+        let create =
+            |root| StatementKind::CreateTable(Box::new(CreateTable { source: TableSource::Query(root), ..table }));
+        client.run_frame(&query, create, &query.text).await?;
     } else {
         Box::pin(store_locally(client, &relation_id, query, &columns)).await?;
     }
@@ -65,7 +67,7 @@ async fn store_locally(client: &Client, relation_id: &str, mut query: Query, col
 }
 
 fn table_name(relation_id: &str) -> String {
-    format!("{PUBLIC}.{}", name(relation_id))
+    format!("{PUBLIC}.{}", quote_name(relation_id))
 }
 
 fn fit_delta(fields: &Fields) -> bool {

@@ -12,17 +12,20 @@ use lake_engine_iceberg::properties::OLDEST_VERSION;
 use lake_engine_tables::maintain::{self, VacuumOptions};
 use lake_gateway_base::apart::apart;
 use lake_proto::{ErrorClass, Fault};
+use lake_syntax::{
+    Call, Expr, ExprId, Plan, ProcedureCall, Select, Statement, StatementKind, Tree, parse_data_type,
+    parse_sort_columns, split_name,
+};
 
 use super::run;
 use crate::client::Client;
-use crate::iceberg::call_syntax::Call;
 use crate::iceberg::provider::{Source, own_table};
 use crate::iceberg_reads::stored_name;
-use crate::problem::unsupported;
+use crate::lending::collect;
+use crate::names::joined;
+use crate::problem::{syntax_error, unsupported};
 use crate::rows::Rows;
 use crate::shown::rows;
-use crate::statement::parts;
-use crate::words::joined;
 
 /// With their parameters in their order.
 const PROCEDURES: [(&str, &str); 7] = [
@@ -37,9 +40,8 @@ const PROCEDURES: [(&str, &str); 7] = [
 /// Iceberg's default for the age at which snapshots expire.
 const MAX_AGE_MS: i64 = 5 * 24 * 60 * 60 * 1_000;
 
-/// Runs `CALL catalog.system.procedure(…)`; `None` for any other statement.
-pub(super) async fn call(client: &Client, text: &str) -> Result<Option<Rows>, Fault> {
-    let Some(call) = Call::parse(text) else { return Ok(None) };
+/// Runs `CALL catalog.system.procedure(…)`.
+pub(super) async fn call(client: &Client, call: ProcedureCall, tree: &Tree) -> Result<Rows, Fault> {
     let Some((procedure, parameters)) =
         PROCEDURES.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(&call.procedure))
     else {
@@ -49,8 +51,8 @@ pub(super) async fn call(client: &Client, text: &str) -> Result<Option<Rows>, Fa
             &format!("there are {known}; VACUUM removes orphan files"),
         ));
     };
-    let arguments = Arguments { client, procedure, values: call.bind(parameters)? };
-    let mut name = parts(&arguments.required("table", "STRING").await?).unwrap_or_default();
+    let arguments = Arguments { client, procedure, tree, values: crate::iceberg::arguments::bind(&call, parameters)? };
+    let mut name = split_name(&arguments.required("table", "STRING").await?).unwrap_or_default();
     let foreign = client.catalogs().foreign;
     if let Some(catalog) = call.catalog.filter(|catalog| foreign.contains(&catalog.to_lowercase()))
         && !matches!(name.as_slice(), [first, _, ..] if first.eq_ignore_ascii_case(&catalog))
@@ -62,7 +64,7 @@ pub(super) async fn call(client: &Client, text: &str) -> Result<Option<Rows>, Fa
     let snapshot = own_table(&client.warehouse, stored.clone(), client.user()).await?;
     let source = Source::Own(client.warehouse.clone(), stored, client.user());
     let table = Table { client, name, iceberg: source.open().await?, snapshot, source };
-    let answer = match procedure {
+    match procedure {
         "rewrite_data_files" => Box::pin(table.rewrite(&arguments)).await,
         "expire_snapshots" => Box::pin(table.expire(&arguments)).await,
         // Commits merge manifests, and write no delete files.
@@ -74,24 +76,36 @@ pub(super) async fn call(client: &Client, text: &str) -> Result<Option<Rows>, Fa
             ("added_bytes_count", long(0)),
         ]),
         _ => Box::pin(table.roll_back(&arguments)).await,
-    };
-    answer.map(Some)
+    }
 }
 
 /// The expressions of a call, by their parameters.
 struct Arguments<'a> {
     client: &'a Client,
     procedure: &'a str,
-    values: BTreeMap<String, String>,
+    tree: &'a Tree,
+    values: BTreeMap<String, ExprId>,
 }
 
 impl Arguments<'_> {
     /// As a string; a timestamp in milliseconds.
     async fn optional(&self, parameter: &str, data_type: &str) -> Result<Option<String>, Fault> {
         let Some(expression) = self.values.get(parameter) else { return Ok(None) };
-        let value = format!("CAST(({expression}\n) AS {data_type})");
-        let value = if data_type == "TIMESTAMP" { format!("unix_millis({value})") } else { value };
-        let answer = run(self.client, &format!("SELECT {value}")).await?;
+        let mut tree = self.tree.clone();
+        let cast = Expr::Cast {
+            value: *expression,
+            data_type: parse_data_type(data_type).map_err(syntax_error)?,
+            is_try: false,
+        };
+        let mut value = tree.new_expr(cast);
+        if data_type == "TIMESTAMP" {
+            value = tree.new_expr(Expr::Call(Box::new(Call::new("unix_millis", vec![value]))));
+        }
+        let row = tree.new_plan(Plan::OneRow);
+        let query = StatementKind::Query(tree.new_plan(Plan::Select(Box::new(Select::new(row, vec![value])))));
+        let description = format!("-- the argument {parameter} of {}", self.procedure);
+        let answer =
+            collect(Box::pin(self.client.run_statement(Statement::new(query, tree, &description))).await?).await?;
         let column = answer.batches.iter().find(|batch| batch.num_rows() > 0).and_then(|batch| batch.columns().first());
         let value = column
             .filter(|column| column.is_valid(0))
@@ -128,7 +142,7 @@ impl Table<'_> {
         match (strategy.as_str(), arguments.optional("sort_order", "STRING").await?) {
             ("" | "binpack", None) => {}
             ("" | "sort", Some(order)) => statement
-                .push_str(&format!(" ZORDER BY ({})", joined(crate::iceberg::call_syntax::sort_columns(&order), ", "))),
+                .push_str(&format!(" ZORDER BY ({})", joined(parse_sort_columns(&order).map_err(syntax_error)?, ", "))),
             _ => {
                 return Err(unsupported(
                     &format!("this strategy '{strategy}'"),

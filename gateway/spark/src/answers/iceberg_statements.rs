@@ -8,22 +8,20 @@ use lake_engine_tables::catalog::remove_table;
 use lake_engine_warehouse::table_url;
 use lake_gateway_base::apart::apart;
 use lake_proto::{ErrorClass, Fault};
+use lake_syntax::{AlterAction, DropSchema, Listing, Name, RelationKind, Show, Statement, StatementKind};
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
 use url::Url;
 
 use super::iceberg_procedures as procedures;
-use super::run;
 use crate::client::Client;
 use crate::iceberg::catalogs::{Catalog, Catalogs, RestOptions, only_read, refused};
 use crate::iceberg::options::FORMAT;
+use crate::names::fits;
 use crate::problem::unsupported;
-use crate::reader::Reader;
 use crate::rows::Rows;
 use crate::shown::{flags, rows, texts};
-use crate::statement::fits;
 
-const SCHEMA_WORDS: [&str; 3] = ["namespace", "database", "schema"];
 /// Object stores have no empty folders, so a namespace has this file.
 const MARKER: &str = ".namespace";
 
@@ -41,19 +39,16 @@ enum Request {
 ///
 /// # Errors
 /// `invalid-job` (code `spark-unsupported`) for what the catalogue does not do; those of the catalogue or the store.
-pub(crate) async fn run_statement(client: &Client, text: &str) -> Result<Option<Rows>, Fault> {
-    if let Some(rows) = Box::pin(procedures::call(client, text)).await? {
-        return Ok(Some(rows));
+pub(crate) async fn run_statement(client: &Client, statement: &mut Statement) -> Result<Option<Rows>, Fault> {
+    if let StatementKind::Call(call) = &statement.kind {
+        return Box::pin(procedures::call(client, call.clone(), &statement.tree)).await.map(Some);
     }
     let catalogs = client.catalogs();
     if catalogs.is_empty() {
         return Ok(None);
     }
-    if let Some(creation) = with_format(&catalogs, text) {
-        return run(client, &creation).await.map(Some);
-    }
-    check_rename(&catalogs, text)?;
-    let Some((request, name)) = parse(text) else { return Ok(None) };
+    keep_to_iceberg(client, &catalogs, &mut statement.kind)?;
+    let Some((request, name)) = request(statement.kind.clone()) else { return Ok(None) };
     let Some((catalog, inside)) = name.split_first() else { return Ok(None) };
     let listed = match (catalogs.get(catalog), &request) {
         (Some(Catalog::Warehouse), Request::Use) if inside.is_empty() => return Ok(Some(Rows::none())),
@@ -108,62 +103,48 @@ pub(crate) async fn run_statement(client: &Client, text: &str) -> Result<Option<
     }))
 }
 
-fn parse(text: &str) -> Option<(Request, Vec<String>)> {
-    let mut reader = Reader::of(text);
-    let take_any = |reader: &mut Reader<'_>, words: &[&str]| words.iter().any(|word| reader.take(word));
-    if reader.take("create") {
-        take_any(&mut reader, &SCHEMA_WORDS).then_some(())?;
-        return Some((
-            Request::CreateNamespace { may_exist: reader.take_all(&["if", "not", "exists"]) },
-            reader.name()?,
-        ));
-    }
-    if reader.take("use") {
-        let _ = take_any(&mut reader, &SCHEMA_WORDS) || reader.take("catalog");
-        return Some((Request::Use, reader.name()?));
-    }
-    if reader.take("drop") {
-        let is_table = reader.take("table");
-        (is_table || take_any(&mut reader, &SCHEMA_WORDS)).then_some(())?;
-        let (may_lack, name) = (reader.take_all(&["if", "exists"]), reader.name()?);
-        let is_cascade = reader.take("cascade");
-        return Some((
-            if is_table { Request::DropTable { may_lack } } else { Request::DropNamespace { may_lack, is_cascade } },
-            name,
-        ));
-    }
-    reader.take("show").then_some(())?;
-    let wants_tables = reader.take("tables");
-    (wants_tables || take_any(&mut reader, &["namespaces", "databases", "schemas"])).then_some(())?;
-    take_any(&mut reader, &["in", "from"]).then_some(())?;
-    let (name, pattern) = (reader.name()?, reader.pattern());
-    Some((if wants_tables { Request::ShowTables(pattern) } else { Request::ShowNamespaces(pattern) }, name))
+/// With the name that it is about.
+fn request(statement: StatementKind) -> Option<(Request, Name)> {
+    Some(match statement {
+        StatementKind::CreateSchema(schema) => {
+            (Request::CreateNamespace { may_exist: schema.if_not_exists }, schema.name)
+        }
+        StatementKind::DropSchema(DropSchema { name, if_exists, is_cascade }) => {
+            (Request::DropNamespace { may_lack: if_exists, is_cascade }, name)
+        }
+        StatementKind::Drop(mut drop) if drop.kind == RelationKind::Table && drop.names.len() == 1 => {
+            (Request::DropTable { may_lack: drop.if_exists }, drop.names.pop()?)
+        }
+        StatementKind::UseSchema(name) => (Request::Use, name),
+        StatementKind::UseCatalog(catalog) => (Request::Use, vec![catalog]),
+        StatementKind::Show(Show::Tables(Listing { namespace, pattern })) => (Request::ShowTables(pattern), namespace?),
+        StatementKind::Show(Show::Schemas(Listing { namespace, pattern })) => {
+            (Request::ShowNamespaces(pattern), namespace?)
+        }
+        _ => return None,
+    })
 }
 
-/// A table keeps its folder, and other readers of a Hadoop catalogue go by that.
-fn check_rename(catalogs: &Catalogs, text: &str) -> Result<(), Fault> {
-    let mut reader = Reader::of(text);
-    let name = reader.take_all(&["alter", "table"]).then(|| reader.name()).flatten();
-    if name.is_some_and(|name| catalogs.makes_iceberg(&name)) && reader.take_all(&["rename", "to"]) {
-        return Err(unsupported("RENAME TO in a Hadoop catalogue", "write CREATE OR REPLACE TABLE … AS SELECT"));
-    }
-    Ok(())
-}
-
-/// CREATE TABLE with `USING iceberg`, where the catalogue of its name knows no other format.
-fn with_format(catalogs: &Catalogs, text: &str) -> Option<String> {
-    let mut reader = Reader::of(text);
-    let is_made = reader.take_all(&["create", "or", "replace"]) || reader.take("create") || reader.take("replace");
-    (is_made && reader.take("table")).then_some(())?;
-    reader.take_all(&["if", "not", "exists"]);
-    reader.name().filter(|name| catalogs.makes_iceberg(name))?;
-    let mut depth = 0_usize;
-    while let Some(word) = reader.take_if(|word| depth > 0 || word.is("(")) {
-        depth = depth + usize::from(word.is("(")) - usize::from(word.is(")"));
-    }
-    let start = reader.tokens.get(reader.at - 1)?.end();
-    let end = if reader.take("using") { reader.take_next()?.end() } else { start };
-    Some(format!("{} USING {FORMAT} {}", text.get(..start)?, text.get(end..)?))
+/// A catalogue of Iceberg knows no other format, and its other readers find a table by its folder.
+fn keep_to_iceberg(client: &Client, catalogs: &Catalogs, statement: &mut StatementKind) -> Result<(), Fault> {
+    let refused = match statement {
+        StatementKind::CreateTable(table)
+            if !table.is_temporary && !table.is_external && catalogs.makes_iceberg(&table.name) =>
+        {
+            table.format = Some(FORMAT.to_owned());
+            return client.check_statement("USING iceberg");
+        }
+        StatementKind::CloneTable(clone) if catalogs.makes_iceberg(&clone.name) => "CLONE",
+        StatementKind::AlterTable(alter)
+            if matches!(alter.action, AlterAction::Rename(_))
+                && !alter.is_view
+                && catalogs.makes_iceberg(&alter.name) =>
+        {
+            "RENAME TO"
+        }
+        _ => return Ok(()),
+    };
+    Err(unsupported(&format!("{refused} in a Hadoop catalogue"), "write CREATE OR REPLACE TABLE … AS SELECT"))
 }
 
 /// A namespace or table of a Hadoop catalogue.

@@ -3,11 +3,9 @@
 use lake_engine_warehouse::ResultSet;
 use lake_proto::Fault;
 
-use super::views::keep_files;
-use super::{lend, plain_statement};
+use super::{lend, run_single};
 use crate::client::Client;
 use crate::rows::Rows;
-use crate::statement::begins_query;
 use crate::translator::Translator;
 
 pub(super) async fn interpret(client: &Client, text: &str) -> Result<Rows, Fault> {
@@ -16,16 +14,11 @@ pub(super) async fn interpret(client: &Client, text: &str) -> Result<Rows, Fault
 }
 
 async fn inner_statement(client: &Client, text: String) -> Result<Option<ResultSet>, Fault> {
-    let query = {
-        let mut translator = Translator::new(client);
-        let text = translator.with_sources(&text).await?;
-        translator.statement(text)?
-    };
-    let lent = Box::pin(lend(client, &query.lent)).await?;
-    if begins_query(&query.text) {
-        return ResultSet::collect(Box::pin(client.run(&query.text)).await?).await;
+    let request = Box::pin(Translator::new(client).lend_sources(client.parse(&text)?)).await?;
+    let lent = Box::pin(lend(client, &request.lent)).await?;
+    if request.statement.is_query() {
+        return ResultSet::collect(Box::pin(client.run_statement(request.statement)).await?).await;
     }
-    let Rows { columns, batches } =
-        keep_files(client, &query.text, lent, Box::pin(plain_statement(client, &query.text))).await?;
+    let Rows { columns, batches } = Box::pin(run_single(client, request.statement, lent)).await?;
     Ok((!columns.fields().is_empty()).then_some(ResultSet { columns, batches }))
 }

@@ -54,10 +54,10 @@ async fn understand(client: &Client, command: CommandType) -> Work {
 async fn sql(client: &Client, text: &str) -> (Bytes, Result<Bytes, Fault>) {
     let input = rows(text);
     let command = SqlCommand { input: Some(input.clone()), ..SqlCommand::default() };
-    let Work::Sql { text, relation, .. } = understand(client, CommandType::SqlCommand(command)).await else {
+    let Work::Sql { request, relation, .. } = understand(client, CommandType::SqlCommand(command)).await else {
         panic!("no query")
     };
-    (input, sql_command(client, &text, relation).await)
+    (input, sql_command(client, *request, relation).await)
 }
 
 /// The first column of what a query gives.
@@ -193,7 +193,7 @@ async fn a_small_query_of_python_is_answered_by_one_response() {
 
 /// The first value in the second column of what a statement gives.
 async fn second(client: &Client, text: &str) -> String {
-    let found = Box::pin(statement(client, text)).await.unwrap();
+    let found = Box::pin(run_command(client, client.parse(text).unwrap(), Vec::new())).await.unwrap();
     found.batches.first().unwrap().column(1).as_string::<i32>().value(0).to_owned()
 }
 
@@ -215,7 +215,7 @@ async fn a_table_that_is_there_gets_no_properties_of_one_that_was_not_made() {
 async fn an_option_of_a_write_comes_before_the_setting_of_the_session() {
     let (_directory, client) = client().await;
     let setting = "SET spark.sql.sources.partitionOverwriteMode = DYNAMIC";
-    Box::pin(statement(&client, setting)).await.unwrap();
+    Box::pin(run_command(&client, client.parse(setting).unwrap(), Vec::new())).await.unwrap();
     for (mode, expected) in [("dynamic", vec![10, 21]), ("static", vec![21])] {
         let made =
             "CREATE OR REPLACE TABLE gold.t PARTITIONED BY (p) AS SELECT 1 AS p, 10L AS a UNION ALL SELECT 2, 20L";

@@ -1,26 +1,31 @@
 //! Makes temporary views, and notes them for the record of their session. Edge.
 
 use bytes::Bytes;
-use lake_engine_warehouse::TreeStatement;
 use lake_proto::Fault;
+use lake_syntax::{
+    AlterAction, CreateMode, CreateView, DropRelations, Name, RelationKind, Statement, StatementKind, ViewBody,
+    quote_parts,
+};
 
-use super::{lend, sql_command, statement};
+use super::lend;
 use crate::client::{Client, Lent};
-use crate::part::{Lendable, Query};
+use crate::lending::collect;
+use crate::names::{GLOBAL, view_key};
+use crate::part::{Query, frame_view};
 use crate::plan::{self, Work};
 use crate::problem::unsupported;
-use crate::reader::Reader;
 use crate::record::View;
-use crate::statement::{GLOBAL, altered, dropped, dropped_view, temporary, temporary_view};
-use crate::words::name;
+use crate::rows::Rows;
 
 /// Makes a temporary view as the record of a session has it. Nothing else in a record is ever run.
 ///
 /// # Errors
 /// What is wrong with the view by now.
 pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault> {
-    if temporary_view(&view.statement).is_some() {
-        return Box::pin(statement(client, &view.statement)).await.map(drop);
+    if let Ok(statement) = client.parse(&view.statement)
+        && matches!(&statement.kind, StatementKind::CreateView(view) if view.is_temporary)
+    {
+        return Box::pin(run_in_engine(client, statement, Vec::new())).await.map(drop);
     }
     match Box::pin(plan::work(client, Some(&view.plan))).await? {
         Work::View { name: called, is_global, query, .. } if query.is_plain() => {
@@ -30,90 +35,77 @@ pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault
     }
 }
 
-/// The DROP VIEW that a DROP TABLE of a temporary view stands for. As in Spark, a table of the same name stays.
-pub(crate) fn as_drop_view(client: &Client, text: &str) -> Option<String> {
-    let view = dropped(text, "table").filter(|view| client.has_view(view))?;
-    Some(match view.split_once('.') {
-        Some((GLOBAL, global)) => format!("DROP VIEW {GLOBAL}.{}", name(global)),
-        _ => format!("DROP VIEW {}", name(&view)),
-    })
-}
-
-/// Refuses `DROP VIEW schema.v` where the engine would take it for the temporary view `v`.
-pub(super) fn check_dropped_view(client: &Client, text: &str) -> Result<(), Fault> {
-    let mut statement = Reader::of(text);
-    if !statement.take_all(&["drop", "view"]) {
-        return Ok(());
+/// Has the engine run a statement, and notes the temporary view or table that it has made or dropped. A view keeps what is `lent`.
+pub(crate) async fn run_in_engine(client: &Client, mut statement: Statement, lent: Vec<Lent>) -> Result<Rows, Fault> {
+    if let StatementKind::Drop(drop) = &mut statement.kind {
+        find_dropped_view(client, drop)?;
     }
-    statement.take_all(&["if", "exists"]);
-    match statement.name().as_deref() {
-        Some([.., schema, view]) if client.has_view(view) && schema.eq_ignore_ascii_case(&client.schema()) => {
-            let what = format!("DROP VIEW {schema}.{view} beside the temporary view {view}");
-            client.tolerate(unsupported(&what, "drop the temporary one first"))
+    let kind = statement.kind.clone();
+    let text = statement.text.clone();
+    let rows = collect(Box::pin(client.run_statement(statement)).await?).await?;
+    match kind {
+        StatementKind::CreateView(view) => note_view(client, &view, &text, lent),
+        StatementKind::CreateTable(table) if table.is_temporary => {
+            client
+                .tables()
+                .extend(table.name.last().map(|name| (name.to_lowercase(), format!("the temporary table {name}"))));
         }
-        _ => Ok(()),
-    }
-}
-
-/// Notes the temporary view or table that a statement has made or dropped.
-pub(crate) fn note_temporary(client: &Client, text: &str) {
-    if let Some((view, stays)) = temporary(text, "view") {
-        if !stays || !client.has_view(&view) {
-            client.add_view(&view, Vec::new());
-            client.add_source(&view, text.to_owned(), Bytes::new());
+        StatementKind::AlterTable(alter) => {
+            if let (Some(view), AlterAction::Rename(to)) = (existing_view(client, &alter.name), &alter.action) {
+                let renamed: Name = alter.name.iter().take(alter.name.len() - 1).chain(to.last()).cloned().collect();
+                client.rename_view(&view, &view_key(&renamed).unwrap_or_default());
+            }
         }
-    } else if let Some(view) = dropped_view(text) {
-        client.forget_view(&view);
-    } else if let Some((view, rest)) = altered(text).filter(|(view, _)| client.has_view(view)) {
-        note_altered(client, &view, rest, text);
-    } else if let Some((table, _)) = temporary(text, "table") {
-        client.tables().insert(table.to_lowercase(), format!("the temporary table {table}"));
-    } else if let Some(table) = dropped(text, "table") {
-        client.tables().remove(&table.to_lowercase());
+        StatementKind::Drop(drop) => {
+            for name in drop.names.iter().filter_map(|name| view_key(name)) {
+                if !client.forget_view(&name) && drop.kind == RelationKind::Table {
+                    client.tables().remove(&name.to_lowercase());
+                }
+            }
+        }
+        _ => {}
+    }
+    Ok(rows)
+}
+
+/// As in Spark, DROP TABLE drops a temporary view, and a table of the same name stays.
+fn find_dropped_view(client: &Client, drop: &mut DropRelations) -> Result<(), Fault> {
+    let [name] = drop.names.as_slice() else { return Ok(()) };
+    if existing_view(client, name).is_some() {
+        drop.kind = RelationKind::View;
+    } else if let ([.., schema, view], RelationKind::View) = (name.as_slice(), drop.kind)
+        && client.has_view(view)
+        && schema.eq_ignore_ascii_case(&client.schema())
+    {
+        // The engine would take it for the temporary one.
+        let what = format!("DROP VIEW {schema}.{view} beside the temporary view {view}");
+        client.tolerate(unsupported(&what, "drop the temporary one first"))?;
+    }
+    Ok(())
+}
+
+fn note_view(client: &Client, view: &CreateView, text: &str, lent: Vec<Lent>) {
+    let key = match view.mode {
+        CreateMode::Replace => existing_view(client, &view.name),
+        _ => view_key(&view.name).or_else(|| view.name.last().cloned()).filter(|_| view.is_temporary),
+    };
+    let Some(key) = key.filter(|key| view.mode != CreateMode::IfNotExists || !client.has_view(key)) else { return };
+    let source = lent.is_empty().then(|| match &view.body {
+        ViewBody::Embedded { query, .. } => format!(
+            "CREATE TEMPORARY VIEW {} AS {}",
+            quote_parts(&view.name),
+            text.get(query.clone()).unwrap_or_default()
+        ),
+        ViewBody::Sql { .. } | ViewBody::Frame(_) | ViewBody::Source { .. } => text.to_owned(),
+    });
+    client.add_view(&key, lent);
+    if let Some(source) = source {
+        client.add_source(&key, source, Bytes::new());
     }
 }
 
-fn note_altered(client: &Client, view: &str, mut rest: Reader<'_>, text: &str) {
-    let (schema, own) = view.split_at(if view.starts_with(&format!("{GLOBAL}.")) { GLOBAL.len() + 1 } else { 0 });
-    if rest.take("rename") {
-        rest.take_next();
-        client.rename_view(
-            view,
-            &format!("{schema}{}", rest.name().and_then(|mut parts| parts.pop()).unwrap_or_default()),
-        );
-    } else if !rest.take_all(&["with", "schema"]) && !rest.take("recover") {
-        rest.take("as");
-        let query = rest.peek().and_then(|first| text.get(first.start..)).unwrap_or_default();
-        client.add_view(view, Vec::new());
-        client.add_source(view, format!("CREATE TEMPORARY VIEW {schema}{} AS {query}", name(own)), Bytes::new());
-    }
-}
-
-/// Runs `spark.sql(…)` with the files that it names.
-pub(super) async fn sql_over_files(
-    client: &Client,
-    text: &str,
-    files: Vec<(String, Lendable)>,
-    relation: Bytes,
-) -> Result<Bytes, Fault> {
-    let lent = Box::pin(lend(client, &files)).await?;
-    keep_files(client, text, lent, Box::pin(sql_command(client, text, relation))).await
-}
-
-/// Runs a statement. A temporary view that it makes keeps the files that are lent to it.
-pub(super) async fn keep_files<T>(
-    client: &Client,
-    text: &str,
-    lent: Vec<Lent>,
-    running: impl Future<Output = Result<T, Fault>>,
-) -> Result<T, Fault> {
-    let view = if lent.is_empty() { None } else { temporary(text, "view") };
-    let view = view.filter(|(view, stays)| !stays || !client.has_view(view));
-    let answer = running.await?;
-    if let Some((view, _)) = view {
-        client.add_view(&view, lent);
-    }
-    Ok(answer)
+fn existing_view(client: &Client, name: &[String]) -> Option<String> {
+    view_key(name).filter(|view| client.has_view(view))
 }
 
 /// `df.createTempView(…)` and its like, whose plan the record of the session gets.
@@ -127,7 +119,7 @@ pub(super) async fn view_of_plan(
     let name: Vec<String> = is_global.then_some(GLOBAL).into_iter().chain([view]).map(str::to_owned).collect();
     let (known, lent) = (name.join("."), lend(client, &query.lent).await?);
     let description = format!("CREATE TEMPORARY VIEW {known} AS {}", query.text);
-    client.run_tree(TreeStatement::TemporaryView { name, query: query.to_tree()?, replaces }, &description).await?;
+    client.run_frame(&query, |root| frame_view(name, root, replaces), &description).await?;
     client.add_view(&known, lent);
     if query.is_plain() {
         client.add_source(&known, String::new(), plan);

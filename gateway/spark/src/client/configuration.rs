@@ -11,17 +11,17 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::Set;
 use lake_spark_proto::config_request::operation::OpType;
+use lake_syntax::{SettingCommand, quote_name};
 
 use super::Client;
 use crate::iceberg::Catalogs;
 use crate::problem::unsupported;
 use crate::rows::Rows;
 use crate::settings::{
-    OLD_DATES, PATH_WITHOUT_FORMAT, RANDOM_AGGREGATE, READS_PARTITION_ID, REPARTITION, Setting, SettingCommand,
-    TIME_ZONE, Triggers, Variables, Verdict, is_secret, triggers,
+    OLD_DATES, PATH_WITHOUT_FORMAT, RANDOM_AGGREGATE, READS_PARTITION_ID, REPARTITION, Setting, TIME_ZONE, Triggers,
+    Variables, Verdict, is_secret, triggers,
 };
 use crate::shown::{rows, texts};
-use crate::words::name;
 
 /// Spark's words for a value that it does not show, and for none.
 const REDACTED: &str = "*********(redacted)";
@@ -119,7 +119,7 @@ impl Client {
         let mut conditions = vec!["false".to_owned()];
         for field in columns.fields() {
             if matches!(field.data_type(), DataType::Date32 | DataType::Timestamp(..)) {
-                conditions.push(format!("{} < DATE '1582-10-15'", name(field.name())));
+                conditions.push(format!("{} < DATE '1582-10-15'", quote_name(field.name())));
             }
         }
         let query = format!("SELECT 1 FROM public.{table} WHERE {} LIMIT 1", conditions.join(" OR "));

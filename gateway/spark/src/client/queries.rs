@@ -1,109 +1,108 @@
 //! Has the engine check and run the statements of a session. Edge.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use futures::StreamExt as _;
-use lake_engine_base::EngineError;
-use lake_engine_warehouse::{Answer, Prepared, TableWrite, TreeStatement};
+use lake_engine_warehouse::{Answer, Prepared, TableWrite};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
 use lake_proto::Fault;
+use lake_syntax::{DataType, Expr, Literal, Parser, PlanId, Statement, StatementKind, Tree, split_name};
 
 use super::Client;
 use crate::columns::unreadable;
-use crate::delta::with_table_names;
 use crate::part::Query;
-use crate::statement::{begins_query, parts};
-use crate::tables::{DATABASE_FOLDER, foreign, private_name, renamed, shared_name, versioned_paths};
+use crate::problem::syntax_error;
 
 /// The last query whose columns were asked for.
 pub(super) struct Checked {
-    text: String,
-    /// Of names without one.
-    schema: String,
+    key: (String, String),
     query: Held<Prepared>,
 }
 
 impl Client {
+    /// # Errors
+    /// What is wrong with the text.
+    pub(crate) fn parse(&self, text: &str) -> Result<Statement, Fault> {
+        let text = self.settings().with_plain_strings(text.into());
+        let mut statement = self.session.parse(&text)?;
+        if matches!(statement.kind, StatementKind::Insert(_)) {
+            replace_missing_values(&mut statement.tree);
+        }
+        Ok(statement)
+    }
+
+    /// The same where `FROM STREAM orders` reads a stream.
+    pub(crate) fn parse_in_pipeline(&self, text: &str) -> Result<Statement, Fault> {
+        let text = self.settings().with_plain_strings(text.into());
+        Parser::pipeline(&self.session.expand_identifiers(&text)?).statement().map_err(syntax_error)
+    }
+
+    /// The columns of a query that the gateway asks itself.
+    pub(crate) async fn columns(&self, text: &str) -> Result<SchemaRef, Fault> {
+        Box::pin(self.statement_columns(self.parse(text)?)).await
+    }
+
     /// The columns of a query. A command has none, and is only checked.
     ///
     /// # Errors
     /// What is wrong with the statement.
-    pub(crate) async fn columns(&self, text: &str) -> Result<SchemaRef, Fault> {
-        let text = self.named(text).await?;
-        let schema = self.schema();
-        let query = apart::prepare(&self.session, &text).await?;
+    pub(crate) async fn statement_columns(&self, mut statement: Statement) -> Result<SchemaRef, Fault> {
+        Box::pin(self.bind_tables(&mut statement)).await?;
+        let key = self.query_key(&statement);
+        let query = apart::prepare_statement(&self.session, statement).await?;
         let columns = query.columns().clone();
-        if !columns.fields().is_empty() && begins_query(&text) {
-            *self.checked.lock() = Some(Checked { text: text.into_owned(), schema, query });
-        }
+        *self.checked.lock() = key.map(|key| Checked { key, query });
         Ok(columns)
     }
 
-    /// A text with names of tables that the engine has.
-    ///
-    /// # Errors
-    /// `invalid-job` for a path where no table can be; those of the store.
-    pub(crate) async fn named<'a>(&self, text: &'a str) -> Result<Cow<'a, str>, Fault> {
-        let mut text = self.settings().with_plain_strings(with_table_names(text));
-        if let Some(with_paths) = self.catalogs().with_paths(&text)? {
-            text = Cow::Owned(with_paths);
-        }
-        for read in versioned_paths(&text) {
-            // A table may have such a name.
-            if Box::pin(self.files.has_delta_log(&read.path)).await != Some(true) {
-                text.to_mut().replace_range(read.place, &read.sql);
-            }
-        }
-        let foreign = foreign(&text);
-        if foreign.is_empty() {
-            return Ok(text);
-        }
-        let (root, is_private) = (self.warehouse.root(), self.warehouse.is_private());
-        let mut paths: Vec<&str> = foreign.iter().filter_map(|name| name.path.as_deref()).collect();
-        paths.retain(|path| !is_private || path.contains(DATABASE_FOLDER));
-        let entries = if paths.is_empty() { Arc::default() } else { apart::entries(&self.warehouse).await? };
-        if !is_private {
-            return renamed(&text, &foreign, |path| shared_name(path, root, &entries)).map(Cow::Owned);
-        }
-        // Absolute paths still work after the program has removed its working directory.
-        let here = std::env::current_dir().unwrap_or_default();
-        let mut with_log = Vec::new();
-        for path in paths {
-            with_log.extend((Box::pin(self.files.has_delta_log(path)).await == Some(true)).then_some(path));
-        }
-        // A folder that has a log is that table, and never stands for a named one elsewhere.
-        let aliased = |path: &str| if with_log.contains(&path) { &[] } else { &entries[..] };
-        renamed(&text, &foreign, |path| private_name(path, &here, root, aliased(path))).map(Cow::Owned)
+    /// Runs a statement that the gateway writes itself.
+    pub(crate) async fn run(&self, text: &str) -> Result<Answer, Fault> {
+        Box::pin(self.run_statement(self.parse(text)?)).await
     }
 
-    /// Runs a statement of the engine.
+    /// Runs a statement of the engine. A query that was just checked is not checked again, and reads the tables as they are now.
     ///
     /// # Errors
     /// What is wrong with the statement. What a query meets on its way is in its rows.
-    pub(crate) async fn run(&self, text: &str) -> Result<Answer, Fault> {
-        self.check_statement(text)?;
-        let text = self.named(text).await?;
-        let answer = Box::pin(self.start(&text)).await?;
-        Ok(self.deliver(answer))
+    pub(crate) async fn run_statement(&self, mut statement: Statement) -> Result<Answer, Fault> {
+        self.check_statement(&statement.text)?;
+        Box::pin(self.bind_tables(&mut statement)).await?;
+        let key = self.query_key(&statement);
+        let checked = self.checked.lock().take_if(|checked| Some(&checked.key) == key.as_ref());
+        if let Some(checked) = checked {
+            match self.start(&checked.query).await {
+                Err(fault) if fault.code == "columns-changed" => {}
+                outcome => return outcome,
+            }
+        }
+        self.start(&Box::pin(apart::prepare_statement(&self.session, statement)).await?).await
     }
 
-    /// The same for a statement over trees.
-    pub(crate) async fn run_tree(&self, statement: TreeStatement, description: &str) -> Result<Answer, Fault> {
-        self.check_statement(description)?;
-        let prepared = Box::pin(apart::prepare_tree(&self.session, statement, description)).await?;
-        let answer = Box::pin(apart::run(&self.session, &prepared, Vec::new())).await;
-        Ok(self.deliver(answer.inspect_err(|_| drop(self.session.take_warning()))?))
+    /// Runs a statement over a data frame, whose tables have the names of the engine already.
+    pub(crate) async fn run_frame(
+        &self,
+        query: &Query,
+        kind: impl FnOnce(PlanId) -> StatementKind,
+        description: &str,
+    ) -> Result<Answer, Fault> {
+        let lake_syntax::Query { tree, root } = query.to_tree()?;
+        self.run_bound(Statement::new(kind(root), tree, description)).await
+    }
+
+    /// The same for any statement with such names.
+    pub(crate) async fn run_bound(&self, statement: Statement) -> Result<Answer, Fault> {
+        self.check_statement(&statement.text)?;
+        self.start(&Box::pin(apart::prepare_statement(&self.session, statement)).await?).await
     }
 
     /// Runs a query whose tables and functions are lent.
     pub(crate) async fn run_query(&self, query: &Query) -> Result<Answer, Fault> {
         match &query.tree {
-            Some(tree) => self.run_tree(TreeStatement::Query(tree.clone()), &query.text).await,
+            Some(_) => self.run_frame(query, StatementKind::Query, &query.text).await,
             None => self.run(&query.text).await,
         }
     }
@@ -111,7 +110,7 @@ impl Client {
     /// The columns of such a query.
     pub(crate) async fn query_columns(&self, query: &Query) -> Result<SchemaRef, Fault> {
         let Some(tree) = query.tree.clone() else { return self.columns(&query.text).await };
-        Ok(Box::pin(apart::prepare_tree(&self.session, TreeStatement::Query(tree), &query.text))
+        Ok(Box::pin(apart::prepare_statement(&self.session, Statement::from_query(tree, &query.text)))
             .await?
             .columns()
             .clone())
@@ -119,7 +118,7 @@ impl Client {
 
     /// The parts of the name that the engine has for a table with this name in SQL.
     pub(crate) async fn table_name(&self, name: &str) -> Result<Vec<String>, Fault> {
-        parts(&self.named(name).await?).ok_or_else(|| unreadable(format!("{name} is no name of a table")))
+        self.bind_name(&split_name(name).ok_or_else(|| unreadable(format!("{name} is no name of a table")))?).await
     }
 
     fn deliver(&self, answer: Answer) -> Answer {
@@ -140,34 +139,29 @@ impl Client {
         write.replace_where =
             write.replace_where.take().map(|sql| self.settings().with_plain_strings(Cow::Owned(sql)).into_owned());
         self.check_statement(&format!("INSERT INTO {table}"))?;
-        if self.catalogs().makes_iceberg(&parts(table).unwrap_or_default()) {
+        if self.catalogs().makes_iceberg(&split_name(table).unwrap_or_default()) {
             crate::iceberg::prepare_write(&mut write);
         } else if lake_engine_iceberg::properties::has_metadata(&write.properties) {
             self.check_statement("USING iceberg")?;
         }
         let description = format!("-- written into {table}\n{}", query.text);
         let table = self.table_name(table).await?;
-        self.run_tree(TreeStatement::Write { table, query: query.to_tree()?, write: Box::new(write) }, &description)
-            .await
-            .map(drop)
+        self.check_statement(&description)?;
+        let session = self.session.clone();
+        let rows = query.to_tree()?;
+        let prepare =
+            move || async move { session.prepare_write(&table, rows, write, &description).await.map(Held::new) };
+        self.start(&Box::pin(apart::apart(prepare)).await?).await.map(drop)
     }
 
-    /// A query that was just checked is not checked again. It reads the tables as they are now, as any other.
-    async fn start(&self, text: &str) -> Result<Answer, EngineError> {
-        if let Some(query) = self.take_checked(text) {
-            match apart::run(&self.session, &query, Vec::new()).await {
-                Err(error) if error.code() == "columns-changed" => {}
-                outcome => return outcome,
-            }
-        }
-        let prepared = apart::prepare(&self.session, text).await?;
-        apart::run(&self.session, &prepared, Vec::new()).await
+    async fn start(&self, prepared: &Held<Prepared>) -> Result<Answer, Fault> {
+        let answer = Box::pin(apart::run(&self.session, prepared, Vec::new())).await;
+        Ok(self.deliver(answer.inspect_err(|_| drop(self.session.take_warning()))?))
     }
 
-    fn take_checked(&self, text: &str) -> Option<Held<Prepared>> {
-        let schema = self.schema();
-        let checked = self.checked.lock().take_if(|checked| checked.text == text && checked.schema == schema);
-        checked.map(|checked| checked.query)
+    /// The schema of the session, and the SQL of a query with the names that its tables were bound to.
+    fn query_key(&self, statement: &Statement) -> Option<(String, String)> {
+        statement.is_query().then(|| (self.schema(), statement.bound_sql(0..statement.text.len())))
     }
 }
 
@@ -184,4 +178,16 @@ fn in_own_task(mut rows: SendableRecordBatchStream) -> SendableRecordBatchStream
         Ok(())
     });
     builder.build()
+}
+
+/// dbt writes a missing value of a seed as the string None, in a cast to the type of its column. Only a string can be None.
+fn replace_missing_values(tree: &mut Tree) {
+    for id in tree.expr_ids() {
+        if let Expr::Cast { value, ref data_type, is_try: false } = tree[id]
+            && !matches!(data_type, DataType::String { .. } | DataType::Char(_) | DataType::Varchar(_))
+            && matches!(&tree[value], Expr::Literal(Literal::String(string)) if string == "None")
+        {
+            tree[value] = Expr::Literal(Literal::Null);
+        }
+    }
 }

@@ -22,11 +22,21 @@ impl Client {
         left_out.extend(self.tables().values().cloned());
         left_out.extend(self.streams().keys().map(|run| format!("the handle of the stream {run} (which goes on)")));
         left_out.extend(self.session.temporary_routines());
+
         left_out.sort();
         left_out.dedup();
         let settings = without_secrets(self.settings().own());
         let (schema, time_zone) = (self.schema(), self.engine_zone());
-        Record { id: self.id.clone(), generation: self.generation, settings, schema, time_zone, views, left_out }
+        Record {
+            id: self.id.clone(),
+            generation: self.generation,
+            settings,
+            schema,
+            time_zone,
+            views,
+            left_out,
+            role: self.session.role(),
+        }
     }
 
     /// These things were not restored.

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::{Client, Lent};
+use crate::names::GLOBAL;
 use crate::record::{View, has_room};
-use crate::statement::GLOBAL;
 
 impl Client {
     /// There is a temporary view now, which reads these rows for as long as it is there.

@@ -6,12 +6,12 @@ use lake_gateway_base::apart::apart;
 use lake_job::{ExportMode, PostgresTarget};
 use lake_proto::Fault;
 use lake_spark_proto::WriteOperation;
+use lake_syntax::{ColumnDefinition, ColumnType, parse_columns, parse_postgres_name};
 
 use super::{Connection, NAME, Options};
 use crate::files::Files;
 use crate::options::Direction;
 use crate::problem::unsupported;
-use crate::words::{Word, unquoted, words};
 
 /// The table that a program wants to write.
 #[derive(Debug, PartialEq, Eq)]
@@ -25,9 +25,9 @@ impl DatabaseWrite {
     /// `invalid-job` (code `spark-unsupported`) for other databases, and for options that are not supported.
     pub(crate) fn new(asked: &WriteOperation) -> Result<Self, Fault> {
         let (connection, options) = Options::parse(Direction::Write, asked.options.iter(), super::decode)?;
-        let (schema, table) = match words(options.table.as_deref().unwrap_or_default()).as_slice() {
-            [table] => (None, identifier(table)),
-            [schema, dot, table] if dot.is(".") => (Some(identifier(schema)), identifier(table)),
+        let (schema, table) = match parse_postgres_name(options.table.as_deref().unwrap_or_default()).as_deref() {
+            Ok([table]) => (None, table.clone()),
+            Ok([schema, table]) => (Some(schema.clone()), table.clone()),
             _ => return Err(unsupported("this dbtable of df.write.jdbc", "expected table or schema.table")),
         };
         let replacement = match (options.truncates, options.cascades) {
@@ -58,41 +58,41 @@ impl DatabaseWrite {
     }
 }
 
-/// A name as PostgreSQL reads it.
-fn identifier(word: &Word<'_>) -> String {
-    if word.text.starts_with('"') { unquoted(word.text) } else { word.text.to_ascii_lowercase() }
-}
-
 /// Columns with types of Spark, as names with types of PostgreSQL.
 fn column_types(text: &str) -> Option<Vec<(String, String)>> {
-    let (words, mut found) = (words(text), Vec::new());
-    let mut rest = words.as_slice();
-    while let [name, kind, behind @ ..] = rest {
-        let has_size = behind.first().is_some_and(|word| word.is("("));
-        let length = if has_size { behind.iter().position(|word| word.is(")"))? + 1 } else { 0 };
-        let (size, behind) = behind.split_at_checked(length)?;
-        let size: String = size.iter().map(|word| word.text).collect();
-        let kind = kind.text.to_lowercase();
-        let kind = match kind.as_str() {
-            _ if !size.bytes().all(|byte| b"(),0123456789".contains(&byte)) => return None,
-            "string" => "text",
-            "long" => "bigint",
-            "short" | "tinyint" | "byte" => "smallint",
-            "float" => "real",
-            "double" => "double precision",
-            "binary" => "bytea",
-            "timestamp" => "timestamptz",
-            "timestamp_ntz" => "timestamp",
-            same @ ("varchar" | "char" | "decimal" | "numeric" | "int" | "integer" | "bigint" | "smallint"
-            | "boolean" | "date") => same,
-            _ => return None,
-        };
-        found.push((unquoted(name.text), format!("{kind}{size}")));
-        rest = match behind {
-            [comma, next @ ..] if comma.is(",") => next,
-            [] => behind,
-            _ => return None,
-        };
-    }
-    rest.is_empty().then_some(found)
+    let columns =
+        if text.trim().is_empty() { Vec::new() } else { parse_columns(text.trim().trim_end_matches(',')).ok()? };
+    columns.into_iter().map(|column| postgres_type(&column).map(|data_type| (column.name, data_type))).collect()
+}
+
+fn postgres_type(column: &ColumnDefinition) -> Option<String> {
+    let ColumnDefinition {
+        data_type: ColumnType::Tree(_, written),
+        is_required: false,
+        comment: None,
+        default: None,
+        generated: None,
+        ..
+    } = column
+    else {
+        return None;
+    };
+    let written: String = written.to_lowercase().split_whitespace().collect();
+    let (name, size) = written.split_at(written.find('(').unwrap_or(written.len()));
+    let name = match name {
+        _ if !size.bytes().all(|byte| b"(),0123456789".contains(&byte)) => return None,
+        "string" => "text",
+        "long" => "bigint",
+        "short" | "tinyint" | "byte" => "smallint",
+        "float" => "real",
+        "double" => "double precision",
+        "binary" => "bytea",
+        "timestamp" => "timestamptz",
+        "timestamp_ntz" => "timestamp",
+        "varchar" | "char" | "decimal" | "numeric" | "int" | "integer" | "bigint" | "smallint" | "boolean" | "date" => {
+            name
+        }
+        _ => return None,
+    };
+    Some(format!("{name}{size}"))
 }

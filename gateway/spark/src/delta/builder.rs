@@ -2,15 +2,14 @@
 
 use bytes::Bytes;
 use lake_proto::Fault;
+use lake_syntax::{ColumnDefinition, CreateMode, CreateTable, Statement, path_name, quote_name};
 use prost::Message;
 
-use super::calls::properties_clause;
 use super::name_or_path;
 use crate::columns::unreadable;
 use crate::problem::unsupported;
-use crate::tables::by_path;
-use crate::types::type_name;
-use crate::words::{joined, literal, name};
+use crate::settings::Settings;
+use crate::types::{column_definition, create_statement};
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Create {
@@ -52,52 +51,52 @@ struct NewColumn {
 }
 
 impl Create {
-    pub(super) fn statement(&self) -> Result<String, Fault> {
-        let verb = match self.mode {
-            2 => "CREATE TABLE IF NOT EXISTS",
-            3 => "REPLACE TABLE",
-            4 => "CREATE OR REPLACE TABLE",
-            _ => "CREATE TABLE",
+    pub(super) fn statement(self, settings: &Settings) -> Result<Statement, Fault> {
+        let Self { mode, table, location, comment, columns, partition_by, properties, cluster_by } = self;
+        let mode = match mode {
+            2 => CreateMode::IfNotExists,
+            3 => CreateMode::Replace,
+            4 => CreateMode::OrReplace,
+            _ => CreateMode::Create,
         };
-        let (table, location) = match (&self.table, &self.location) {
-            (Some(table), location) => (name_or_path(table), location.as_deref()),
-            (None, Some(path)) => (by_path(path), None),
+        let (name, location) = match (table, location) {
+            (Some(table), location) => (name_or_path(&table), location),
+            (None, Some(path)) => (path_name(&path), None),
             (None, None) => {
                 return Err(unreadable("the new table has no name: call tableName() or location()".to_owned()));
             }
         };
-        let mut text = format!("{verb} {table}");
-        if !self.columns.is_empty() {
-            let columns = self.columns.iter().map(NewColumn::definition).collect::<Result<Vec<_>, _>>()?;
-            text.push_str(&format!(" ({})", columns.join(", ")));
-        }
-        text.push_str(" USING delta");
-        for (clause, columns) in [("PARTITIONED BY", &self.partition_by), ("CLUSTER BY", &self.cluster_by)] {
-            if !columns.is_empty() {
-                text.push_str(&format!(" {clause} ({})", joined(columns, ", ")));
-            }
-        }
-        text.extend(location.map(|path| format!(" LOCATION {}", literal(path))));
-        text.extend(self.comment.as_deref().map(|comment| format!(" COMMENT {}", literal(comment))));
-        text.push_str(&properties_clause(&self.properties));
-        Ok(text)
+        let columns = columns.into_iter().map(|column| column.definition(settings)).collect::<Result<_, _>>()?;
+        let format = Some("delta".to_owned());
+        Ok(create_statement(CreateTable {
+            mode,
+            name,
+            columns,
+            format,
+            partition_by,
+            cluster_by,
+            location,
+            comment,
+            properties,
+            ..CreateTable::default()
+        }))
     }
 }
 
 impl NewColumn {
-    fn definition(&self) -> Result<String, Fault> {
-        let column = name(&self.name);
-        if self.identity.is_some() {
+    fn definition(self, settings: &Settings) -> Result<ColumnDefinition, Fault> {
+        let Self { name, kind, is_nullable, generated, comment, identity, metadata: annotations } = self;
+        if identity.is_some() {
             let instead = "compute the keys in the query, with row_number(), uuid() or a hash";
-            return Err(unsupported(&format!("the identity column {column}"), instead));
+            return Err(unsupported(&format!("the identity column {}", quote_name(&name)), instead));
         }
-        let mut text = format!("{column} {}", type_name(&self.kind)?);
-        if !self.is_nullable {
-            text.push_str(" NOT NULL");
-        }
-        text.extend(self.metadata.as_deref().map(|json| format!(" METADATA {}", literal(json))));
-        text.extend(self.generated.as_deref().map(|formula| format!(" GENERATED ALWAYS AS ({formula})")));
-        text.extend(self.comment.as_deref().map(|comment| format!(" COMMENT {}", literal(comment))));
-        Ok(text)
+        let generated = generated.map(|formula| settings.with_plain_strings(formula.trim().into()).into_owned());
+        Ok(ColumnDefinition {
+            is_required: !is_nullable,
+            generated,
+            comment,
+            annotations,
+            ..column_definition(name, &kind)?
+        })
     }
 }

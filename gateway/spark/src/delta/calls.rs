@@ -4,14 +4,19 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use lake_proto::Fault;
+use lake_syntax::{
+    AlterAction, AlterTable, Alteration, CloneTable, CreateMode, Maintenance, Name, Statement, StatementKind, Tree,
+    VersionSpec, parse_columns, quote_parts,
+};
 use prost::{Message, Oneof};
 
 use super::builder::Create;
-use super::{INSTEAD, Table, name_or_path, named, opened};
-use crate::problem::unsupported;
-use crate::tables::dotted;
+use super::{INSTEAD, Table, name_or_path, opened, table_name};
+use crate::names::unquoted;
+use crate::problem::{syntax_error, unsupported};
+use crate::settings::Settings;
+use crate::tables::name_parts;
 use crate::types::type_name;
-use crate::words::literal;
 
 /// `delta.connect.DeltaCommand`
 #[derive(Clone, PartialEq, Message)]
@@ -23,7 +28,7 @@ struct DeltaCommand {
 #[derive(Clone, PartialEq, Oneof)]
 enum Call {
     #[prost(message, tag = "1")]
-    CloneTable(CloneTable),
+    CloneTable(CloneCall),
     #[prost(message, tag = "2")]
     Vacuum(Vacuum),
     #[prost(message, tag = "3")]
@@ -39,7 +44,7 @@ enum Call {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct CloneTable {
+struct CloneCall {
     #[prost(message, optional, tag = "1")]
     table: Option<Table>,
     #[prost(string, tag = "2")]
@@ -126,85 +131,124 @@ pub(super) struct Optimize {
 /// The statement of a command.
 ///
 /// # Errors
-/// `invalid-job` for a message that cannot be read, and for what SQL cannot say.
-pub(crate) fn command(bytes: &Bytes) -> Result<String, Fault> {
+/// `invalid-job` for a message that cannot be read, and for what is not supported.
+pub(crate) fn command(bytes: &Bytes, settings: &Settings) -> Result<Statement, Fault> {
     let call = opened::<DeltaCommand>(bytes, "delta.connect.DeltaCommand")?.call;
-    Ok(match call.ok_or_else(|| unsupported("this command of DeltaTable", INSTEAD))? {
-        Call::Create(create) => create.statement()?,
-        Call::CloneTable(clone) => format!(
-            "CREATE {}TABLE {} {} CLONE {}{}{}",
-            if clone.replaces { "OR REPLACE " } else { "" },
-            name_or_path(&clone.target),
-            if clone.is_shallow { "SHALLOW" } else { "DEEP" },
-            named(clone.table)?,
-            as_of(clone.version, clone.timestamp.as_deref()),
-            properties_clause(&clone.properties)
-        ),
+    let set = |table, properties: BTreeMap<String, String>| {
+        alter(
+            table,
+            &format!("SET TBLPROPERTIES {properties:?}"),
+            AlterAction::Metadata(Alteration::SetProperties(properties)),
+        )
+    };
+    match call.ok_or_else(|| unsupported("this command of DeltaTable", INSTEAD))? {
+        Call::Create(create) => create.statement(settings),
+        Call::CloneTable(clone) => clone.statement(),
         Call::Vacuum(Vacuum { table, retention_hours }) => {
             let retain = retention_hours.map(|hours| format!(" RETAIN {hours} HOURS")).unwrap_or_default();
-            format!("VACUUM {}{retain}", named(table)?)
+            Ok(maintenance(
+                "VACUUM",
+                table_name(table)?,
+                &retain,
+                Maintenance::Vacuum { retain_hours: retention_hours, is_dry_run: false },
+            ))
         }
-        Call::Upgrade(Upgrade { table, reader, writer }) => format!(
-            "ALTER TABLE {} SET TBLPROPERTIES ('delta.minReaderVersion' = '{reader}', 'delta.minWriterVersion' = '{writer}')",
-            named(table)?
-        ),
-        Call::Generate(Generate { table, mode }) => format!("GENERATE {} FOR TABLE {}", literal(&mode), named(table)?),
-        Call::AddFeature(Feature { table, name, .. }) => {
-            let key = literal(&format!("delta.feature.{name}"));
-            format!("ALTER TABLE {} SET TBLPROPERTIES ({key} = 'supported')", named(table)?)
+        Call::Upgrade(Upgrade { table, reader, writer }) => {
+            let versions = [("delta.minReaderVersion", reader), ("delta.minWriterVersion", writer)];
+            set(table, versions.map(|(key, version)| (key.to_owned(), version.to_string())).into())
         }
-        Call::DropFeature(Feature { table, name, truncates_history }) => {
-            let truncate = if truncates_history { " TRUNCATE HISTORY" } else { "" };
-            format!("ALTER TABLE {} DROP FEATURE {}{truncate}", named(table)?, literal(&name))
+        Call::Generate(Generate { table, mode }) => {
+            Ok(maintenance("GENERATE FOR TABLE", table_name(table)?, "", Maintenance::Generate(mode)))
         }
-    })
+        Call::AddFeature(Feature { table, name, truncates_history: _ }) => {
+            set(table, [(format!("delta.feature.{name}"), "supported".to_owned())].into())
+        }
+        Call::DropFeature(Feature { table, name, truncates_history: false }) => {
+            alter(table, &format!("DROP FEATURE {name}"), AlterAction::DropFeature(name))
+        }
+        Call::DropFeature(_) => Err(unsupported("DROP FEATURE with TRUNCATE HISTORY", "leave out truncateHistory")),
+    }
+}
+
+impl CloneCall {
+    fn statement(self) -> Result<Statement, Fault> {
+        let Self { table, target, version, timestamp, is_shallow, replaces, properties } = self;
+        let (verb, mode) =
+            if replaces { ("CREATE OR REPLACE", CreateMode::OrReplace) } else { ("CREATE", CreateMode::Create) };
+        let (clause, version) = as_of(version, timestamp).unzip();
+        let clone = CloneTable {
+            mode,
+            name: name_or_path(&target),
+            is_shallow,
+            source: table_name(table)?,
+            version,
+            properties,
+            location: None,
+        };
+        let description = format!(
+            "{verb} TABLE {} {} CLONE {}{}",
+            quote_parts(&clone.name),
+            if is_shallow { "SHALLOW" } else { "DEEP" },
+            quote_parts(&clone.source),
+            clause.unwrap_or_default()
+        );
+        Ok(Statement::new(StatementKind::CloneTable(Box::new(clone)), Tree::default(), &description))
+    }
 }
 
 impl Convert {
-    pub(super) fn statement(self) -> Result<String, Fault> {
-        let columns = match &self.partitions {
-            Some(kind) => {
-                let kind = type_name(kind)?;
-                kind.strip_prefix("STRUCT<").and_then(|rest| rest.strip_suffix('>')).unwrap_or(&kind).to_owned()
-            }
-            None => self.partitions_in_sql.unwrap_or_default(),
+    pub(super) fn statement(self) -> Result<Statement, Fault> {
+        let Self { identifier, partitions_in_sql, partitions } = self;
+        let schema = partitions.as_ref().map(type_name).transpose()?.or(partitions_in_sql).unwrap_or_default();
+        let columns = match schema.strip_prefix("STRUCT<").and_then(|rest| rest.strip_suffix('>')).unwrap_or(&schema) {
+            "" => Vec::new(),
+            columns => parse_columns(columns).map_err(syntax_error)?,
         };
-        let partitions = if columns.is_empty() { columns } else { format!(" PARTITIONED BY ({columns})") };
-        Ok(format!("CONVERT TO DELTA {}{partitions}", dotted(&self.identifier)))
+        Ok(maintenance(
+            "CONVERT TO DELTA",
+            name_parts(&identifier),
+            &format!(" {schema}"),
+            Maintenance::Convert(columns),
+        ))
     }
 }
 
 impl Restore {
-    pub(super) fn statement(self) -> Result<String, Fault> {
-        Ok(format!("RESTORE TABLE {} TO{}", named(self.table)?, as_of(self.version, self.timestamp.as_deref())))
+    pub(super) fn statement(self) -> Result<Statement, Fault> {
+        let Self { table, version, timestamp } = self;
+        let (clause, version) = as_of(version, timestamp)
+            .ok_or_else(|| unsupported("a restore without a version", "name one, or a timestamp"))?;
+        Ok(maintenance("RESTORE TABLE", table_name(table)?, &clause, Maintenance::Restore(version)))
     }
 }
 
 impl Optimize {
-    pub(super) fn statement(self) -> Result<String, Fault> {
-        let mut text = format!("OPTIMIZE {}", named(self.table)?);
-        if !self.filters.is_empty() {
-            text.push_str(&format!(" WHERE ({}\n)", self.filters.join("\n) AND (")));
-        }
-        if !self.z_order.is_empty() {
-            let columns: Vec<String> = self.z_order.iter().map(|column| dotted(column)).collect();
-            text.push_str(&format!(" ZORDER BY ({})", columns.join(", ")));
-        }
-        Ok(text)
+    pub(super) fn statement(self) -> Result<Statement, Fault> {
+        let Self { table, filters, z_order } = self;
+        // A filter may end in a comment.
+        let condition = filters.into_iter().reduce(|all, filter| format!("({all}\n) AND ({filter}\n)"));
+        let clause = condition.as_ref().map(|condition| format!(" WHERE {condition}")).unwrap_or_default();
+        let z_order = z_order.iter().map(|column| unquoted(column)).collect();
+        Ok(maintenance("OPTIMIZE", table_name(table)?, &clause, Maintenance::Optimize { condition, z_order }))
     }
 }
 
-/// ` TBLPROPERTIES (…)`, or nothing without properties.
-pub(super) fn properties_clause(properties: &BTreeMap<String, String>) -> String {
-    let pairs: Vec<String> =
-        properties.iter().map(|(key, value)| format!("{} = {}", literal(key), literal(value))).collect();
-    if pairs.is_empty() { String::new() } else { format!(" TBLPROPERTIES ({})", pairs.join(", ")) }
+/// `verb` and `clauses` describe it in the journal.
+fn maintenance(verb: &str, table: Name, clauses: &str, work: Maintenance) -> Statement {
+    let description = format!("{verb} {}{clauses}", quote_parts(&table));
+    Statement::new(StatementKind::Maintenance(table, work), Tree::default(), &description)
 }
 
-fn as_of(version: Option<i64>, timestamp: Option<&str>) -> String {
-    match (version, timestamp) {
-        (Some(version), _) => format!(" VERSION AS OF {version}"),
-        (None, Some(timestamp)) => format!(" TIMESTAMP AS OF {}", literal(timestamp)),
-        (None, None) => String::new(),
-    }
+fn alter(table: Option<Table>, clauses: &str, action: AlterAction) -> Result<Statement, Fault> {
+    let alter = AlterTable { is_view: false, name: table_name(table)?, if_exists: false, action };
+    let description = format!("ALTER TABLE {} {clauses}", quote_parts(&alter.name));
+    Ok(Statement::new(StatementKind::AlterTable(Box::new(alter)), Tree::default(), &description))
+}
+
+/// With its description.
+fn as_of(version: Option<i64>, timestamp: Option<String>) -> Option<(String, VersionSpec)> {
+    let version =
+        version.map(|version| (format!(" VERSION AS OF {version}"), VersionSpec::Version(version.to_string())));
+    version
+        .or(timestamp.map(|timestamp| (format!(" TIMESTAMP AS OF '{timestamp}'"), VersionSpec::Timestamp(timestamp))))
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use lake_proto::{ErrorClass, Fault};
+use lake_syntax::quote_string;
 
 use crate::options::{Direction, check};
-use crate::words::literal;
 
 /// The table, an older version of it, or its changes. `table` is its name in SQL.
 ///
@@ -22,8 +22,8 @@ pub(crate) fn read_source<'a>(
     if !options.flag("readChangeFeed")? && !options.flag("readChangeData")? {
         // Delta Lake, too, ignores the bounds of a feed here.
         return Ok(match as_of {
-            Some(Bound::Version(version)) => format!("{table} VERSION AS OF {}", literal(version)),
-            Some(Bound::Timestamp(timestamp)) => format!("{table} TIMESTAMP AS OF {}", literal(timestamp)),
+            Some(Bound::Version(version)) => format!("{table} VERSION AS OF {}", quote_string(version)),
+            Some(Bound::Timestamp(timestamp)) => format!("{table} TIMESTAMP AS OF {}", quote_string(timestamp)),
             None => table.to_owned(),
         });
     }
@@ -75,7 +75,7 @@ impl Bound<'_> {
     /// As `table_changes` takes it.
     fn argument(self) -> Result<String, Fault> {
         match self {
-            Self::Timestamp(timestamp) => Ok(literal(timestamp)),
+            Self::Timestamp(timestamp) => Ok(quote_string(timestamp)),
             Self::Version(version) if version.parse::<u64>().is_ok() => Ok(version.to_owned()),
             Self::Version(version) => Err(invalid(format!("'{version}' is no version: write a number from 0 on"))),
         }

@@ -15,8 +15,8 @@ use parking_lot::Mutex;
 use super::request::{engine_options, file_format};
 use crate::client::Client;
 use crate::columns::{described, refuse_collations, unreadable};
+use crate::names::columns_of;
 use crate::options::Direction;
-use crate::statement::columns_of;
 
 pub(super) const CALL: &str = "spark.read";
 /// A session forgets the data frames that it has not used for longest, beyond so many of them or of their files.

@@ -119,6 +119,19 @@ impl Catalogs {
         }
     }
 
+    /// The folder of a table in a Hadoop catalogue; `None` for a table of the warehouse.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `spark-unsupported`) for another catalogue, since those tables that are read have been lent by now.
+    pub(crate) fn table_folder(&self, name: &[String]) -> Result<Option<String>, Fault> {
+        let [catalog, _, ..] = name else { return Ok(None) };
+        match self.get(catalog) {
+            Some(Catalog::Rest(_)) => Err(only_read(catalog)),
+            Some(Catalog::Refused) => Err(refused(catalog)),
+            Some(Catalog::Folder(_) | Catalog::Warehouse) | None => self.folder(name),
+        }
+    }
+
     /// The folder of a table or namespace in a Hadoop catalogue; `None` for any other name.
     ///
     /// # Errors

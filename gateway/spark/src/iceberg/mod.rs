@@ -1,13 +1,12 @@
 //! What programs that were written for Iceberg send: its catalogues, names, options and procedures.
 //!
-//! `catalogs` reads the settings, `names` finds what a text means of them, `options` has those of readers and writers, and
-//! `call_syntax` reads CALL (all pure). `provider` opens tables.
+//! `catalogs` reads the settings,  `options` has those of readers and writers, and
+//! `arguments` those of CALL (all pure). `provider` opens tables.
 //!
 //! Never here: the format, and what needs a session (`iceberg_reads`, and the statements in `answers`).
 
-pub(crate) mod call_syntax;
+pub(crate) mod arguments;
 pub(crate) mod catalogs;
-pub(crate) mod names;
 pub(crate) mod options;
 pub(crate) mod provider;
 

@@ -6,10 +6,9 @@ use lake_engine_connectors::source::iceberg::Selection;
 use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
 use lake_engine_warehouse::{Creation, Matching, SaveMode, TableWrite};
 use lake_proto::{ErrorClass, Fault};
+use lake_syntax::{VersionSpec, quote_name};
 
-use super::names::AsOf;
 use crate::tables::{by_path, dotted};
-use crate::words::name;
 
 pub(crate) const FORMAT: &str = "iceberg";
 
@@ -17,7 +16,7 @@ pub(crate) const FORMAT: &str = "iceberg";
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum TimeTravel {
     Selected(Selection),
-    AsOf(AsOf),
+    AsOf(VersionSpec),
 }
 
 const SELECTING: [&str; 6] =
@@ -54,7 +53,8 @@ pub(crate) fn wanted(options: &HashMap<String, String>) -> Result<TimeTravel, Fa
         string("tag").map(Selection::Reference),
         appended,
     ];
-    let clauses = [string("versionasof").map(AsOf::Version), string("timestampasof").map(AsOf::Timestamp)];
+    let clauses =
+        [string("versionasof").map(VersionSpec::Version), string("timestampasof").map(VersionSpec::Timestamp)];
     let mut all = selections
         .into_iter()
         .flatten()
@@ -70,7 +70,7 @@ pub(crate) fn wanted(options: &HashMap<String, String>) -> Result<TimeTravel, Fa
 pub(crate) fn table_in_sql(written: &str) -> String {
     match written.rsplit_once('#') {
         _ if !written.contains('/') => dotted(written),
-        Some((path, suffix)) if !suffix.contains('/') => format!("{}.{}", by_path(path), name(suffix)),
+        Some((path, suffix)) if !suffix.contains('/') => format!("{}.{}", by_path(path), quote_name(suffix)),
         _ => by_path(written),
     }
 }

@@ -8,11 +8,10 @@ use lake_spark_proto::pipeline_command::define_flow::{AutoCdcFlowDetails, ScdTyp
 use lake_spark_proto::read::{NamedTable, ReadType};
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{Expression, Project, Read, Relation, WithColumns};
+use lake_syntax::{quote_name, split_name};
 
 use crate::messages::{decode, encode};
 use crate::problem::unsupported;
-use crate::statement::parts;
-use crate::words::name;
 
 /// The table has this column, or one for each field of a struct. Spark reserves the prefix.
 const SEQUENCE: &str = "__spark_autocdc_sequence";
@@ -103,11 +102,11 @@ impl AutoCdc {
         if let Some(key) = self.keys.iter().find(|key| !has(&columns, key)) {
             return Err(invalid(&format!("the key '{key}' is not among the chosen columns: keep it")));
         }
-        let mut values: Vec<String> = columns.iter().map(|column| name(column)).collect();
+        let mut values: Vec<String> = columns.iter().map(|column| quote_name(column)).collect();
         let mut sequence_by = Vec::new();
         if let Some(DataType::Struct(fields)) = found.column_with_name(SEQUENCE).map(|(_, field)| field.data_type()) {
             for (number, field) in (1..).zip(fields) {
-                values.push(format!("{SEQUENCE}.{} AS {SEQUENCE}_{number}", name(field.name())));
+                values.push(format!("{SEQUENCE}.{} AS {SEQUENCE}_{number}", quote_name(field.name())));
                 sequence_by.push(format!("{SEQUENCE}_{number}"));
             }
         } else {
@@ -123,8 +122,8 @@ impl AutoCdc {
 fn column_names(columns: &[Bytes]) -> Result<Vec<String>, Fault> {
     let column_name = |column: &Bytes| {
         let parts = match decode::<Expression>(column)?.expr_type {
-            Some(ExprType::UnresolvedAttribute(column)) => parts(&column.unparsed_identifier),
-            Some(ExprType::ExpressionString(text)) => parts(&text.expression),
+            Some(ExprType::UnresolvedAttribute(column)) => split_name(&column.unparsed_identifier),
+            Some(ExprType::ExpressionString(text)) => split_name(&text.expression),
             _ => None,
         };
         match parts.as_deref() {

@@ -1,151 +1,49 @@
 //! The SQL files of a pipeline. Pure.
 
-use lake_proto::Fault;
+use lake_proto::{ErrorClass, Fault};
+use lake_syntax::{DatasetClauses, DatasetKind, ParseError, PipelineStatement, parse_pipeline};
 
 use super::graph::{Flow, Graph, Kind, Output, wrong};
-use crate::problem::unsupported;
-use crate::reader::Reader;
-use crate::words::words;
-
-const EXPECTED: &str =
-    "expected CREATE MATERIALIZED VIEW, CREATE STREAMING TABLE, CREATE TEMPORARY VIEW or CREATE FLOW";
 
 /// Adds what a file defines.
 ///
 /// # Errors
 /// `invalid-job` for what is not supported, and as [`Graph::add`].
 pub(super) fn add(graph: &mut Graph, text: &str) -> Result<(), Fault> {
-    let words = words(text);
-    for statement in words.split(|word| word.text == ";") {
-        if let (Some(first), Some(last)) = (statement.first(), statement.last()) {
-            element(graph, text.get(first.start..last.end()).unwrap_or_default())?;
-        }
-    }
-    Ok(())
-}
-
-fn element(graph: &mut Graph, text: &str) -> Result<(), Fault> {
-    let mut statement = Reader::of(text);
-    if !statement.take("create") {
-        return Err(other(text));
-    }
-    if statement.take("or") {
-        let _ = statement.take("refresh") || statement.take("replace");
-    }
-    if statement.take("flow") {
-        return flow(graph, text, statement);
-    }
-    let kind = if statement.take("materialized") {
-        statement.take("view").then_some(Kind::MaterializedView)
-    } else if statement.take("streaming") {
-        statement.take("table").then_some(Kind::StreamingTable)
-    } else if statement.take("temporary") || statement.take("temp") {
-        statement.take("view").then_some(Kind::TemporaryView)
-    } else {
-        None
-    };
-    let Some(kind) = kind else { return Err(other(text)) };
-    if statement.take("if") {
-        let _ = statement.take("not") && statement.take("exists");
-    }
-    let name = statement.name().ok_or_else(|| other(text))?;
-    let name = graph.name_of(&name)?;
-    let output = described(&mut statement, kind).ok_or_else(|| {
-        let found = statement.tokens.get(statement.at).map_or("its end", |word| word.text);
-        let instead = "COMMENT, PARTITIONED BY, CLUSTER BY and TBLPROPERTIES may stand before AS and the query";
-        unsupported(&format!("'{found}' after the name of '{name}'"), instead)
+    let statements = parse_pipeline(text).map_err(|error| match error.condition {
+        ParseError::REFUSED => Fault::new(ErrorClass::InvalidJob, "spark-unsupported", error.message),
+        _ => wrong(error.message),
     })?;
-    graph.add(name.clone(), output)?;
-    // A streaming table may have its queries elsewhere.
-    if let Some(query) = rest(text, &statement) {
-        graph.fill(name, Flow::Text(query.to_owned()));
+    for statement in statements {
+        match statement {
+            PipelineStatement::Flow { target, query } => graph.fill(graph.name_of(&target)?, Flow::Text(query)),
+            PipelineStatement::Dataset { kind, name, clauses, query } => {
+                let name = graph.name_of(&name)?;
+                graph.add(name.clone(), output(kind, clauses))?;
+                // A streaming table may have its queries elsewhere.
+                if let Some(query) = query {
+                    graph.fill(name, Flow::Text(query));
+                }
+            }
+        }
     }
     Ok(())
 }
 
-/// What stands between the name and the query; `None` for what is not known, where the reader then is.
-fn described(statement: &mut Reader<'_>, kind: Kind) -> Option<Output> {
-    let mut output = Output::new(kind);
-    while !statement.is_at_end() && !statement.take("as") {
-        let begin = statement.at;
-        let is_known = if statement.take("comment") {
-            output.comment = statement.text();
-            output.comment.is_some()
-        } else if statement.take("partitioned") {
-            statement.take("by") && list(statement, &mut output.partition_by)
-        } else if statement.take("cluster") {
-            statement.take("by") && list(statement, &mut output.cluster_by)
-        } else if statement.take("tblproperties") {
-            properties(statement, &mut output)
-        } else {
-            statement.take("using") && statement.part().map(|format| output.set_format(&format)).is_some()
-        };
-        if !is_known {
-            statement.at = begin;
-            return None;
-        }
+fn output(
+    kind: DatasetKind,
+    DatasetClauses { format, comment, partition_by, cluster_by, properties }: DatasetClauses,
+) -> Output {
+    let kind = match kind {
+        DatasetKind::MaterializedView => Kind::MaterializedView,
+        DatasetKind::StreamingTable => Kind::StreamingTable,
+        DatasetKind::TemporaryView => Kind::TemporaryView,
+    };
+    let mut output = Output { comment, partition_by, cluster_by, properties, ..Output::new(kind) };
+    if let Some(format) = format {
+        output.set_format(&format);
     }
-    Some(output)
-}
-
-/// `(a, b)`
-fn list(statement: &mut Reader<'_>, found: &mut Vec<String>) -> bool {
-    if !statement.take("(") {
-        return false;
-    }
-    while let Some(column) = statement.part() {
-        found.push(column);
-        if !statement.take(",") {
-            break;
-        }
-    }
-    statement.take(")")
-}
-
-/// `('team' = 'sales', delta.appendOnly = true)`
-fn properties(statement: &mut Reader<'_>, output: &mut Output) -> bool {
-    if !statement.take("(") {
-        return false;
-    }
-    while let Some(key) = statement.text().or_else(|| statement.name().map(|parts| parts.join("."))) {
-        statement.take("=");
-        let Some(value) = statement.text().or_else(|| statement.part()) else { return false };
-        output.properties.insert(key, value);
-        if !statement.take(",") {
-            break;
-        }
-    }
-    statement.take(")")
-}
-
-/// `CREATE FLOW f AS INSERT INTO t BY NAME SELECT …`
-fn flow(graph: &mut Graph, text: &str, mut statement: Reader<'_>) -> Result<(), Fault> {
-    let name = statement.name().ok_or_else(|| other(text))?.join(".");
-    if statement.take("comment") {
-        let _ = statement.text();
-    }
-    let is_insert = statement.take("as") && statement.take("insert") && statement.take("into");
-    if !is_insert || statement.take("once") {
-        let instead = "write CREATE FLOW … AS INSERT INTO … BY NAME SELECT …";
-        return Err(unsupported(&format!("the flow '{name}' of a pipeline"), instead));
-    }
-    let target = statement.name().ok_or_else(|| other(text))?;
-    if statement.take("by") {
-        let _ = statement.take("name");
-    }
-    let query = rest(text, &statement).ok_or_else(|| other(text))?;
-    graph.fill(graph.name_of(&target)?, Flow::Text(query.to_owned()));
-    Ok(())
-}
-
-/// The text from the next word on.
-fn rest<'a>(text: &'a str, statement: &Reader<'_>) -> Option<&'a str> {
-    text.get(statement.tokens.get(statement.at)?.start..)
-}
-
-fn other(text: &str) -> Fault {
-    let begin: Vec<&str> = text.split_whitespace().take(5).collect();
-    wrong(format!("{EXPECTED}, found '{} …'", begin.join(" ")))
+    output
 }
 
 #[cfg(test)]

@@ -9,11 +9,12 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::OutputType;
 use lake_spark_proto::pipeline_command::define_output::{Details, TableDetails};
 use lake_spark_proto::pipeline_command::{DefineFlow, DefineOutput, define_flow};
+use lake_syntax::split_name;
 
 use super::auto_cdc::AutoCdc;
 use crate::iceberg::FORMAT;
+use crate::names::table;
 use crate::problem::unsupported;
-use crate::statement::{parts, table};
 
 /// What a table or view of a pipeline is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,7 +107,7 @@ impl Graph {
     /// # Errors
     /// `invalid-job` for what is no name.
     pub(super) fn named(&self, text: &str) -> Result<TableName, Fault> {
-        let parts = parts(text).ok_or_else(|| wrong(format!("'{text}' is no name of a table")))?;
+        let parts = split_name(text).ok_or_else(|| wrong(format!("'{text}' is no name of a table")))?;
         self.name_of(&parts)
     }
 

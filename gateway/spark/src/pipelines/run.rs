@@ -23,6 +23,7 @@ use lake_settings::invalid;
 use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::pipeline_command::StartRun;
 use lake_spark_proto::{ExecutePlanResponse, PipelineEvent, PipelineEventResult};
+use lake_syntax::quote_string;
 use prost::Message as _;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::sleep;
@@ -36,7 +37,6 @@ use crate::client::Client;
 use crate::files::on_host;
 use crate::operation::Operation;
 use crate::tables::whole_name;
-use crate::words::literal;
 
 /// Before masters are asked again.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
@@ -158,7 +158,7 @@ pub(super) async fn fill(
             // Here a run ends with its program.
             let handover = Handover::new(new, &place.handovers, Box::pin(std::future::ready(())));
             let run = Box::pin(here(place, pipeline, functions, operation, said));
-            (handover, author::scope(client.session.caller().author(), run).await)
+            (handover, author::scope(client.session.login().author(), run).await)
         }
     };
     // Also those of a run that has failed later.
@@ -171,7 +171,7 @@ fn run_event(client: &Client, pipeline: &Pipeline) -> Event {
         statement: Some(format!("pipeline {}", pipeline.name)),
         tables: read_besides(pipeline).iter().map(ToString::to_string).collect(),
         target: pipeline.tables.iter().map(|table| table.name.to_string()).reduce(|all, name| format!("{all}, {name}")),
-        ..Event::by(Kind::Run, client.session.caller().clone())
+        ..Event::by(Kind::Run, client.session.login().clone())
     }
 }
 
@@ -252,7 +252,7 @@ async fn comment(client: &Client, graph: &Graph, filled: &BTreeSet<TableName>) -
         let Some(comment) = graph.outputs.get(table).and_then(|output| output.comment.as_ref()) else { continue };
         let known = entries.iter().find(|entry| entry.name == *table).and_then(|entry| entry.comment.as_ref());
         if known != Some(comment) {
-            client.run(&format!("COMMENT ON TABLE {} IS {}", whole_name(table), literal(comment))).await?;
+            client.run(&format!("COMMENT ON TABLE {} IS {}", whole_name(table), quote_string(comment))).await?;
         }
     }
     Ok(())

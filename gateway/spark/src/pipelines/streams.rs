@@ -30,6 +30,7 @@ use lake_spark_proto::{
     ExecutePlanResponse, StreamingQueryCommandResult, StreamingQueryInstanceId, StreamingQueryManagerCommandResult,
     WriteStreamOperationStart, WriteStreamOperationStartResult,
 };
+use lake_syntax::{path_name, quote_parts};
 use tokio::time::{Instant, sleep};
 
 use super::checkpoints::refuse_spark_checkpoint;
@@ -39,7 +40,6 @@ use crate::client::Client;
 use crate::operation::Operation;
 use crate::problem::unsupported;
 use crate::stream_limits;
-use crate::tables::by_path;
 
 /// A query that goes on.
 #[derive(Clone)]
@@ -133,7 +133,7 @@ async fn described(client: &Client, asked: WriteStreamOperationStart) -> Result<
     let is_delta = asked.format.is_empty() || asked.format.eq_ignore_ascii_case("delta");
     let name = match asked.sink_destination {
         Some(SinkDestination::TableName(name)) => name,
-        Some(SinkDestination::Path(path)) if is_delta => client.named(&by_path(&path)).await?.into_owned(),
+        Some(SinkDestination::Path(path)) if is_delta => quote_parts(&client.bind_name(&path_name(&path)).await?),
         _ => return Err(stream_limits::sink_refusal()),
     };
     let mut graph = Graph::new(&client.schema());

@@ -5,10 +5,9 @@ use lake_engine_streaming::Options;
 use lake_engine_streaming::source::{KafkaSource, brokers};
 use lake_job::{AsOf, Authorities, KafkaProfile, Setting, TopicStart};
 use lake_proto::Fault;
-use lake_syntax::Query;
+use lake_syntax::{Query, quote_string};
 
 use crate::problem::{syntax_error, unsupported};
-use crate::words::literal;
 
 /// A job reads whole topics, and begins at the same time in all their partitions.
 const REFUSED: [&str; 4] =
@@ -46,7 +45,7 @@ impl Topic {
     /// The records of the source of this name, with Spark's columns.
     pub(super) fn query(&self, source: &str, options: &Options) -> Result<Query, Fault> {
         let headers = if options.flag("includeHeaders", false)? { ", headers" } else { "" };
-        let topic = literal(&self.name);
+        let topic = quote_string(&self.name);
         let text = format!(
             "SELECT key, value, {topic} AS topic, `partition`, `offset`, `timestamp`, timestampType{headers} FROM {source}"
         );

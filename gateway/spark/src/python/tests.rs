@@ -10,7 +10,7 @@ use arrow::array::{Array as _, ArrayRef, AsArray as _};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use bytes::Bytes;
-use lake_engine_warehouse::{Caller, TreeStatement, Warehouse, WarehouseOptions};
+use lake_engine_warehouse::{Caller, Warehouse, WarehouseOptions};
 use lake_gateway_base::held::Held;
 use lake_proto::Fault;
 use lake_spark_proto::common_inline_user_defined_function::Function as Sent;
@@ -30,7 +30,7 @@ use crate::client::Client;
 use crate::files::Files;
 use crate::lending::{lend, rows_of_query};
 use crate::messages::encode;
-use crate::part::Query;
+use crate::part::{Query, frame_view};
 use crate::translator::Translator;
 
 const MEMORY: usize = 512 << 20;
@@ -204,9 +204,7 @@ async fn a_temporary_view_calls_the_functions_of_its_data_frame() {
     let (_directory, client) = client(Some(LONG)).await;
     let query = translate(&client, &selected(sent(100, "bigint", "f = lambda id: id + 1", &["id"]))).await.unwrap();
     let lent = lend(&client, &query.lent).await.unwrap();
-    let view =
-        TreeStatement::TemporaryView { name: vec!["more".to_owned()], query: query.tree.unwrap(), replaces: false };
-    client.run_tree(view, "").await.unwrap();
+    client.run_frame(&query, |root| frame_view(vec!["more".to_owned()], root, false), "").await.unwrap();
     let read = || texts(&client, Query::new("SELECT * FROM more WHERE `f(id)` > 2".to_owned()));
     assert_eq!(read().await.unwrap(), ["3", "4"]);
     drop(lent);

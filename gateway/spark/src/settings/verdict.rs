@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 
 use lake_proto::Fault;
+use lake_syntax::Vocabulary;
 
 use super::table::SETTINGS;
 use crate::problem::unsupported;
-use crate::words::{unquoted, words};
 
 /// The trigger that each statement has.
 pub const EVERY_STATEMENT: &str = "statement:any";
@@ -140,22 +140,11 @@ pub(crate) fn refusal(key: &str, value: &str, has_trigger: &impl Fn(&str) -> boo
 
 /// The triggers of a statement in SQL.
 pub(crate) fn triggers(text: &str) -> Triggers {
-    let words = words(text);
-    let mut triggers = Triggers::from([EVERY_STATEMENT.to_owned()]);
-    for word in &words {
-        // A string may be the name of an option, as in `from_json(…, map('dateFormat', …))`.
-        let is_string = word.text.starts_with(['\'', '"']);
-        let trigger = if is_string { format!("option:{}", unquoted(word.text)) } else { word.text.to_owned() };
-        triggers.insert(trigger.to_lowercase());
-    }
-    for name in words.windows(4) {
-        if let [catalog, first, _, second] = name
-            && first.is(".")
-            && second.is(".")
-        {
-            triggers.insert(format!("catalog:{}", unquoted(catalog.text).to_lowercase()));
-        }
-    }
+    let Vocabulary { words: mut triggers, strings, catalogs } = Vocabulary::from_sql(text);
+    triggers.insert(EVERY_STATEMENT.to_owned());
+    // A string may be the name of an option, as in `from_json(…, map('dateFormat', …))`.
+    triggers.extend(strings.iter().map(|string| format!("option:{string}")));
+    triggers.extend(catalogs.iter().map(|catalog| format!("catalog:{catalog}")));
     triggers
 }
 

@@ -41,6 +41,9 @@ pub(crate) async fn answer(client: &Arc<Client>, operation: &Operation, plan: Op
     let Some(OpType::Command(command)) = decode::<Plan>(plan)?.op_type else { return Ok(false) };
     let response = match decode::<Command>(&command)?.command_type {
         Some(CommandType::WriteStreamOperationStart(asked)) => {
+            if client.session.role().is_some() {
+                return Err(crate::answers::stream_with_role());
+            }
             client.warehouse.stores().refuse_on_branch("a stream, which moves its checkpoint,")?;
             Box::pin(start::start(client, asked)).await?.map(ResponseType::WriteStreamOperationStartResult)
         }

@@ -55,7 +55,7 @@ pub(super) async fn start(
     if Box::pin(sink.is_filled_by_job(client, &asked)).await? {
         return Ok(None);
     }
-    let (reads, caller) = (ReadSet::default(), client.session.caller().clone());
+    let (reads, caller) = (ReadSet::default(), client.session.login().clone());
     let target = if let SinkRequest::Table(name, _) = &sink { Some(name.replace('`', "")) } else { None };
     let event = Event {
         statement: Some(format!("stream {}", asked.query_name).trim_end().to_owned()),
@@ -88,7 +88,7 @@ async fn start_query(
     };
     let (started, answer) = oneshot::channel();
     let (session, reads, user) =
-        (client.clone(), ReadSet::current().unwrap_or_default(), client.session.caller().author());
+        (client.clone(), ReadSet::current().unwrap_or_default(), client.session.login().author());
     start_thread("stream", move || {
         author::scope(user, async move {
             match reads.scope(Box::pin(prepare(session, request))).await {

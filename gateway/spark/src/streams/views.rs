@@ -10,15 +10,16 @@ use bytes::Bytes;
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::logical_expr::{Expr, TableType};
 use datafusion::physical_plan::ExecutionPlan;
-use lake_engine_warehouse::TreeStatement;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_macros::async_impl;
 use lake_proto::Fault;
 use lake_spark_proto::CreateDataFrameViewCommand;
+use lake_syntax::Statement;
 
 use crate::client::{Client, Lent};
 use crate::lending::columns_of_query;
-use crate::part::Lendable;
+use crate::names::unquoted;
+use crate::part::{Lendable, frame_view};
 use crate::problem::unsupported;
 use crate::stream_sources::needs_start;
 use crate::translator::{Streams, Translator, has_streams};
@@ -51,9 +52,10 @@ pub(super) async fn create(client: &Client, view: CreateDataFrameViewCommand) ->
     let query =
         Box::pin(Translator::with_streams(client, Streams::MicroBatches, None).translate(Some(&relation))).await?;
     let columns = Box::pin(columns_of_query(client, query)).await?;
-    let lent = view_of_table(client, &view.name, Arc::new(Unreadable(columns)), view.replace).await?;
-    client.add_view(&view.name, vec![lent]);
-    client.stream_views.lock().insert(view.name.to_lowercase(), relation);
+    let name = unquoted(&view.name);
+    let lent = view_of_table(client, &name, Arc::new(Unreadable(columns)), view.replace).await?;
+    client.add_view(&name, vec![lent]);
+    client.stream_views.lock().insert(name.to_lowercase(), relation);
     Ok(true)
 }
 
@@ -68,8 +70,8 @@ pub(super) async fn view_of_table(
     let lent = client.lend(&name, table)?;
     let query =
         lake_syntax::parse_query(&format!("SELECT * FROM {PUBLIC}.{name}")).map_err(crate::problem::syntax_error)?;
-    let statement = TreeStatement::TemporaryView { name: vec![view.to_owned()], query, replaces };
-    client.run_tree(statement, &format!("CREATE TEMPORARY VIEW {view} of a stream")).await?;
+    let kind = frame_view(vec![view.to_owned()], query.root, replaces);
+    client.run_bound(Statement::new(kind, query.tree, &format!("CREATE TEMPORARY VIEW {view} of a stream"))).await?;
     Ok(lent)
 }
 

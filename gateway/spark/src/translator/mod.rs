@@ -1,10 +1,10 @@
 //! Turns the messages of a data frame into the unresolved tree, from the leaves up. Edge: a few steps ask the session for the
 //! columns or values of their input.
 //!
-//! `relations` has the steps, `sources` and `sql_files` what they read, `statistics`, `nearest_joins` and `mapped` those that are
+//! `relations` has the steps, `sources` what they read, `statistics`, `nearest_joins` and `mapped` those that are
 //! no node of the tree, `table_functions` those in Python, `partitioning` what `repartition` decides,
 //! `expressions` and `literals` their arguments. `seeds` makes random values repeatable, `cache` reads cached data frames,
-//! `text` describes a data frame to people, and `parameters` fills in those of `spark.sql`. `foreign_columns` finds those of
+//! `text` describes a data frame to people, and `sql` has `spark.sql`. `foreign_columns` finds those of
 //! data frames that a query does not read. `streams` has what only a query that runs in batches has.
 //!
 //! Never here: which column a name means, or what a column is called. That is the resolver's.
@@ -16,13 +16,12 @@ mod literals;
 mod mapped;
 mod nearest_joins;
 mod nodes;
-mod parameters;
 mod partitioning;
 pub(crate) mod refused;
 mod relations;
 mod seeds;
 mod sources;
-mod sql_files;
+mod sql;
 mod statistics;
 mod streams;
 mod table_functions;
@@ -46,7 +45,6 @@ use crate::messages::decode;
 use crate::part::{Lendable, Observed, Query};
 use crate::problem::unsupported;
 use crate::settings::Triggers;
-use crate::words::joined;
 
 const INSTEAD: &str = "write it in SQL, with spark.sql(…)";
 
@@ -230,8 +228,7 @@ impl<'a> Translator<'a> {
     pub(crate) async fn rename_tables(&mut self) -> Result<(), Fault> {
         while let Some(table) = self.foreign_tables.pop() {
             if let Plan::Table { name, .. } = &mut self.tree[table] {
-                let written = joined(name.as_slice(), ".");
-                *name = self.client.table_name(&written).await?;
+                *name = self.client.bind_name(name).await?;
             }
         }
         Ok(())

@@ -10,11 +10,13 @@ use lake_proto::Fault;
 use lake_spark_proto::read::{DataSource, ReadType};
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{ChunkedCachedLocalRelation, LocalRelation, Read};
-use lake_syntax::{Call, Expr, Literal, Plan, PlanId, Transform};
+use lake_syntax::{
+    Call, Expr, Literal, ParseError, Parser, Plan, PlanId, Statement, StatementKind, Transform, quote_name,
+    quote_parts, split_name,
+};
 
 use super::partitioning::Scheme;
 use super::refused::refusal;
-use super::sql_files::with_streams;
 use super::{Streams, Translated, Translator};
 use crate::columns::{described_with_metadata, plain_columns, unreadable};
 use crate::databases::Database;
@@ -27,12 +29,10 @@ use crate::part::Lendable;
 use crate::problem::{syntax_error, unsupported};
 use crate::rows::Rows;
 use crate::settings::{PATH_WITHOUT_FORMAT, PATH_WITHOUT_SCHEME};
-use crate::statement::parts;
 use crate::stream_limits::{check_table_option, source_refusal};
 use crate::stream_sources::{StreamRead, needs_start};
 use crate::tables::{by_path, dotted};
 use crate::topics;
-use crate::words::name;
 
 /// How the names of lent tables begin.
 pub(super) const LENT: &str = "_lake_lent_";
@@ -44,14 +44,10 @@ impl Translator<'_> {
     pub(super) async fn source(&mut self, kind: &RelType) -> Result<Translated, Fault> {
         let (plan, source) = match kind {
             RelType::Sql(sent) => {
-                let text = self.with_values(&self.substitute(sent)?)?;
-                let over_files =
-                    self.with_sources(&if self.job.is_some() { with_streams(&text) } else { text.clone() }).await?;
-                // That form would pass by the limits of the parser.
-                if lake_syntax::Query::is_encoded(&over_files) {
-                    return Err(syntax_error(lake_syntax::Parser::head(&over_files).expected("a SELECT")));
-                }
-                let query = lake_syntax::parse_query(&self.client.named(&over_files).await?).map_err(syntax_error)?;
+                let statement = self.parse(&self.substitute(sent)?)?;
+                let text = statement.text.to_string();
+                let statement = Box::pin(self.lend_sources(statement)).await?.statement;
+                let query = self.bound_query(statement).await?;
                 let plan = self.tree.graft_plan(&query.tree, query.root);
                 Box::pin(self.link_table_functions(plan)).await?;
                 return Ok(Translated { plan: self.with_stream_views(plan).await?, description: text });
@@ -96,6 +92,17 @@ impl Translator<'_> {
         Ok(Translated { plan, description: format!("FROM {source}") })
     }
 
+    async fn bound_query(&mut self, mut statement: Statement) -> Result<lake_syntax::Query, Fault> {
+        let StatementKind::Query(root) = statement.kind else {
+            return Err(syntax_error(ParseError {
+                condition: ParseError::MISPLACED,
+                ..Parser::head(&statement.text).expected("a SELECT")
+            }));
+        };
+        Box::pin(self.client.bind_tables(&mut statement)).await?;
+        Ok(lake_syntax::Query { tree: statement.tree, root })
+    }
+
     fn checkpoint(&mut self, relation_id: &str) -> PlanId {
         let names = self.client.local_checkpoints.lock().get(relation_id).map(|kept| kept.names.clone());
         let input = self.session_table(relation_id);
@@ -107,8 +114,7 @@ impl Translator<'_> {
     /// A table by what stands for it in SQL. The program has not written that, so errors have no place in it.
     async fn table(&mut self, source: &str) -> Result<Translated, Fault> {
         let description = format!("FROM {source}");
-        let query =
-            lake_syntax::parse_query(&self.client.named(&description).await?).map_err(syntax_error)?.canonical();
+        let query = self.bound_query(self.client.parse(&description)?).await?.canonical();
         Ok(Translated { plan: self.tree.graft_plan(&query.tree, query.root), description })
     }
 
@@ -145,7 +151,7 @@ impl Translator<'_> {
         let (table, format) = (self.data_source(source, streams)?, self.format(source.format.as_deref()));
         let mut frame = self.table(&table).await?;
         if format != "delta" {
-            frame.description = format!("FROM {format}.{}", name(&paths(source).join(", ")));
+            frame.description = format!("FROM {format}.{}", quote_name(&paths(source).join(", ")));
         }
         Ok(frame)
     }
@@ -160,8 +166,8 @@ impl Translator<'_> {
         let is_batch = self.job.is_none() && streams != Streams::NewRows;
         let found = if is_batch { IcebergRead::from_reader(self.client, name, options).await? } else { None };
         let Some(read) = found else { return self.table(&delta_table(name, options, streams)?).await };
-        let alias = parts(name).and_then(|mut parts| parts.pop()).unwrap_or_default();
-        let lent = format!("{} AS {}", self.lend_iceberg(read), crate::words::name(&alias));
+        let alias = split_name(name).and_then(|mut parts| parts.pop()).unwrap_or_default();
+        let lent = format!("{} AS {}", quote_parts(&self.lend_iceberg(read)), quote_name(&alias));
         Ok(Translated { description: format!("FROM {name}"), ..self.table(&lent).await? })
     }
 

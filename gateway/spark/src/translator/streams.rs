@@ -14,7 +14,6 @@ use super::expressions::split_name;
 use super::{Streams, Translated, Translator};
 use crate::messages::decode;
 use crate::part::Lendable;
-use crate::statement::parts;
 use crate::stream_sources::StreamRead;
 
 impl Translator<'_> {
@@ -22,7 +21,11 @@ impl Translator<'_> {
     pub(super) fn stream_source(&mut self, read: &ReadType) -> Result<Translated, Fault> {
         let format =
             if let ReadType::DataSource(source) = read { self.format(source.format.as_deref()) } else { String::new() };
-        let table = if let ReadType::NamedTable(table) = read { parts(&table.unparsed_identifier) } else { None };
+        let table = if let ReadType::NamedTable(table) = read {
+            lake_syntax::split_name(&table.unparsed_identifier)
+        } else {
+            None
+        };
         let read = StreamRead::new(self.client, read, &format, self.step.plan_id)?;
         let description = format!("FROM STREAM {}", read.description);
         let is_same = |lent: &Lendable| matches!(lent, Lendable::Stream(known) if known.plan_id.is_some() && known.plan_id == read.plan_id);

@@ -4,11 +4,12 @@
 //! Expressions without windows and subqueries are SQL, as `replaceWhere` and the parameters of `spark.sql` must be.
 
 use chrono::DateTime;
-use lake_syntax::{Expr, ExprId, JoinConstraint, Literal, NodeId, Plan, PlanId, Transform, UnaryOp, quote_name};
+use lake_syntax::{
+    Expr, ExprId, JoinConstraint, Literal, NodeId, Plan, PlanId, Transform, UnaryOp, quote_name, quote_string,
+};
 
 use super::Translator;
 use super::expressions::OPERATORS;
-use crate::words::literal;
 
 impl Translator<'_> {
     /// Adds the line of a step, with the description of its second input if it has one.
@@ -145,7 +146,7 @@ fn describe_literal(value: &Literal) -> Option<String> {
         Literal::Double(bits) if f64::from_bits(*bits).is_finite() => format!("{:?}D", f64::from_bits(*bits)),
         Literal::Double(bits) => format!("CAST('{}' AS DOUBLE)", f64::from_bits(*bits)),
         Literal::Decimal { unscaled, scale, .. } => format!("{unscaled}E-{scale}BD"),
-        Literal::String(text) => literal(text),
+        Literal::String(text) => quote_string(text),
         Literal::Binary(bytes) => format!("X'{}'", bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>()),
         Literal::Date(days) => format!("DATE '{}'", time(i64::from(*days).checked_mul(86_400_000_000)?)?.date()),
         Literal::Timestamp(micros) => format!("TIMESTAMP '{}Z'", time(*micros)?),

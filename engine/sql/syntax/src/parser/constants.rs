@@ -3,6 +3,7 @@
 use std::str::FromStr;
 
 use super::cursor::Parser;
+use crate::Dialect;
 use crate::error::{ParseError, Result};
 use crate::intervals::{self, Unit};
 use crate::lexer::Kind;
@@ -17,7 +18,7 @@ impl Parser<'_> {
         if self.ahead(0).kind != Kind::String {
             return Err(self.expected("a string"));
         }
-        if self.is_postgres() {
+        if self.dialect != Dialect::Spark {
             return self.postgres_quoted();
         }
         let mut value = literals::string(self.advance());

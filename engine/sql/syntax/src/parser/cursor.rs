@@ -1,5 +1,7 @@
 //! The place of the parser among the tokens, and the tree that it builds. Pure.
 
+use std::collections::BTreeMap;
+
 use crate::error::{ParseError, Result};
 use crate::lexer::{Dialect, Kind, Token, tokenize};
 use crate::limits::{MAX_HEIGHT, check_size, too_complex};
@@ -8,7 +10,6 @@ use crate::tree::{Call, Expr, ExprId, Literal, NodeId, Origin, Plan, PlanId, Pos
 /// Levels of recursion: brackets, calls, subqueries.
 const MAX_NESTING: usize = 200;
 const HEAD_TOKENS: usize = 8;
-const MAX_SHOWN_CHARACTERS: usize = 60;
 
 /// Words that begin other statements than queries.
 pub(super) const COMMANDS: [&str; 20] = [
@@ -22,7 +23,9 @@ pub(super) const COMMANDS: [&str; 20] = [
 /// A rule that fails gives what it expected, and leaves the parser anywhere.
 #[derive(Debug)]
 pub struct Parser<'t> {
-    dialect: Dialect,
+    pub(super) dialect: Dialect,
+    /// Whether `FROM STREAM orders` reads a stream. Elsewhere than in a pipeline that is a table with an alias.
+    pub(super) is_pipeline: bool,
     pub(super) text: &'t str,
     pub(super) tokens: Vec<Token<'t>>,
     pub(super) next: usize,
@@ -31,17 +34,18 @@ pub struct Parser<'t> {
     /// Calls over a named window whose definition has not been read yet.
     pub(super) window_references: Vec<(ExprId, String, Position)>,
     pub(super) into: Option<SelectInto>,
+    pub(super) version_ends: BTreeMap<PlanId, usize>,
 }
 
 /// The new table of PostgreSQL's `SELECT … INTO`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SelectInto {
+pub(super) struct SelectInto {
     /// The parts of its name.
-    pub name: Vec<String>,
+    pub(super) name: Vec<String>,
     /// Whether it is `INTO TEMP`.
-    pub is_temporary: bool,
+    pub(super) is_temporary: bool,
     /// Where INTO stands.
-    pub position: Position,
+    pub(super) position: Position,
 }
 
 impl<'t> Parser<'t> {
@@ -60,6 +64,16 @@ impl<'t> Parser<'t> {
         Self::with_tokens(Dialect::Postgres, text, Position::START, usize::MAX)
     }
 
+    /// A parser of any dialect before the first token.
+    pub fn for_dialect(dialect: Dialect, text: &'t str) -> Self {
+        Self::with_tokens(dialect, text, Position::START, usize::MAX)
+    }
+
+    /// A parser of a query in a declarative pipeline.
+    pub fn pipeline(text: &'t str) -> Self {
+        Self { is_pipeline: true, ..Self::new(text) }
+    }
+
     /// A parser of the first few tokens, which say what kind of statement a long text is.
     pub fn head(text: &'t str) -> Self {
         Self::with_tokens(Dialect::Spark, text, Position::START, HEAD_TOKENS)
@@ -69,6 +83,7 @@ impl<'t> Parser<'t> {
         let tokens = tokenize(dialect, text, start, limit);
         Self {
             dialect,
+            is_pipeline: false,
             text,
             tokens,
             next: 0,
@@ -76,17 +91,13 @@ impl<'t> Parser<'t> {
             tree: Tree::default(),
             window_references: Vec::new(),
             into: None,
+            version_ends: BTreeMap::new(),
         }
     }
 
     /// Whether it reads PostgreSQL's SQL.
     pub fn is_postgres(&self) -> bool {
         self.dialect == Dialect::Postgres
-    }
-
-    /// The INTO of the query that was read. [`Self::expect_end`] refuses one that nobody has taken.
-    pub fn take_into(&mut self) -> Option<SelectInto> {
-        self.into.take()
     }
 
     /// The nodes that were read.
@@ -177,7 +188,7 @@ impl<'t> Parser<'t> {
     /// The error that the next token is not `what`.
     pub fn expected(&self, what: &str) -> ParseError {
         let token = self.ahead(0);
-        let shown: String = token.text.chars().take(MAX_SHOWN_CHARACTERS).collect();
+        let shown = token.excerpt();
         let (condition, message) = match token.kind {
             Kind::Unclosed if shown.starts_with("/*") => {
                 ("UNCLOSED_BRACKETED_COMMENT", "unterminated comment".to_owned())
@@ -231,7 +242,7 @@ impl<'t> Parser<'t> {
         choices.iter().find(|(words, _)| self.accept(words)).map(|(_, value)| *value)
     }
 
-    pub(super) fn ahead(&self, distance: usize) -> &Token<'t> {
+    pub(crate) fn ahead(&self, distance: usize) -> &Token<'t> {
         &self.tokens[(self.next + distance).min(self.tokens.len() - 1)]
     }
 

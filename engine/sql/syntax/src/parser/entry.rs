@@ -1,6 +1,7 @@
 //! Reads a whole text by one rule of the grammar. Pure.
 
 use super::cursor::Parser;
+use crate::ColumnDefinition;
 use crate::error::{ParseError, Result};
 use crate::tree::{DataType, Expression, Query};
 
@@ -74,4 +75,41 @@ pub fn parse_schema(text: &str) -> Result<DataType> {
 /// What is wrong with the text.
 pub fn parse_name(text: &str) -> Result<Vec<String>> {
     Parser::new(text).whole_name()
+}
+
+/// The columns of a sort order of Iceberg: `a DESC NULLS LAST, b`, or `zorder(a, b)`.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_sort_columns(text: &str) -> Result<Vec<String>> {
+    let mut parser = Parser::new(text);
+    let is_call = parser.accept("ZORDER (");
+    let columns = parser.list(|parser| {
+        let column = parser.identifier()?;
+        parser.choose(&[("ASC", ()), ("DESC", ())]);
+        parser.choose(&[("NULLS FIRST", ()), ("NULLS LAST", ())]);
+        Ok(column)
+    })?;
+    if is_call {
+        parser.expect(")")?;
+    }
+    parser.expect_end_of("order").map(|()| columns)
+}
+
+/// The parts of a name in PostgreSQL's SQL.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_postgres_name(text: &str) -> Result<Vec<String>> {
+    Parser::postgres(text).whole_name()
+}
+
+/// The columns in `text`: `id INT NOT NULL, tags: ARRAY<STRING>`.
+///
+/// # Errors
+/// What is wrong with the text.
+pub fn parse_columns(text: &str) -> Result<Vec<ColumnDefinition>> {
+    let mut parser = Parser::new(text);
+    let columns = parser.list(Parser::named_column)?;
+    parser.expect_end_of("columns").map(|()| columns)
 }

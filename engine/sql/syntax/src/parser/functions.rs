@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::cursor::Parser;
 use crate::error::{ParseError, Result};
 use crate::lexer::Kind;
-use crate::statements::{CreateFunction, FunctionStatement};
+use crate::statement::{CreateFunction, FunctionStatement};
 use crate::tree::{Expr, ExprId, Function, FunctionBody, FunctionParameter, Plan, Position, Select, SubqueryKind};
 
 /// These say what the body shows anyway.
@@ -20,9 +20,8 @@ const CHARACTERISTICS: [&str; 7] = [
 ];
 
 impl Parser<'_> {
-    /// The statement about functions that is all of the text; `None` for any other statement.
-    pub fn function_statement(mut self) -> Result<Option<FunctionStatement>> {
-        let verb = self.advance().to_ascii_uppercase();
+    /// What follows `verb` in a statement about functions; `None` for any other statement.
+    pub(super) fn function_statement(&mut self, verb: &str) -> Result<Option<FunctionStatement>> {
         let replaces = verb == "CREATE" && self.accept("OR REPLACE");
         let is_temporary = self.accept("TEMPORARY") || self.accept("TEMP");
         let kinds = [
@@ -32,16 +31,15 @@ impl Parser<'_> {
             ("USER FUNCTIONS", (false, true)),
         ];
         let has_name = self.ahead(1).is_name() && self.accept("FUNCTION");
-        let statement = match verb.as_str() {
+        let statement = match verb {
             "CREATE" if has_name => {
                 let (if_not_exists, name) = (!replaces && self.accept("IF NOT EXISTS"), self.name()?);
-                let (function, tree) = (self.function_definition()?, std::mem::take(&mut self.tree));
+                let function = self.function_definition()?;
                 FunctionStatement::Create(Box::new(CreateFunction {
                     name,
                     is_temporary,
                     replaces,
                     if_not_exists,
-                    tree,
                     function,
                 }))
             }
@@ -60,7 +58,7 @@ impl Parser<'_> {
             }
             _ => return Ok(None),
         };
-        self.expect_end().map(|()| Some(statement))
+        Ok(Some(statement))
     }
 
     /// From the parameters through the body.

@@ -20,8 +20,13 @@ mod queries;
 mod relations;
 mod scripts;
 mod select;
+mod statement;
 mod variables;
 mod windows;
 
-pub use self::cursor::{Parser, SelectInto};
-pub use self::entry::{parse_data_type, parse_expression, parse_name, parse_postgres_query, parse_query, parse_schema};
+pub use self::cursor::Parser;
+pub use self::entry::{
+    parse_columns, parse_data_type, parse_expression, parse_name, parse_postgres_name, parse_postgres_query,
+    parse_query, parse_schema, parse_sort_columns,
+};
+pub use self::statement::{parse_pipeline, parse_statement};

@@ -1,6 +1,7 @@
 //! Names and aliases, and which words cannot be one. Pure.
 
 use super::cursor::Parser;
+use crate::Dialect;
 use crate::error::{ParseError, Result};
 use crate::lexer::Kind;
 use crate::literals;
@@ -173,7 +174,12 @@ impl Parser<'_> {
         if self.is_postgres() {
             return self.postgres_identifier();
         }
+        let is_version1 = self.dialect == Dialect::Version1;
         match self.ahead(0).kind {
+            Kind::Word if is_version1 => Ok(self.advance().to_lowercase()),
+            Kind::String | Kind::QuotedName if is_version1 && !self.ahead(0).text.starts_with('`') => {
+                self.postgres_quoted()
+            }
             Kind::Word => Ok(self.advance().to_owned()),
             Kind::String => Ok(literals::string(self.advance())),
             Kind::QuotedName => {
@@ -186,7 +192,7 @@ impl Parser<'_> {
 
     /// One name, or those in `IDENTIFIER('a' || '.b')`.
     fn identifier_parts(&mut self) -> Result<Vec<String>> {
-        if self.is_postgres() || self.ahead(2).kind != Kind::String || !self.accept("IDENTIFIER (") {
+        if self.dialect != Dialect::Spark || self.ahead(2).kind != Kind::String || !self.accept("IDENTIFIER (") {
             return Ok(vec![self.plain_identifier()?]);
         }
         let (position, mut name) = (self.position(), self.string()?);

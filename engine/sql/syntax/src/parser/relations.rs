@@ -36,7 +36,12 @@ impl Parser<'_> {
             return self.parenthesized(Self::relation);
         }
         // `stream s` is a table with an alias.
-        if self.is_at("STREAM (") || (self.is_at("STREAM") && self.ahead(1).is_name() && self.ahead(2).is(".")) {
+        let is_bare_stream = self.is_pipeline && self.accept("STREAM") && self.is_at_table_alias() && !self.is_at("AS");
+        self.reset(mark);
+        if is_bare_stream
+            || self.is_at("STREAM (")
+            || (self.is_at("STREAM") && self.ahead(1).is_name() && self.ahead(2).is("."))
+        {
             return self.stream();
         }
         if self.ahead(0).is_any(&["SELECT", "WHERE"]) && !self.ahead(1).is(".") {
@@ -59,7 +64,11 @@ impl Parser<'_> {
     pub fn table(&mut self) -> Result<PlanId> {
         let (start, name) = (self.position(), self.name()?);
         let origin = self.origin_since(start);
-        let version = self.table_version()?;
+        // In a catalogue of Iceberg the id of a snapshot may be negative, and a tag may have any name.
+        let is_snapshot = name.len() > 2 || name.iter().any(|part| part.contains('/'));
+        let version = self
+            .table_version()
+            .or_else(|error| self.snapshot_reference().filter(|_| is_snapshot).map(Some).ok_or(error))?;
         if self.is_at("WITH (") && !self.ahead(2).is("NOLOCK") {
             return Err(ParseError::new(
                 self.position(),
@@ -67,7 +76,10 @@ impl Parser<'_> {
                 "options of a table are not supported: leave them out",
             ));
         }
-        Ok(self.tree.add_plan(Plan::Table { name, version, is_stream: false }, origin))
+        let end = version.is_some().then(|| self.span_since(start).end.offset);
+        let table = self.tree.add_plan(Plan::Table { name, version, is_stream: false }, origin);
+        self.version_ends.extend(end.map(|end| (table, end)));
+        Ok(table)
     }
 
     fn stream(&mut self) -> Result<PlanId> {
@@ -112,6 +124,12 @@ impl Parser<'_> {
         };
         self.advance();
         Ok(Some(version))
+    }
+
+    /// What follows VERSION AS OF, and is no version of a Delta table.
+    fn snapshot_reference(&mut self) -> Option<TableVersion> {
+        self.tokens.get(self.next.checked_sub(3)?).filter(|word| word.is_any(&["VERSION", "SYSTEM_VERSION"]))?;
+        self.string().or_else(|_| self.integer::<i64>().map(|id| id.to_string())).ok().map(TableVersion::Pin)
     }
 
     /// What follows `@`: `v12`, `pin_close`, or a time as `yyyyMMddHHmmssSSS`.

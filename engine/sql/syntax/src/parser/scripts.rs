@@ -3,7 +3,7 @@
 use super::cursor::Parser;
 use crate::error::{ParseError, Result};
 use crate::lexer::Kind;
-use crate::statements::{Fragment, Handler, HandlerCondition, LoopKind, ScriptStatement};
+use crate::statement::{Fragment, Handler, HandlerCondition, LoopKind, ScriptStatement};
 
 /// The labels around a statement, and whether each is that of a loop.
 type Labels = [(String, bool)];

@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::cursor::Parser;
 use crate::error::{ParseError, Result};
 use crate::lexer::Kind;
-use crate::statements::VariableStatement;
+use crate::statement::VariableStatement;
 use crate::tree::{Expr, Expression};
 
 const VARIABLE: [&str; 2] = ["VAR", "VARIABLE"];

@@ -1,6 +1,7 @@
 //! Nodes for queries that no client has written. They have no origin. Pure.
 
-use super::{Cte, Expr, ExprId, FrameId, Literal, Origin, Plan, PlanId, Tree, UnaryOp};
+use super::{Expr, ExprId, FrameId, Literal, Origin, Plan, PlanId, Tree, UnaryOp};
+use crate::Ctes;
 
 impl Tree {
     /// As [`Self::add_expr`].
@@ -35,7 +36,7 @@ impl Tree {
     }
 
     /// Puts a WITH around `body`, unless there are no CTEs.
-    pub fn with(&mut self, (ctes, is_recursive): &(Vec<Cte>, bool), body: PlanId) -> PlanId {
+    pub fn with(&mut self, (ctes, is_recursive): &Ctes, body: PlanId) -> PlanId {
         if ctes.is_empty() {
             return body;
         }

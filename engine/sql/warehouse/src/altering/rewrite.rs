@@ -12,15 +12,16 @@ use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_pg_functions::{PG_TYPE, column_modifier};
 use lake_engine_tables::schema_merge::find;
 use lake_job::TableName;
-use lake_syntax::{self as ast, DataType, Expr, ExprId, Literal, Plan, Select, Tree};
+use lake_syntax as ast;
+use lake_syntax::{Alteration, ColumnDefinition, ColumnType, DataType, Expr, ExprId, Literal, Plan, Select, Tree};
 
 use super::{apply, not_null_key};
 use crate::assignment::typed;
+use crate::bound::{PUBLIC, refused};
 use crate::column_types::table_fields;
-use crate::grammar::{Alteration, ColumnClauses, ColumnType};
+use crate::postgres::columns::declared_modifier;
 use crate::query::Query;
 use crate::session::Session;
-use crate::statement::{PUBLIC, refused};
 use crate::transaction::Sight;
 use crate::{SaveMode, TableWrite};
 
@@ -76,7 +77,7 @@ pub(super) fn apply_anew(
         Alteration::RenameColumn { column, .. } => vec![column.clone()],
         Alteration::ChangeColumn(column) => vec![column.path()],
         Alteration::AddColumns(_) | Alteration::AddMissingColumn(_) => {
-            part.typed_columns().iter().map(ColumnClauses::path).collect()
+            part.typed_columns().iter().map(ColumnDefinition::path).collect()
         }
         _ => return apply(part, definition, typed),
     };
@@ -108,7 +109,7 @@ pub(super) fn apply_anew(
 }
 
 /// Whether each stored value is one of the new type as it is.
-fn keeps_values(table: &Snapshot, column: &ColumnClauses, typed: &Schema) -> bool {
+fn keeps_values(table: &Snapshot, column: &ColumnDefinition, typed: &Schema) -> bool {
     let (stored, name) = (table_fields(table), &column.name);
     let wanted = table_schema(typed).ok();
     let (Some(old), Some(new), Some(declared)) = (
@@ -127,7 +128,7 @@ fn keeps_values(table: &Snapshot, column: &ColumnClauses, typed: &Schema) -> boo
         (None, length) => length.is_none(),
     };
     fits && column.conversion.is_none()
-        && column.modifier().is_none_or(|new| column_modifier(old) == Some(new))
+        && declared_modifier(column).is_none_or(|new| column_modifier(old) == Some(new))
         && sql_type(old.data_type()) == sql_type(new.data_type())
         && declared.metadata().get(PG_TYPE).is_none_or(|kind| old.metadata().get(PG_TYPE) == Some(kind))
 }

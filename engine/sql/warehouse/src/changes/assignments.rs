@@ -3,9 +3,11 @@
 use arrow::datatypes::{DataType, FieldRef, Fields};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_tables::schema_merge::find;
+use lake_syntax::Position;
 use lake_syntax::{BinaryOp, Call, Expr, ExprId, Literal, Tree, UnaryOp};
 
 use super::{RowAction, RowChange, SOURCE, TARGET, wrong_columns};
+use crate::bind::parse_error;
 
 impl RowChange {
     /// The columns of the source that the table gets by schema evolution: all for a star, else those that are assigned by name.
@@ -69,7 +71,9 @@ impl RowChange {
                 && assigned.iter().all(|(path, _)| path.is_empty())
             {
                 let columns = table.iter().map(|column| vec![column.name().clone()]).collect();
-                clause.action = RowAction::insert(columns, assigned.iter().map(|(_, value)| *value).collect())?;
+                clause.action =
+                    RowAction::insert(columns, assigned.iter().map(|(_, value)| *value).collect(), Position::START)
+                        .map_err(parse_error)?;
             }
             let RowAction::Update(assigned) = &mut clause.action else { continue };
             let (mut whole, mut nested) = (Vec::new(), Vec::new());

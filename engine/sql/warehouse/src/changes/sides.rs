@@ -3,7 +3,7 @@
 use lake_syntax::{Expr, ExprId, FrameId, NodeId, Plan, PlanId, Tree};
 
 use super::{ChangeClause, RowChange, SOURCE, TARGET, When};
-use crate::statement::Reading;
+use crate::bind::Binder;
 
 impl RowChange {
     /// A clause of MERGE for rows without a partner has the columns of one side only. This is the statement in which the names of
@@ -47,9 +47,8 @@ impl RowChange {
     }
 
     /// Binds columns after the whole name of the target, which the query reads under another name.
-    pub(super) fn bind_whole_names(&mut self, reading: Reading<'_>) {
-        let is_target =
-            |name: &[String]| reading.table(&reading.object_name(name)).is_ok_and(|name| name == self.table);
+    pub(super) fn bind_whole_names(&mut self, binder: Binder<'_>) {
+        let is_target = |name: &[String]| binder.table(name).is_ok_and(|name| name == self.table);
         // Below an alias a table no longer has its name.
         let has_name = |plan: PlanId| {
             let mut pending = vec![NodeId::Plan(plan)];

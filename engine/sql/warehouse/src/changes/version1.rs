@@ -18,12 +18,11 @@ use lake_engine_version1::templates::{expression, named, template};
 use lake_job_sql::walk::{each_expression_mut, walk_mut};
 use lake_job_sql::{EVERY_COLUMN, EVOLVING_MERGE};
 use lake_syntax::{self as ast, BinaryOp, ExprId, FrameId, JoinKind, Literal, Plan, PlanId, Tree, UnaryOp};
+use lake_syntax::{DELETE_USAGE, Position, SET_USAGE, UPDATE_USAGE};
 
-use super::{
-    ChangeClause, DELETE_USAGE, GIVEN, MERGE_USAGE, NUMBERED, Predicate, RowAction, RowChange, SET_USAGE, SOURCE,
-    UPDATE_USAGE, When, last_name,
-};
-use crate::statement::{PUBLIC, Reading, refused};
+use super::{ChangeClause, GIVEN, MERGE_USAGE, NUMBERED, Predicate, RowAction, RowChange, SOURCE, When, last_name};
+use crate::bind::{Binder, folded, parse_error};
+use crate::bound::{PUBLIC, refused};
 
 /// What the leaves of a tree stand for.
 #[derive(Debug, Clone)]
@@ -34,7 +33,7 @@ pub(super) struct Leaves {
     relations: BTreeMap<PlanId, TableWithJoins>,
 }
 
-impl Reading<'_> {
+impl Binder<'_> {
     pub(crate) fn delete(self, mut delete: Delete) -> Result<RowChange> {
         let is_plain = delete.tables.is_empty()
             && delete.returning.is_none()
@@ -99,24 +98,23 @@ impl Reading<'_> {
     }
 }
 
-struct Builder<'a> {
-    reading: Reading<'a>,
+struct Builder {
     change: RowChange,
     leaves: Leaves,
 }
 
-impl<'a> Builder<'a> {
+impl Builder {
     /// Columns of the statement may be written after the whole name of the target. They get its alias.
-    fn new(reading: Reading<'a>, target: &TableFactor, statement: &mut dyn lake_job_sql::walk::Tree) -> Result<Self> {
+    fn new(binder: Binder<'_>, target: &TableFactor, statement: &mut dyn lake_job_sql::walk::Tree) -> Result<Self> {
         let (TableFactor::Table { name, args: None, .. }, Some(alias)) = (target, name_of(target)) else {
             return Err(refused(&format!("'{target}' is no table that can be changed")));
         };
-        let table = reading.table(name)?;
+        let table = binder.object_table(name)?;
         let _ = each_expression_mut(statement, |node| {
             if let Expr::CompoundIdentifier(parts) = node
                 && let [above @ .., column] = parts.as_slice()
                 && above.len() > 1
-                && reading.table(&ObjectName::from(above.to_vec())).is_ok_and(|name| name == table)
+                && binder.object_table(&ObjectName::from(above.to_vec())).is_ok_and(|name| name == table)
             {
                 *node = Expr::CompoundIdentifier(vec![alias.clone(), column.clone()]);
             }
@@ -124,7 +122,7 @@ impl<'a> Builder<'a> {
         });
         let change = RowChange::without_clauses(table, alias.value.clone());
         let (expressions, relations) = (BTreeMap::new(), BTreeMap::new());
-        Ok(Self { reading, change, leaves: Leaves { source: alias.clone(), target: alias, expressions, relations } })
+        Ok(Self { change, leaves: Leaves { source: alias.clone(), target: alias, expressions, relations } })
     }
 
     fn finish(mut self, others: Vec<TableWithJoins>, condition: Option<Expr>) -> RowChange {
@@ -158,7 +156,12 @@ impl<'a> Builder<'a> {
                 let (Some(row), true) = (values.rows.pop(), values.rows.is_empty()) else {
                     return Err(refused("INSERT in MERGE takes one row of VALUES"));
                 };
-                RowAction::insert(columns, row.content.into_iter().map(|value| self.expression(value)).collect())
+                RowAction::insert(
+                    columns,
+                    row.content.into_iter().map(|value| self.expression(value)).collect(),
+                    Position::START,
+                )
+                .map_err(parse_error)
             }
             MergeAction::Insert(_) => {
                 Err(refused("a condition of MERGE stands before THEN: WHEN NOT MATCHED AND … THEN INSERT"))
@@ -176,7 +179,7 @@ impl<'a> Builder<'a> {
     }
 
     fn path(&self, name: &ObjectName) -> Vec<String> {
-        name.0.iter().filter_map(|part| part.as_ident()).map(|part| self.reading.folded(part)).collect()
+        name.0.iter().filter_map(|part| part.as_ident()).map(folded).collect()
     }
 
     fn predicate(&mut self, condition: Expr) -> Predicate {

@@ -11,16 +11,18 @@ use lake_engine_delta::operations::manifest::write_manifests;
 use lake_engine_delta::schema::constraints::CONSTRAINT;
 use lake_engine_delta::schema::protocol::ProtocolChange;
 use lake_engine_delta::{Shape, Snapshot, Wanted, as_it_was};
+use lake_engine_session::planning;
 use lake_engine_tables::catalog::{Edit, Otherwise, Outside, check_spark_folder, name_taken};
 use lake_engine_tables::maintain::{commit_operation, next_transaction};
 use lake_engine_tables::properties;
 use lake_job::TableName;
 
 use super::metrics;
-use super::syntax::{Action, CloneSpec, DeltaCommand};
+use super::{Action, CloneSpec, DeltaCommand};
+use crate::bound::refused;
 use crate::commands::done;
+use crate::query::Query;
 use crate::session::{Session, stream};
-use crate::statement::refused;
 use crate::transaction::Sight;
 use crate::{Answer, writes};
 
@@ -43,7 +45,7 @@ impl Session {
                 ("CREATE TABLE", cloned.as_ref().map(metrics::cloned).transpose()?)
             }
             Action::Convert(partitions) => {
-                ("CONVERT", Some(Box::pin(self.convert_folder(&sight, name, partitions)).await?))
+                ("CONVERT", Some(Box::pin(self.convert_folder(&sight, name, partitions.as_ref())).await?))
             }
             Action::Generate => {
                 Box::pin(write_manifests(&writes::open(&self.warehouse, &sight, name).await?)).await?;
@@ -93,7 +95,7 @@ impl Session {
     /// The version that is cloned, with the properties of the clone.
     async fn clone_source(&self, sight: &Sight, spec: &CloneSpec) -> Result<Snapshot> {
         self.check_not_own(&spec.source)?;
-        self.warehouse.check_reader(&spec.source, &self.caller.user).await?;
+        self.warehouse.check_reader(&spec.source, &self.user()).await?;
         let mut source = writes::open(&self.warehouse, sight, &spec.source).await?;
         if let Some(as_of) = spec.as_of {
             let zone = self.context.copied_config().options().execution.time_zone.clone();
@@ -103,7 +105,7 @@ impl Session {
         if spec.properties.is_empty() {
             return Ok(source);
         }
-        let properties = properties::normalize(&spec.properties.iter().cloned().collect())?;
+        let properties = properties::normalize(&spec.properties)?;
         for key in properties.keys() {
             if key.starts_with(CONSTRAINT) || key.starts_with("delta.columnMapping.") {
                 return Err(refused(&format!(
@@ -116,20 +118,15 @@ impl Session {
     }
 
     /// Gives the name of the table. One that is there stays as it is.
-    async fn convert_folder(
-        &self,
-        sight: &Sight,
-        name: &TableName,
-        partitions: &[(String, String)],
-    ) -> Result<RecordBatch> {
+    async fn convert_folder(&self, sight: &Sight, name: &TableName, partitions: Option<&Query>) -> Result<RecordBatch> {
         let tables = &self.warehouse.tables;
         let Some(location) = tables.location_by(&sight.objects, name) else { return Err(self.no_table(name).await) };
         if sight.open(tables, name).await?.is_none() {
-            let columns: Vec<String> =
-                partitions.iter().map(|(name, kind)| format!("CAST(NULL AS {kind}) AS {name}")).collect();
-            let partitions = match columns.is_empty() {
-                true => Arc::new(Schema::empty()),
-                false => Box::pin(self.prepare(&format!("SELECT {}", columns.join(", ")))).await?.columns().clone(),
+            let partitions = match partitions {
+                Some(query) => Box::pin(self.planned(query))
+                    .await
+                    .and_then(|planned| planning::columns(&planned.context, &planned.plan))?,
+                None => Arc::new(Schema::empty()),
             };
             let zone = Zone::of(self.context.copied_config().options())?;
             Box::pin(convert(&self.warehouse.stores, &location, &partitions, &zone)).await?;

@@ -27,7 +27,7 @@ impl Session {
         let (name, sight) = (&upkeep.table, self.sight().await?);
         self.check_not_own(name)?;
         let table = writes::open(&self.warehouse, &sight, name).await?;
-        self.warehouse.tables.check_right(&sight.objects.grants, &self.caller.user, Right::Own, name)?;
+        self.warehouse.tables.check_right(&sight.objects.grants, &self.user(), Right::Own, name)?;
         let _held = self.warehouse.beside.hold(table.location()).await;
         let answer = match &upkeep.work {
             Work::Optimize { condition, cluster_by } => {

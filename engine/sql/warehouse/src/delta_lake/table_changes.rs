@@ -17,10 +17,10 @@ use lake_job::{AsOf, Language, TableName};
 use lake_job_sql::walk::walk_mut;
 use lake_syntax::{self as ast, Literal, NodeId, Plan};
 
-use super::{ident, timestamp};
+use crate::bind::{Binder, parse_timestamp};
+use crate::bound::refused;
 use crate::names::Names;
-use crate::query::{Query, object_name};
-use crate::statement::{Reading, refused};
+use crate::query::Query;
 use crate::writes;
 
 const FUNCTION: &str = "table_changes";
@@ -58,7 +58,7 @@ async fn open(names: &Arc<Names>, options: &ConfigOptions, arguments: &[Argument
         _ => return Err(refused(USAGE)),
     };
     let name =
-        Reading { language: Language::Spark, schema: &options.catalog.default_schema }.table(&table_name(table)?)?;
+        Binder { language: Language::Spark, schema: &options.catalog.default_schema }.table(&table_name(table)?)?;
     if names.is_own(&name) || names.sight.objects.views.contains_key(&name) {
         return Err(refused(&format!(
             "{name} is a view or temporary, and has no change data feed: name a Delta table"
@@ -105,7 +105,7 @@ async fn is_after_last_commit(table: &Snapshot, bound: Option<Wanted>) -> Result
 }
 
 enum Argument {
-    Name(ObjectName),
+    Name(Vec<String>),
     Number(String),
     String(String),
     Other,
@@ -115,8 +115,8 @@ impl Argument {
     fn from_version1(argument: FunctionArg) -> Self {
         let FunctionArg::Unnamed(FunctionArgExpr::Expr(value)) = argument else { return Self::Other };
         let constant = match value {
-            Expr::Identifier(part) => return Self::Name(ObjectName::from(vec![part])),
-            Expr::CompoundIdentifier(parts) => return Self::Name(ObjectName::from(parts)),
+            Expr::Identifier(part) => return Self::Name(vec![part.value]),
+            Expr::CompoundIdentifier(parts) => return Self::Name(parts.into_iter().map(|part| part.value).collect()),
             Expr::Value(constant) => constant.value,
             Expr::TypedString(constant) => constant.value.value,
             _ => return Self::Other,
@@ -138,7 +138,7 @@ impl Argument {
                     _ => Self::Other,
                 }
             }
-            ast::Expr::Column { parts, .. } => Self::Name(object_name(parts)),
+            ast::Expr::Column { parts, .. } => Self::Name(parts.clone()),
             ast::Expr::Literal(Literal::Int(number)) => Self::Number(number.to_string()),
             ast::Expr::Literal(Literal::BigInt(number)) => Self::Number(number.to_string()),
             ast::Expr::Literal(Literal::String(text) | Literal::Typed { value: text, .. }) => {
@@ -149,10 +149,10 @@ impl Argument {
     }
 }
 
-fn table_name(argument: &Argument) -> Result<ObjectName> {
+fn table_name(argument: &Argument) -> Result<Vec<String>> {
     match argument {
         Argument::Name(name) => Ok(name.clone()),
-        Argument::String(text) => Ok(ObjectName::from(text.split('.').map(ident).collect::<Vec<_>>())),
+        Argument::String(text) => Ok(text.split('.').map(|part| part.trim_matches(['"', '`']).to_owned()).collect()),
         Argument::Number(_) | Argument::Other => Err(refused(USAGE)),
     }
 }
@@ -161,7 +161,7 @@ fn table_name(argument: &Argument) -> Result<ObjectName> {
 fn bound(argument: &Argument) -> Result<AsOf> {
     match argument {
         Argument::Number(digits) => digits.parse().map(AsOf::Version).map_err(|_| refused(USAGE)),
-        Argument::String(text) => timestamp(text),
+        Argument::String(text) => parse_timestamp(text),
         Argument::Name(_) | Argument::Other => Err(refused(USAGE)),
     }
 }

@@ -8,7 +8,6 @@ use datafusion::catalog::TableProvider as _;
 use lake_engine_base::batches::plain;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::export::{Found, has_delta_table};
-use lake_engine_delta::schema::constraints::{DEFAULT, GENERATED};
 use lake_engine_files::spark::Format;
 use lake_engine_session::planning;
 use lake_engine_stores::parse_url;
@@ -19,13 +18,12 @@ use url::Url;
 
 use super::{FileStorage, ResolveOptions};
 use crate::Answer;
+use crate::bound::{TableClauses, refused};
 use crate::commands::done;
 use crate::creating::comment_edits;
-use crate::grammar::TableClauses;
 use crate::locations::not_empty;
 use crate::query::Query;
 use crate::session::Session;
-use crate::statement::refused;
 use crate::view::Planned;
 use crate::writes::{Creation, Matching, SaveMode, TableWrite, check_name, inserted, spelled};
 
@@ -273,7 +271,8 @@ impl FileStorage {
 }
 
 fn check_clauses(clauses: &TableClauses, otherwise: Otherwise) -> Result<()> {
-    let has_formula = clauses.columns.iter().any(|column| column.get(DEFAULT).or(column.get(GENERATED)).is_some());
+    let has_formula =
+        clauses.columns.iter().any(|column| column.default.as_deref().or(column.generated.as_deref()).is_some());
     if otherwise == Otherwise::Replace || has_formula || !clauses.properties.is_empty() {
         return Err(refused(
             "a table of plain files takes no REPLACE, TBLPROPERTIES, constraints, defaults or generated columns: write USING delta",

@@ -13,9 +13,9 @@ use lake_engine_session::planning::physical_plan;
 use lake_engine_tables::nested_casts::{FieldOrder, cast_nested};
 
 use super::FileStorage;
+use crate::bound::refused;
 use crate::inserts::Partition;
 use crate::session::Session;
-use crate::statement::refused;
 use crate::view::Planned;
 use crate::writes::{Matching, SaveMode, TableWrite, spelled};
 

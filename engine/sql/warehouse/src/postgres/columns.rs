@@ -6,11 +6,11 @@ use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_pg_functions::{Conversion, PG_MODIFIER, PG_TYPE};
 use lake_engine_tables::schema_merge::find;
 use lake_job::Language;
-use lake_pg_values::Type;
+use lake_pg_values::{Modifier, Type};
+use lake_syntax::{ColumnDefinition, ColumnType, DataType};
 
-use crate::grammar::ColumnClauses;
+use crate::bound::refused;
 use crate::session::Session;
-use crate::statement::refused;
 
 impl Session {
     /// Notes the types of new columns, which are given by their names. A replaced table may have had others.
@@ -29,9 +29,13 @@ impl Session {
     }
 
     /// Notes the modifiers of columns whose types are written.
-    pub(crate) fn declare_modifiers(&self, columns: &[ColumnClauses], definition: &mut TableDefinition) -> Result<()> {
+    pub(crate) fn declare_modifiers(
+        &self,
+        columns: &[ColumnDefinition],
+        definition: &mut TableDefinition,
+    ) -> Result<()> {
         for column in columns.iter().filter(|column| column.parent.is_empty()) {
-            let modifier = column.modifier().filter(|_| self.language == Language::Postgres);
+            let modifier = declared_modifier(column).filter(|_| self.language == Language::Postgres);
             let encoded = modifier.map(|modifier| Conversion::from(Some(modifier)).encode());
             definition.set_column_metadata(&column.path(), PG_MODIFIER, encoded.as_deref())?;
         }
@@ -58,4 +62,14 @@ impl Session {
         }
         Ok(())
     }
+}
+
+/// The precision of a `timestamp(p)`, if that is less than what tables store.
+pub(crate) fn declared_modifier(column: &ColumnDefinition) -> Option<Modifier> {
+    const STORED_PRECISION: u8 = 6;
+    let ColumnType::Tree(written, _) = &column.data_type else { return None };
+    let element = if let DataType::Array(element) = written { element.as_ref() } else { written };
+    let DataType::Named(named) = element else { return None };
+    let digits = u8::try_from(*named.modifiers.first()?).ok()?;
+    (named.name.starts_with("timestamp") && digits < STORED_PRECISION).then_some(Modifier::Precision(digits))
 }

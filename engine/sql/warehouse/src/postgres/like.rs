@@ -7,7 +7,7 @@ use lake_engine_delta::schema::definition::{COMMENT, TableDefinition};
 use lake_engine_tables::unique_keys::UNIQUE;
 
 use crate::altering::not_null_key;
-use crate::grammar::TableClauses;
+use crate::bound::TableClauses;
 use crate::session::Session;
 use crate::transaction::Sight;
 

@@ -21,9 +21,9 @@ use lake_pg_values::{Settings, Type};
 use lake_syntax::{self as ast, ExprId, Literal, NodeId, Plan};
 
 use crate::assignment::cast_in_place;
+use crate::bound::{BoundStatement, refused};
 use crate::parameters::position;
 use crate::rows::columns_changed;
-use crate::statement::{Asked, refused};
 
 /// What PostgreSQL calls a column that is a parameter.
 const UNNAMED: &str = "?column?";
@@ -32,15 +32,15 @@ const UNNAMED: &str = "?column?";
 ///
 /// # Errors
 /// `invalid-job` for a parameter that has a name, and for one in a view.
-pub(super) fn declare(asked: &mut Asked, declared: &[Option<Type>]) -> Result<Vec<Option<Type>>> {
-    let found = find(asked)?;
+pub(super) fn declare(statement: &mut BoundStatement, declared: &[Option<Type>]) -> Result<Vec<Option<Type>>> {
+    let found = find(statement)?;
     let Some(last) = found.iter().map(|(_, at)| *at).max() else { return Ok(Vec::new()) };
-    if matches!(asked, Asked::NewView { .. }) {
+    if matches!(statement, BoundStatement::CreateView { .. }) {
         return Err(refused("a view has no parameters: write their values into its query"));
     }
-    let written = written_types(asked, last + 1);
-    keep_names(asked);
-    let Some(tree) = asked.tree_mut() else { return Ok(Vec::new()) };
+    let written = written_types(statement, last + 1);
+    keep_names(statement);
+    let Some(tree) = statement.tree_mut() else { return Ok(Vec::new()) };
     for (id, at) in found {
         if let Some(Some(declared)) = declared.get(at)
             && !is_untyped(declared)
@@ -90,17 +90,21 @@ pub(super) fn with_declared(
 ///
 /// # Errors
 /// `invalid-job` for a value that PostgreSQL has no type for.
-pub(crate) fn bind(asked: &Asked, types: &[Option<DataType>], values: &[ScalarValue]) -> Result<Asked> {
+pub(crate) fn bind(
+    statement: &BoundStatement,
+    types: &[Option<DataType>],
+    values: &[ScalarValue],
+) -> Result<BoundStatement> {
     let constants = values.iter().map(constant).collect::<Result<Vec<_>>>()?;
-    let (found, mut asked) = (find(asked)?, asked.clone());
-    let Some(tree) = asked.tree_mut() else { return Ok(asked) };
+    let (found, mut statement) = (find(statement)?, statement.clone());
+    let Some(tree) = statement.tree_mut() else { return Ok(statement) };
     for (id, at) in found {
         let constant = constants.get(at).ok_or_else(|| EngineError::internal("a parameter has no value"))?;
         tree[id] = ast::Expr::Literal(constant.clone());
         let kind = types.get(at).and_then(Option::as_ref).and_then(pg_type);
         cast_in_place(tree, id, kind.as_ref().and_then(type_syntax));
     }
-    Ok(asked)
+    Ok(statement)
 }
 
 /// Refuses columns that clients would not take for those that were `prepared`.
@@ -145,8 +149,8 @@ fn is_untyped(declared: &Type) -> bool {
 }
 
 /// Each parameter with its position.
-fn find(asked: &Asked) -> Result<Vec<(ExprId, usize)>> {
-    let Some(query) = asked.outline() else { return Ok(Vec::new()) };
+fn find(statement: &BoundStatement) -> Result<Vec<(ExprId, usize)>> {
+    let Some(query) = statement.outline() else { return Ok(Vec::new()) };
     let mut found = Vec::new();
     for node in query.tree.descendants(query.root) {
         if let NodeId::Expr(id) = node
@@ -160,9 +164,9 @@ fn find(asked: &Asked) -> Result<Vec<(ExprId, usize)>> {
     Ok(found)
 }
 
-fn written_types(asked: &Asked, count: usize) -> Vec<Option<Type>> {
+fn written_types(statement: &BoundStatement, count: usize) -> Vec<Option<Type>> {
     let mut types = vec![None; count];
-    let Some(query) = asked.outline() else { return types };
+    let Some(query) = statement.outline() else { return types };
     for node in query.tree.descendants(query.root) {
         if let NodeId::Expr(id) = node
             && let ast::Expr::Cast { value, data_type: ast::DataType::Named(named), .. } = &query.tree[id]
@@ -176,8 +180,8 @@ fn written_types(asked: &Asked, count: usize) -> Vec<Option<Type>> {
 }
 
 /// Names each column that is a bare parameter, because a cast around it would give it the name of its type.
-fn keep_names(asked: &mut Asked) {
-    let Some(query) = asked.outline() else { return };
+fn keep_names(statement: &mut BoundStatement) {
+    let Some(query) = statement.outline() else { return };
     let is_parameter = |item: &ExprId| matches!(query.tree[*item], ast::Expr::Parameter(_));
     let mut selects = Vec::new();
     for node in query.tree.descendants(query.root) {
@@ -189,7 +193,7 @@ fn keep_names(asked: &mut Asked) {
         }
     }
     drop(query);
-    let Some(tree) = asked.tree_mut() else { return };
+    let Some(tree) = statement.tree_mut() else { return };
     for (id, mut select) in selects {
         for item in &mut select.items {
             if matches!(tree[*item], ast::Expr::Parameter(_)) {

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use lake_engine_base::Result;
 use lake_engine_tables::catalog::{Edit, Otherwise, Right, Scope};
 use lake_job::TableName;
+use lake_syntax::RelationKind;
 
+use crate::bound::{RelationCommand, Verb, refused};
 use crate::commands::done;
 use crate::file_tables::FileStorage;
-use crate::grammar::{RelationCommand, RelationKind, Target, Verb};
 use crate::session::Session;
-use crate::statement::refused;
 use crate::transaction::Sight;
 use crate::{Answer, dependents, materialized};
 
@@ -29,10 +29,10 @@ impl Session {
         let RelationCommand { verb, targets } = command;
         let sight = self.sight().await?;
         match (*verb, targets.as_slice()) {
-            (Verb::Refresh { has_data }, [target]) => Box::pin(self.refresh_materialized(&target.name, has_data)).await,
+            (Verb::Refresh { has_data }, [target]) => Box::pin(self.refresh_materialized(target, has_data)).await,
             // Each commit has the statistics of its files.
             (Verb::Analyze | Verb::Refresh { .. }, _) => {
-                for Target { name, .. } in targets {
+                for name in targets {
                     if self.find_relation(&sight, name).await?.is_none() {
                         return Err(self.no_table(name).await);
                     }
@@ -73,12 +73,12 @@ impl Session {
     async fn find_dropped(
         &self,
         sight: &Sight,
-        targets: &[Target],
+        targets: &[TableName],
         wanted: RelationKind,
         otherwise: Otherwise,
     ) -> Result<Dropped> {
         let mut dropped = Dropped::new();
-        for Target { name, .. } in targets {
+        for name in targets {
             // A table that a job has made may hide a view.
             let has_view = sight.objects.views.contains_key(name) && FileStorage::find(&sight.objects, name).is_none();
             match self.find_relation(sight, name).await? {
@@ -132,7 +132,7 @@ impl Session {
     async fn drop_all(&self, sight: &Sight, dropped: &Dropped) -> Result<()> {
         let (mut edits, mut folders, objects) = (Vec::new(), Vec::new(), &sight.objects);
         for ((name, _), kind) in dropped.iter().filter(|((_, is_temporary), _)| !is_temporary) {
-            objects.grants.check(&self.caller.user, Right::Own, &Scope::Table(name.clone()))?;
+            objects.grants.check(&self.user(), Right::Own, &Scope::Table(name.clone()))?;
             let (edit, folder) = if *kind == RelationKind::View || FileStorage::find(objects, name).is_some() {
                 (Edit::DropView { name: name.clone(), otherwise: Otherwise::Leave }, self.folder_of_files(sight, name)?)
             } else {

@@ -4,37 +4,31 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lake_engine_base::Result;
-use lake_engine_tables::catalog::Edit;
 use lake_job::TableName;
 use lake_syntax::{self as ast, Plan, PlanId, Tree};
+use lake_syntax::{Name, Statement, StatementKind};
 
-use crate::grammar::TableSchemas;
+use crate::bound::{BoundStatement, PUBLIC, TableSchemas};
 use crate::query::Query;
-use crate::session::{Session, in_names};
-use crate::statement::{Asked, PUBLIC};
+use crate::session::Session;
 use crate::transaction::Sight;
 
 const PG_CATALOG: &str = "pg_catalog";
 
 impl Session {
     /// The statement with a schema for each table that is not in that of the session.
-    pub(super) async fn find_tables(&self, mut asked: Asked, text: &str, path: &[String]) -> Result<Asked> {
+    pub(super) async fn bind_in_path(&self, mut statement: Statement, path: &[String]) -> Result<BoundStatement> {
         let (sight, current) = (if path.len() > 1 { Some(self.sight().await?) } else { None }, self.schema());
         let path = sight.as_ref().map(|sight| (sight, path));
-        if let Some(target) = existing_target(&asked).filter(|target| schema_name(target) == current).cloned()
-            && let Some(schema) = self.find_schema(&target.table, path).await?.filter(|schema| *schema != current)
-        {
-            // Only a name that was written without a schema changes.
-            asked = self.parse(text, &schema)?;
-        }
-        if let Asked::Relations(command) = &mut asked {
-            for target in command.targets.iter_mut().filter(|target| !target.has_schema) {
-                if let Some(schema) = self.find_schema(&target.name.table, path).await? {
-                    target.name.schema = in_names(&schema).to_owned();
-                }
+        for name in existing_names(&mut statement.kind) {
+            if let [table] = name.as_slice()
+                && let Some(schema) = self.find_schema(table, path).await?
+            {
+                name.insert(0, schema);
             }
         }
-        let tables = asked.outline().map(|query| unqualified(&query)).unwrap_or_default();
+        let mut statement = self.bind(statement)?;
+        let tables = statement.outline().map(|query| unqualified(&query)).unwrap_or_default();
         let mut found = BTreeMap::new();
         for (_, table) in &tables {
             if !found.contains_key(table) {
@@ -43,20 +37,15 @@ impl Session {
         }
         let schemas: TableSchemas = found.into_iter().filter_map(|(table, schema)| Some((table, schema?))).collect();
         if !schemas.is_empty()
-            && let Some(tree) = asked.tree_mut()
+            && let Some(tree) = statement.tree_mut()
         {
             set_schemas(tree, &tables, &schemas);
         }
-        if let Asked::NewTable { clauses, .. } = &mut asked
-            && let Some(model) = &mut clauses.like
-            && let Some(schema) = schemas.get(&model.table)
-        {
-            in_names(schema).clone_into(&mut model.schema);
-        }
-        if let Asked::NewView { clauses, .. } = &mut asked {
+
+        if let BoundStatement::CreateView { clauses, .. } = &mut statement {
             clauses.table_schemas = schemas;
         }
-        Ok(asked)
+        Ok(statement)
     }
 
     /// `path` is `None` when it has no other schema than that of the session.
@@ -122,31 +111,12 @@ fn set_schemas(tree: &mut Tree, tables: &[(PlanId, String)], schemas: &TableSche
     }
 }
 
-/// The table or view that a statement changes or describes, and does not make.
-fn existing_target(asked: &Asked) -> Option<&TableName> {
-    match asked {
-        Asked::Columns(name)
-        | Asked::Definition(name)
-        | Asked::Detail(name)
-        | Asked::Refresh(name)
-        | Asked::Truncate(name)
-        | Asked::History { table: name, .. }
-        | Asked::DropTable { name, .. }
-        | Asked::Rename { from: name, .. }
-        | Asked::Alter { name, .. }
-        | Asked::Change {
-            edit:
-                Edit::DropView { name, .. }
-                | Edit::CommentOnTable { name, .. }
-                | Edit::CommentOnColumn { name, .. }
-                | Edit::CommentOnView { name, .. }
-                | Edit::Own { name, .. },
-            ..
-        } => Some(name),
-        Asked::Upkeep(upkeep) => Some(&upkeep.table),
-        Asked::MoreRows { insert, .. } => Some(&insert.table),
-        Asked::Rework(change) => Some(&change.table),
-        _ => None,
+/// The tables and views that a statement names outside of its queries, and does not make.
+fn existing_names(statement: &mut StatementKind) -> Vec<&mut Name> {
+    match statement {
+        StatementKind::AlterTable(alter) => vec![&mut alter.name],
+        StatementKind::CreateTable(_) | StatementKind::CreateView(_) => statement.table_names_mut().split_off(1),
+        other => other.table_names_mut(),
     }
 }
 

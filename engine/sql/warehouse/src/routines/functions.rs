@@ -12,17 +12,17 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_sql::resolver::{builtin_functions, is_internal_function};
 use lake_engine_tables::catalog::{Edit, FunctionEdit, SqlFunction, function_exists, no_function};
 use lake_job::{Language, TableName};
-use lake_syntax::{CreateFunction, FunctionBody, FunctionStatement, Parser, parse_query, quote_name};
+use lake_syntax::{CreateFunction, FunctionBody, FunctionStatement, parse_query, quote_name};
 
 use super::interpreter::without_place;
 use super::link::{parse_definition, stored_name};
 use super::state::{LocalVariables, invalid, is_session_qualifier, syntax};
+use crate::bound::PUBLIC;
 use crate::commands::done;
 use crate::names::{Names, Own};
 use crate::query::Query;
 use crate::session::{Session, stream};
 use crate::shown::matches_pattern;
-use crate::statement::{Asked, PUBLIC};
 use crate::transaction::Sight;
 use crate::{Answer, view};
 
@@ -54,15 +54,6 @@ impl Session {
         builtin_functions(&self.context.state()).into_iter().chain(identities).collect()
     }
 
-    /// `None` for a statement that is not about functions.
-    pub(crate) fn parse_function_statement(&self, text: &str) -> Result<Option<Asked>> {
-        if self.language != Language::Spark || matches!(Parser::head(text).function_statement(), Ok(None)) {
-            return Ok(None);
-        }
-        let statement = Parser::new(text).function_statement().map_err(syntax)?;
-        Ok(statement.map(|statement| Asked::Function(statement, text.to_owned())))
-    }
-
     pub(crate) async fn run_function_statement(&self, statement: &FunctionStatement, text: &str) -> Result<Answer> {
         match statement {
             FunctionStatement::Create(create) => Box::pin(self.create_function(create, text)).await,
@@ -89,13 +80,7 @@ impl Session {
     }
 
     pub(crate) fn drop_function(&self, name: TableName, is_optional: bool) -> Edit {
-        Edit::Function(FunctionEdit {
-            name,
-            function: None,
-            replaces: false,
-            is_optional,
-            user: self.caller.user.clone(),
-        })
+        Edit::Function(FunctionEdit { name, function: None, replaces: false, is_optional, user: self.user() })
     }
 
     /// Refuses the query of a stored view that needs a variable or a temporary function.
@@ -104,7 +89,7 @@ impl Session {
             return Ok(());
         }
         let own = Own { routines: Arc::default(), locals: LocalVariables::default(), ..self.own() };
-        let names = Names::new(self.warehouse.clone(), self.sight().await?, self.caller.clone(), own, Utc::now());
+        let names = Names::new(self.warehouse.clone(), self.sight().await?, self.caller(), own, Utc::now());
         let planned = Box::pin(view::plan(self.query_context(), &names, query)).await;
         planned.map(drop).map_err(|error| match error.code() {
             "sql-plan" => {
@@ -135,13 +120,8 @@ impl Session {
         }
         let schema = if name.schema.is_empty() { PUBLIC } else { name.schema.as_str() };
         let called = format!("{}.{}", quote_name(schema), quote_name(&name.table));
-        let edit = Edit::Function(FunctionEdit {
-            name,
-            function: Some(function),
-            replaces,
-            is_optional,
-            user: self.caller.user.clone(),
-        });
+        let edit =
+            Edit::Function(FunctionEdit { name, function: Some(function), replaces, is_optional, user: self.user() });
         sight.objects = Arc::new(sight.objects.after(edit.clone())?);
         let context = self.warehouse.context(Language::Spark, None, EvalMode::from_ansi(is_ansi))?;
         Box::pin(self.check_function(create, &called, context, sight, Own::nothing())).await?;
@@ -184,7 +164,7 @@ impl Session {
             FunctionBody::Table { .. } => format!("SELECT * FROM {name}({})", vec!["NULL"; required].join(", ")),
         };
         let query = Query::from(parse_query(&query).map_err(syntax)?);
-        let names = Names::new(self.warehouse.clone(), sight, self.caller.clone(), own, Utc::now());
+        let names = Names::new(self.warehouse.clone(), sight, self.caller(), own, Utc::now());
         Box::pin(view::plan(context, &names, &query))
             .await
             .map(drop)
@@ -200,7 +180,7 @@ impl Session {
         let temporary = temporary_name(parts).ok().and_then(|name| self.routines.lock().functions.get(&name).cloned());
         let shown = if temporary.is_some() { name.table.clone() } else { full_name(&name) };
         let function = temporary.as_ref().or(sight.objects.functions.get(&name)).ok_or_else(|| no_function(&name))?;
-        let is_scalar = matches!(parse_definition(function)?.function.body, FunctionBody::Scalar { .. });
+        let is_scalar = matches!(parse_definition(function)?.1.body, FunctionBody::Scalar { .. });
         let kind = if is_scalar { "SCALAR" } else { "TABLE" };
         Ok(vec![
             format!("Function: {shown}"),

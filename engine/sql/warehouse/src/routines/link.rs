@@ -11,11 +11,12 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_sql::resolver::{StoredNodes, builtin_functions};
 use lake_engine_tables::catalog::{Right, SqlFunction};
 use lake_job::{ASK_MODELS, TableName};
-use lake_syntax::{Call, CreateFunction, Expr, FunctionStatement, NodeId, Parser, Plan, PlanId, Query, Tree};
+use lake_syntax::{Call, Expr, FunctionStatement, NodeId, Parser, Plan, PlanId, Query, Tree};
+use lake_syntax::{Function, Statement, StatementKind};
 
 use super::state::{invalid, is_session_qualifier};
+use crate::bound::PUBLIC;
 use crate::names::{Names, STORED};
-use crate::statement::PUBLIC;
 
 /// Each call gets a copy of the body, so functions that call others twice grow exponentially.
 const MAX_CALLS: usize = 10_000;
@@ -61,7 +62,7 @@ impl Names {
                     return Err(EngineError::invalid("sql-unsupported", message));
                 }
                 let (context, chain) = (format!("function {}", call.name), [callers.as_slice(), &[callee]].concat());
-                let CreateFunction { tree: source, mut function, .. } = parse_definition(callee.0)?;
+                let (source, mut function) = parse_definition(callee.0)?;
                 function.is_ansi = callee.0.is_ansi;
                 let tree = &mut Arc::make_mut(query).tree;
                 for root in tree.link_function(node, &source, function) {
@@ -123,9 +124,11 @@ pub(super) fn stored_name(qualifier: &[String], name: &str, schema: &str) -> Tab
     }
 }
 
-pub(super) fn parse_definition(function: &SqlFunction) -> Result<CreateFunction> {
-    match Parser::new(&function.definition).function_statement() {
-        Ok(Some(FunctionStatement::Create(parsed))) => Ok(*parsed),
+pub(super) fn parse_definition(function: &SqlFunction) -> Result<(Tree, Function)> {
+    match Parser::new(&function.definition).statement() {
+        Ok(Statement { kind: StatementKind::Function(FunctionStatement::Create(create)), tree, .. }) => {
+            Ok((tree, create.function))
+        }
         _ => Err(EngineError::invalid(
             "sql-unsupported",
             "a newer release of Lake has made a function that the statement calls",

@@ -244,25 +244,24 @@ fn default_of(declared: &Declaration) -> &str {
 
 /// The text with the SQL of values in the place of `?` or `:name`.
 fn bind_markers(sql: &str, values: &[(Option<&str>, String)]) -> Result<String> {
-    let (markers, mut text) = (Parser::new(sql).parameter_markers(), sql.to_owned());
+    let markers = Parser::new(sql).parameter_markers();
     if markers.iter().any(|(_, name)| name.is_some()) && markers.iter().any(|(_, name)| name.is_none()) {
         return fail("INVALID_QUERY_MIXED_QUERY_PARAMETERS", "expected either ? or :name in a statement, found both");
     }
-    for (position, (bytes, name)) in markers.into_iter().enumerate().rev() {
-        let fits = |at: &usize| if name.is_some() { values[*at].0 == name } else { *at == position };
-        let (found, marker): (Vec<usize>, _) = ((0..values.len()).filter(fits).collect(), &sql[bytes.clone()]);
+    let mut unused = values.iter();
+    lake_syntax::substitute_parameters(sql, |name| {
+        let marker = name.map_or_else(|| "?".to_owned(), |name| format!(":{name}"));
+        let found: Vec<_> = if name.is_some() {
+            values.iter().filter(|(alias, _)| *alias == name).collect()
+        } else {
+            unused.next().into_iter().collect()
+        };
         match found[..] {
-            [at] => text.replace_range(bytes, &format!(" {} ", values[at].1)),
-            [] => return fail("UNBOUND_SQL_PARAMETER", format!("USING has no value for {marker}")),
-            _ => {
-                return fail(
-                    "EXEC_IMMEDIATE_DUPLICATE_ARGUMENT_ALIASES",
-                    format!("USING has several values for {marker}"),
-                );
-            }
+            [(_, value)] => Ok(Some(value.clone())),
+            [] => fail("UNBOUND_SQL_PARAMETER", format!("USING has no value for {marker}")),
+            _ => fail("EXEC_IMMEDIATE_DUPLICATE_ARGUMENT_ALIASES", format!("USING has several values for {marker}")),
         }
-    }
-    Ok(text)
+    })
 }
 
 /// A value as SQL, so that it can also stand where no expression can, and outlives the statement in a view or a default.

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use lake_engine_activity::Caller;
 use lake_engine_activity::audit::{Event, Kind};
 use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::{EngineError, Result};
@@ -11,19 +10,14 @@ use lake_proto::{ErrorClass, Fault};
 
 use super::Session;
 use crate::Prepared;
-use crate::statement::Asked;
+use crate::bound::BoundStatement;
 
 impl Session {
-    /// Its client.
-    pub fn caller(&self) -> &Arc<Caller> {
-        &self.caller
-    }
-
     /// Plans a statement. One that is refused now never runs, so it is recorded here.
-    pub(crate) async fn prepare_asked(&self, asked: Asked, text: &str) -> Result<Prepared> {
-        let (asked, reads) = (Arc::new(asked), ReadSet::default());
-        let prepared = reads.clone().scope(Box::pin(self.plan_asked(asked.clone(), text))).await;
-        prepared.inspect_err(|error| self.record_refusal(self.event(&asked, text), &reads, error))
+    pub(crate) async fn prepare_bound(&self, statement: BoundStatement, text: &str) -> Result<Prepared> {
+        let (statement, reads) = (Arc::new(statement), ReadSet::default());
+        let prepared = reads.clone().scope(Box::pin(self.plan_bound(statement.clone(), text))).await;
+        prepared.inspect_err(|error| self.record_refusal(self.event(&statement, text), &reads, error))
     }
 
     /// Records a statement that has failed with `error`, if that is a refusal.
@@ -35,19 +29,19 @@ impl Session {
     }
 
     /// For a statement that begins now.
-    pub(super) fn event(&self, asked: &Asked, text: &str) -> Event {
-        let (kind, target) = match asked {
-            Asked::Change { edit: Edit::Own { name, .. } | Edit::Rule { table: name, .. }, .. } => {
+    pub(super) fn event(&self, statement: &BoundStatement, text: &str) -> Event {
+        let (kind, target) = match statement {
+            BoundStatement::EditCatalog { edit: Edit::Own { name, .. } | Edit::Rule { table: name, .. }, .. } => {
                 (Kind::Grant, Some(name))
             }
-            Asked::Grant { .. } => (Kind::Grant, None),
-            _ => (Kind::Statement, asked.written_table()),
+            BoundStatement::Grant { .. } | BoundStatement::CreateRole { .. } => (Kind::Grant, None),
+            _ => (Kind::Statement, statement.written_table()),
         };
         Event {
             statement: Some(text.to_owned()),
             branch: self.warehouse.branch().map(ToString::to_string),
             target: target.map(ToString::to_string),
-            ..Event::by(kind, self.caller.clone())
+            ..Event::by(kind, self.login.clone())
         }
     }
 }

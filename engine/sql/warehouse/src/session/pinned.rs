@@ -44,7 +44,7 @@ impl Session {
         timestamp: DateTime<Utc>,
     ) -> Result<(SessionContext, LogicalPlan)> {
         let own = Own { views: query.views.clone(), ..self.own() };
-        let names = Names::new(self.warehouse.clone(), self.sight().await?, self.caller.clone(), own, timestamp);
+        let names = Names::new(self.warehouse.clone(), self.sight().await?, self.caller(), own, timestamp);
         let context = SessionContext::new_with_state(query.context.state());
         let Planned { context, plan, .. } = Box::pin(view::plan(context, &names, &query.query)).await?;
         Ok((context, plan))
@@ -68,7 +68,7 @@ impl Session {
         plan: &LogicalPlan,
         label: &str,
     ) -> Result<SendableRecordBatchStream> {
-        let account = Account::open().with_quota(self.warehouse.quota(&self.caller.user));
+        let account = Account::open().with_quota(self.warehouse.quota(&self.login.user));
         let redaction = self.redaction();
         let start = async {
             let physical = Box::pin(physical_plan(context, plan)).await?;

@@ -15,9 +15,9 @@ use lake_job_sql::MAKE_ROWS;
 use lake_syntax::{Expr, Plan};
 
 use super::Session;
+use crate::bound::BoundStatement;
 use crate::inserts::depends_on_table;
 use crate::query::Query;
-use crate::statement::Asked;
 use crate::view::{JobNaming, Planned, plan};
 use crate::{assignment, parameters};
 
@@ -26,12 +26,12 @@ const SELF_NAMING: [&str; 4] = ["window", "session_window", "variant_explode", "
 
 impl Session {
     /// Plans the query of a statement.
-    pub(crate) async fn plan_statement(&self, asked: &Asked, query: &Query) -> Result<Planned> {
-        if let (Asked::MoreRows { insert, .. }, Query::Tree(query)) = (asked, query)
+    pub(crate) async fn plan_statement(&self, statement: &BoundStatement, query: &Query) -> Result<Planned> {
+        if let (BoundStatement::Insert { insert, .. }, Query::Tree(query)) = (statement, query)
             && (self.language == Language::Postgres || depends_on_table(query))
             && let Some(table) = self.sight().await?.target(&self.warehouse.tables, &insert.table).await?
         {
-            Box::pin(self.permit(asked)).await?;
+            Box::pin(self.permit(statement)).await?;
             let fitted = match self.language {
                 Language::Postgres => assignment::fit_values(query, insert.columns(), &table)?,
                 Language::DataFusion | Language::Spark => insert.fit_values(query, &table)?,
@@ -42,9 +42,13 @@ impl Session {
     }
 
     /// The types of the parameters of a statement that is not in PostgreSQL's language.
-    pub(super) async fn parameter_types(&self, asked: &Asked, plan: &LogicalPlan) -> Result<Vec<Option<DataType>>> {
+    pub(super) async fn parameter_types(
+        &self,
+        statement: &BoundStatement,
+        plan: &LogicalPlan,
+    ) -> Result<Vec<Option<DataType>>> {
         let mut parameters = parameters::types(plan)?;
-        if let Asked::MoreRows { insert, query } = asked
+        if let BoundStatement::Insert { insert, query } = statement
             && insert.partition.is_none()
             && !insert.is_by_name
             && parameters.contains(&None)
@@ -52,7 +56,7 @@ impl Session {
         {
             parameters::insert(&mut parameters, query, insert.columns(), table.schema());
         }
-        if let Asked::Rework(change) = asked
+        if let BoundStatement::ChangeRows(change) = statement
             && parameters.contains(&None)
             && let Some(table) = self.sight().await?.open(&self.warehouse.tables, &change.table).await?
         {
@@ -81,9 +85,17 @@ impl Session {
         Ok(planned)
     }
 
-    /// Gives each unnamed expression of the outermost SELECT its text as an alias.
-    pub(super) fn name_as_written(&self, asked: &mut Asked, text: &str) {
-        let (Asked::Rows(Query::Tree(query)), false) = (asked, self.answers_as_delta()) else { return };
+    /// Gives each unnamed expression of the outermost SELECT its text as an alias. Those of a new table are noted.
+    pub(super) fn name_as_written(&self, statement: &mut BoundStatement, text: &str) {
+        let query = match statement {
+            _ if self.answers_as_delta() => return,
+            BoundStatement::Query(Query::Tree(query)) => query,
+            BoundStatement::CreateTable { query: Query::Tree(query), clauses, .. } => {
+                clauses.unnamed = lake_job_sql::unnamed_columns_of(query, text);
+                return;
+            }
+            _ => return,
+        };
         let mut root = query.root;
         let tree = &mut Arc::make_mut(query).tree;
         while let Plan::With { body: input, .. } | Plan::Limit { input, .. } = &tree[root] {

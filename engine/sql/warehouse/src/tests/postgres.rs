@@ -7,7 +7,7 @@ use super::*;
 impl Client {
     async fn prepare_with(&self, text: &str, declared: &[Option<Type>], path: &[&str]) -> Prepared {
         let path: Vec<String> = path.iter().map(|schema| (*schema).to_owned()).collect();
-        let statement = self.session.parse_postgres(text).unwrap();
+        let statement = self.session.parse(text).unwrap();
         self.session
             .prepare_postgres(statement, declared, &path)
             .await

@@ -164,8 +164,8 @@ async fn a_schema_may_be_called_history() {
 #[test]
 fn a_condition_means_in_spark_what_it_means_in_the_language_of_its_statement() {
     let condition = |language, text: &str| {
-        let asked = statement::Reading { language, schema: "gold" }.of_delta_lake(text).unwrap();
-        let Some(Asked::Upkeep(Upkeep { work: Work::Optimize { condition, .. }, .. })) = asked else {
+        let statement = bind::Binder { language, schema: "gold" }.bind_sql(text).unwrap();
+        let BoundStatement::Maintenance(Upkeep { work: Work::Optimize { condition, .. }, .. }) = statement else {
             panic!("{text}")
         };
         condition.unwrap()

@@ -20,9 +20,10 @@ use lake_job::{Language, RESCUED, TableName};
 
 use super::postgres_types::PostgresTypes;
 use super::{Planned, PlannedView, as_read_in, as_stored, plan};
+use crate::bind::Binder;
+use crate::bound::BoundStatement;
 use crate::names::{CATALOG, Names, Own};
 use crate::query::Query;
-use crate::statement::{Asked, Reading};
 
 /// Where a rule finds the rows that it is about. Names without a schema are looked for here, too, so that they mean nothing:
 /// the reader's schema must not choose a table.
@@ -121,8 +122,8 @@ impl Layer<'_> {
             quoted(&name.table, language),
             self.condition
         );
-        match (Reading { language, schema: SCHEMA }).parse(&text)? {
-            Asked::Rows(query) => Ok(query),
+        match (Binder { language, schema: SCHEMA }).bind_sql(&text)? {
+            BoundStatement::Query(query) => Ok(query),
             _ => Err(EngineError::internal("a rule is no query")),
         }
     }

@@ -22,11 +22,11 @@ use super::conform::{Input, LOSSY_CAST, declare, spelled};
 use super::request::{Creation, Matching, SaveMode, TableWrite};
 use super::{ATTEMPTS, Writing, check_name, history, is_applied, open};
 use crate::Answer;
+use crate::bound::{BoundStatement, refused};
 use crate::conditions::MISMATCH;
 use crate::inserts::Partition;
 use crate::query::Query;
 use crate::session::Session;
-use crate::statement::{Asked, refused};
 use crate::view::view_plan;
 
 /// The rows that make room for the new ones.
@@ -43,7 +43,7 @@ impl Session {
     /// Writes the rows of `query`. When others have written or created the table meanwhile, it is done again on what they have left.
     pub(crate) async fn save_rows(
         &self,
-        asked: &Asked,
+        statement: &BoundStatement,
         name: &TableName,
         query: &Query,
         write: &TableWrite,
@@ -76,7 +76,7 @@ impl Session {
             let writing = Writing { options: Some(write), ..self.writing(name, &planned.context, &sight) };
             // Rights were checked for a name without a table, so one that another client has made since is not written.
             if found.is_some() && placement.is_new && placement.edits.is_empty() && attempt < ATTEMPTS {
-                Box::pin(self.permit(asked)).await?;
+                Box::pin(self.permit(statement)).await?;
                 continue;
             }
             let written = match found {
@@ -200,7 +200,7 @@ impl Writing<'_> {
         if Outside::location(self.name).is_some() {
             return Ok(());
         }
-        self.sight.objects.grants.check(&self.session.caller.user, right, scope)
+        self.sight.objects.grants.check(&self.session.user(), right, scope)
     }
 
     fn transaction_of(&self, write: &TableWrite) -> Result<Option<(String, i64)>> {

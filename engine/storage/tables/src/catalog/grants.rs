@@ -92,7 +92,7 @@ pub enum Scope {
 
 impl Scope {
     /// The next one around it.
-    fn around(&self) -> Option<Self> {
+    pub fn around(&self) -> Option<Self> {
         match self {
             Self::Table(name) => Some(Self::Schema(name.schema.clone())),
             Self::Schema(_) => Some(Self::Warehouse),
@@ -226,6 +226,25 @@ impl Grants {
                 all.entry(grantee.as_deref()).or_default().extend(rights);
             }
             around = scope.around();
+        }
+        all
+    }
+
+    /// Each right that was granted, by its name in SQL. While the warehouse is open, everybody has all.
+    pub fn list(&self) -> Vec<(Scope, &Grantee, String)> {
+        let mut all = Vec::new();
+        if !self.rights.contains_key(&EVERYBODY) {
+            all.extend(Right::ALL.map(|right| (Scope::Warehouse, &None, right.name().to_owned())));
+        }
+        for ((scope, grantee), rights) in &self.rights {
+            all.extend(rights.iter().map(|right| (scope.clone(), grantee, right.name().to_owned())));
+        }
+        for (table, rules) in &self.rules {
+            for (column, grantees) in &rules.columns {
+                all.extend(
+                    grantees.iter().map(|grantee| (Scope::Table(table.clone()), grantee, format!("SELECT ({column})"))),
+                );
+            }
         }
         all
     }

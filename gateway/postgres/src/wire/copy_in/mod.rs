@@ -29,7 +29,6 @@ use super::copy_out;
 use super::replies::{self, Socket};
 use crate::connection::Connection;
 use crate::connection::prepared::{Action, Statement};
-use crate::statement::commands::Command;
 use crate::statement::copy::CopyFrom;
 
 /// Messages are gathered and cut to this size, because clients send anything from one row to a whole file in one.
@@ -42,7 +41,7 @@ type Chunk = Option<Bytes>;
 
 /// The copy that a statement is, if it is one.
 pub(super) fn requested(statement: &Statement) -> Option<&CopyFrom> {
-    if let Action::Command(Command::CopyFrom(copy)) = statement.action() { Some(copy) } else { None }
+    if let Action::CopyFrom(copy) = statement.action() { Some(copy) } else { None }
 }
 
 /// Asks for the rows, and adds them to their table. After an error the rest of them is skipped, as messages out of their place.

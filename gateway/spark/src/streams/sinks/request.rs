@@ -9,14 +9,15 @@ use lake_gateway_base::apart::{self, apart};
 use lake_proto::Fault;
 use lake_spark_proto::write_stream_operation_start::SinkDestination;
 use lake_spark_proto::{WriteOperation, WriteStreamOperationStart};
+use lake_syntax::split_name;
 
 use crate::client::Client;
 use crate::files::{FileWrite, default_format, file_format, path_option};
 use crate::iceberg::{FORMAT, prepare_write};
+use crate::names::table;
 use crate::options::{Direction, Verdict, check_stream, verdict};
 use crate::pipelines::stream_job;
 use crate::problem::unsupported;
-use crate::statement::{parts, table};
 use crate::stream_sources::invalid;
 use crate::tables::{by_path, dotted, whole_name};
 use crate::write_options;
@@ -104,7 +105,7 @@ impl SinkRequest {
         place: (Option<String>, Option<String>),
     ) -> Result<Self, Fault> {
         let (name, creation) = match place {
-            (Some(name), _) => match parts(&name) {
+            (Some(name), _) => match split_name(&name) {
                 Some(one) if one.len() == 1 => (whole_name(&table(&one, &client.schema())), Creation::InCatalog),
                 _ => (dotted(&name), Creation::InCatalog),
             },

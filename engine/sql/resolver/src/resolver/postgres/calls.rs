@@ -95,7 +95,7 @@ impl Resolver<'_> {
             ("nullif", [value, other], _) => self.null_if(at, value, other)?,
             ("greatest" | "least", [_, ..], _) => self.extreme(at, name, arguments.to_vec())?,
             ("current_user" | "current_role" | "user", [], _) => {
-                self.session_function(at, "session_user", Vec::new())?
+                self.session_function(at, "current_user", Vec::new())?
             }
             ("current_catalog", [], _) => self.session_function(at, "current_database", Vec::new())?,
             ("gen_random_uuid", [], _) => {

@@ -147,7 +147,7 @@ fn ties_are_ranked_by_the_expressions_behind_positions_and_aliases() {
 fn into_is_kept_for_the_statement() {
     let mut parser = Parser::postgres("SELECT 1 INTO TEMP TABLE s.\"T\" FROM u");
     parser.query().unwrap();
-    let into = parser.take_into().unwrap();
+    let into = parser.into.take().unwrap();
     assert_eq!((into.name.join("."), into.is_temporary, parser.expect_end()), ("s.T".to_owned(), true, Ok(())));
 }
 

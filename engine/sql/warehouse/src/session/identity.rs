@@ -1,0 +1,49 @@
+//! For whom the statements of a session run: its login, or the role that it has set. Edge.
+
+use std::sync::Arc;
+
+use lake_engine_base::Result;
+
+use super::Session;
+use crate::{Caller, User, roles};
+
+impl Session {
+    /// Who has logged in. The audit, pools and quotas go by this, whatever role is set.
+    pub fn login(&self) -> &Arc<Caller> {
+        &self.login
+    }
+
+    /// Whose rights its statements have.
+    pub fn user(&self) -> User {
+        self.role().map_or_else(|| self.login.user.clone(), User::Named)
+    }
+
+    /// The one that SET ROLE has named.
+    pub fn role(&self) -> Option<String> {
+        self.role.lock().clone()
+    }
+
+    /// The login with the rights of its role.
+    pub(crate) fn caller(&self) -> Arc<Caller> {
+        let Some(role) = self.role() else { return self.login.clone() };
+        Arc::new(Caller { user: User::Named(role.clone()), role: Some(role), ..Caller::clone(&self.login) })
+    }
+
+    /// # Errors
+    /// `denied` (code `no-right`) for a role that the login does not have; those of the store.
+    pub async fn check_role(&self, role: &str) -> Result<()> {
+        let stored = self.warehouse.stored.objects().await?;
+        let sight = self.transaction().as_ref().map(|transaction| transaction.sight(&stored)).transpose()?;
+        roles::check_member(&sight.map_or(stored, |sight| sight.objects).grants, &self.login, role)
+    }
+
+    /// Gives further statements the rights of a role alone, or again those of the login.
+    ///
+    /// This checks nothing, because a membership can end at any time. Each statement does, when it looks at the catalogue.
+    pub fn set_role(&self, role: Option<String>) {
+        let role = role.filter(|role| *role != self.login.name);
+        if std::mem::replace(&mut *self.role.lock(), role.clone()) != role {
+            self.caches.lock().values().for_each(|entry| entry.clear());
+        }
+    }
+}
