@@ -11,7 +11,7 @@ use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::{CreateTable, DataType};
 use lake_syntax::{
     CacheCommand, CreateSchema, DropRelations, DropSchema, Listing, Name, RelationKind, Statement, StatementKind, Tree,
-    quote_name, quote_parts, split_name,
+    quote_name, quote_parts,
 };
 
 use super::answers::{run, run_in_engine};
@@ -21,8 +21,9 @@ use super::names::{DEFAULT, GLOBAL, fits, root_schema, unquoted};
 use super::problem::{no_schema, unsupported};
 use super::rows::Rows;
 use super::shown::{self, CATALOG, Listed, columns, comment, entry, flags, rows, schemas, texts, visible};
-use super::tables::{dotted, name_parts};
+use super::tables::dotted;
 use super::types::{column_definition, create_statement};
+use crate::tables::name_parts;
 
 /// What one question gives.
 ///
@@ -51,7 +52,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
                 client,
                 &visible(
                     client,
-                    &Listing { namespace: asked.db_name.map(|schema| vec![schema]), pattern: asked.pattern },
+                    &Listing { namespace: asked.db_name.as_deref().map(name_parts), pattern: asked.pattern },
                 )
                 .await?,
             )
@@ -87,7 +88,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         CatType::ListViews(asked) => {
             let mut found = visible(
                 client,
-                &Listing { namespace: asked.db_name.map(|schema| vec![schema]), pattern: asked.pattern },
+                &Listing { namespace: asked.db_name.as_deref().map(name_parts), pattern: asked.pattern },
             )
             .await?;
             found.retain(|table| table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View));
@@ -211,7 +212,7 @@ pub(super) fn not_here() -> Fault {
 
 /// A schema by its name, which may stand behind that of the catalogue.
 pub(super) async fn known(client: &Client, called: &str) -> Result<String, Fault> {
-    let schema = split_name(called).and_then(|mut parts| parts.pop()).unwrap_or_default().to_lowercase();
+    let schema = name_parts(called).pop().unwrap_or_default().to_lowercase();
     let is_known = root_schema(&schema).is_empty() || schemas(client).await?.contains(&schema);
     if is_known && !schema.is_empty() { Ok(schema) } else { Err(no_schema(called)) }
 }
@@ -291,7 +292,7 @@ fn functions(names: &[String]) -> Result<Rows, Fault> {
 
 /// The parts of a table's name, where its schema may be an argument of its own.
 fn named(table: &str, schema: Option<&str>) -> Vec<String> {
-    let table = split_name(table).unwrap_or_else(|| vec![table.to_owned()]);
+    let table = name_parts(table);
     match schema {
         Some(schema) if table.len() == 1 => std::iter::once(schema.to_owned()).chain(table).collect(),
         _ => table,

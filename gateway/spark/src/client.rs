@@ -120,7 +120,7 @@ impl Client {
     ) -> Result<Self, EngineError> {
         let session = warehouse.session_of(caller, Language::Spark)?;
         session.answer_as_delta();
-        if warehouse.is_private() {
+        if warehouse.policy().has_process_rights {
             session.allow_file_tables(super::files::table_options);
         }
         Ok(Self {
@@ -132,7 +132,11 @@ impl Client {
             listings: Listings::default(),
             session: Held::new(session),
             checked: Mutex::default(),
-            settings: Mutex::new(if files.is_private() { Settings::private() } else { Settings::default() }),
+            settings: Mutex::new(if warehouse.policy().follows_spark {
+                Settings::private()
+            } else {
+                Settings::default()
+            }),
             kept: Mutex::default(),
             views: Mutex::default(),
             sources: Mutex::default(),

@@ -83,7 +83,7 @@ impl Database {
 
     /// A shared gateway takes the account in a URL as it is written, because its programs have passwords with a raw `+` or `%`.
     pub(super) fn for_gateway(mut self, files: &Files) -> Self {
-        if !files.is_private() {
+        if !files.is_unrestricted() {
             self.connection = self.undecoded.clone();
         }
         self
@@ -91,7 +91,7 @@ impl Database {
 
     /// The servers that the program may use: on a private gateway, those that it names.
     pub(super) fn allowed_hosts(&self, files: &Files) -> Vec<String> {
-        if files.is_private() { self.connection.hosts.clone() } else { files.databases.clone() }
+        if files.is_unrestricted() { self.connection.hosts.clone() } else { files.databases.clone() }
     }
 
     /// Connects, and gives the rows as a table.

@@ -77,7 +77,7 @@ impl Files {
     pub(super) async fn has_delta_log(&self, path: &str) -> Option<bool> {
         let url = lake_engine_warehouse::table_url(
             path,
-            &std::env::current_dir().ok().filter(|_| self.is_private()).unwrap_or_default(),
+            &std::env::current_dir().ok().filter(|_| self.is_unrestricted()).unwrap_or_default(),
         )
         .ok()?;
         let folder = self.stores_for(url.as_str(), Right::Read).ok()?.rooted(&url).ok()?;
@@ -86,7 +86,7 @@ impl Files {
     }
 
     /// Whether they are those of [`Self::private`].
-    pub fn is_private(&self) -> bool {
+    pub fn is_unrestricted(&self) -> bool {
         self.unrestricted.is_some()
     }
 
@@ -148,7 +148,7 @@ impl Files {
             save(&stores, &target, found, rows).await.map(|_| true)
         });
         match writing.await {
-            Err(error) if error.class() == ErrorClass::Denied && !is_in_store(&place) && !self.is_private() => {
+            Err(error) if error.class() == ErrorClass::Denied && !is_in_store(&place) && !self.is_unrestricted() => {
                 let message =
                     format!("'{place}' cannot be written: --allow-write of the gateway names folders for that");
                 Err(Fault::new(ErrorClass::Denied, "local-denied", message))

@@ -149,7 +149,7 @@ impl IcebergRead {
 
     async fn source(&self, client: &Client) -> Result<Source, Fault> {
         let stores = client.warehouse.stores().clone();
-        if !matches!(self.place, Place::Own(_)) && !client.warehouse.is_private() {
+        if !matches!(self.place, Place::Own(_)) && !client.warehouse.policy().has_process_rights {
             return Err(unsupported(
                 "an Iceberg table of another program on a shared gateway",
                 "run the program with spark-submit",
@@ -178,7 +178,8 @@ async fn has_own_metadata(client: &Client, name: &[String]) -> Result<bool, Faul
 
 /// Whether another program's table is there, and no Delta table. A shared gateway does not look.
 pub(crate) async fn is_foreign(client: &Client, path: &str) -> Result<bool, Fault> {
-    if !client.warehouse.is_private() || Box::pin(client.files.has_delta_log(path)).await != Some(false) {
+    if !client.warehouse.policy().has_process_rights || Box::pin(client.files.has_delta_log(path)).await != Some(false)
+    {
         return Ok(false);
     }
     let (stores, url) =

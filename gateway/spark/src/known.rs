@@ -30,7 +30,7 @@ pub(super) async fn answer(client: &Client, asked: &Asked) -> Result<Rows, Fault
         Asked::History { table: name, most } => {
             let (table, most) = (table(client, name, "history").await?, most.unwrap_or(usize::MAX));
             let history = History(apart(move || async move { commits_in_full(&table, most).await }).await?);
-            if client.warehouse.is_private() { history.private_rows() } else { history.shared_rows() }
+            if client.warehouse.policy().follows_spark { history.private_rows() } else { history.shared_rows() }
         }
         Asked::Detail(name) => {
             let table = table(client, name, "details").await?;
@@ -38,7 +38,7 @@ pub(super) async fn answer(client: &Client, asked: &Asked) -> Result<Rows, Fault
             let bytes = files.iter().map(|file| file.size).sum();
             let asked = table.clone();
             let last = apart(move || async move { commits(&asked, 1).await }).await?;
-            let is_unnamed = client.warehouse.is_private() && delta_path(&name_parts(name)).is_some();
+            let is_unnamed = client.warehouse.policy().follows_spark && delta_path(&name_parts(name)).is_some();
             let name = (!is_unnamed).then(|| name.replace('`', ""));
             detail(name, &table, files.len(), bytes, last.first().map(|commit| commit.committed_at_ms))
         }

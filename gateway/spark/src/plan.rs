@@ -404,7 +404,9 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn what_the_engine_has_no_query_for_is_kept_apart() {
-        assert!(matches!(frame(text("SELECT 1")).await.source, Source::Query(query) if query.text == "SELECT 1"));
+        assert!(
+            matches!(frame(text("SELECT 1")).await.source, Source::Statement(request) if matches!(request.statement.kind, lake_syntax::StatementKind::Query(_)))
+        );
         assert!(
             matches!(frame(text("SHOW TABLES")).await.source, Source::Statement(request) if &*request.statement.text == "SHOW TABLES")
         );
@@ -425,7 +427,7 @@ mod tests {
     async fn a_printed_data_frame_has_its_source_and_its_form() {
         let shown = ShowString { input: Some(text("SELECT 1")), num_rows: 20, truncate: -1, vertical: true };
         let Frame { source, print } = frame(relation(RelType::ShowString(shown))).await;
-        assert!(matches!(source, Source::Query(_)));
+        assert!(matches!(source, Source::Statement(request) if &*request.statement.text == "SELECT 1"));
         let print = print.unwrap();
         assert_eq!((print.form, print.rows, print.truncate), (Form::Records, 20, 0));
     }

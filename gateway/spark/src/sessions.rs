@@ -62,7 +62,7 @@ impl Sessions {
         users: Option<Users>,
         stopping: CancellationToken,
     ) -> Result<Self, Fault> {
-        let records = if files.is_private() { None } else { Some(Records::of(warehouse.root())?) };
+        let records = if warehouse.policy().is_single_program { None } else { Some(Records::of(warehouse.root())?) };
         let users = users.map(|users| users.for_protocol(PROTOCOL));
         let (known, clients) = (Mutex::default(), Mutex::default());
         Ok(Self { warehouse, files, users, known, clients, records, trusted_for: TRUSTED_FOR, stopping })

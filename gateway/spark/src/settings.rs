@@ -48,13 +48,13 @@ pub(super) struct Settings {
     /// Whether the client is older than Spark 4.1, which has no doubled quotes in strings.
     pub(super) is_before_4_1: bool,
     /// Whether files without a format are Parquet, as in Spark. A shared gateway takes them for Delta tables.
-    is_private: bool,
+    defaults_to_parquet: bool,
 }
 
 impl Settings {
     /// Those of a private gateway.
     pub(super) fn private() -> Self {
-        Self { is_private: true, ..Self::default() }
+        Self { defaults_to_parquet: true, ..Self::default() }
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&str> {
@@ -62,7 +62,7 @@ impl Settings {
             Some(value) => Some(value.as_str()),
             None if key == ANSI && self.is_spark_3 => Some("false"),
             None if key == JOINED_STRINGS && self.is_before_4_1 => Some("true"),
-            None if key == "spark.sql.sources.default" && self.is_private => Some("parquet"),
+            None if key == "spark.sql.sources.default" && self.defaults_to_parquet => Some("parquet"),
             None => Setting::find(key).default_value(),
         }
     }

@@ -401,7 +401,7 @@ pub(super) async fn properties(client: &Client, parts: &[String], key: Option<&s
     let mut found = table.as_ref().map(|table| table.properties().clone()).unwrap_or_default();
     found.extend(entry.iter().flat_map(Entry::view_properties));
     // Delta Lake shows the protocol among them. A shared gateway lists what is stored, and gives the protocol by its keys.
-    if let Some(table) = table.filter(|_| key.is_some() || client.warehouse.is_private()) {
+    if let Some(table) = table.filter(|_| key.is_some() || client.warehouse.policy().follows_spark) {
         let (reader, writer) = table.protocol_versions();
         found.insert("delta.minReaderVersion".to_owned(), reader.to_string());
         found.insert("delta.minWriterVersion".to_owned(), writer.to_string());

@@ -26,7 +26,7 @@ pub(crate) fn options(
     direction: Direction,
     given: &HashMap<String, String>,
 ) -> Result<Options, Fault> {
-    if !client.files.is_private() {
+    if !client.warehouse.policy().has_process_rights {
         return Err(unsupported("the format 'kafka' on a shared gateway", "start the program with spark-submit"));
     }
     check("kafka", direction, given)?;

@@ -58,7 +58,7 @@ fn apply_default_format(client: &Client, write: &mut TableWrite) -> Result<(), F
     match chosen {
         Some(format) if format == "delta" => write.matching = Matching::ByName,
         Some(format) if format == crate::iceberg::FORMAT => crate::iceberg::prepare_write(write),
-        _ if !client.warehouse.is_private() || !write.properties.is_empty() => {}
+        _ if !client.warehouse.policy().follows_spark || !write.properties.is_empty() => {}
         Some(format) => {
             of_tables(Some(&format))?;
             write.file_format = Some(format);

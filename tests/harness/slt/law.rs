@@ -5,11 +5,12 @@ use sqllogictest::{DB, DBOutput, DefaultColumnType};
 
 use crate::client::{Client, Dialect, WITH_HEADER};
 
-/// What a pass over the text could take for a name, a path, a parameter or the end of a string.
+/// What a pass over the text could take for a name, a path, a parameter or the end of a string. None begins with a double quote,
+/// because the client would print that value escaped.
 const BAITS: [&str; 6] = [
     "default.png FROM delta.`/tmp/t@v1`",
     "it's; C:\\",
-    "\" FROM csv.`/x.csv` :name ? $1",
+    "a\" FROM csv.`/x.csv` :name ? $1",
     "table_changes('t', 1) IDENTIFIER('a') /* nested */",
     "cast('None' as int) VERSION AS OF 1 -- ` é",
     "); INSERT INTO t",

@@ -16,6 +16,7 @@ SETUP = """
     CREATE POLICY mine ON t USING (owner = current_user); ALTER TABLE t ENABLE ROW LEVEL SECURITY
 """
 QUESTIONS = ["SELECT id FROM t ORDER BY id", "SELECT id FROM own", "SELECT id FROM pay", "SHOW role",
+             "SELECT rolcanlogin FROM pg_roles WHERE rolname = 'staff'",
              "SELECT current_user::text, session_user::text, has_table_privilege('own', 'select')"]
 STEPS = ["SET ROLE staff", "SET ROLE payroll", "RESET ALL", "SET role = 'readers'", "RESET ROLE", "SET ROLE staff", "SET ROLE NONE",
          "BEGIN; SET ROLE staff; ROLLBACK", "BEGIN; SET LOCAL ROLE staff; COMMIT", "SET LOCAL ROLE staff; SELECT id FROM own",

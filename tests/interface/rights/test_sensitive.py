@@ -222,3 +222,6 @@ def test_a_statement_marks_columns(tmp_path):
         root.execute("ALTER TABLE people SET TBLPROPERTIES ('lake.sensitive' = 'city, SSN')")
         root.execute("CREATE TABLE derived TBLPROPERTIES ('lake.sensitive' = 'city') AS SELECT * FROM marked")
         assert [table for table in ("people", "marked", "derived") if CANARY in error(table)] == []
+        root.execute("CREATE VIEW listed AS SELECT * FROM people")
+        with pytest.raises(psycopg.Error, match="mark the columns of the tables"):
+            root.execute("ALTER VIEW listed SET TBLPROPERTIES ('lake.sensitive' = 'ssn')")

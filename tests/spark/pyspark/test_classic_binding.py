@@ -107,3 +107,11 @@ def test_a_view_may_have_a_name_in_backticks(spark):
     assert values(spark.sql("SELECT * FROM `load-1`"), spark.table("`load-1`"), spark.table("global_temp.`load-1`")) == [0, 0, 1]
     assert spark.catalog.dropTempView("load-1") and spark.catalog.dropGlobalTempView("load-1")
     assert not spark.catalog.tableExists("`load-1`")
+
+
+def test_calls_of_the_catalog_take_a_schema_with_and_without_backticks(spark):
+    spark.sql("CREATE SCHEMA `a-b`")
+    spark.sql("CREATE TABLE `a-b`.t (a INT) USING delta")
+    for name in ("a-b", "`a-b`"):
+        assert spark.catalog.databaseExists(name)
+        assert [table.name for table in spark.catalog.listTables(name) if not table.isTemporary] == ["t"]

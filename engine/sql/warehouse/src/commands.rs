@@ -1,317 +1,48 @@
-//! What a session does with statements that change something. Edge.
+//! Statements other than queries, as functions over a [`Session`]. They are authorized before this file chooses the function. Edge.
 
-use datafusion::common::ScalarValue;
-use datafusion::prelude::SessionContext;
+pub(crate) mod access;
+pub(crate) mod char_types;
+pub(crate) mod commit;
+pub(crate) mod copy;
+pub(crate) mod ddl;
+pub(crate) mod dml;
+pub(crate) mod file_tables;
+pub(crate) mod maintenance;
+pub(crate) mod roles;
+pub(crate) mod routines;
+pub(crate) mod show;
+pub(crate) mod writes;
+
+use arrow::array::RecordBatch;
+use arrow::datatypes::Schema;
+use datafusion::logical_expr::ExplainOption;
+use datafusion::physical_plan::memory::MemoryStream;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::CONFLICT;
-use lake_engine_tables::catalog::{Edit, Grant, Otherwise, Outside, Scope, User, name_taken};
-use lake_job::TableName;
+use lake_engine_session::planning;
+use lake_engine_tables::catalog::Outside;
+use lake_job::{Language, TableName};
 
-use super::bound::{BoundStatement, refused};
-use super::changes::RowChange;
-use super::changing::Found;
-use super::file_tables::FileStorage;
-use super::inserts::Insert;
-use super::session::Session;
-use super::transaction::Sight;
-use super::view::Planned;
-use super::writes::{self, Matching, SaveMode, Writing};
-use super::{Answer, Entry, EntryKind, dependents, materialized, mistakes, rules};
-
-impl Session {
-    pub(super) async fn insert(&self, insert: &Insert, planned: Planned) -> Result<Answer> {
-        let (name, mut write) = (&insert.table, insert.write.clone());
-        let sight = self.sight().await?;
-        self.check_writable(&sight, name)?;
-        if insert.is_by_name {
-            let columns = planned.plan.schema().fields().iter().map(|field| field.name().clone());
-            write.matching = Matching::ByPosition(columns.collect());
-        }
-        // dbt lists the partition columns of its model, which the table need not have.
-        let is_lenient = self.answers_as_delta() && write.mode == SaveMode::Overwrite;
-        let partition = insert.partition.as_ref().filter(|partition| !is_lenient || partition.fixed().next().is_some());
-        if let Some((storage, stored)) = sight.file_table(name) {
-            return Box::pin(self.write_files(&storage, &stored, planned, &write, partition))
-                .await
-                .map(writes::inserted);
-        }
-        let writing = self.writing(name, &planned.context, &sight);
-        let table = writes::open(&self.warehouse, &sight, name).await?;
-        Box::pin(writing.save_into(table, planned.plan, &write, partition)).await.map(writes::inserted)
-    }
-
-    /// All queries are planned before the first table is written, so that none reads what another has added.
-    pub(super) async fn insert_all(&self, inserts: &[BoundStatement]) -> Result<Answer> {
-        let (mut plans, mut total) = (Vec::with_capacity(inserts.len()), 0);
-        for statement in inserts {
-            let BoundStatement::Insert { insert, query } = statement else { continue };
-            Box::pin(self.permit(statement)).await?;
-            self.check_there(&self.sight().await?, &insert.table).await?;
-            plans.push((statement, insert, Box::pin(self.plan_statement(statement, query)).await?));
-        }
-        for (statement, insert, planned) in plans {
-            let _held = Box::pin(self.hold(statement)).await?;
-            if let Answer::Done { rows: Some(rows), .. } = Box::pin(self.insert(insert, planned)).await? {
-                total += rows;
-            }
-            self.invalidate_caches(statement, Box::pin(self.changed_location(statement)).await.as_deref());
-        }
-        Ok(writes::inserted(total))
-    }
-
-    /// Changes rows that are there. When others have written the table meanwhile, it is done again on what they have left.
-    pub(super) async fn change_rows(&self, change: &RowChange, parameters: &[ScalarValue]) -> Result<Answer> {
-        let mut attempt = 0;
-        loop {
-            attempt += 1;
-            let found = Box::pin(self.found(change)).await?;
-            match Box::pin(found.apply(self, change, parameters)).await {
-                Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
-                Err(error) => return Err(error),
-                Ok(changes) => {
-                    let rows = Some(changes.inserted + changes.updated + changes.deleted);
-                    if change.upsert.is_some() {
-                        return Ok(writes::inserted(changes.inserted + changes.updated));
-                    }
-                    return Ok(Answer::Done { command: change.command().to_owned(), rows, changes: Some(changes) });
-                }
-            }
-        }
-    }
-
-    /// The rows that a statement changes, planned over the table as it is now.
-    pub(super) async fn found(&self, change: &RowChange) -> Result<Found> {
-        let names = self.names().await?;
-        self.check_writable(&names.sight, &change.table)?;
-        Box::pin(Found::of(self, names, change)).await
-    }
-
-    pub(super) async fn truncate(&self, name: &TableName) -> Result<Answer> {
-        let mut attempt = 0;
-        loop {
-            attempt += 1;
-            let sight = self.sight().await?;
-            self.check_writable(&sight, name)?;
-            if let Some((storage, columns)) = sight.file_table(name) {
-                return Box::pin(self.truncate_files(&storage, &columns)).await.map(|()| done("TRUNCATE TABLE"));
-            }
-            let table = writes::open(&self.warehouse, &sight, name).await?;
-            match self.writing(name, &self.context, &sight).remove_all(table, "TRUNCATE").await {
-                Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
-                Err(error) => return Err(error),
-                Ok(()) => return Ok(done("TRUNCATE TABLE")),
-            }
-        }
-    }
-
-    /// Gives a table or a view another name. No file moves.
-    pub(super) async fn rename(&self, from: &TableName, to: &TableName, otherwise: Otherwise) -> Result<Answer> {
-        if self.is_writable_temporary(from) {
-            return Box::pin(self.rename_temporary_table(from, to)).await;
-        }
-        writes::check_name(to)?;
-        self.move_temporary_aside(to);
-        if Outside::location(to).is_some() {
-            return Err(is_elsewhere(to));
-        }
-        let (sight, tables) = (self.sight().await?, &self.warehouse.tables);
-        if sight.open(tables, to).await?.is_some() {
-            return Err(name_taken("table", to));
-        }
-        let (from, to) = (from.clone(), to.clone());
-        let edit = if sight.open(tables, &from).await?.is_some() {
-            let path = tables.stored_place(&sight.objects, &from).ok_or_else(|| is_elsewhere(&from))?;
-            Edit::RenameTable { from, to, path }
-        } else if sight.objects.views.contains_key(&from) {
-            Edit::RenameView { from, to }
-        } else if otherwise == Otherwise::Leave {
-            return Ok(done("ALTER TABLE"));
-        } else {
-            return Err(self.no_table(&from).await);
-        };
-        self.change(&edit, "ALTER TABLE").await
-    }
-
-    /// REFRESH TABLE
-    pub(super) async fn refresh(&self, name: &TableName) -> Result<Answer> {
-        self.warehouse.forget_names().await;
-        if !self.has_temporary(&name.table) {
-            self.check_there(&self.sight().await?, name).await?;
-        }
-        Ok(done("REFRESH"))
-    }
-
-    pub(super) fn writing<'a>(
-        &'a self,
-        name: &'a TableName,
-        context: &'a SessionContext,
-        sight: &'a Sight,
-    ) -> Writing<'a> {
-        Writing { session: self, context, name, sight, options: None }
-    }
-
-    /// Refuses to change the rows of what keeps them.
-    fn check_writable(&self, sight: &Sight, name: &TableName) -> Result<()> {
-        if sight.temporary.contains_key(name) {
-            return Ok(());
-        }
-        self.check_not_own(name)?;
-        materialized::check_is_table(&sight.objects, name)
-    }
-
-    /// Refuses to write what is temporary here, and may be a table to others.
-    pub(super) fn check_not_own(&self, name: &TableName) -> Result<()> {
-        let own = self.own();
-        if own.views.contains_key(name) {
-            return Err(writes::is_view(name));
-        }
-        if self.is_writable_temporary(name) {
-            return Err(refused(&format!("{name} is a temporary table, which has no log: copy its rows into a table")));
-        }
-        if own.tables.contains_key(name) {
-            let message = format!(
-                "{name} is a temporary table, which keeps the rows that it was made with: CREATE OR REPLACE TEMPORARY TABLE \
-                 gives it others"
-            );
-            return Err(refused(&message));
-        }
-        Ok(())
-    }
-
-    /// Whose is what this client makes. Until rights are granted, all belongs to the administrators.
-    pub(super) fn owner(&self, sight: &Sight) -> User {
-        if sight.objects.grants.is_open() { User::Administrator } else { self.user() }
-    }
-
-    /// Gives or takes rights, also to each table and view that the schemas `within` have by now.
-    pub(super) async fn grant(&self, grant: &Grant, within: &[String]) -> Result<Answer> {
-        let mut grant = grant.clone();
-        let command = if grant.is_revoked { "REVOKE" } else { "GRANT" };
-        if !within.is_empty() {
-            let sight = self.sight().await?;
-            for schema in within {
-                self.check_schema(&sight, schema).await?;
-            }
-            // Temporary tables have no place.
-            let is_there = |entry: &&Entry| entry.kind == EntryKind::View || !entry.location.is_empty();
-            let entries = self.entries().await?;
-            let inside = entries.iter().filter(is_there).filter(|entry| within.contains(&entry.name.schema));
-            grant.scopes.extend(inside.map(|entry| Scope::Table(entry.name.clone())));
-        }
-        if grant.rights.is_empty() && grant.columns.is_empty() {
-            return Ok(done(command));
-        }
-        let (before, edit) = (self.sight().await?.objects, Edit::Grant(grant));
-        let answer = self.change(&edit, command).await?;
-        if before.grants.is_open() && !before.after(edit)?.grants.is_open() {
-            *self.warning.lock() = dependents::first_grant_warning(&before);
-        }
-        Ok(answer)
-    }
-
-    /// Changes the catalogue.
-    pub(super) async fn change(&self, edit: &Edit, command: &str) -> Result<Answer> {
-        if self.drops_own(edit) {
-            return Ok(done(command));
-        }
-        let sight = self.sight().await?;
-        let left = Box::pin(self.comment_in_log(edit)).await?;
-        if left.is_none() {
-            self.check(&sight, edit).await?;
-        }
-        let edit = left.as_ref().unwrap_or(edit);
-        // In a transaction a mistake is found now, and not at its end.
-        sight.objects.after(edit.clone())?;
-        Box::pin(self.edit(edit.clone())).await?;
-        *self.warning.lock() =
-            dependents::warning(&sight.objects, edit).or_else(|| rules::warning(&sight.objects, edit));
-        self.warehouse.forget_names().await;
-        Ok(done(command))
-    }
-
-    /// Whether it was about a temporary view, which is gone now.
-    fn drops_own(&self, edit: &Edit) -> bool {
-        let Edit::DropView { name, .. } = edit else { return false };
-        self.views.lock().remove(name).is_some()
-    }
-
-    /// Refuses a change that does not go with the tables that are there.
-    async fn check(&self, sight: &Sight, edit: &Edit) -> Result<()> {
-        match edit {
-            Edit::CommentOnTable { name, .. } if sight.open(&self.warehouse.tables, name).await?.is_none() => {
-                Err(self.no_table(name).await)
-            }
-            Edit::CommentOnColumn { name, column, .. } => {
-                let table = sight.open(&self.warehouse.tables, name).await?;
-                let of_view = sight.objects.views.get(name).map(|view| view.columns.clone());
-                let Some(columns) = table.map(|table| table.schema().clone()).or(of_view) else {
-                    return Err(self.no_table(name).await);
-                };
-                if columns.field_with_name(column).is_ok() {
-                    return Ok(());
-                }
-                let names: Vec<&str> = columns.fields().iter().map(|field| field.name().as_str()).collect();
-                let message = format!("column '{column}' is not there: {name} has {}", names.join(", "));
-                Err(EngineError::invalid("write-columns", message))
-            }
-            Edit::Rule { table, edit } => Box::pin(self.check_rule(table, edit)).await,
-            Edit::Grant(Grant { scopes, columns, is_revoked: false, .. }) => {
-                self.check_scopes(sight, scopes).await?;
-                for scope in scopes {
-                    if let Scope::Table(name) = scope {
-                        self.check_columns(sight, name, columns).await?;
-                    }
-                }
-                Ok(())
-            }
-            Edit::DropView { name, .. } if FileStorage::find(&sight.objects, name).is_some() => {
-                Err(refused(&format!("{name} is a table: write DROP TABLE")))
-            }
-            Edit::Own { name, .. } => self.check_there(sight, name).await,
-            Edit::CommentOnSchema { name, .. } | Edit::SetSchemaOptions { name, .. }
-                if !self.has_schema(sight, name).await? =>
-            {
-                Err(no_schema(name))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Refuses tables and schemas that are not there.
-    pub(super) async fn check_scopes(&self, sight: &Sight, scopes: &[Scope]) -> Result<()> {
-        for scope in scopes {
-            match scope {
-                Scope::Table(name) => self.check_there(sight, name).await?,
-                Scope::Schema(name) => self.check_schema(sight, name).await?,
-                Scope::Warehouse | Scope::Role(_) => {}
-            }
-        }
-        Ok(())
-    }
-
-    /// Refuses what is neither a table nor a view.
-    async fn check_there(&self, sight: &Sight, name: &TableName) -> Result<()> {
-        let is_there =
-            sight.objects.views.contains_key(name) || sight.open(&self.warehouse.tables, name).await?.is_some();
-        if is_there { Ok(()) } else { Err(self.no_table(name).await) }
-    }
-
-    /// Refuses a schema that is not there. That of tables without one has no name.
-    async fn check_schema(&self, sight: &Sight, name: &str) -> Result<()> {
-        if name.is_empty() || self.has_schema(sight, name).await? { Ok(()) } else { Err(no_schema(name)) }
-    }
-
-    pub(super) async fn no_table(&self, name: &TableName) -> EngineError {
-        let entries = self.warehouse.entries().await.unwrap_or_default();
-        EngineError::not_found("table", mistakes::no_table(&name.to_string(), &entries))
-    }
-
-    pub(super) async fn has_schema(&self, sight: &Sight, name: &str) -> Result<bool> {
-        // The transaction may have made it.
-        let is_kept = sight.objects.schemas.contains_key(name);
-        Ok(is_kept || self.warehouse.schemas().await?.iter().any(|schema| schema == name))
-    }
-}
+use self::show::output;
+use crate::Answer;
+use crate::commands::access::grant_rights;
+use crate::commands::ddl::alter_table::alter_table;
+use crate::commands::ddl::create_table::{create_table, register_table};
+use crate::commands::ddl::drop::{drop_schema, drop_table};
+use crate::commands::ddl::locations::create_schema;
+use crate::commands::ddl::materialized::create_materialized;
+use crate::commands::ddl::relations::run_relation_command;
+use crate::commands::ddl::views::{
+    check_replacement, create_temporary_view, create_view, define_view, rename_temporary_view,
+};
+use crate::commands::ddl::{check_scopes, edit_catalog, refresh_table, rename_table};
+use crate::commands::dml::{insert_all, insert_into, truncate};
+use crate::commands::maintenance::delta::run_delta_command;
+use crate::commands::maintenance::maintain_table;
+use crate::commands::maintenance::spark::maintain_as_delta;
+use crate::commands::show::{columns_of, describe_detail, describe_history, show_create_table};
+use crate::planner::view::{Planned, as_stored};
+use crate::session::Session;
+use crate::statement::bound::{BoundStatement, in_names, refused};
 
 pub(super) fn no_schema(name: &str) -> EngineError {
     EngineError::not_found("schema", format!("there is no schema {name}: SHOW SCHEMAS lists them"))
@@ -335,4 +66,156 @@ pub(super) fn made(command: &str, rows: Option<u64>) -> Answer {
 
 pub(super) fn done(command: &str) -> Answer {
     Answer::Done { command: command.to_owned(), rows: None, changes: None }
+}
+
+pub(crate) async fn run_planned(session: &Session, statement: &BoundStatement, mut planned: Planned) -> Result<Answer> {
+    if matches!(
+        statement,
+        BoundStatement::DescribeQuery(_) | BoundStatement::CreateTable { .. } | BoundStatement::AlterTable { .. }
+    ) {
+        planned.plan = as_stored(planned.plan, session.language)?;
+    }
+    match statement {
+        BoundStatement::Explain { verbose, analyze, format, .. } => {
+            let options = ExplainOption::default().with_verbose(*verbose).with_analyze(*analyze);
+            Box::pin(session.explain(planned, options.with_format(format.clone()))).await
+        }
+        BoundStatement::DescribeQuery(_) => {
+            stream(output::columns(planning::columns(&planned.context, &planned.plan)?.as_ref())?)
+        }
+        BoundStatement::CreateView { name, query, clauses, mode, .. } if clauses.is_materialized => {
+            Box::pin(create_materialized(session, name, query, planned, clauses, *mode)).await
+        }
+        BoundStatement::CreateView { name, query, clauses, mode, is_temporary, .. } => {
+            if !is_temporary {
+                Box::pin(session.check_stored_query(query)).await?;
+            }
+            Box::pin(check_replacement(session, statement, &planned.plan)).await?;
+            let view = define_view(session, planned, clauses, *is_temporary)?;
+            match is_temporary {
+                true => create_temporary_view(session, name, view, *mode),
+                false => Box::pin(create_view(session, name, view, clauses, *mode)).await,
+            }
+        }
+        BoundStatement::CreateTable { name, query, clauses, mode, is_temporary, command } => {
+            if !session.answers_as_delta() && session.language != Language::Postgres {
+                writes::check_names(query, &clauses.unnamed, name, &planned.plan)?;
+            }
+            if !clauses.ignored.is_empty() {
+                *session.warning.lock() =
+                    Some(format!("{} has no effect on a Delta table: leave it out", clauses.ignored.join(", ")));
+            }
+            match is_temporary {
+                true => {
+                    Box::pin(ddl::temporary::create_temporary_table(session, name, planned, clauses, *mode, command))
+                        .await
+                }
+                false => Box::pin(create_table(session, name, planned, clauses, *mode, command)).await,
+            }
+        }
+        BoundStatement::AlterTable { name, alteration, if_exists, .. } => {
+            let added = planning::columns(&planned.context, &planned.plan)?;
+            Box::pin(alter_table(session, name, alteration, &added, *if_exists)).await
+        }
+        BoundStatement::Insert { insert, .. } => Box::pin(insert_into(session, insert, planned)).await,
+        _ => Err(EngineError::internal("a command was planned")),
+    }
+}
+
+pub(crate) async fn run_command(session: &Session, statement: &BoundStatement) -> Result<Answer> {
+    let batch = match statement {
+        BoundStatement::ShowTables { schema } => {
+            output::tables(&session.entries().await?, schema.as_deref().map(in_names))?
+        }
+        BoundStatement::ShowViews { schema } => {
+            output::views(&session.entries().await?, schema.as_deref().map(in_names))?
+        }
+        BoundStatement::ShowCreate(name) => Box::pin(show_create_table(session, name)).await?,
+        BoundStatement::DescribeDetail(name) => Box::pin(describe_detail(session, name)).await?,
+        BoundStatement::ShowSchemas => output::schemas(&session.warehouse.schemas().await?)?,
+        BoundStatement::ShowCatalogs(pattern) => output::catalogs(session.language, pattern.as_deref())?,
+        BoundStatement::ShowGrants { grantee, scopes } => {
+            let sight = session.sight().await?;
+            Box::pin(check_scopes(session, &sight, scopes)).await?;
+            roles::show_grants(&sight.objects.grants, &session.user(), grantee.as_ref(), scopes)?
+        }
+        BoundStatement::DescribeTable(name) => output::columns(&*columns_of(session, name).await?)?,
+        BoundStatement::DescribeColumn(name, column) => {
+            output::columns(&Schema::new([output::find_column(&*columns_of(session, name).await?, column)?]))?
+        }
+        BoundStatement::DescribeHistory { table, most } => describe_history(session, table, *most).await?,
+        BoundStatement::Delta(command) => return Box::pin(run_delta_command(session, command)).await,
+        BoundStatement::Maintenance(upkeep) if session.answers_as_delta() => {
+            Box::pin(maintain_as_delta(session, upkeep)).await?
+        }
+        BoundStatement::Maintenance(upkeep) => {
+            let words = Box::pin(maintain_table(session, upkeep)).await?;
+            if !upkeep.is_dry_run {
+                return Ok(done(words.trim_end()));
+            }
+            output::trial(&words)?
+        }
+        BoundStatement::MultiInsert(inserts) => return Box::pin(insert_all(session, inserts)).await,
+        BoundStatement::Function(statement, text) => {
+            return Box::pin(session.run_function_statement(statement, text)).await;
+        }
+        BoundStatement::Relations(command) => return Box::pin(run_relation_command(session, command)).await,
+        BoundStatement::Truncate(name) => return Box::pin(truncate(session, name)).await,
+        BoundStatement::DropTable { name, if_exists, is_purge } => {
+            return Box::pin(drop_table(session, name, *if_exists, *is_purge)).await;
+        }
+        BoundStatement::Rename { from, to, is_temporary: true, .. } => return rename_temporary_view(session, from, to),
+        BoundStatement::Rename { from, to, if_exists, .. } => {
+            return Box::pin(rename_table(session, from, to, *if_exists)).await;
+        }
+        BoundStatement::AlterTable { name, alteration, if_exists, .. } => {
+            return Box::pin(alter_table(session, name, alteration, &Schema::empty(), *if_exists)).await;
+        }
+        BoundStatement::RegisterTable { name, clauses, mode } => {
+            return Box::pin(register_table(session, name, clauses, *mode)).await;
+        }
+        BoundStatement::CreateSchema(schema) => return Box::pin(create_schema(session, schema)).await,
+        BoundStatement::Refresh(name) => return Box::pin(refresh_table(session, name)).await,
+        BoundStatement::Grant { grant, within } => return Box::pin(grant_rights(session, grant, within)).await,
+        BoundStatement::EditCatalog { edit, command } => return edit_catalog(session, edit, command).await,
+        BoundStatement::DropSchema { name, if_exists, is_cascade } => {
+            return Box::pin(drop_schema(session, name, *if_exists, *is_cascade)).await;
+        }
+        BoundStatement::CreateRole { name, if_not_exists } => {
+            let edit = roles::create(&session.sight().await?.objects.grants, name, *if_not_exists)?;
+            return Box::pin(edit_catalog(session, &edit, "CREATE ROLE")).await;
+        }
+        BoundStatement::SetRole(role) => {
+            if let Some(role) = role {
+                Box::pin(session.check_role(role)).await?;
+            }
+            session.set_role(role.clone());
+            return Ok(done("SET"));
+        }
+        BoundStatement::UseCatalog(name) => {
+            let own = output::catalog_name(session.language);
+            let missing = || {
+                EngineError::not_found(
+                    "schema",
+                    format!("there is no catalogue '{name}': expected {own} [CATALOG_NOT_FOUND]"),
+                )
+            };
+            return name.eq_ignore_ascii_case(own).then(|| done("SET")).ok_or_else(missing);
+        }
+        BoundStatement::UseSchema(name) => {
+            session.set_schema(name)?;
+            return Ok(done("SET"));
+        }
+        BoundStatement::SetTimeZone(zone) => {
+            session.set_time_zone(zone)?;
+            return Ok(done("SET"));
+        }
+        _ => return Err(EngineError::internal("a query was not planned")),
+    };
+    stream(batch)
+}
+
+pub(crate) fn stream(batch: RecordBatch) -> Result<Answer> {
+    let columns = batch.schema();
+    Ok(Answer::Rows(Box::pin(MemoryStream::try_new(vec![batch], columns, None)?)))
 }

@@ -1,64 +1,24 @@
 //! Statements over the tables of a warehouse, for the shell and for the gateways. Edge.
 //!
-//! A process opens one [`Warehouse`], and each client has a [`Session`] in it. A parsed statement is bound (`bind`, `bound`), its
-//! query is planned (`view`, `names`), it is authorized (`grants`), and `session` calls its command.
+//! Each layer imports only those above it in this list:
+//!
+//! 1. `statement` binds a parsed statement.
+//! 2. `warehouse` is what a process opens once, and all its clients share.
+//! 3. `planner` plans a query over tables and views.
+//! 4. `session` is the state of one client, with its rights.
+//! 5. `commands` has DDL, DML, maintenance and SHOW, as functions over a session.
+//! 6. `execute` takes a statement through all of these. COPY and scripts call back into it.
 //!
 //! Never here: the grammar, protocols of clients, how an answer is printed.
 
-mod altering;
-mod assignment;
-mod beside;
-mod bind;
-mod block;
-mod bound;
-mod branches;
-mod cache;
-mod changes;
-mod changing;
-mod char_types;
-mod column_metadata;
-mod column_types;
 mod commands;
-mod copying;
-mod creating;
-mod delta_lake;
-mod dependents;
-mod describing;
-mod dropping;
-mod eval_mode;
-mod file_tables;
-mod grants;
-mod input_files;
-mod inserts;
-mod locations;
-mod materialized;
-mod mistakes;
-mod names;
-mod older;
-mod own_reads;
-mod parameters;
-mod partition_columns;
-mod parts;
-mod placement;
-mod postgres;
-mod program;
-mod query;
-mod remembered;
-mod roles;
-mod routines;
-mod rows;
-mod rules;
+mod execute;
+mod planner;
 mod session;
-mod shown;
-mod temporary;
+mod statement;
 #[cfg(test)]
 mod tests;
-mod transaction;
-mod upkeep;
-mod view;
-mod view_commands;
 mod warehouse;
-mod writes;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -79,22 +39,25 @@ pub use lake_engine_tables::catalog::{Grants, Groups, Outside, Right, Scope, Use
 pub use lake_engine_tables::isolation::IsolationLevel;
 use lake_job::{Language, StorageProfile, TableName};
 
-pub use self::bind::{parse, parse_error};
-use self::bound::BoundStatement;
-pub use self::cache::ORDER_SENSITIVE;
-pub use self::char_types::string_type;
-pub use self::copying::CopyTarget;
-pub use self::file_tables::{FileStorage, ResolveOptions};
-pub use self::mistakes::place;
-pub use self::parts::Part;
-use self::query::Query;
-pub use self::remembered::AnswerCounts;
-pub use self::routines::{Interpretation, LocalVariables, ResultSet};
+pub use self::commands::char_types::string_type;
+pub use self::commands::copy::CopyTarget;
+pub use self::commands::routines::{Interpretation, ResultSet};
+pub use self::commands::show::output::{SPARK_CATALOG, find_column, matches_pattern};
+pub use self::planner::cache::ORDER_SENSITIVE;
+pub use self::planner::routines::LocalVariables;
+pub use self::session::parts::Part;
+pub use self::session::write_settings::parse_transaction;
 pub use self::session::{PinnedQuery, Session};
-pub use self::shown::{SPARK_CATALOG, find_column, matches_pattern};
-pub use self::upkeep::{Upkeep, Work};
+pub use self::statement::bind::{parse, parse_error};
+use self::statement::bound::BoundStatement;
+pub use self::statement::diagnostics::place;
+pub use self::statement::maintenance::{Upkeep, Work};
+use self::statement::query::Query;
+pub use self::statement::write::{Creation, Matching, SaveMode, TableWrite};
 pub use self::warehouse::Warehouse;
-pub use self::writes::{Creation, Matching, SaveMode, TableWrite, parse_transaction};
+pub use self::warehouse::file_storage::{FileStorage, ResolveOptions};
+pub use self::warehouse::policy::SessionPolicy;
+pub use self::warehouse::result_cache::AnswerCounts;
 
 /// The key under which the columns of a view have the statement that made it.
 const DEFINITION: &str = "lake.definition";
@@ -157,15 +120,15 @@ impl Entry {
 
     /// `false` for a materialized view that waits for a REFRESH.
     pub fn is_populated(&self) -> bool {
-        materialized::is_populated(&self.columns)
+        warehouse::materialized::is_populated(&self.columns)
     }
 
     /// The query of a view or a materialized view; `None` for a table.
     pub fn query(&self) -> Option<String> {
         let text = self.columns.metadata().get(DEFINITION)?;
-        let query = |language: &Language| match view::parse(*language, text).ok()? {
+        let query = |language: &Language| match planner::view::parse(*language, text).ok()? {
             (Query::Version1(query), _) => Some(query.to_string()),
-            (Query::Tree(_), _) => text.get(view::written_parts(*language, text)?.2).map(str::to_owned),
+            (Query::Tree(_), _) => text.get(planner::view::written_parts(*language, text)?.2).map(str::to_owned),
         };
         Some(self.languages().iter().find_map(query).unwrap_or_else(|| text.clone()))
     }
@@ -174,12 +137,15 @@ impl Entry {
     pub fn reads(&self) -> Vec<TableName> {
         let Some(text) = self.columns.metadata().get(DEFINITION) else { return Vec::new() };
         let view = |language| View { definition: text.clone(), language, columns: self.columns.clone(), comment: None };
-        self.languages().iter().find_map(|language| dependents::read_names(&view(*language))).unwrap_or_default()
+        self.languages()
+            .iter()
+            .find_map(|language| commands::ddl::dependents::read_names(&view(*language)))
+            .unwrap_or_default()
     }
 
     /// Those that a view may be in. What only one of two can read has the same parts in the other.
     fn languages(&self) -> &'static [Language] {
-        match self.columns.metadata().contains_key(view::TABLE_SCHEMAS) {
+        match self.columns.metadata().contains_key(planner::view::TABLE_SCHEMAS) {
             true => &[Language::Postgres],
             false => &[Language::DataFusion, Language::Spark],
         }
@@ -189,7 +155,7 @@ impl Entry {
     pub fn view_properties(&self) -> BTreeMap<String, String> {
         let metadata = self.columns.metadata().iter();
         metadata
-            .filter_map(|(key, value)| Some((key.strip_prefix(view::PROPERTY)?.to_owned(), value.clone())))
+            .filter_map(|(key, value)| Some((key.strip_prefix(planner::view::PROPERTY)?.to_owned(), value.clone())))
             .collect()
     }
 }

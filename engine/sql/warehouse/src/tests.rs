@@ -249,7 +249,7 @@ async fn mistakes_have_their_place_and_name_what_was_meant() {
             ("SELECT 1 +", ErrorClass::InvalidJob, "sql-syntax", None, "expected"),
             ("SELECT 1; SELECT 2", ErrorClass::InvalidJob, "sql-syntax", Some((1, 11)), "one statement"),
             ("DELETE FROM gold.sales WHERE nope = 1", ErrorClass::InvalidJob, "sql-plan", Some((1, 30)), "amount"),
-            ("ANALYZE TABLE gold.sales", ErrorClass::InvalidJob, "sql-unsupported", None, "INSERT INTO"),
+            ("ANALYZE TABLE gold.sales", ErrorClass::InvalidJob, "sql-unsupported", None, "COMPUTE STATISTICS"),
             ("SELECT * FROM stream(gold.sales)", ErrorClass::InvalidJob, "sql-unsupported", Some((1, 22)), "itself"),
         ] {
             let error = client.error(text).await;

@@ -1,10 +1,18 @@
 //! A warehouse that a process has opened: what all of its clients share. Edge.
 
 mod access;
+pub(crate) mod branches;
+pub(crate) mod file_columns;
+pub(crate) mod file_storage;
+pub(crate) mod materialized;
+pub(crate) mod placement;
+pub(crate) mod policy;
+pub(crate) mod post_commit;
+pub(crate) mod program;
+pub(crate) mod result_cache;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -13,7 +21,6 @@ use chrono::Utc;
 use datafusion::execution::memory_pool::MemoryLimit;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::prelude::SessionContext;
-use lake_engine_activity::Caller;
 use lake_engine_activity::journal::Journal;
 use lake_engine_activity::queue::Queue;
 use lake_engine_base::dialect::EvalMode;
@@ -34,16 +41,15 @@ use lake_proto::pools::{Pools, Usage};
 use tokio::sync::Mutex;
 use url::Url;
 
-use super::beside::Beside;
-use super::branches::OpenBranches;
-use super::column_types::with_types_and_modifiers;
-use super::delta_lake::scan_with_file;
-use super::file_tables::FileStorage;
-use super::program::ProgramState;
-use super::remembered::Answers;
-use super::session::Session;
-use super::{
-    AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, WarehouseOptions, materialized, with_definition,
+use self::branches::OpenBranches;
+use self::file_columns::scan_with_file;
+use self::file_storage::FileStorage;
+use self::post_commit::Beside;
+use self::program::ProgramState;
+use self::result_cache::Answers;
+use crate::statement::column_types::with_types_and_modifiers;
+use crate::{
+    AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, SessionPolicy, WarehouseOptions, with_definition,
 };
 
 /// How long a shared warehouse takes names and columns from memory. The program of a private one removes folders by itself.
@@ -67,7 +73,7 @@ pub struct Warehouse {
     pub(super) audit: LogAudit,
     pub(super) program: Arc<ProgramState>,
     listed: Mutex<Option<Listed>>,
-    is_private: AtomicBool,
+    policy: SessionPolicy,
 }
 
 /// What holds where many clients ask.
@@ -112,13 +118,13 @@ impl Warehouse {
     /// As [`Self::open`]; `invalid-job` (code `url`) when the place of a table is no URL.
     pub async fn of(job: Option<&Pipeline>, options: WarehouseOptions) -> Result<Arc<Self>> {
         check_folder(&root_url(&options.root)?).await?;
-        let warehouse = Self::new(job, options)?;
+        let warehouse = Self::new(job, options, SessionPolicy::SHARED)?;
         warehouse.tables.check().await?;
         Ok(warehouse)
     }
 
     /// The same without a request to its store.
-    pub(super) fn new(job: Option<&Pipeline>, options: WarehouseOptions) -> Result<Arc<Self>> {
+    pub(super) fn new(job: Option<&Pipeline>, options: WarehouseOptions, policy: SessionPolicy) -> Result<Arc<Self>> {
         let WarehouseOptions { root, storage, cores, memory_bytes, spill_directory } = options;
         let location = root_url(&root)?;
         let profiles = Profiles { storage, ..Profiles::default() };
@@ -128,10 +134,10 @@ impl Warehouse {
             Some(job) => Tables::of(stores, job)?,
             None => Tables::below(stores, location),
         });
-        Ok(Arc::new(Self::over(tables, runtime, cores.max(1))))
+        Ok(Arc::new(Self::over(tables, runtime, cores.max(1), policy)))
     }
 
-    fn over(tables: Arc<Tables>, runtime: Arc<RuntimeEnv>, cores: usize) -> Self {
+    fn over(tables: Arc<Tables>, runtime: Arc<RuntimeEnv>, cores: usize, policy: SessionPolicy) -> Self {
         Self {
             stores: tables.stores.clone(),
             stored: Stored::new(runtime.clone(), tables.clone()),
@@ -148,7 +154,7 @@ impl Warehouse {
             audit: LogAudit::default(),
             program: Arc::default(),
             listed: Mutex::new(None),
-            is_private: AtomicBool::default(),
+            policy,
         }
     }
 
@@ -156,9 +162,8 @@ impl Warehouse {
     /// known by versions of tables, which a branch counts by itself.
     pub(super) fn through(&self, stores: Arc<Stores>) -> Self {
         let (cluster, limits, journal) = (self.cluster.clone(), self.limits.clone(), self.journal.clone());
-        let (program, is_private) = (self.program.clone(), AtomicBool::new(self.is_private()));
-        let own = Self::over(Arc::new(self.tables.through(stores)), self.runtime.clone(), self.cores);
-        Self { cluster, limits, journal, program, is_private, ..own }
+        let own = Self::over(Arc::new(self.tables.through(stores)), self.runtime.clone(), self.cores, self.policy);
+        Self { cluster, limits, journal, program: self.program.clone(), ..own }
     }
 
     /// Has the large queries of sessions that are made from now on run on a cluster, which is asked when the first of them comes.
@@ -183,21 +188,14 @@ impl Warehouse {
         self.tables.outside.get_or_init(|| folders);
     }
 
-    /// Gives the warehouse to one program, which has the rights of this process. Statements then refuse what Spark refuses, where
-    /// a shared warehouse accepts it with a warning.
-    pub fn make_private(&self) {
-        self.is_private.store(true, Ordering::Relaxed);
-        self.allow_all_locations();
-    }
-
     /// Lets Delta tables be at any path, for a process that has the rights of its only user.
     pub fn allow_all_locations(&self) {
         self.tables.allow_all_locations();
     }
 
-    /// Whether [`Self::make_private`] was called.
-    pub fn is_private(&self) -> bool {
-        self.is_private.load(Ordering::Relaxed)
+    /// The rules for its sessions.
+    pub fn policy(&self) -> SessionPolicy {
+        self.policy
     }
 
     /// Remembers answers that would be the same again, in so many bytes. Only the first call counts.
@@ -294,23 +292,6 @@ impl Warehouse {
         Ok(self.listed().await?.grants)
     }
 
-    /// A session for one client, whose SQL is in `language`: Spark's of version 2 of jobs, or DataFusion's of version 1, which
-    /// is near to that of PostgreSQL. The client may do everything.
-    ///
-    /// # Errors
-    /// `internal` when it cannot be made.
-    pub fn session(self: &Arc<Self>, language: Language) -> Result<Session> {
-        self.session_of(Caller::local(&system_user()), language)
-    }
-
-    /// The same for a client that may do what its user may.
-    ///
-    /// # Errors
-    /// As [`Self::session`].
-    pub fn session_of(self: &Arc<Self>, caller: Caller, language: Language) -> Result<Session> {
-        Session::new(self.clone(), language, caller)
-    }
-
     /// The statements of all sessions.
     pub fn journal(&self) -> &Journal {
         &self.journal
@@ -386,7 +367,9 @@ impl Warehouse {
 
     async fn listed(&self) -> Result<Listed> {
         let mut listed = self.listed.lock().await;
-        if let Some(known) = listed.as_ref().filter(|known| !self.is_private() && known.at.elapsed() < FRESH) {
+        if let Some(known) =
+            listed.as_ref().filter(|known| !self.policy.is_single_program && known.at.elapsed() < FRESH)
+        {
             return Ok(known.clone());
         }
         let fresh = Box::pin(self.look()).await?;
@@ -467,7 +450,7 @@ fn marked(columns: SchemaRef, names: &[String]) -> SchemaRef {
 }
 
 /// What `current_user` gives where nobody logs in, as in Spark.
-fn system_user() -> String {
+pub(crate) fn system_user() -> String {
     std::env::var("USER").unwrap_or_else(|_| "lake".to_owned())
 }
 

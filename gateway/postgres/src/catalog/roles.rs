@@ -47,6 +47,11 @@ pub(super) fn roles(facts: &Facts) -> BTreeMap<String, Role> {
     for name in rules.flat_map(|rules| rules.policies.values()).flat_map(|policy| policy.grantees.iter().flatten()) {
         roles.entry(name.clone()).or_default();
     }
+    for (scope, _, _) in grants.list() {
+        if let Scope::Role(name) = scope {
+            roles.entry(name).or_default();
+        }
+    }
     for backend in facts.backends.all().iter().chain([&facts.backend]) {
         let is_administrator = backend.user == User::Administrator && facts.controls(backend);
         roles.insert(backend.identity.user.clone(), Role { can_log_in: true, is_administrator });

@@ -66,7 +66,7 @@ pub(crate) async fn run_statement(client: &Client, statement: &mut Statement) ->
         {
             return Ok(None);
         }
-        (Some(_), _) if !client.warehouse.is_private() => {
+        (Some(_), _) if !client.warehouse.policy().has_process_rights => {
             return Err(unsupported(
                 &format!("this statement about the catalogue {catalog} on a shared gateway"),
                 "run the program with spark-submit",

@@ -114,7 +114,7 @@ impl Client {
 
     async fn bind_path(&self, path: &str) -> Result<Name, Fault> {
         let root = self.warehouse.root();
-        if !self.warehouse.is_private() {
+        if !self.warehouse.policy().has_process_rights {
             return shared_name(path, root, &apart::entries(&self.warehouse).await?);
         }
         // A folder that has a log is that table, and never stands for a named one elsewhere.

@@ -38,6 +38,9 @@ impl Client {
                 vec![(key, value)]
             }
             SettingCommand::Set(key, value) => {
+                if key.eq_ignore_ascii_case("role") {
+                    self.warn(format!("SET {key} = … sets a variable: write SET ROLE without '=' to change the role"));
+                }
                 self.set(&key, &value)?;
                 vec![(key, value)]
             }
@@ -70,7 +73,10 @@ impl Client {
             let pairs = std::env::vars_os();
             pairs.filter_map(|(key, value)| key.into_string().ok().zip(value.into_string().ok())).collect()
         };
-        Variables { settings: self.settings().clone(), environment: self.warehouse.is_private().then(environment) }
+        Variables {
+            settings: self.settings().clone(),
+            environment: self.warehouse.policy().has_process_rights.then(environment),
+        }
     }
 
     /// Refuses what a setting would change that is not honoured.
@@ -79,7 +85,7 @@ impl Client {
     /// `invalid-job` (code `spark-unsupported`).
     pub(crate) fn check_triggers(&self, triggers: &Triggers) -> Result<(), Fault> {
         let has_default =
-            self.warehouse.is_private() || self.settings().own().contains_key("spark.sql.sources.default");
+            self.warehouse.policy().follows_spark || self.settings().own().contains_key("spark.sql.sources.default");
         if !has_default && triggers.contains(PATH_WITHOUT_FORMAT) {
             self.warn("a path without a format is a Delta table here, and Parquet in Spark: call format()".to_owned());
         }
@@ -139,7 +145,7 @@ impl Client {
             let is_default = setting.is_default(value.as_deref().unwrap_or_default());
             match setting.verdict {
                 Verdict::Warned(reason) => self.warn(format!("the setting {key} has no effect: {reason}")),
-                Verdict::DefaultOnly { remedy, .. } if !is_default && !self.warehouse.is_private() => {
+                Verdict::DefaultOnly { remedy, .. } if !is_default && !self.warehouse.policy().follows_spark => {
                     self.warn(format!(
                         "{key} is not honoured, and statements that it is known to change are refused: {remedy}"
                     ));

@@ -29,7 +29,7 @@ impl Client {
 
     /// Fails in a private gateway, as Spark does. A shared one goes on with a warning.
     pub(crate) fn tolerate(&self, fault: Fault) -> Result<(), Fault> {
-        if self.warehouse.is_private() {
+        if self.warehouse.policy().follows_spark {
             return Err(fault);
         }
         self.warn(format!("the session goes on, although {}", fault.message));

@@ -49,7 +49,7 @@ impl DatabaseWrite {
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) on a shared gateway, whose operator allows only reads; as [`save_table`].
     pub(crate) async fn write(self, files: &Files, found: Found, rows: SendableRecordBatchStream) -> Result<(), Fault> {
-        if !files.is_private() {
+        if !files.is_unrestricted() {
             let remedy = "run the program with spark-submit, or let a job export the rows";
             return Err(unsupported("df.write.jdbc on a shared gateway", remedy));
         }

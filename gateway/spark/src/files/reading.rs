@@ -69,7 +69,9 @@ impl Reading {
     pub(crate) async fn files(&self, client: &Client) -> Result<Arc<FileTable>, Fault> {
         if let Some(table) = client.listings.get(self) {
             let listed = table.clone();
-            if client.files.is_private() || apart(move || async move { listed.is_unchanged().await }).await? {
+            if client.warehouse.policy().follows_spark
+                || apart(move || async move { listed.is_unchanged().await }).await?
+            {
                 return Ok(table);
             }
             client.warn(
@@ -104,7 +106,7 @@ impl Reading {
             client.warn(warning);
         }
         // The session has the stores of the warehouse, which open more than the users of a shared gateway may.
-        Ok(if client.files.is_private() { table } else { table.confine() })
+        Ok(if client.warehouse.policy().has_process_rights { table } else { table.confine() })
     }
 
     /// The columns that a program names for files.

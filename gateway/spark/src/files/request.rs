@@ -34,7 +34,7 @@ const DEFAULTS: [(&str, &str); 11] = [
 /// The format of a reader or writer that names none, in lower case.
 pub(crate) fn default_format(client: &Client) -> String {
     let chosen = client.settings().own().get("spark.sql.sources.default").map(|format| format.to_lowercase());
-    chosen.unwrap_or_else(|| if client.files.is_private() { "parquet" } else { "delta" }.to_owned())
+    chosen.unwrap_or_else(|| if client.warehouse.policy().follows_spark { "parquet" } else { "delta" }.to_owned())
 }
 
 /// The value of the option `path`.
@@ -64,7 +64,7 @@ pub(super) fn engine_options(
         client.warn(warning);
     }
     let mut options = Options::default();
-    options.strictness = if client.files.is_private() { Strictness::Spark } else { Strictness::Lenient };
+    options.strictness = if client.warehouse.policy().follows_spark { Strictness::Spark } else { Strictness::Lenient };
     for (name, value) in given.iter().filter(|(name, _)| verdict(format.name(), direction, name) == Verdict::Honoured) {
         options.set_default(name, value);
     }
@@ -147,7 +147,7 @@ impl Files {
         if scheme.is_some() || path.starts_with('/') {
             return resolve_location(path, Path::new("/")).map_err(invalid);
         }
-        if !self.is_private() {
+        if !self.is_unrestricted() {
             let remedy =
                 "name an absolute path on the gateway's host, or a URL that begins with s3a://, abfss:// or gs://";
             return Err(unsupported(&format!("{call} of '{path}'"), remedy));

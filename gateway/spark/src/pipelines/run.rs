@@ -204,7 +204,9 @@ async fn permitted(client: &Client, pipeline: &Pipeline) -> Result<Vec<TableName
     used.extend(pipeline.tables.iter().map(|table| table.name.clone()));
     let catalog = crate::shown::catalog(client).await?;
     // Others may write the log of such a table, and a job would open any file that it names.
-    if let Some(table) = used.iter().find(|table| catalog.location(table).is_some() && !client.warehouse.is_private()) {
+    if let Some(table) =
+        used.iter().find(|table| catalog.location(table).is_some() && !client.warehouse.policy().has_process_rights)
+    {
         let what = format!("the table '{table}', which has a LOCATION, in a pipeline or stream");
         return Err(crate::problem::unsupported(&what, "use a table of the warehouse"));
     }

@@ -163,8 +163,9 @@ impl Translator<'_> {
 
     /// Adds the number of its file to each row, if the program wants several.
     pub(crate) async fn number_files(&mut self, plan: PlanId) -> Result<PlanId, Fault> {
-        let is_wanted =
-            |found: &Partitioning| (2..=MAX_FILES).contains(&found.merged) && self.client.warehouse.is_private();
+        let is_wanted = |found: &Partitioning| {
+            (2..=MAX_FILES).contains(&found.merged) && self.client.warehouse.policy().follows_spark
+        };
         let Some(partitioning) = self.partitioning(plan).filter(is_wanted) else { return Ok(plan) };
         let count = self.constant(Literal::Int(partitioning.merged));
         let number = match partitioning.scheme {

@@ -179,7 +179,8 @@ impl Translator<'_> {
     fn default_seed(&self, index: usize) -> Option<i64> {
         let mut hasher = DefaultHasher::new();
         (&self.client.id, self.step.plan_id?, index).hash(&mut hasher);
-        (self.client.warehouse.is_private() && self.job.is_none()).then(|| (hasher.finish() >> 1).cast_signed())
+        (self.client.warehouse.policy().follows_spark && self.job.is_none())
+            .then(|| (hasher.finish() >> 1).cast_signed())
     }
 
     /// Whether a plan reads one partition, of a range, a cache or the client's rows, and never shuffles it.

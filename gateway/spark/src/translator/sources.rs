@@ -121,7 +121,7 @@ impl Translator<'_> {
     async fn read(&mut self, read: &Read) -> Result<Translated, Fault> {
         let streams = if read.is_streaming { self.streams } else { Streams::AllRows };
         let Some(read_type) = read.read_type.as_ref().filter(|_| streams != Streams::Refused) else {
-            return Err(if self.client.files.is_private() {
+            return Err(if self.client.warehouse.policy().is_single_program {
                 needs_start().into()
             } else {
                 unsupported("spark.readStream", "write what is new with df.writeStream.toTable(…)")
@@ -178,7 +178,7 @@ impl Translator<'_> {
         self.paths.extend(paths.iter().cloned());
         let is_stream = streams == Streams::NewRows;
         let lendable = match (format.as_str(), paths.as_slice()) {
-            ("kafka", _) if is_stream && self.client.files.is_private() => {
+            ("kafka", _) if is_stream && self.client.warehouse.policy().has_process_rights => {
                 let read = ReadType::DataSource(source.clone());
                 Lendable::Stream(Box::new(StreamRead::new(self.client, &read, &format, self.step.plan_id)?))
             }

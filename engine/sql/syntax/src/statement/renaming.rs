@@ -156,7 +156,7 @@ impl Tree {
             TableVersion::Pin(name) => format!(" VERSION AS OF {}", quote_string(name)),
             TableVersion::Timestamp(timestamp) => match &self[*timestamp] {
                 Expr::Literal(Literal::String(value)) => format!(" TIMESTAMP AS OF {}", quote_string(value)),
-                // Whoever reads the definition refuses it.
+                // The reader of the definition refuses it.
                 _ => " TIMESTAMP AS OF NULL".to_owned(),
             },
         }

@@ -10,7 +10,7 @@ use lake_proto::{ErrorClass, Fault};
 
 use super::Session;
 use crate::Prepared;
-use crate::bound::BoundStatement;
+use crate::statement::bound::BoundStatement;
 
 impl Session {
     /// Plans a statement. One that is refused now never runs, so it is recorded here.
@@ -29,7 +29,7 @@ impl Session {
     }
 
     /// For a statement that begins now.
-    pub(super) fn event(&self, statement: &BoundStatement, text: &str) -> Event {
+    pub(crate) fn event(&self, statement: &BoundStatement, text: &str) -> Event {
         let (kind, target) = match statement {
             BoundStatement::EditCatalog { edit: Edit::Own { name, .. } | Edit::Rule { table: name, .. }, .. } => {
                 (Kind::Grant, Some(name))

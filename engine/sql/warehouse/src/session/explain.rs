@@ -9,11 +9,11 @@ use lake_proto::ErrorClass;
 
 use super::Session;
 use crate::Answer;
-use crate::view::{Planned, PlannedView, reads_view};
+use crate::planner::view::{Planned, PlannedView, reads_view};
 
 impl Session {
     /// A query over a security barrier gets its logical plan only. The physical one follows the statistics of hidden rows.
-    pub(super) async fn explain(&self, planned: Planned, mut options: ExplainOption) -> Result<Answer> {
+    pub(crate) async fn explain(&self, planned: Planned, mut options: ExplainOption) -> Result<Answer> {
         let Planned { context, plan, .. } = planned;
         if reads_view(&plan, &PlannedView::is_barrier)? {
             if options.analyze {

@@ -9,9 +9,10 @@ use lake_engine_base::read_set::ReadSet;
 use lake_syntax as ast;
 
 use super::Session;
-use crate::bind::Binder;
-use crate::bound::BoundStatement;
-use crate::{Prepared, TableWrite, view};
+use crate::planner::view;
+use crate::statement::bind::Binder;
+use crate::statement::bound::BoundStatement;
+use crate::{Prepared, TableWrite};
 
 impl Session {
     /// Writes the rows of a data frame into a table. Mistakes are found when it runs. The journal shows `description`.

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use lake_engine_base::Result;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_tables::catalog::{Grants, Scope};
+use lake_proto::ErrorClass;
 
 use super::Session;
-use crate::{Caller, User, roles};
+use crate::{Caller, User};
 
 impl Session {
     /// Who has logged in. The audit, pools and quotas go by this, whatever role is set.
@@ -34,7 +36,7 @@ impl Session {
     pub async fn check_role(&self, role: &str) -> Result<()> {
         let stored = self.warehouse.stored.objects().await?;
         let sight = self.transaction().as_ref().map(|transaction| transaction.sight(&stored)).transpose()?;
-        roles::check_member(&sight.map_or(stored, |sight| sight.objects).grants, &self.login, role)
+        check_member(&sight.map_or(stored, |sight| sight.objects).grants, &self.login, role)
     }
 
     /// Gives further statements the rights of a role alone, or again those of the login.
@@ -46,4 +48,30 @@ impl Session {
             self.caches.lock().values().for_each(|entry| entry.clear());
         }
     }
+}
+
+/// Refuses a role that the login may not set. Administrators have every role.
+///
+/// A role leaves behind the policies and masks that name the login. So only one that an administrator has declared can be set.
+pub(crate) fn check_member(grants: &Grants, login: &Caller, role: &str) -> Result<()> {
+    // A user who is called like the role may have further roles from single sign-on.
+    let has_role = login.user == User::Administrator
+        || grants.roles(&User::Named(role.to_owned())).is_subset(&grants.roles(&login.user));
+    if role == login.name || (has_role && is_declared(grants, role)) {
+        return Ok(());
+    }
+    let remedy = if has_role {
+        "an administrator's CREATE ROLE first".to_owned()
+    } else {
+        format!("a role of {}, or RESET ROLE", login.name)
+    };
+    Err(EngineError::new(
+        ErrorClass::Denied,
+        "no-right",
+        format!("permission denied to set role \"{role}\": expected {remedy}"),
+    ))
+}
+
+pub(crate) fn is_declared(grants: &Grants, role: &str) -> bool {
+    grants.of(&Scope::Role(role.to_owned())).contains_key(&Some(role))
 }

@@ -17,9 +17,9 @@ use lake_engine_tables::catalog::View;
 use lake_job::TableName;
 
 use super::Session;
-use crate::names::{Names, Own};
-use crate::query::Query;
-use crate::view::{self, Planned};
+use crate::planner::names::{Names, Own};
+use crate::planner::view::{self, Planned};
+use crate::statement::query::Query;
 
 /// From [`Session::pin`].
 pub struct PinnedQuery {

@@ -15,11 +15,11 @@ use lake_job_sql::MAKE_ROWS;
 use lake_syntax::{Expr, Plan};
 
 use super::Session;
-use crate::bound::BoundStatement;
-use crate::inserts::depends_on_table;
-use crate::query::Query;
-use crate::view::{JobNaming, Planned, plan};
-use crate::{assignment, parameters};
+use crate::planner::view::{JobNaming, Planned, plan};
+use crate::statement::bound::BoundStatement;
+use crate::statement::inserts::depends_on_table;
+use crate::statement::query::Query;
+use crate::statement::{assignment, parameters};
 
 /// Further functions that name their columns.
 const SELF_NAMING: [&str; 4] = ["window", "session_window", "variant_explode", "variant_explode_outer"];
@@ -42,7 +42,7 @@ impl Session {
     }
 
     /// The types of the parameters of a statement that is not in PostgreSQL's language.
-    pub(super) async fn parameter_types(
+    pub(crate) async fn parameter_types(
         &self,
         statement: &BoundStatement,
         plan: &LogicalPlan,
@@ -86,7 +86,7 @@ impl Session {
     }
 
     /// Gives each unnamed expression of the outermost SELECT its text as an alias. Those of a new table are noted.
-    pub(super) fn name_as_written(&self, statement: &mut BoundStatement, text: &str) {
+    pub(crate) fn name_as_written(&self, statement: &mut BoundStatement, text: &str) {
         let query = match statement {
             _ if self.answers_as_delta() => return,
             BoundStatement::Query(Query::Tree(query)) => query,

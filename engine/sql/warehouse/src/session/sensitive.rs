@@ -10,7 +10,7 @@ use lake_job::TableName;
 
 use super::Session;
 use crate::Answer;
-use crate::view::view_plan;
+use crate::planner::view::view_plan;
 
 /// Whether a session may keep sensitive values.
 #[derive(Default)]
@@ -31,7 +31,7 @@ impl Session {
     }
 
     /// Runs a statement. Once it opens a table with sensitive columns, its errors have no values.
-    pub(super) async fn redacting(&self, statement: impl Future<Output = Result<Answer>>) -> Result<Answer> {
+    pub(crate) async fn redacting(&self, statement: impl Future<Output = Result<Answer>>) -> Result<Answer> {
         let redaction = self.redaction();
         let answer = redaction.scope(statement).await;
         self.exposure.has_read.fetch_or(redaction.is_enabled(), Ordering::Relaxed);

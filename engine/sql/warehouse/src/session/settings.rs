@@ -11,7 +11,9 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_job::{Language, TableName};
 
-use super::{Session, in_names};
+use super::Session;
+use crate::statement::bound::in_names;
+use crate::warehouse::file_storage::ResolveOptions;
 
 impl Session {
     /// Replaces the settings of Spark that statements go by.
@@ -25,7 +27,7 @@ impl Session {
     /// # Errors
     /// As [`switched`]; `invalid-job` (code `setting`) for one by which a user of a shared gateway could take unlimited memory.
     pub fn set_switches(&self, switches: &BTreeMap<String, String>) -> Result<()> {
-        if !self.warehouse.is_private() && switches.contains_key("hash_join_buffering_capacity") {
+        if !self.warehouse.policy().has_process_rights && switches.contains_key("hash_join_buffering_capacity") {
             return Err(EngineError::invalid(
                 "setting",
                 "hash_join_buffering_capacity is for jobs and programs: unset it",
@@ -38,7 +40,7 @@ impl Session {
 
     /// The settings among the tags of a statement. A shared gateway checks which ones its clients change, so it takes none this way.
     pub fn statement_settings(&self, tags: &[String]) -> StatementSettings {
-        StatementSettings::from_tags(if self.warehouse.is_private() { tags } else { &[] })
+        StatementSettings::from_tags(if self.warehouse.policy().has_process_rights { tags } else { &[] })
     }
 
     /// The value that the client has given to a setting of Spark.
@@ -109,5 +111,10 @@ impl Session {
             let cache = self.caches.lock().remove(&name);
             self.caches.lock().extend(cache.map(|cache| (moved, cache)));
         }
+    }
+
+    /// Lets the session of a private gateway make and write tables of plain files.
+    pub fn allow_file_tables(&self, resolve: ResolveOptions) {
+        self.resolve_options.get_or_init(|| resolve);
     }
 }

@@ -164,7 +164,7 @@ async fn a_schema_may_be_called_history() {
 #[test]
 fn a_condition_means_in_spark_what_it_means_in_the_language_of_its_statement() {
     let condition = |language, text: &str| {
-        let statement = bind::Binder { language, schema: "gold" }.bind_sql(text).unwrap();
+        let statement = statement::bind::Binder { language, schema: "gold" }.bind_sql(text).unwrap();
         let BoundStatement::Maintenance(Upkeep { work: Work::Optimize { condition, .. }, .. }) = statement else {
             panic!("{text}")
         };

@@ -92,7 +92,7 @@ mod tests {
     use lake_proto::places::Places;
 
     use super::*;
-    use crate::catalog::{Edit, Grant, Otherwise, RuleEdit, named};
+    use crate::catalog::{CreateMode, Edit, Grant, RuleEdit, named};
 
     fn grant(rights: &[Right], scope: Scope) -> Edit {
         let (rights, grantees) = (rights.iter().copied().collect(), vec![Some("ann".to_owned())]);
@@ -110,7 +110,7 @@ mod tests {
             Edit::RenameTable { from: named("gold.old"), to: named("gold.new"), path: "gold/old".to_owned() },
             Edit::DropTable { name: named("gold.gone"), path: "gold/gone".to_owned(), at_ms: 1 },
             closed("top"),
-            Edit::CreateSchema { name: "top".to_owned(), otherwise: Otherwise::Fail },
+            Edit::CreateSchema { name: "top".to_owned(), mode: CreateMode::Create },
             closed("hr.mine"),
             Edit::Own { name: named("hr.mine"), owner: User::Named("ann".to_owned()) },
         ];

@@ -39,7 +39,9 @@ use lake_proto::ErrorClass;
 pub use self::dropped::{remove_files, remove_table};
 pub use self::functions::{FunctionEdit, SqlFunction, function_exists, no_function};
 pub use self::grants::{Grant, Grantee, Grants, Groups, Right, Scope, User, denied, is_audit_table, quarantine_name};
-pub use self::objects::{Edit, Objects, Otherwise, Place, SchemaOptions, View, folder_path, name_taken, schema_exists};
+pub use self::objects::{
+    CreateMode, Edit, Objects, Place, SchemaOptions, View, folder_path, name_taken, schema_exists,
+};
 pub use self::outside::{Outside, table_url};
 pub(crate) use self::overrides::NameChanges;
 use self::overrides::Overrides;

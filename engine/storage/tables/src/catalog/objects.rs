@@ -78,14 +78,13 @@ fn named_by(path: &str) -> TableName {
     TableName { schema: schema.to_owned(), table: table.to_owned() }
 }
 
-/// What is done when a thing is there already, or is not.
+/// What CREATE does when the name is taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Otherwise {
-    Fail,
-    /// The thing takes the place of the older one.
-    Replace,
-    /// Everything stays as it is.
-    Leave,
+pub enum CreateMode {
+    /// It fails.
+    Create,
+    OrReplace,
+    IfNotExists,
 }
 
 /// One change.
@@ -94,17 +93,17 @@ pub enum Edit {
     CreateView {
         name: TableName,
         view: View,
-        otherwise: Otherwise,
+        mode: CreateMode,
         /// Of a new one. One that is there keeps its own, who has to be this one.
         owner: User,
     },
     DropView {
         name: TableName,
-        otherwise: Otherwise,
+        if_exists: bool,
     },
     CreateSchema {
         name: String,
-        otherwise: Otherwise,
+        mode: CreateMode,
     },
     /// The schema has no tables. With `cascade` its views go, too.
     DropSchema {
@@ -200,9 +199,9 @@ impl Objects {
     pub fn after(&self, edit: Edit) -> Result<Self> {
         let mut next = self.clone();
         match edit {
-            Edit::CreateView { name, mut view, otherwise, owner } => match (next.views.get(&name), otherwise) {
-                (Some(_), Otherwise::Leave) => {}
-                (Some(_), Otherwise::Fail) => {
+            Edit::CreateView { name, mut view, mode, owner } => match (next.views.get(&name), mode) {
+                (Some(_), CreateMode::IfNotExists) => {}
+                (Some(_), CreateMode::Create) => {
                     let message = format!("there is a view {name} already: CREATE OR REPLACE VIEW takes its place");
                     return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
                 }
@@ -219,16 +218,16 @@ impl Objects {
                     next.views.insert(name, view);
                 }
             },
-            Edit::DropView { name, otherwise } => match next.views.remove(&name) {
+            Edit::DropView { name, if_exists } => match next.views.remove(&name) {
                 Some(_) => {
                     next.columns.remove(&name);
                     Arc::make_mut(&mut next.grants).forget(&Scope::Table(name));
                 }
-                None if otherwise == Otherwise::Fail => return Err(no_view(&name)),
+                None if !if_exists => return Err(no_view(&name)),
                 None => {}
             },
-            Edit::CreateSchema { name, otherwise } => {
-                if next.schemas.contains_key(&name) && otherwise == Otherwise::Fail {
+            Edit::CreateSchema { name, mode } => {
+                if next.schemas.contains_key(&name) && mode == CreateMode::Create {
                     return Err(schema_exists(&name));
                 }
                 next.schemas.entry(name).or_default();
@@ -462,18 +461,18 @@ mod tests {
         View { definition: definition.to_owned(), language: Language::Spark, columns, comment: None }
     }
 
-    fn create(definition: &str, otherwise: Otherwise) -> Edit {
-        Edit::CreateView { name: name("v"), view: view(definition), otherwise, owner: User::Administrator }
+    fn create(definition: &str, mode: CreateMode) -> Edit {
+        Edit::CreateView { name: name("v"), view: view(definition), mode, owner: User::Administrator }
     }
 
     #[test]
     fn of_two_views_with_one_name_the_second_is_refused_left_out_or_takes_the_place() {
-        let one = Objects::default().after(create("1", Otherwise::Fail)).unwrap();
-        let error = one.after(create("2", Otherwise::Fail)).unwrap_err();
+        let one = Objects::default().after(create("1", CreateMode::Create)).unwrap();
+        let error = one.after(create("2", CreateMode::Create)).unwrap_err();
         assert_eq!((error.class(), error.code()), (ErrorClass::Conflict, "view-exists"));
-        assert_eq!(one.after(create("2", Otherwise::Leave)).unwrap(), one);
+        assert_eq!(one.after(create("2", CreateMode::IfNotExists)).unwrap(), one);
         let commented = one.after(Edit::CommentOnView { name: name("v"), comment: Some("c".to_owned()) }).unwrap();
-        let replaced = commented.after(create("2", Otherwise::Replace)).unwrap();
+        let replaced = commented.after(create("2", CreateMode::OrReplace)).unwrap();
         let found = replaced.views.get(&name("v")).unwrap();
         assert_eq!((found.definition.as_str(), found.comment.as_deref()), ("2", Some("c")));
     }
@@ -484,7 +483,7 @@ mod tests {
         let grant = Grant { rights: [Right::Create].into(), columns: [].into(), scopes, grantees, is_revoked: false };
         let create = |owner: &str, definition: &str| {
             let owner = User::Named(owner.to_owned());
-            Edit::CreateView { name: name("v"), view: view(definition), otherwise: Otherwise::Replace, owner }
+            Edit::CreateView { name: name("v"), view: view(definition), mode: CreateMode::OrReplace, owner }
         };
         let made = Objects::default().after(Edit::Grant(grant)).unwrap().after(create("ann", "1")).unwrap();
         assert_eq!(made.after(create("bob", "2")).unwrap_err().code(), "no-right");
@@ -494,9 +493,9 @@ mod tests {
     #[test]
     fn a_schema_with_views_is_dropped_with_them_or_not_at_all() {
         let schema = || "gold".to_owned();
-        let made = Objects::default().after(Edit::CreateSchema { name: schema(), otherwise: Otherwise::Fail }).unwrap();
-        assert_eq!(made.after(Edit::CreateSchema { name: schema(), otherwise: Otherwise::Leave }).unwrap(), made);
-        let filled = made.after(create("1", Otherwise::Fail)).unwrap();
+        let made = Objects::default().after(Edit::CreateSchema { name: schema(), mode: CreateMode::Create }).unwrap();
+        assert_eq!(made.after(Edit::CreateSchema { name: schema(), mode: CreateMode::IfNotExists }).unwrap(), made);
+        let filled = made.after(create("1", CreateMode::Create)).unwrap();
         let refused = filled.after(Edit::DropSchema { name: schema(), cascade: false }).unwrap_err();
         assert!(refused.to_string().contains("gold.v") && refused.to_string().contains("CASCADE"), "{refused}");
         let comment = Some("by day".to_owned());
@@ -507,10 +506,10 @@ mod tests {
 
     #[test]
     fn what_is_not_there_cannot_be_dropped_unless_that_is_allowed() {
-        let drop = |otherwise| Edit::DropView { name: name("v"), otherwise };
-        let error = Objects::default().after(drop(Otherwise::Fail)).unwrap_err();
+        let drop = |if_exists| Edit::DropView { name: name("v"), if_exists };
+        let error = Objects::default().after(drop(false)).unwrap_err();
         assert_eq!((error.class(), error.code()), (ErrorClass::NotFound, "view"));
-        assert_eq!(Objects::default().after(drop(Otherwise::Leave)).unwrap(), Objects::default());
+        assert_eq!(Objects::default().after(drop(true)).unwrap(), Objects::default());
     }
 
     #[test]

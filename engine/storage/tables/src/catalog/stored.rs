@@ -231,7 +231,7 @@ mod tests {
     use lake_job::Language;
 
     use super::*;
-    use crate::catalog::objects::{Otherwise, View};
+    use crate::catalog::objects::{CreateMode, View};
     use crate::catalog::{Grant, Right, Scope, User, named};
 
     fn stored(directory: &std::path::Path) -> Stored {
@@ -245,7 +245,7 @@ mod tests {
         let name = TableName { schema: "gold".to_owned(), table: table.to_owned() };
         let definition = format!("CREATE VIEW gold.{table} AS SELECT day FROM gold.t -- it's \\ 'so'\n");
         let view = View { definition, language: Language::Spark, columns, comment: Some("by day".to_owned()) };
-        Edit::CreateView { name, view, otherwise: Otherwise::Fail, owner: User::Named("ann".to_owned()) }
+        Edit::CreateView { name, view, mode: CreateMode::Create, owner: User::Named("ann".to_owned()) }
     }
 
     #[tokio::test]
@@ -254,7 +254,7 @@ mod tests {
         let (one, other) = (stored(directory.path()), stored(directory.path()));
         assert_eq!(*one.objects().await.unwrap(), Objects::default());
         let mut expected = Objects::default();
-        let schema = Edit::CreateSchema { name: "empty".to_owned(), otherwise: Otherwise::Fail };
+        let schema = Edit::CreateSchema { name: "empty".to_owned(), mode: CreateMode::Create };
         let table = TableName { schema: String::new(), table: "t".to_owned() };
         let comment = Edit::CommentOnTable { name: table, comment: Some("rows".to_owned()) };
         let name = |table: &str| TableName { schema: "gold".to_owned(), table: table.to_owned() };

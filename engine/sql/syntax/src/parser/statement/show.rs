@@ -41,10 +41,9 @@ impl Parser<'_> {
             Show::Properties(table, self.is_at("(").then(|| self.parenthesized(Self::property_word)).transpose()?)
         } else if self.accept_any(&["GRANTS", "GRANT"]) {
             let has_grantee = self.accept_any(&["TO", "FOR"]) || !(self.is_at("ON") || self.is_at_statement_end());
-            Show::Grants {
-                grantee: has_grantee.then(|| self.grantee()).transpose()?,
-                objects: self.clause("ON", Self::grant_objects)?,
-            }
+            let grantee = has_grantee.then(|| self.grantee()).transpose()?;
+            let objects = self.clause("ON", Self::grant_objects)?;
+            Show::Grants { grantee: if has_grantee { grantee } else { self.clause("TO", Self::grantee)? }, objects }
         } else {
             return Ok(None);
         };
@@ -62,6 +61,12 @@ impl Parser<'_> {
     /// The name after IN or FROM.
     fn namespace(&mut self) -> Result<Option<Name>> {
         if !self.accept_any(&["IN", "FROM"]) {
+            return Ok(None);
+        }
+        if self.dialect != Dialect::Spark
+            && self.ahead(1).is_any(&["", ";"])
+            && self.accept_any(&["DATABASE", "SCHEMA"])
+        {
             return Ok(None);
         }
         if self.ahead(1).is_name() && !self.ahead(1).is_any(&["FROM", "IN", "LIKE"]) {

@@ -1,0 +1,4 @@
+//! Makes and writes tables of plain files. Edge.
+
+pub(crate) mod create;
+pub(crate) mod write;

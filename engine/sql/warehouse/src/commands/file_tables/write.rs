@@ -1,0 +1,133 @@
+//! Writes rows into a table of plain files, as `df.write` writes a folder. Edge.
+
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use datafusion::common::ScalarValue;
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
+use datafusion::physical_plan::{EmptyRecordBatchStream, SendableRecordBatchStream, execute_stream};
+use lake_engine_base::{EngineError, Result};
+use lake_engine_connectors::export::{FolderTarget, Found, has_delta_table, save};
+use lake_engine_session::operators;
+use lake_engine_session::planning::physical_plan;
+use lake_engine_tables::nested_casts::{FieldOrder, cast_nested};
+
+use crate::commands::writes::spelled;
+use crate::planner::view::Planned;
+use crate::session::Session;
+use crate::statement::bound::refused;
+use crate::statement::inserts::Partition;
+use crate::statement::write::{Matching, SaveMode, TableWrite};
+use crate::warehouse::file_storage::FileStorage;
+
+const OVERWRITE_MODE: &str = "partitionOverwriteMode";
+
+/// Returns the number of rows.
+pub(crate) async fn write_files(
+    session: &Session,
+    storage: &FileStorage,
+    columns: &SchemaRef,
+    planned: Planned,
+    write: &TableWrite,
+    partition: Option<&Partition>,
+) -> Result<u64> {
+    let context = &planned.context;
+    let fixed = partition.map(|partition| partition.values(columns, &storage.partition_by, &context.state()));
+    let fixed = fixed.transpose()?.unwrap_or_default();
+    let found = if write.mode == SaveMode::Overwrite { Found::Replace } else { Found::Keep };
+    let of_table = storage.options.get(OVERWRITE_MODE).map(|mode| mode.eq_ignore_ascii_case("dynamic"));
+    let is_dynamic = write.is_dynamic.or(of_table).unwrap_or_else(|| session.overwrites_dynamically());
+    let is_partial = found == Found::Replace && !fixed.is_empty();
+    let is_one_partition = is_partial && fixed.len() == storage.partition_by.len();
+    if write.replace_where.is_some() || (is_partial && !is_one_partition && !is_dynamic) {
+        return Err(refused(
+            "plain files are not replaced by a condition: give each partition column a value, or overwrite dynamically",
+        ));
+    }
+    let mut plan = conform(&planned, columns, &write.matching, &fixed)?;
+    if !storage.partition_by.is_empty() {
+        plan = LogicalPlanBuilder::from(plan).sort_by(storage.partition_by.iter().map(ident))?.build()?;
+    }
+    let (here, label) = (Box::pin(physical_plan(context, &plan)).await?, format!("write {}", storage.location));
+    let mode = if is_dynamic || is_partial { "dynamic" } else { "static" };
+    let target = folder_target(session, storage, found, mode).await?;
+    let rows = match Box::pin(session.warehouse.program_rows(context, &plan, &here, &label)).await? {
+        Some(rows) => rows,
+        None => execute_stream(operators::substitute(here)?, session.task_context(context))?,
+    };
+    session.warehouse.record_origin(&target.url, &label);
+    let count = Box::pin(save(&session.warehouse.stores, &target, found, rows)).await? as u64;
+    session.warehouse.record_files(&target.url, count);
+    if is_one_partition && count == 0 {
+        return Err(refused("a query without rows cannot replace a partition of plain files: remove its folder"));
+    }
+    Ok(count)
+}
+
+pub(crate) async fn truncate_files(session: &Session, storage: &FileStorage, columns: &SchemaRef) -> Result<()> {
+    if !storage.is_managed {
+        return Err(refused("TRUNCATE TABLE is not allowed for plain files at a LOCATION: write INSERT OVERWRITE"));
+    }
+    let target = folder_target(session, storage, Found::Replace, "static").await?;
+    let rows: SendableRecordBatchStream = Box::pin(EmptyRecordBatchStream::new(Arc::clone(columns)));
+    Box::pin(save(&session.warehouse.stores, &target, Found::Replace, rows)).await.map(drop)
+}
+
+async fn folder_target(
+    session: &Session,
+    storage: &FileStorage,
+    found: Found,
+    overwrite_mode: &str,
+) -> Result<FolderTarget> {
+    let FileStorage { format, location: url, partition_by, mut options, .. } = storage.clone();
+    session.warehouse.stores.refuse_on_branch("to write a table of plain files")?;
+    if session.resolve_options.get().is_none() {
+        return Err(refused("only a PySpark program writes a table of plain files: run it with spark-submit"));
+    }
+    if has_delta_table(&session.warehouse.stores, &url, found).await? {
+        return Err(refused(&format!(
+            "plain files are not written into '{url}', where a Delta table is: use another folder"
+        )));
+    }
+    options.set(OVERWRITE_MODE, overwrite_mode);
+    Ok(FolderTarget { url, format, options, partition_by })
+}
+
+/// The rows in the columns and types of the table. `fixed` has the values of a PARTITION clause.
+fn conform(
+    planned: &Planned,
+    columns: &SchemaRef,
+    matching: &Matching,
+    fixed: &[(String, Expr)],
+) -> Result<LogicalPlan> {
+    let given = planned.plan.schema().columns();
+    let mut free: Vec<String> = columns.fields().iter().map(|field| field.name().clone()).collect();
+    free.retain(|name| fixed.iter().all(|(column, _)| column != name));
+    let (names, expected) = match matching {
+        Matching::ByPosition(names) if names.is_empty() => (free.clone(), free.len()),
+        Matching::ByPosition(names) => (names.clone(), names.len()),
+        Matching::ByName | Matching::LikeParquet => {
+            (given.iter().map(|column| column.name.clone()).collect(), free.len())
+        }
+    };
+    let names = spelled(&names, columns.fields());
+    if given.len() != expected || free.iter().filter(|name| names.contains(name)).count() != expected {
+        let message =
+            format!("the {} columns of the rows do not fit the table: expected {}", given.len(), free.join(", "));
+        return Err(EngineError::invalid("write-columns", message));
+    }
+    let mut sources: Vec<(String, Expr)> = names.into_iter().zip(given.into_iter().map(Expr::Column)).collect();
+    sources.extend_from_slice(fixed);
+    let mut values = Vec::with_capacity(columns.fields().len());
+    for field in columns.fields() {
+        let source = sources.iter().find(|(name, _)| name == field.name());
+        values.push(source.map_or_else(|| lit(ScalarValue::Null), |(_, value)| value.clone()).alias(field.name()));
+    }
+    let plan = LogicalPlanBuilder::from(planned.plan.clone()).project(values)?.build()?;
+    let is_positional = matches!(matching, Matching::ByPosition(names) if names.is_empty());
+    let order = if is_positional { FieldOrder::Position } else { FieldOrder::Name };
+    let plan = cast_nested(&planned.context, plan, columns.fields(), order)?;
+    let typed =
+        columns.fields().iter().map(|field| cast(ident(field.name()), field.data_type().clone()).alias(field.name()));
+    Ok(LogicalPlanBuilder::from(plan).project(typed)?.build()?)
+}

@@ -1,0 +1,90 @@
+//! Tables of plain files: a name and columns for a folder of CSV, JSON, Parquet or text. Edge.
+//!
+//! The catalogue keeps one as a view whose definition is JSON, which no statement can be. So nothing takes its folder for a Delta
+//! table. `commands::file_tables` creates and writes them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use arrow::datatypes::SchemaRef;
+use datafusion::catalog::TableProvider;
+use datafusion::datasource::empty::EmptyTable;
+use lake_engine_base::{EngineError, Result};
+use lake_engine_files::spark;
+use lake_engine_files::spark::{FileTable, Format, Location, Options, ReadRequest};
+use lake_engine_stores::parse_url;
+use lake_engine_tables::catalog::Objects;
+use lake_job::TableName;
+use serde::{Deserialize, Serialize};
+use url::Url;
+
+use crate::warehouse::Warehouse;
+
+/// Checks the options of a table, and adds the defaults that the settings in its last argument give. It also returns warnings.
+pub type ResolveOptions =
+    fn(Format, &BTreeMap<String, String>, &BTreeMap<String, String>) -> Result<(Options, Vec<String>)>;
+
+/// Where the files of such a table are, and how they are written.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct FileStorage {
+    /// That of all files.
+    pub format: Format,
+    /// The URL of a folder or a file.
+    pub location: String,
+    /// The columns that name subfolders. They are the table's last ones.
+    pub partition_by: Vec<String>,
+    /// Whether DROP TABLE removes the files.
+    pub is_managed: bool,
+    pub(crate) options: Options,
+}
+
+impl FileStorage {
+    /// `None` for the definition of a view.
+    pub(crate) fn parse(definition: &str) -> Option<Self> {
+        serde_json::from_str(definition).ok()
+    }
+
+    /// That of a name, with the table's columns.
+    pub(crate) fn find(objects: &Objects, name: &TableName) -> Option<(Self, SchemaRef)> {
+        let view = objects.views.get(name)?;
+        Some((Self::parse(&view.definition)?, view.columns.clone()))
+    }
+
+    /// The folder that goes with the table's name.
+    pub(crate) fn managed_folder(&self) -> Option<Url> {
+        parse_url(&self.location).ok().filter(|_| self.is_managed)
+    }
+
+    /// The rows of the files that are there now.
+    pub(crate) async fn rows(&self, warehouse: &Warehouse, columns: &SchemaRef) -> Result<Arc<dyn TableProvider>> {
+        let Some(files) = self.open(warehouse, Some(columns.clone())).await? else {
+            return Ok(Arc::new(EmptyTable::new(columns.clone())));
+        };
+        self.check_partitions(&files)?;
+        Ok(Arc::new(files))
+    }
+
+    /// `None` when nothing is at the location.
+    pub(crate) async fn open(&self, warehouse: &Warehouse, schema: Option<SchemaRef>) -> Result<Option<FileTable>> {
+        warehouse.tables.check_location(&parse_url(&self.location)?)?;
+        let locations = vec![Location { url: self.location.clone(), stores: warehouse.stores.clone() }];
+        let request =
+            ReadRequest { format: self.format, locations, base_path: None, options: self.options.clone(), schema };
+        match Box::pin(spark::open(request)).await {
+            Err(error) if error.code() == "source-files" => Ok(None),
+            opened => Ok(Some(opened?.0)),
+        }
+    }
+
+    pub(crate) fn check_partitions(&self, files: &FileTable) -> Result<()> {
+        let (found, declared) = (files.partition_columns().join(", "), self.partition_by.join(", "));
+        if files.urls().next().is_none() || found.eq_ignore_ascii_case(&declared) {
+            return Ok(());
+        }
+        let location = &self.location;
+        let message = format!(
+            "the files at '{location}' are partitioned by ({found}), and their table by ({declared}): create the table again"
+        );
+        Err(EngineError::invalid("file-partitions", message))
+    }
+}
