@@ -11,7 +11,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 
 def test_pipelines_and_dbt_write_tables_that_readers_of_iceberg_read(tmp_path):
     # The example writes beside its own files.
-    for folder in ("scripts", "examples/star", "examples/iceberg"):
+    for folder in ("scripts", "tests/harness/python", "examples/star", "examples/iceberg"):
         shutil.copytree(ROOT / folder, tmp_path / folder, ignore=shutil.ignore_patterns("warehouse", "out"))
     warehouse = tmp_path / "examples/star/warehouse"
     for day, last_order in (("2026-09-01", 103), ("2026-09-02", 105)):
