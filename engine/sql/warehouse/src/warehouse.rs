@@ -44,7 +44,7 @@ use url::Url;
 use self::branches::OpenBranches;
 use self::file_columns::scan_with_file;
 use self::file_storage::FileStorage;
-use self::post_commit::Beside;
+use self::post_commit::PostCommitLocks;
 use self::program::ProgramState;
 use self::result_cache::Answers;
 use crate::statement::column_types::with_types_and_modifiers;
@@ -68,7 +68,7 @@ pub struct Warehouse {
     answers: OnceLock<Arc<Answers>>,
     pub(super) journal: Arc<Journal>,
     pub(super) branches: OpenBranches,
-    pub(super) beside: Beside,
+    pub(super) beside: PostCommitLocks,
     pub(super) commits: Arc<Commits>,
     pub(super) audit: LogAudit,
     pub(super) program: Arc<ProgramState>,
@@ -149,7 +149,7 @@ impl Warehouse {
             answers: OnceLock::new(),
             journal: Arc::default(),
             branches: OpenBranches::default(),
-            beside: Beside::default(),
+            beside: PostCommitLocks::default(),
             commits: Arc::default(),
             audit: LogAudit::default(),
             program: Arc::default(),

@@ -8,7 +8,7 @@ use lake_engine_base::Result;
 use lake_engine_delta::CONFLICT;
 use lake_job::TableName;
 
-use self::row_changes::Found;
+use self::row_changes::PlannedChange;
 use super::file_tables::write::{truncate_files, write_files};
 use super::writes::{self, Writing};
 use crate::Answer;
@@ -85,10 +85,10 @@ pub(crate) async fn change_rows(session: &Session, change: &RowChange, parameter
 }
 
 /// The rows that a statement changes, planned over the table as it is now.
-pub(crate) async fn plan_change(session: &Session, change: &RowChange) -> Result<Found> {
+pub(crate) async fn plan_change(session: &Session, change: &RowChange) -> Result<PlannedChange> {
     let names = session.names().await?;
     check_writable(session, &names.sight, &change.table)?;
-    Box::pin(Found::of(session, names, change)).await
+    Box::pin(PlannedChange::of(session, names, change)).await
 }
 
 pub(crate) async fn truncate(session: &Session, name: &TableName) -> Result<Answer> {

@@ -16,7 +16,7 @@ use crate::warehouse::Warehouse;
 
 /// The tables that are held or worked on, by their places.
 #[derive(Default)]
-pub(crate) struct Beside(parking_lot::Mutex<BTreeMap<String, Locks>>);
+pub(crate) struct PostCommitLocks(parking_lot::Mutex<BTreeMap<String, Locks>>);
 
 /// Keeps merges out of the log of a table until it is dropped.
 pub(crate) type Hold = Arc<OwnedRwLockReadGuard<()>>;
@@ -29,7 +29,7 @@ struct Locks {
     holds: Arc<RwLock<()>>,
 }
 
-impl Beside {
+impl PostCommitLocks {
     /// To be called before the table is opened. Waits only for a merge that is being committed.
     pub(crate) async fn hold(&self, table: &Url) -> Hold {
         let locks = self.locks(table);

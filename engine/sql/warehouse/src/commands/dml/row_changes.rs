@@ -48,7 +48,7 @@ use crate::statement::{assignment, diagnostics};
 const MATCH_NUMBER: &str = "_lake_match";
 
 /// A statement that was planned over the table as it was then.
-pub(crate) struct Found {
+pub(crate) struct PlannedChange {
     pub(crate) planned: Planned,
     table: Snapshot,
     files: Arc<[LiveFile]>,
@@ -57,7 +57,7 @@ pub(crate) struct Found {
     is_evolved: bool,
 }
 
-impl Found {
+impl PlannedChange {
     /// Plans the query that finds the rows.
     ///
     /// # Errors
