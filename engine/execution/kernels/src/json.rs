@@ -11,7 +11,7 @@ mod paths;
 mod scanner;
 mod selection;
 
-pub use self::columns::{Spelling, booleans, digits, doubles, integers, strings, texts, write_compact};
+pub use self::columns::{Spelling, booleans, integers, texts, write_compact};
 pub use self::paths::{Step, append_paths};
 pub use self::scanner::{SelectedValues, scan};
 pub use self::selection::{Duplicates, Part, Selection};

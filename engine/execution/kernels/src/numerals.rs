@@ -1,6 +1,7 @@
 //! Numbers and dates in their plainest spelling. Pure.
 //!
-//! `None` says only that a text is not that plain. The caller then asks a parser that knows all spellings, roundings and errors.
+//! `None` says only that a text is not that plain. The caller then asks a parser that knows all spellings, such as
+//! [`rounded_decimal`].
 
 use arrow::array::{Array, ArrayAccessor, AsArray, Decimal128Array};
 use arrow::datatypes::DataType;
@@ -101,12 +102,100 @@ fn number(text: &[u8]) -> Option<i64> {
     text.iter().try_fold(0_i64, |value, byte| byte.is_ascii_digit().then(|| value * 10 + i64::from(byte - b'0')))
 }
 
+/// The unscaled value of a decimal, rounded half up to `scale` as Spark does; `None` when it has more than
+/// `precision` digits. Takes an exponent.
+pub fn rounded_decimal(text: &str, precision: u8, scale: i8) -> Option<i128> {
+    if let Some(plain) = Digits::of(precision, scale).and_then(|digits| decimal(text.as_bytes(), digits)) {
+        return Some(plain.into());
+    }
+    let (negative, digits) = match text.as_bytes() {
+        [b'-', rest @ ..] => (true, rest),
+        [b'+', rest @ ..] => (false, rest),
+        rest => (false, rest),
+    };
+    let mut unscaled: i128 = 0;
+    let mut digits_seen = 0_u32;
+    // Digits after the point that are in `unscaled`.
+    let mut fraction: i64 = 0;
+    let mut dropped: Option<u8> = None;
+    let mut after_point = false;
+    let mut exponent: i64 = 0;
+    for (at, byte) in digits.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' => {
+                digits_seen += 1;
+                let digit = i128::from(byte - b'0');
+                // Beyond 38 digits only fraction digits may be left out, and the first of them rounds.
+                match unscaled.checked_mul(10).and_then(|value| value.checked_add(digit)) {
+                    Some(value) if dropped.is_none() && value < 10_i128.pow(38) => {
+                        unscaled = value;
+                        fraction += i64::from(after_point);
+                    }
+                    _ if after_point => {
+                        dropped.get_or_insert(byte - b'0');
+                    }
+                    _ => return None,
+                }
+            }
+            b'.' if !after_point => after_point = true,
+            b'e' | b'E' => {
+                exponent = std::str::from_utf8(digits.get(at + 1..)?).ok()?.parse::<i32>().ok()?.into();
+                break;
+            }
+            _ => return None,
+        }
+    }
+    if digits_seen == 0 {
+        return None;
+    }
+    let shift = i64::from(scale) - fraction + exponent;
+    let magnitude = if shift >= 0 {
+        if dropped.is_some() && shift > 0 {
+            return None;
+        }
+        let rounding = i128::from(dropped.is_some_and(|digit| digit >= 5));
+        let factor = u32::try_from(shift).ok().and_then(|shift| 10_i128.checked_pow(shift));
+        match factor {
+            Some(factor) => unscaled.checked_mul(factor)?.checked_add(rounding)?,
+            None if unscaled == 0 => 0,
+            None => return None,
+        }
+    } else {
+        match u32::try_from(-shift).ok().and_then(|shift| 10_i128.checked_pow(shift)) {
+            Some(divisor) => unscaled / divisor + i128::from(unscaled % divisor >= divisor / 2),
+            None => 0,
+        }
+    };
+    let limit = 10_i128.checked_pow(u32::from(precision)).unwrap_or(i128::MAX);
+    (magnitude < limit).then_some(if negative { -magnitude } else { magnitude })
+}
+
 #[cfg(test)]
 mod tests {
     use arrow::compute::kernels::cast_utils::Parser;
     use arrow::datatypes::Date32Type;
 
     use super::*;
+
+    #[test]
+    fn decimals_are_exact_rounded_half_up_and_bounded_by_their_precision() {
+        assert_eq!(rounded_decimal("12.345", 10, 2), Some(1235));
+        assert_eq!(rounded_decimal("-12.345", 10, 2), Some(-1235));
+        assert_eq!(rounded_decimal("12.344", 10, 2), Some(1234));
+        assert_eq!(rounded_decimal("0.1", 38, 18), Some(100_000_000_000_000_000));
+        assert_eq!(rounded_decimal("1e3", 10, 2), Some(100_000));
+        assert_eq!(rounded_decimal("12345e-3", 10, 2), Some(1235));
+        assert_eq!(rounded_decimal("1234.5", 5, 2), None);
+        assert_eq!(rounded_decimal("999.995", 5, 2), None);
+        assert_eq!(rounded_decimal("99999999999999999999999999999999999999", 38, 0), Some(10_i128.pow(38) - 1));
+        assert_eq!(rounded_decimal("999999999999999999999999999999999999999", 38, 0), None);
+        assert_eq!(rounded_decimal("0.99999999999999999999999999999999999999999", 38, 0), Some(1));
+        assert_eq!(rounded_decimal("1500", 5, -2), Some(15));
+        assert_eq!(rounded_decimal("1550", 5, -2), Some(16));
+        for wrong in ["", "-", ".", "1.2.3", "1,2", " 1", "1x", "e5", "1e"] {
+            assert_eq!(rounded_decimal(wrong, 10, 2), None, "{wrong}");
+        }
+    }
 
     #[test]
     fn dates_are_those_of_arrow() {

@@ -12,6 +12,7 @@ use arrow::datatypes::{
 };
 use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
+use lake_kernels::numerals::rounded_decimal;
 
 use super::values;
 
@@ -129,7 +130,7 @@ impl ColumnBuilder {
             Self::Date(builder) => primitives(builder, cells, rows, failed, values::date),
             Self::Decimal(builder, precision, scale) => {
                 let (precision, scale) = (*precision, *scale);
-                primitives(builder, cells, rows, failed, |text| values::decimal(text, precision, scale));
+                primitives(builder, cells, rows, failed, |text| rounded_decimal(text, precision, scale));
             }
             Self::Timestamp(builder, zone) => {
                 let zone = *zone;

@@ -2,26 +2,27 @@
 //! and malformed record has the outcome that it has in Spark. Edge.
 //!
 //! `listing`, `pending`, `file_log` and `partitions` find the files, `open` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
-//! `json` and `text`. `scalars` parses values, `types` widens inferred types, `rows` applies the mode. Bytes, pieces, Parquet and
-//! the plan node are those of jobs.
+//! `json` and `text`. `rows` applies the mode. Records are parsed by `lake_engine_functions::records`. Bytes, pieces,
+//! Parquet and the plan node are those of jobs.
 
 mod csv;
 pub mod file_log;
+mod format;
 mod json;
 mod listing;
 mod open;
-mod options;
 mod partitions;
 mod pending;
 mod rows;
-mod scalars;
 mod scan;
 mod table;
 mod text;
 mod types;
 
+pub use lake_engine_functions::records::{Options, Strictness};
+
+pub use self::format::{Format, declared_encoding};
 pub use self::open::{Listing, Location, ReadRequest, open, open_listed};
-pub use self::options::{Format, Options, Strictness};
 pub use self::pending::PENDING_MARKER;
 pub use self::scan::file_url;
 pub(crate) use self::scan::{SparkScan, metadata_type, read_pieces};

@@ -43,71 +43,6 @@ pub(super) fn float(text: &str) -> Option<f32> {
     text.parse().ok()
 }
 
-/// The unscaled value of a decimal, rounded half up to `scale` as Spark does; `None` when it has more than
-/// `precision` digits. Takes an exponent.
-pub(super) fn decimal(text: &str, precision: u8, scale: i8) -> Option<i128> {
-    let (negative, digits) = match text.as_bytes() {
-        [b'-', rest @ ..] => (true, rest),
-        [b'+', rest @ ..] => (false, rest),
-        rest => (false, rest),
-    };
-    let mut unscaled: i128 = 0;
-    let mut digits_seen = 0_u32;
-    // Digits after the point that are in `unscaled`.
-    let mut fraction: i64 = 0;
-    let mut dropped: Option<u8> = None;
-    let mut after_point = false;
-    let mut exponent: i64 = 0;
-    for (at, byte) in digits.iter().enumerate() {
-        match byte {
-            b'0'..=b'9' => {
-                digits_seen += 1;
-                let digit = i128::from(byte - b'0');
-                // Beyond 38 digits only fraction digits may be left out, and the first of them rounds.
-                match unscaled.checked_mul(10).and_then(|value| value.checked_add(digit)) {
-                    Some(value) if dropped.is_none() && value < 10_i128.pow(38) => {
-                        unscaled = value;
-                        fraction += i64::from(after_point);
-                    }
-                    _ if after_point => {
-                        dropped.get_or_insert(byte - b'0');
-                    }
-                    _ => return None,
-                }
-            }
-            b'.' if !after_point => after_point = true,
-            b'e' | b'E' => {
-                exponent = std::str::from_utf8(digits.get(at + 1..)?).ok()?.parse::<i32>().ok()?.into();
-                break;
-            }
-            _ => return None,
-        }
-    }
-    if digits_seen == 0 {
-        return None;
-    }
-    let shift = i64::from(scale) - fraction + exponent;
-    let magnitude = if shift >= 0 {
-        if dropped.is_some() && shift > 0 {
-            return None;
-        }
-        let rounding = i128::from(dropped.is_some_and(|digit| digit >= 5));
-        let factor = u32::try_from(shift).ok().and_then(|shift| 10_i128.checked_pow(shift));
-        match factor {
-            Some(factor) => unscaled.checked_mul(factor)?.checked_add(rounding)?,
-            None if unscaled == 0 => 0,
-            None => return None,
-        }
-    } else {
-        match u32::try_from(-shift).ok().and_then(|shift| 10_i128.checked_pow(shift)) {
-            Some(divisor) => unscaled / divisor + i128::from(unscaled % divisor >= divisor / 2),
-            None => 0,
-        }
-    };
-    let limit = 10_i128.checked_pow(u32::from(precision)).unwrap_or(i128::MAX);
-    (magnitude < limit).then_some(if negative { -magnitude } else { magnitude })
-}
-
 /// Days since 1970-01-01 of `YYYY-MM-DD` (month and day may have one digit). Midnight may follow, as many programs write
 /// their dates; another time of day would be lost.
 pub(super) fn date(text: &str) -> Option<i32> {
@@ -223,26 +158,6 @@ fn number(text: &[u8], least: usize, most: usize) -> Option<(u32, &[u8])> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn decimals_are_exact_rounded_half_up_and_bounded_by_their_precision() {
-        assert_eq!(decimal("12.345", 10, 2), Some(1235));
-        assert_eq!(decimal("-12.345", 10, 2), Some(-1235));
-        assert_eq!(decimal("12.344", 10, 2), Some(1234));
-        assert_eq!(decimal("0.1", 38, 18), Some(100_000_000_000_000_000));
-        assert_eq!(decimal("1e3", 10, 2), Some(100_000));
-        assert_eq!(decimal("12345e-3", 10, 2), Some(1235));
-        assert_eq!(decimal("1234.5", 5, 2), None);
-        assert_eq!(decimal("999.995", 5, 2), None);
-        assert_eq!(decimal("99999999999999999999999999999999999999", 38, 0), Some(10_i128.pow(38) - 1));
-        assert_eq!(decimal("999999999999999999999999999999999999999", 38, 0), None);
-        assert_eq!(decimal("0.99999999999999999999999999999999999999999", 38, 0), Some(1));
-        assert_eq!(decimal("1500", 5, -2), Some(15));
-        assert_eq!(decimal("1550", 5, -2), Some(16));
-        for wrong in ["", "-", ".", "1.2.3", "1,2", " 1", "1x", "e5", "1e"] {
-            assert_eq!(decimal(wrong, 10, 2), None, "{wrong}");
-        }
-    }
 
     #[test]
     fn dates_exist_and_are_counted_from_1970() {

@@ -7,20 +7,16 @@ use arrow::datatypes::{DataType, Int32Type};
 use datafusion::common::{ScalarValue, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
-use serde_json::Value;
-use serde_json::value::RawValue;
 
-use self::lenient::{BARE_NAMES, LEADING_ZEROS, Syntax};
 use super::arguments::{Kind, takes};
 use super::ddl;
-use super::formats::Options;
 use super::function::{function, gives};
+use super::records::JsonSyntax;
+use super::records::json::tape;
 use super::renamed::renamed;
 
-mod lenient;
 pub(super) mod path;
 pub(super) mod read;
-pub(super) mod schema;
 pub(super) mod shared_paths;
 #[cfg(test)]
 mod tests;
@@ -35,19 +31,13 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("from_json", takes_schema, gives_schema, read::from_json),
         function("to_json", takes(1, &[Kind::Any, Kind::Any]), text(), write::to_json),
         renamed("json_tuple", &tuple::json_tuple()),
-        function("schema_of_json", takes(1, &[Kind::Text, Kind::Any]), text(), |call| {
-            let options = Options::of(call, 1, &[BARE_NAMES, LEADING_ZEROS, "prefersDecimal", "primitivesAsString"])?;
-            let texts = call.texts(0)?;
-            call.write_texts(|row, text| {
-                let schema = texts.get(row).and_then(|json| schema_of(json, &options));
-                Ok(schema.map(|schema| text.push_str(&schema)))
-            })
-        }),
+        function("schema_of_json", takes(1, &[Kind::Text, Kind::Any]), text(), read::schema_of_json),
         function("json_array_length", takes(1, &[Kind::Text]), gives(DataType::Int32), |call| {
             let texts = call.texts(0)?;
-            let length = |row| match lenient::parse(texts.get(row)?, Syntax::default()) {
-                Ok(Value::Array(items)) => i32::try_from(items.len()).ok(),
-                _ => None,
+            let length = |row| {
+                let mut tape = Vec::new();
+                let array = parse_as(tape::Kind::Array, texts.get(row)?, &mut tape)?;
+                i32::try_from(array.children().count()).ok()
             };
             Ok(call.find::<Int32Type>(length))
         }),
@@ -58,27 +48,15 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             |call| {
                 let texts = call.texts(0)?;
                 let mut keys = ListBuilder::new(StringBuilder::new());
+                let mut tape = Vec::new();
                 for row in 0..call.rows {
-                    let json =
-                        texts.get(row).and_then(|json| lenient::parse::<Box<RawValue>>(json, Syntax::default()).ok());
-                    let members =
-                        json.as_ref().and_then(|json| serde_json::from_str::<read::Members<'_>>(json.get()).ok());
-                    for (key, _) in members.iter().flat_map(|members| &members.0) {
-                        keys.values().append_value(key);
-                    }
-                    keys.append(members.is_some());
+                    let object = texts.get(row).and_then(|json| parse_as(tape::Kind::Object, json, &mut tape));
+                    keys.append_option(object.map(|object| object.children().map(|member| Some(member.name()))));
                 }
                 Ok(Arc::new(keys.finish()))
             },
         ),
     ]
-}
-
-fn schema_of(json: &str, options: &Options) -> Option<String> {
-    let json = lenient::parse::<Box<RawValue>>(json, Syntax::new(options)).ok()?;
-    // Only this limits the depth.
-    serde_json::from_str::<Value>(json.get()).ok()?;
-    Some(ddl::write(&schema::settled(schema::infer(&json, options))))
 }
 
 /// The schema stays as it is written: the type of the answer hangs on it.
@@ -101,4 +79,8 @@ pub(super) fn gives_schema(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> 
         )) => ddl::read(schema),
         _ => plan_err!("the schema must be a constant; schema_of_json shows that of an example"),
     }
+}
+
+fn parse_as<'t, 'a>(kind: tape::Kind, json: &'a str, tape: &'t mut Vec<tape::Token<'a>>) -> Option<tape::Value<'t>> {
+    JsonSyntax::WITHOUT_OPTIONS.parse(json, tape).filter(|value| value.token.kind == kind)
 }

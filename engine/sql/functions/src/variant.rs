@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::arguments::{Kind, cast_type, takes};
 use super::call::{Call, OnError};
 use super::ddl;
-use super::formats::{Options, TimeReader};
+use super::formats::call_options;
 use super::function::{function, gives};
 use super::items::list_of;
 use super::json::{path, read, write};
@@ -210,8 +210,7 @@ fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     if is_variant {
         return self::variants(found.into_iter().map(text_of).collect());
     }
-    let times = TimeReader::new(call, &Options::default())?;
-    let values = read::made(&found, kind, &times)?;
+    let values = read::from_values(&found, kind, &call_options(call, call.len(), "")?)?;
     if on_error == OnError::Fail
         && let Some(part) =
             found.iter().enumerate().find_map(|(row, part)| part.as_ref().filter(|_| values.is_null(row)))

@@ -98,7 +98,7 @@ fn any_day(text: &str) -> Option<(i32, &str)> {
 }
 
 /// `2026-01-05`, as nearly all days are written: files have many of them, so it is read without a look at other forms.
-fn plain_day(text: &[u8]) -> Option<i32> {
+pub(super) fn plain_day(text: &[u8]) -> Option<i32> {
     let &[a, b, c, d, b'-', e, f, b'-', g, h] = text else { return None };
     let [century, year, month, day] = pairs([a, b, c, d, e, f, g, h])?;
     let year = i32::from(century) * 100 + i32::from(year);

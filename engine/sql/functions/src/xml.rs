@@ -12,9 +12,10 @@ use serde_json::Value;
 use self::element::Element;
 use super::arguments::{Kind, takes};
 use super::call::Call;
-use super::formats::{Options, TimeReader};
+use super::formats::call_options;
 use super::function::{function, gives};
 use super::json::{gives_schema, read, takes_schema};
+use super::records::Options;
 
 mod element;
 pub(crate) mod events;
@@ -34,7 +35,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("from_xml", takes_schema, gives_schema, from_xml),
         function("to_xml", takes(1, &[Kind::Any, Kind::Any]), text(), write::to_xml),
         function("schema_of_xml", takes(1, &[Kind::Text, Kind::Any]), text(), |call| {
-            let options = Options::of(call, 1, &[NO_ATTRIBUTES])?;
+            let options = call_options(call, 1, NO_ATTRIBUTES)?;
             let (texts, has_attributes) = (call.texts(0)?, has_attributes(&options));
             call.write_texts(|row, text| {
                 let Some(xml) = texts.get(row) else { return Ok(None) };
@@ -55,10 +56,10 @@ fn from_xml(call: &Call<'_>) -> Result<ArrayRef> {
     if !matches!(kind, DataType::Struct(_)) {
         return exec_err!("the schema of from_xml has columns, as in 'a INT, b STRING'");
     }
-    let options = Options::of(call, 2, &["dateFormat", NO_ATTRIBUTES, "timestampFormat"])?;
-    let (texts, times, has_attributes) = (call.texts(0)?, TimeReader::new(call, &options)?, has_attributes(&options));
+    let options = call_options(call, 2, &format!("dateFormat {NO_ATTRIBUTES} timestampFormat"))?;
+    let (texts, has_attributes) = (call.texts(0)?, has_attributes(&options));
     let nothing = || Value::Object(serde_json::Map::new());
     let parse = |xml| Element::read(xml).map_or_else(|_| nothing(), |element| element.value(kind, has_attributes));
     let rows: Vec<Option<Value>> = (0..call.rows).map(|row| texts.get(row).map(parse)).collect();
-    read::made(&rows, kind, &times)
+    read::from_values(&rows, kind, &options)
 }

@@ -1,6 +1,6 @@
 //! Columns of values that the scanner has checked. A value that is missing, `null` or of another kind is NULL. Pure.
 
-use arrow::array::{BooleanArray, Float64Array, Int64Array, StringArray, StringBuilder};
+use arrow::array::{BooleanArray, Int64Array, StringArray, StringBuilder};
 
 use super::cursor::{Cursor, string};
 
@@ -25,7 +25,7 @@ pub fn texts(values: &[Option<&str>], spell: Spelling) -> StringArray {
 }
 
 /// Only the strings.
-pub fn strings(values: &[Option<&str>]) -> StringArray {
+pub(super) fn strings(values: &[Option<&str>]) -> StringArray {
     let (mut column, mut buffer) = (builder(values), String::new());
     for value in values {
         match *value {
@@ -44,38 +44,6 @@ pub fn booleans(values: &[Option<&str>]) -> BooleanArray {
 /// The numbers without a point or an exponent that fit.
 pub fn integers(values: &[Option<&str>]) -> Int64Array {
     values.iter().map(|value| value.and_then(|json| json.parse::<i64>().ok())).collect()
-}
-
-/// Numbers, and the strings `NaN` and `Infinity`.
-pub fn doubles(values: &[Option<&str>]) -> Float64Array {
-    let mut buffer = String::new();
-    let mut double = |json: &str| match string(json, &mut buffer) {
-        Some("NaN") => Some(f64::NAN),
-        Some("Infinity" | "+Infinity") => Some(f64::INFINITY),
-        Some("-Infinity") => Some(f64::NEG_INFINITY),
-        Some(_) => None,
-        None => json.parse::<f64>().ok(),
-    };
-    values.iter().map(|value| value.and_then(&mut double)).collect()
-}
-
-/// What a cast to a decimal reads: a number without an exponent, what a string says, and any other value as it is.
-pub fn digits(values: &[Option<&str>]) -> StringArray {
-    let (mut column, mut buffer) = (builder(values), String::new());
-    for value in values {
-        let Some(json) = value.filter(|json| *json != "null") else {
-            column.append_null();
-            continue;
-        };
-        if json.bytes().any(|byte| matches!(byte, b'e' | b'E'))
-            && let Ok(number) = json.parse::<f64>()
-        {
-            column.append_value(number.to_string());
-        } else {
-            column.append_value(string(json, &mut buffer).unwrap_or(json));
-        }
-    }
-    column.finish()
 }
 
 /// Appends a checked value without whitespace. `write_double` gets the numbers with a point or an exponent on which writers differ.

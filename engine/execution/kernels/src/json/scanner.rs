@@ -103,7 +103,8 @@ impl<'a> SelectedValues<'a> {
         &self.unusual_rows
     }
 
-    pub(super) fn owners(&self, inner: Part) -> &[usize] {
+    /// For each item or entry the slot of its array or object.
+    pub fn owners(&self, inner: Part) -> &[usize] {
         self.columns.get(inner.0).map(|column| column.owners.as_slice()).unwrap_or_default()
     }
 

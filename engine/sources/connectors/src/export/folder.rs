@@ -1,6 +1,5 @@
 //! Rows as new files of a folder, beside those that are there or in their place: what programs of people write. Edge.
 
-mod csv;
 mod encoder;
 mod parts;
 
@@ -16,7 +15,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::remove_objects;
 use lake_engine_files::schema::check_names;
 use lake_engine_files::spark::{Format, Options, PENDING_MARKER, Strictness};
-use lake_engine_functions::file_values::cast_strings;
+use lake_engine_functions::records::cast_strings;
 use lake_engine_stores::{Stores, if_there, parse_url};
 use lake_proto::ErrorClass;
 use object_store::path::Path;

@@ -2,7 +2,6 @@
 
 pub(super) mod infer;
 mod records;
-mod syntax;
 
 use std::borrow::Cow;
 
@@ -11,25 +10,24 @@ use arrow::compute::kernels::cmp::eq;
 use arrow::compute::nullif;
 use arrow::datatypes::DataType;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_functions::records::scalars::ScalarParser;
+use lake_engine_functions::records::{CsvSyntax, CsvValues, FieldBuffer};
 use lake_kernels::csv::{Fields, plain_columns};
 use lake_proto::ErrorClass;
 
 use self::records::Records;
-use self::syntax::{FieldBuffer, Syntax};
 use super::Options;
 use super::rows::RowPlan;
-use super::scalars::ScalarParser;
 use super::text::Cursor;
 use crate::lines::{Decoded, RecordDecoder, Window};
 use crate::text::Place;
 
 /// The decoder of one piece.
 pub(super) struct CsvDecoder {
-    syntax: Syntax,
+    syntax: CsvSyntax,
     plan: RowPlan,
     scalars: ScalarParser,
-    null_value: String,
-    empty_value: String,
+    values: CsvValues,
     awaits_header: bool,
     checks_header: bool,
     cursor: Cursor,
@@ -39,12 +37,11 @@ pub(super) struct CsvDecoder {
 impl CsvDecoder {
     pub(super) fn new(plan: RowPlan, options: &Options) -> Result<Self> {
         Ok(Self {
-            syntax: Syntax::new(options)?,
+            syntax: CsvSyntax::new(options)?,
             records: Records::new(plan.fields.len()),
             plan,
             scalars: ScalarParser::new(options)?,
-            null_value: options.get("nullValue").unwrap_or_default().to_owned(),
-            empty_value: options.get("emptyValue").unwrap_or_default().to_owned(),
+            values: CsvValues::new(options),
             awaits_header: options.flag("header", false)?,
             checks_header: !options.flag("enforceSchema", true)?,
             cursor: Cursor::default(),
@@ -98,7 +95,7 @@ impl CsvDecoder {
         let mut columns = self.plain_columns(text)?;
         for (at, (field, column)) in self.plan.fields.iter().zip(&mut columns).enumerate() {
             if column.is_none() && self.plan.is_parsed.get(at) == Some(&true) {
-                let cells = (0..spans.len()).map(|row| self.value(text, row, at));
+                let cells = (0..spans.len()).map(|row| self.values.value(self.records.field(text, row, at)?));
                 *column = Some(self.scalars.column(field.data_type(), cells, &mut malformed)?);
             }
         }
@@ -108,33 +105,26 @@ impl CsvDecoder {
         })
     }
 
-    #[inline]
-    fn value<'a>(&'a self, text: &'a str, row: usize, field: usize) -> Option<Cow<'a, str>> {
-        let value = self.records.field(text, row, field)?;
-        let value = if value.is_empty() { Cow::Borrowed(self.empty_value.as_str()) } else { value };
-        (value != self.null_value.as_str()).then_some(value)
-    }
-
     /// For each field its array, where the kernel can build it.
     fn plain_columns(&self, text: &str) -> Result<Vec<Option<ArrayRef>>> {
         let Records { bounds, parsed, width, .. } = &self.records;
-        let Some(quote) = self.syntax.quote.filter(|_| parsed.is_empty() && self.empty_value.is_empty()) else {
+        let Some(quote) = self.syntax.quote.filter(|_| parsed.is_empty() && self.values.empty_value.is_empty()) else {
             return Ok(vec![None; *width]);
         };
         // To the kernel a value in quotes is never NULL.
         let has_quotes = memchr::memchr(quote, text.as_bytes()).is_some();
-        let may_misread = has_quotes && self.null_value.bytes().any(|byte| byte.is_ascii_digit());
+        let may_misread = has_quotes && self.values.null_value.bytes().any(|byte| byte.is_ascii_digit());
         let mut wanted = Vec::with_capacity(*width);
         for (at, (field, is_parsed)) in self.plan.fields.iter().zip(&self.plan.is_parsed).enumerate() {
             let has_pattern = *field.data_type() == DataType::Date32 && self.scalars.times.has_date_pattern();
             wanted.push((*is_parsed && !has_pattern && !may_misread).then_some((at, field.data_type())));
         }
-        let null_value = Some(self.null_value.as_str()).filter(|value| !value.is_empty());
+        let null_value = Some(self.values.null_value.as_str()).filter(|value| !value.is_empty());
         let mut columns = plain_columns(Fields { text, bounds, width: *width, quote, null_value }, &wanted);
         for column in
             columns.iter_mut().flatten().filter(|column| has_quotes && *column.data_type() == DataType::Utf8View)
         {
-            let is_null = eq(column.as_string_view(), &StringViewArray::new_scalar(&self.null_value))?;
+            let is_null = eq(column.as_string_view(), &StringViewArray::new_scalar(&self.values.null_value))?;
             if is_null.true_count() > 0 {
                 *column = nullif(column.as_ref(), &is_null)?;
             }

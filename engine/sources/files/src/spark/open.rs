@@ -21,6 +21,7 @@ use crate::listing::SourceFile;
 use crate::parquet::{self, Footer};
 use crate::pieces::{self, Part};
 use crate::schema::{check_names, column_of};
+use crate::spark::declared_encoding;
 use crate::{bounds, discover, union};
 
 /// Files or pieces that are looked into at once.
@@ -236,10 +237,10 @@ fn check(data: &Schema, request: &ReadRequest) -> Result<()> {
     let options = &request.options;
     check_names(data.fields().iter().map(|field| field.name().as_str()), "the schema")?;
     request.format.check_columns(data)?;
-    options.encoding()?;
+    declared_encoding(options)?;
     match request.format {
         Format::Csv => csv::CsvDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
-        Format::Json => json::JsonDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
+        Format::Json => json::JsonRowDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
         Format::Parquet | Format::Text => Ok(()),
     }
 }

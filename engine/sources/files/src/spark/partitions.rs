@@ -2,10 +2,12 @@
 
 use arrow::datatypes::{DataType, Field};
 use lake_engine_base::{EngineError, Result};
+use lake_engine_functions::records::{scalars, types};
+use lake_engine_functions::timestamp;
 use lake_engine_stores::{Stores, parse_url};
 
 use super::listing::{ListedFile, split_name};
-use super::{Options, ReadRequest, scalars, types};
+use super::{Options, ReadRequest};
 use crate::listing::percent_decoded;
 use crate::values;
 
@@ -121,7 +123,7 @@ fn infer(value: &str) -> DataType {
         Some(kind) => kind,
         None if scalars::java_number::<f64>(value).is_some() => DataType::Float64,
         None if values::looks_like_date(value) => DataType::Date32,
-        None if is_timestamp() => types::timestamp(),
+        None if is_timestamp() => timestamp(),
         None => DataType::Utf8View,
     }
 }

@@ -10,19 +10,21 @@ use datafusion::execution::SendableRecordBatchStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result, worklist};
+use lake_engine_functions::records::scalars::ScalarParser;
+use lake_engine_functions::records::types;
+use lake_engine_functions::timestamp;
 use lake_proto::ErrorClass;
 use object_store::ObjectStoreExt;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::csv::CsvDecoder;
-use super::json::JsonDecoder;
+use super::json::JsonRowDecoder;
 use super::json::records::read_records;
 use super::listing::split_name;
 use super::rows::{self, RowPlan};
-use super::scalars::ScalarParser;
 use super::text::{self, Batches};
-use super::{Format, Options, types};
+use super::{Format, Options};
 use crate::exec::Reader;
 use crate::input::OpenFile;
 use crate::listing::display_name;
@@ -131,7 +133,7 @@ impl SparkScan {
                 text::decode(file, part, options, decoder).await
             }
             (Format::Json, _) => {
-                let decoder = JsonDecoder::new(RowPlan::new(&data, projection, options)?, options)?;
+                let decoder = JsonRowDecoder::new(RowPlan::new(&data, projection, options)?, options)?;
                 let name = file.name.clone();
                 let lines = read_records(file, part, options).await?;
                 Ok(lines.map(move |batch| decoder.decode(text::lines_in(&batch?)?, &name)).boxed())
@@ -203,7 +205,7 @@ fn metadata_fields() -> Fields {
         ("file_size", DataType::Int64),
         ("file_block_start", DataType::Int64),
         ("file_block_length", DataType::Int64),
-        ("file_modification_time", types::timestamp()),
+        ("file_modification_time", timestamp()),
     ];
     fields.into_iter().map(|(name, kind)| Field::new(name, kind, true)).collect()
 }

@@ -5,60 +5,19 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, AsArray, RecordBatch, StringViewArray, StringViewBuilder};
 use futures::stream::{self, BoxStream, StreamExt};
 use lake_engine_base::{EngineError, Result};
-use memchr::{memchr2, memmem};
+use lake_engine_functions::records::LineEnd;
 
 use super::Options;
 use crate::input::{self, Blocks, Input, OpenFile};
 use crate::lines::{self, Decoded, RecordDecoder, Window};
 use crate::pieces::Part;
+use crate::spark::declared_encoding;
 use crate::text::{Place, mark_length};
 
 /// Records of a batch at most.
 pub(super) const BATCH_ROWS: usize = 8_192;
 
 pub(super) type Batches = BoxStream<'static, Result<RecordBatch>>;
-
-/// What ends a line.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum LineEnd {
-    /// `\n`, `\r\n` or `\r`.
-    Usual,
-    Custom(Vec<u8>),
-    EndOfFile,
-}
-
-impl LineEnd {
-    /// By the option `lineSep`.
-    pub(super) fn new(options: &Options) -> Result<Self> {
-        Ok(match options.line_separator()? {
-            // Files with carriage returns alone arrive with line feeds.
-            None | Some("\r") => Self::Usual,
-            Some(separator) => Self::Custom(separator.into()),
-        })
-    }
-
-    /// The length of the first line without and with its end. `None` when more bytes must be seen.
-    pub(super) fn first_line(&self, bytes: &[u8], is_last: bool) -> Option<(usize, usize)> {
-        let end = match self {
-            Self::Usual => memchr2(b'\n', b'\r', bytes),
-            Self::Custom(separator) => memmem::find(bytes, separator),
-            Self::EndOfFile => None,
-        };
-        let end = end.unwrap_or(bytes.len());
-        let next = end + self.length_at(bytes.get(end..)?);
-        (is_last || next < bytes.len()).then_some((end, next))
-    }
-
-    /// The length of the line end with which the bytes begin, or 0.
-    pub(super) fn length_at(&self, bytes: &[u8]) -> usize {
-        match (self, bytes) {
-            (Self::Usual, [b'\r', b'\n', ..]) => 2,
-            (Self::Usual, [b'\r' | b'\n', ..]) => 1,
-            (Self::Custom(separator), _) if bytes.starts_with(separator) => separator.len(),
-            _ => 0,
-        }
-    }
-}
 
 /// The place of a decoder in its window.
 #[derive(Debug, Default, Clone, Copy)]
@@ -117,7 +76,8 @@ pub(super) async fn decode<D: RecordDecoder>(
     decoder: D,
 ) -> Result<Batches> {
     let (start, end) = crate::exec::range(part, &file);
-    let (input, is_plain) = input::open_text(&file, if start == 0 { end } else { 0 }, options.encoding()?).await?;
+    let (input, is_plain) =
+        input::open_text(&file, if start == 0 { end } else { 0 }, declared_encoding(options)?).await?;
     Ok(match (start, is_plain) {
         (0, true) => lines::batches(input, file, (0, 0), end, false, decoder),
         (0, false) => lines::batches(input, file, (0, 0), u64::MAX, false, decoder),

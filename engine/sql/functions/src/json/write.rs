@@ -10,7 +10,8 @@ use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::error::Result;
 
 use crate::call::{Call, range};
-use crate::formats::{Options, TimeWriter};
+use crate::formats::call_options;
+use crate::records::TimeWriter;
 use crate::variant::{Variants, variant_type};
 
 struct Formats {
@@ -24,7 +25,7 @@ type Write<'a> = Box<dyn Fn(usize, &mut String) -> Result<()> + 'a>;
 
 /// Values as JSON with all of their fields.
 pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> {
-    let formats = Formats { times: TimeWriter::new(call, &Options::default())?, keeps_nulls: true };
+    let formats = Formats { times: TimeWriter::new(&Options::default())?, keeps_nulls: true };
     let write = writer(values, &formats)?;
     let texts =
         call.write_texts(|row, text| if values.is_null(row) { Ok(None) } else { write(row, text).map(Some) })?;
@@ -51,9 +52,9 @@ pub(super) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
     if !values.data_type().is_nested() {
         return exec_err!("to_json takes a struct, an array or a map, not {}", values.data_type());
     }
-    let options = Options::of(call, 1, &["dateFormat", "ignoreNullFields", "pretty", "timestampFormat"])?;
+    let options = call_options(call, 1, "dateFormat ignoreNullFields pretty timestampFormat")?;
     let formats = Formats {
-        times: TimeWriter::new(call, &options)?,
+        times: TimeWriter::new(&options)?,
         keeps_nulls: options.get("ignoreNullFields").is_some_and(|value| value.eq_ignore_ascii_case("false")),
     };
     let mut write = writer(&values, &formats)?;

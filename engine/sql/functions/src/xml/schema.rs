@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use arrow::datatypes::{DataType, Field};
+use arrow::datatypes::{DataType, Field, FieldRef};
 
 use super::element::Element;
 use super::{ATTRIBUTE, TEXT};
 use crate::csv::double;
-use crate::json::schema::{common, settled};
 use crate::times::timestamp;
 use crate::{ddl, written};
 
@@ -58,5 +57,41 @@ fn plain(text: &str) -> DataType {
         text if text.len() == DATE && written::date(text).is_some() => DataType::Date32,
         text if text.len() > DATE && written::local(text).is_some() => timestamp(),
         _ => DataType::Utf8,
+    }
+}
+
+/// The type for values of both; what has nothing in common is a string.
+fn common(left: DataType, right: DataType) -> DataType {
+    match (left, right) {
+        (left, right) if left == right => left,
+        (DataType::Null, known) | (known, DataType::Null) => known,
+        (left, right) if left.is_numeric() && right.is_numeric() => {
+            crate::conditions::common_type(&left, &right).unwrap_or(DataType::Float64)
+        }
+        (DataType::List(left), DataType::List(right)) => {
+            DataType::new_list(common(left.data_type().clone(), right.data_type().clone()), true)
+        }
+        (DataType::Struct(left), DataType::Struct(right)) => {
+            let mut fields: BTreeMap<&String, DataType> = BTreeMap::new();
+            for field in left.iter().chain(right.iter()) {
+                let known = fields.remove(field.name()).unwrap_or(DataType::Null);
+                fields.insert(field.name(), common(known, field.data_type().clone()));
+            }
+            DataType::Struct(fields.into_iter().map(|(name, data_type)| Field::new(name, data_type, true)).collect())
+        }
+        _ => DataType::Utf8,
+    }
+}
+
+/// What has no example is a string.
+fn settled(kind: DataType) -> DataType {
+    match kind {
+        DataType::Null => DataType::Utf8,
+        DataType::List(item) => DataType::new_list(settled(item.data_type().clone()), true),
+        DataType::Struct(fields) => {
+            let settle = |field: &FieldRef| field.as_ref().clone().with_data_type(settled(field.data_type().clone()));
+            DataType::Struct(fields.iter().map(settle).collect())
+        }
+        other => other,
     }
 }

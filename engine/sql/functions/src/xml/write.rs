@@ -9,7 +9,8 @@ use lake_engine_base::sql_type::sql_type;
 
 use super::{ATTRIBUTE, TEXT};
 use crate::call::{Call, range};
-use crate::formats::{Options, TimeWriter};
+use crate::formats::call_options;
+use crate::records::TimeWriter;
 
 const DEFAULT_TAG: &str = "ROW";
 const INDENT: &str = "    ";
@@ -19,8 +20,8 @@ pub(super) fn to_xml(call: &Call<'_>) -> Result<ArrayRef> {
     if !matches!(rows.data_type(), DataType::Struct(_)) {
         return exec_err!("to_xml takes a struct, not {}", sql_type(rows.data_type()));
     }
-    let options = Options::of(call, 1, &["dateFormat", "indent", "rowTag", "timestampFormat"])?;
-    let (times, tag) = (TimeWriter::new(call, &options)?, options.get("rowTag").unwrap_or(DEFAULT_TAG));
+    let options = call_options(call, 1, "dateFormat indent rowTag timestampFormat")?;
+    let (times, tag) = (TimeWriter::new(&options)?, options.get("rowTag").unwrap_or(DEFAULT_TAG));
     let column = Column::new(&rows, &times)?;
     call.write_texts(|row, text| {
         if rows.is_null(row) {

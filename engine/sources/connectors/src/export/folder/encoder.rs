@@ -9,12 +9,10 @@ use datafusion::datasource::file_format::file_compression_type::FileCompressionT
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::Result;
 use lake_engine_base::parquet_file::ParquetWriter;
-use lake_engine_files::spark::{Format, Options};
-use lake_engine_functions::file_values::{csv_strings, json_lines};
+use lake_engine_files::spark::{Format, Options, declared_encoding};
+use lake_engine_functions::records::{CsvWriter, csv_strings, json_lines};
 use parquet::basic::{Compression, GzipLevel, ZstdLevel};
 use parquet::file::properties::WriterProperties;
-
-use super::csv::CsvWriter;
 
 /// Text is compressed in members of about this size, which readers take for one stream.
 const MEMBER_BYTES: usize = 8 << 20;
@@ -44,7 +42,7 @@ impl Encoder {
     /// `invalid-job` for options and columns that the format does not have.
     pub(super) fn new(format: Format, options: &Options, columns: &SchemaRef) -> Result<Self> {
         format.check_columns(columns)?;
-        if options.encoding()?.is_some_and(|encoding| encoding.output_encoding() != encoding) {
+        if declared_encoding(options)?.is_some_and(|encoding| encoding.output_encoding() != encoding) {
             return Err(options.invalid_value("encoding", "UTF-8, or another one that extends ASCII"));
         }
         let mut text = String::new();
@@ -88,12 +86,12 @@ impl Encoder {
     }
 
     fn add(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
-        let (times, line_end) = (self.options.times()?, self.options.line_separator()?.unwrap_or("\n"));
+        let line_end = self.options.line_separator()?.unwrap_or("\n");
         match &mut self.body {
             Body::Csv(writer) => {
                 let mut columns = Vec::with_capacity(rows.num_columns());
                 for column in rows.columns() {
-                    columns.push(csv_strings(column, times)?);
+                    columns.push(csv_strings(column, &self.options)?);
                 }
                 for row in 0..rows.num_rows() {
                     let values = columns.iter().map(|column| column.is_valid(row).then(|| column.value(row)));
@@ -102,7 +100,7 @@ impl Encoder {
             }
             Body::Json => {
                 let keeps_nulls = !self.options.flag("ignoreNullFields", true)?;
-                self.text.push_str(&json_lines(rows, times, keeps_nulls, line_end)?);
+                self.text.push_str(&json_lines(rows, &self.options, keeps_nulls, line_end)?);
             }
             Body::Text => {
                 for line in rows.columns().iter().filter_map(|column| column.as_string_opt::<i32>()).flatten() {
@@ -130,7 +128,7 @@ impl Encoder {
 
 /// As in Java, a character that the encoding lacks becomes `?`.
 fn encode(text: String, options: &Options) -> Result<Vec<u8>> {
-    let Some(encoding) = options.encoding()? else { return Ok(text.into_bytes()) };
+    let Some(encoding) = declared_encoding(options)? else { return Ok(text.into_bytes()) };
     let (bytes, _, lacks_some) = encoding.encode(&text);
     if !lacks_some {
         return Ok(bytes.into_owned());

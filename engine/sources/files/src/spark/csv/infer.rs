@@ -6,16 +6,16 @@ use arrow::array::AsArray;
 use arrow::datatypes::{DataType, Field, Schema};
 use futures::TryStreamExt;
 use lake_engine_base::Result;
+use lake_engine_functions::records::scalars::ScalarParser;
+use lake_engine_functions::records::{CsvSyntax, FieldBuffer, scalars, types};
 
 use super::CsvDecoder;
-use super::syntax::{FieldBuffer, Syntax};
 use crate::input::{self, OpenFile};
 use crate::pieces::Part;
 use crate::spark::listing::ListedFile;
 use crate::spark::open::each_piece;
 use crate::spark::rows::RowPlan;
-use crate::spark::scalars::{self, ScalarParser};
-use crate::spark::{Options, text, types};
+use crate::spark::{Options, declared_encoding, text};
 use crate::text::mark_length;
 use crate::values;
 
@@ -43,8 +43,8 @@ pub(in crate::spark) async fn schema(files: &[ListedFile], options: &Options) ->
 }
 
 async fn first_record(file: &OpenFile, options: &Options) -> Result<FieldBuffer> {
-    let syntax = Syntax::new(options)?;
-    let (mut input, _) = input::open_text(file, 0, options.encoding()?).await?;
+    let syntax = CsvSyntax::new(options)?;
+    let (mut input, _) = input::open_text(file, 0, declared_encoding(options)?).await?;
     loop {
         if input.offset == 0 {
             input.consume(mark_length(&input.window));
@@ -91,7 +91,7 @@ async fn piece_types(file: OpenFile, part: Part, options: Options, names: Vec<St
                 let Some(value) = value.filter(|value| !value.is_empty() && !fits(kind, value, &parser)) else {
                     continue;
                 };
-                let found = infer(value, &parser, prefers_date);
+                let found = parser.infer(value, prefers_date);
                 // Files that were concatenated repeat their header.
                 if found != *kind && !is_header(row) {
                     *kind = widen(kind, &found, &options);
@@ -108,25 +108,10 @@ fn fits(kind: &DataType, value: &str, parser: &ScalarParser) -> bool {
         DataType::Int32 => value.parse::<i32>().is_ok(),
         DataType::Int64 => value.parse::<i64>().is_ok(),
         DataType::Float64 => parser.floating::<f64>(value).is_some(),
-        DataType::Date32 => is_date(value, parser),
+        DataType::Date32 => parser.is_date(value),
         DataType::Timestamp(..) => parser.times.timestamp(value).is_some(),
         _ => false,
     }
-}
-
-fn infer(value: &str, parser: &ScalarParser, prefers_date: bool) -> DataType {
-    match types::whole_number(value) {
-        Some(kind) => kind,
-        None if parser.floating::<f64>(value).is_some() => DataType::Float64,
-        None if prefers_date && is_date(value, parser) => DataType::Date32,
-        None if parser.times.timestamp(value).is_some() => types::timestamp(),
-        None if scalars::boolean(value).is_some() => DataType::Boolean,
-        None => DataType::Utf8View,
-    }
-}
-
-fn is_date(value: &str, parser: &ScalarParser) -> bool {
-    if parser.times.has_date_pattern() { parser.times.date(value).is_some() } else { values::looks_like_date(value) }
 }
 
 /// With a pattern, dates would not parse as timestamps.

@@ -1,14 +1,14 @@
-//! Finds the records of a batch. `lake_kernels` takes the runs of plain lines, and [`Syntax`] each other line. Pure.
+//! Finds the records of a batch. `lake_kernels` takes the runs of plain lines, and [`CsvSyntax`] each other line. Pure.
 
 use std::borrow::Cow;
 use std::ops::Range;
 
+use lake_engine_functions::records::{CsvSyntax, FieldBuffer, LineEnd};
 use lake_kernels::csv::{OFFSET, QUOTED, Shape, plain_records};
 use memchr::{memchr, memchr_iter, memmem, memrchr};
 
-use super::syntax::{FieldBuffer, Syntax};
 use crate::lines::Window;
-use crate::spark::text::{BATCH_ROWS, Cursor, LineEnd};
+use crate::spark::text::{BATCH_ROWS, Cursor};
 
 /// The records of one batch.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl Records {
     }
 
     /// What the kernel needs to know, if it can read this syntax.
-    pub(super) fn shape(&self, syntax: &Syntax) -> Option<Shape> {
+    pub(super) fn shape(&self, syntax: &CsvSyntax) -> Option<Shape> {
         let (&[delimiter], quote) = (syntax.delimiter.as_slice(), syntax.quote?) else { return None };
         let (comment, width) = (syntax.comment, self.width);
         let is_plain = syntax.line_end == LineEnd::Usual && !syntax.trims_start && !syntax.trims_end;
@@ -40,7 +40,7 @@ impl Records {
     }
 
     /// Replaces the records by the next ones. Without a `shape`, none counts as plain.
-    pub(super) fn fill(&mut self, window: &Window<'_>, cursor: &mut Cursor, syntax: &Syntax, shape: Option<Shape>) {
+    pub(super) fn fill(&mut self, window: &Window<'_>, cursor: &mut Cursor, syntax: &CsvSyntax, shape: Option<Shape>) {
         self.bounds.clear();
         self.spans.clear();
         self.parsed.clear();
@@ -78,7 +78,7 @@ impl Records {
         if behind & QUOTED == 0 { (!raw.is_empty()).then_some(Cow::Borrowed(raw)) } else { unquote(raw) }
     }
 
-    fn add_plain(&mut self, window: &Window<'_>, cursor: &mut Cursor, syntax: &Syntax, shape: Shape) {
+    fn add_plain(&mut self, window: &Window<'_>, cursor: &mut Cursor, syntax: &CsvSyntax, shape: Shape) {
         let Some(rest) = cursor.rest(window) else { return };
         let length = self.plain_length(rest, window.offset + cursor.at as u64, syntax, shape);
         let shape = Shape { owned_until: window.owned_until.saturating_sub(cursor.at), ..shape };
@@ -95,7 +95,7 @@ impl Records {
     }
 
     /// How many of the bytes at `position` of the file mean the same to the kernel as to Spark. Each byte is searched once.
-    fn plain_length(&mut self, rest: &[u8], position: u64, syntax: &Syntax, shape: Shape) -> usize {
+    fn plain_length(&mut self, rest: &[u8], position: u64, syntax: &CsvSyntax, shape: Shape) -> usize {
         let is_border = |byte: Option<&u8>| byte.is_none_or(|byte| [shape.delimiter, b'\r', b'\n'].contains(byte));
         let is_empty_field = |at: usize| is_border(rest.get(at.wrapping_sub(1))) && is_border(rest.get(at + 2));
         let pair = [shape.quote; 2];

@@ -1,11 +1,13 @@
 //! `from_json` by `serde_json`, which reads each level of a text again.
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::fmt::Formatter;
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, BinaryArray, BooleanArray, Date32Array, Float64Array, Int64Array, ListArray, MapArray, NullArray,
-    StringArray, StructArray, TimestampMicrosecondArray,
+    Array, ArrayRef, AsArray, BinaryArray, BooleanArray, Date32Array, Decimal128Array, Float32Array, Float64Array,
+    Int64Array, ListArray, MapArray, NullArray, StringArray, StructArray, TimestampMicrosecondArray,
 };
 use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::cast;
@@ -16,19 +18,22 @@ use datafusion::common::not_impl_err;
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::MICROS_PER_SECOND;
+use lake_kernels::numerals::rounded_decimal;
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::plain_paths::write_compact;
 use crate::call::{Call, range};
-use crate::formats::{CORRUPT_RECORD, Options, TimeReader};
-use crate::json::lenient::{self, BARE_NAMES, LEADING_ZEROS, Syntax};
-use crate::json::read::{Members, is_read_whole};
+use crate::formats::{call_options, report_malformed};
+use crate::json::read::OPTIONS;
+use crate::records::json::standard::{has_lone_surrogate, to_standard};
+use crate::records::{JsonSyntax, TimeParser};
 use crate::variant_type;
 
 #[derive(Clone, Copy)]
 struct Rules<'a> {
-    times: &'a TimeReader,
+    times: &'a TimeParser,
     /// Whether an array or map is NULL as a whole when one of its values does not fit.
     is_strict: bool,
 }
@@ -52,23 +57,21 @@ impl Rules<'_> {
 
 /// A text that is no JSON is a row of NULLs.
 pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
-    let options = Options::of(
-        call,
-        2,
-        &[BARE_NAMES, LEADING_ZEROS, CORRUPT_RECORD, "dateFormat", "mode", "multiLine", "timestampFormat"],
-    )?;
-    let (texts, times) = (call.texts(0)?, TimeReader::new(call, &options)?);
-    let syntax = Syntax::new(&options);
+    let options = call_options(call, 2, OPTIONS)?;
+    let (texts, times) = (call.texts(0)?, TimeParser::new(&options)?);
+    let syntax = JsonSyntax::new(&options)?;
     let is_of_structs = matches!(call.gives(), DataType::List(item) if matches!(item.data_type(), DataType::Struct(_)));
     let parse = |row| {
-        let value = lenient::parse::<Box<RawValue>>(texts.get(row)?, syntax).ok()?;
+        let json = texts.get(row)?;
+        let value = serde_json::from_str::<Box<RawValue>>(json).ok().filter(|_| !has_lone_surrogate(json));
+        let value = value.or_else(|| Some(RawValue::from_string(to_standard(json, syntax, None)?).unwrap()))?;
         // One object is an array of one.
         if is_of_structs && value.get().starts_with('{') { to_raw_value(&[value]).ok() } else { Some(value) }
     };
     let parsed: Vec<Option<Box<RawValue>>> = (0..call.rows).map(parse).collect();
     let rows: Vec<Option<&RawValue>> = parsed.iter().map(Option::as_deref).collect();
     let rules = Rules { times: &times, is_strict: true };
-    let is_there = |row| texts.get(row).is_some_and(|json| !json.trim().is_empty());
+    let is_there = |row| texts.get(row).is_some_and(|json| !syntax.is_blank(json));
     let values = match call.gives() {
         kind @ DataType::Struct(fields) if *kind != variant_type() => {
             structs(&rows, fields, Some((0..call.rows).map(is_there).collect()), rules)?
@@ -76,7 +79,7 @@ pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
         kind => column(&rows, kind, rules)?,
     };
     let is_whole = |row: usize| rows.get(row).copied().flatten().is_some_and(|json| is_read_whole(json, &values, row));
-    options.report_malformed(call, &values, |row| is_there(row) && !is_whole(row))
+    report_malformed(call, &options, &values, (0..call.rows).filter(|row| is_there(*row) && !is_whole(*row)).collect())
 }
 
 /// The values of all rows as a column.
@@ -89,14 +92,22 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, rules: Rules<'_>) -> Re
             // A number that does not fit becomes NULL by the cast.
             cast(&there().map(|value| value?.get().parse::<i64>().ok()).collect::<Int64Array>(), kind)?
         }
-        DataType::Float32 | DataType::Float64 => {
-            cast(&there().map(|value| double(value?)).collect::<Float64Array>(), kind)?
+        DataType::Float32 => Arc::new(there().map(|value| double::<f32>(value?)).collect::<Float32Array>()),
+        DataType::Float64 => Arc::new(there().map(|value| double::<f64>(value?)).collect::<Float64Array>()),
+        DataType::Decimal128(precision, scale) => {
+            let digits =
+                |value: &RawValue| string(value).map_or_else(|| value.get().to_owned(), |text| text.replace(',', ""));
+            let decimals: Decimal128Array =
+                there().map(|value| rounded_decimal(&digits(value?), *precision, *scale)).collect();
+            Arc::new(decimals.with_data_type(kind.clone()))
         }
-        DataType::Decimal128(..) => cast(&there().map(|value| value.map(digits)).collect::<StringArray>(), kind)?,
-        DataType::Date32 => Arc::new(there().map(|value| rules.times.date(&string(value?)?)).collect::<Date32Array>()),
-        DataType::Time64(_) | DataType::Timestamp(_, None) => {
-            rules.times.local_times(&there().map(|value| string(value?)).collect(), kind)
+        DataType::Date32 => {
+            let days = |text: String| rules.times.date(&text).or_else(|| text.parse().ok());
+            Arc::new(there().map(|value| days(string(value?)?)).collect::<Date32Array>())
         }
+        DataType::Timestamp(_, None) => Arc::new(
+            there().map(|value| rules.times.timestamp_ntz(&string(value?)?)).collect::<TimestampMicrosecondArray>(),
+        ),
         DataType::Struct(fields) if *kind == variant_type() => {
             let sorted = |value: &RawValue| Some(serde_json::from_str::<Value>(value.get()).ok()?.to_string());
             let json: StringArray = values.iter().map(|value| sorted((*value)?)).collect();
@@ -106,7 +117,7 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, rules: Rules<'_>) -> Re
         DataType::Timestamp(TimeUnit::Microsecond, name) => {
             // A number is seconds since 1970.
             let moment = |value: &RawValue| match string(value) {
-                Some(text) => rules.times.time(&text),
+                Some(text) => rules.times.timestamp(&text),
                 None => value.get().parse::<i64>().ok()?.checked_mul(MICROS_PER_SECOND),
             };
             let moments = there().map(|value| moment(value?));
@@ -175,21 +186,61 @@ fn text(value: &RawValue) -> String {
     })
 }
 
-/// The digits of a number, or what a string says. Arrow reads decimals without exponents.
-fn digits(value: &RawValue) -> String {
-    let json = value.get();
-    match json.parse::<f64>() {
-        Ok(number) if json.contains(['e', 'E']) => number.to_string(),
-        _ => string(value).unwrap_or_else(|| json.to_owned()),
+fn double<F: std::str::FromStr>(value: &RawValue) -> Option<F> {
+    match string(value).as_deref() {
+        Some(name @ ("NaN" | "Infinity" | "+Infinity" | "-Infinity")) => name.parse().ok(),
+        Some(_) => None,
+        None => value.get().parse().ok(),
     }
 }
 
-fn double(value: &RawValue) -> Option<f64> {
-    match string(value).as_deref() {
-        Some("NaN") => Some(f64::NAN),
-        Some("Infinity" | "+Infinity") => Some(f64::INFINITY),
-        Some("-Infinity") => Some(f64::NEG_INFINITY),
-        Some(_) => None,
-        None => value.get().parse().ok(),
+/// Whether no part of the JSON has become NULL for not fitting its type.
+fn is_read_whole(json: &RawValue, values: &ArrayRef, row: usize) -> bool {
+    let members = || serde_json::from_str::<Members<'_>>(json.get()).map(|members| members.0);
+    let are_whole = |items: Vec<&RawValue>, read: &ArrayRef| {
+        items.into_iter().zip(0..read.len()).all(|(item, index)| is_read_whole(item, read, index))
+    };
+    match values.data_type() {
+        _ if values.is_null(row) => json.get() == "null",
+        kind if *kind == variant_type() => true,
+        DataType::Struct(_) => members().is_ok_and(|members| {
+            let last: BTreeMap<_, _> = members.into_iter().collect();
+            let mut fields = values.as_struct().fields().iter().zip(values.as_struct().columns());
+            fields.all(|(field, column)| last.get(field.name()).is_none_or(|member| is_read_whole(member, column, row)))
+        }),
+        DataType::List(_) => {
+            serde_json::from_str(json.get()).is_ok_and(|items| are_whole(items, &values.as_list::<i32>().value(row)))
+        }
+        DataType::Map(..) => members().is_ok_and(|members| {
+            are_whole(members.iter().map(|member| member.1).collect(), values.as_map().value(row).column(1))
+        }),
+        _ => true,
+    }
+}
+
+/// The members of an object in their order.
+struct Members<'a>(Vec<(String, &'a RawValue)>);
+
+impl<'p> Deserialize<'p> for Members<'p> {
+    fn deserialize<D: Deserializer<'p>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(InOrder)
+    }
+}
+
+struct InOrder;
+
+impl<'p> Visitor<'p> for InOrder {
+    type Value = Members<'p>;
+
+    fn expecting(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object")
+    }
+
+    fn visit_map<M: MapAccess<'p>>(self, mut members: M) -> Result<Members<'p>, M::Error> {
+        let mut found = Vec::new();
+        while let Some(member) = members.next_entry()? {
+            found.push(member);
+        }
+        Ok(Members(found))
     }
 }

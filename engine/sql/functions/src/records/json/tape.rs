@@ -4,15 +4,15 @@ use std::borrow::Cow;
 
 use lake_engine_base::Result;
 
-use crate::spark::Options;
+use crate::records::Options;
 
 /// A record with more levels is malformed: parser and builders call themselves for each one.
-const MAX_DEPTH: usize = 100;
+const MAX_DEPTH: usize = 128;
 const NON_NUMBERS: [&str; 6] = ["NaN", "Infinity", "+Infinity", "-Infinity", "+INF", "-INF"];
 
 /// What is allowed beyond the standard.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Syntax {
+pub struct JsonSyntax {
     comments: bool,
     single_quotes: bool,
     unquoted_names: bool,
@@ -23,7 +23,7 @@ pub(super) struct Syntax {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Null,
     Boolean,
     Integer,
@@ -35,40 +35,40 @@ pub(super) enum Kind {
 
 /// A value on the tape. The values within it follow it.
 #[derive(Debug)]
-pub(super) struct Token<'a> {
-    pub(super) kind: Kind,
+pub(crate) struct Token<'a> {
+    pub(crate) kind: Kind,
     /// Its name in an object.
-    pub(super) name: Cow<'a, str>,
+    pub(crate) name: Cow<'a, str>,
     /// The content of a string; of any other value, its JSON as the file has it.
-    pub(super) text: Cow<'a, str>,
+    pub(crate) text: Cow<'a, str>,
     /// How many tokens are within it.
     inner: usize,
 }
 
 /// A token together with those within it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Value<'a> {
-    pub(super) token: &'a Token<'a>,
+pub(crate) struct Value<'a> {
+    pub(crate) token: &'a Token<'a>,
     inner: &'a [Token<'a>],
 }
 
 impl<'a> Value<'a> {
     /// The value with which a tape begins.
-    pub(super) fn first(tape: &'a [Token<'a>]) -> Option<Self> {
+    fn first(tape: &'a [Token<'a>]) -> Option<Self> {
         let (token, rest) = tape.split_first()?;
         Some(Self { token, inner: rest.get(..token.inner)? })
     }
 
-    pub(super) fn text(self) -> &'a str {
+    pub(crate) fn text(self) -> &'a str {
         &self.token.text
     }
 
-    pub(super) fn name(self) -> &'a str {
+    pub(crate) fn name(self) -> &'a str {
         &self.token.name
     }
 
     /// The items of an array, or the members of an object.
-    pub(super) fn children(self) -> impl Iterator<Item = Value<'a>> {
+    pub(crate) fn children(self) -> impl Iterator<Item = Value<'a>> {
         let mut rest = self.inner;
         std::iter::from_fn(move || {
             let child = Self::first(rest)?;
@@ -78,7 +78,7 @@ impl<'a> Value<'a> {
     }
 
     /// The rows of a record: an object, or the objects of an array. `None` for anything else.
-    pub(super) fn rows(self) -> Option<impl Iterator<Item = Value<'a>>> {
+    pub(crate) fn rows(self) -> Option<impl Iterator<Item = Value<'a>>> {
         let is_object = self.token.kind == Kind::Object;
         let has_objects = self.token.kind == Kind::Array && self.children().all(|item| item.token.kind == Kind::Object);
         let rows = is_object.then_some(self).into_iter().chain(self.children().take_while(move |_| has_objects));
@@ -86,8 +86,21 @@ impl<'a> Value<'a> {
     }
 }
 
-impl Syntax {
-    pub(super) fn new(options: &Options) -> Result<Self> {
+impl JsonSyntax {
+    /// That of functions without options, such as `json_array_length`.
+    pub(crate) const WITHOUT_OPTIONS: Self = Self {
+        comments: false,
+        single_quotes: true,
+        unquoted_names: false,
+        leading_zeros: false,
+        non_numbers: false,
+        any_escape: false,
+        control_characters: true,
+    };
+
+    /// # Errors
+    /// `invalid-job` (code `file-option`) for a flag that is neither true nor false.
+    pub fn new(options: &Options) -> Result<Self> {
         Ok(Self {
             comments: options.flag("allowComments", false)?,
             single_quotes: options.flag("allowSingleQuotes", true)?,
@@ -99,30 +112,27 @@ impl Syntax {
         })
     }
 
-    /// Appends the first value of a record, and returns its place; `None` when it is no JSON. Like Spark, it does not look at what
-    /// follows the value.
-    pub(super) fn parse<'a>(self, record: &'a str, tape: &mut Vec<Token<'a>>) -> Option<usize> {
-        let start = tape.len();
-        let outcome = Parser { syntax: self, rest: record }.value(Cow::Borrowed(""), 0, tape);
-        if outcome.is_none() {
-            tape.truncate(start);
-        }
-        outcome.map(|()| start)
+    /// The first value of a record, which replaces what the tape has; `None` when it is no JSON. Like Spark, it does not look at
+    /// what follows the value.
+    pub(crate) fn parse<'t, 'a>(self, record: &'a str, tape: &'t mut Vec<Token<'a>>) -> Option<Value<'t>> {
+        tape.clear();
+        Parser { syntax: self, rest: record }.value(Cow::Borrowed(""), 0, tape)?;
+        Value::first(tape)
     }
 
     /// Whether a record has only blanks and comments.
-    pub(super) fn is_blank(self, record: &str) -> bool {
+    pub fn is_blank(self, record: &str) -> bool {
         Parser { syntax: self, rest: record }.peek().is_none()
     }
 
     /// Whether a string stands for NaN or an infinity.
-    pub(super) fn is_non_number(self, text: &str) -> bool {
+    pub(crate) fn is_non_number(self, text: &str) -> bool {
         self.non_numbers && NON_NUMBERS.contains(&text)
     }
 }
 
 struct Parser<'a> {
-    syntax: Syntax,
+    syntax: JsonSyntax,
     rest: &'a str,
 }
 

@@ -4,42 +4,41 @@ use std::ops::Range;
 
 use lake_engine_base::Result;
 
-use crate::spark::Options;
-use crate::spark::text::LineEnd;
+use crate::records::{LineEnd, Options};
 
 /// The characters with a meaning.
 #[derive(Debug)]
-pub(super) struct Syntax {
-    pub(super) delimiter: Vec<u8>,
-    pub(super) quote: Option<u8>,
-    pub(super) escape: Option<u8>,
+pub struct CsvSyntax {
+    pub delimiter: Vec<u8>,
+    pub quote: Option<u8>,
+    pub escape: Option<u8>,
     /// Two quotes within quotes stand for one.
-    pub(super) doubles_quotes: bool,
-    pub(super) comment: Option<u8>,
-    pub(super) line_end: LineEnd,
-    pub(super) trims_start: bool,
-    pub(super) trims_end: bool,
+    pub doubles_quotes: bool,
+    pub comment: Option<u8>,
+    pub line_end: LineEnd,
+    pub trims_start: bool,
+    pub trims_end: bool,
     is_multiline: bool,
 }
 
 /// The fields of records, without their quotes and escapes.
 #[derive(Debug, Default)]
-pub(super) struct FieldBuffer {
+pub struct FieldBuffer {
     text: String,
     /// `None` for an empty field without quotes.
-    pub(super) ranges: Vec<Option<Range<usize>>>,
+    pub ranges: Vec<Option<Range<usize>>>,
     /// The field that is being parsed.
     value: Vec<u8>,
 }
 
 impl FieldBuffer {
-    pub(super) fn get(&self, at: usize) -> Option<&str> {
+    pub fn get(&self, at: usize) -> Option<&str> {
         self.text.get(self.ranges.get(at)?.clone()?)
     }
 }
 
-impl Syntax {
-    pub(super) fn new(options: &Options) -> Result<Self> {
+impl CsvSyntax {
+    pub fn new(options: &Options) -> Result<Self> {
         let (quote, escape) = (options.character("quote", Some(b'"'))?, options.character("escape", Some(b'\\'))?);
         Ok(Self {
             delimiter: options.delimiter()?.into_bytes(),
@@ -56,7 +55,7 @@ impl Syntax {
 
     /// Appends the fields of the first record; a blank line or a comment has none. Returns its length without and with its line
     /// end, or `None` when more bytes must be seen.
-    pub(super) fn record(&self, bytes: &[u8], is_last: bool, fields: &mut FieldBuffer) -> Option<(usize, usize)> {
+    pub fn record(&self, bytes: &[u8], is_last: bool, fields: &mut FieldBuffer) -> Option<(usize, usize)> {
         let (end, next) = self.line_end.first_line(bytes, is_last)?;
         let line = bytes.get(..end)?;
         let is_blank = line.iter().all(|byte| *byte <= b' ' && !self.is_multiline);
@@ -73,8 +72,8 @@ impl Syntax {
         (is_last || next < bytes.len()).then_some((end, next))
     }
 
-    /// Returns what follows the last field.
-    fn fields<'a>(&self, mut rest: &'a [u8], fields: &mut FieldBuffer) -> &'a [u8] {
+    /// Appends the fields of one record, and returns what follows the last one.
+    pub(crate) fn fields<'a>(&self, mut rest: &'a [u8], fields: &mut FieldBuffer) -> &'a [u8] {
         let FieldBuffer { text, ranges, value } = fields;
         loop {
             value.clear();
@@ -129,7 +128,7 @@ impl Syntax {
                     value.insert(0, quote);
                     return self.unquoted(rest, value);
                 }
-                [b'\r', b'\n', next @ ..] => (b'\n', next),
+                [b'\r', b'\n', next @ ..] if self.is_multiline => (b'\n', next),
                 [first, next @ ..] => (*first, next),
             };
             value.push(byte);

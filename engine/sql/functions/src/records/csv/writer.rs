@@ -1,10 +1,11 @@
 //! Rows as the lines of CSV that Spark writes. Pure.
 
 use lake_engine_base::Result;
-use lake_engine_files::spark::Options;
+
+use crate::records::Options;
 
 /// The options of a CSV writer.
-pub(super) struct CsvWriter {
+pub struct CsvWriter {
     delimiter: String,
     line_end: String,
     /// Spark writes NUL where the option is empty.
@@ -20,7 +21,7 @@ pub(super) struct CsvWriter {
 }
 
 impl CsvWriter {
-    pub(super) fn new(options: &Options) -> Result<Self> {
+    pub fn new(options: &Options) -> Result<Self> {
         let character =
             |name: &str, default: u8| options.character(name, Some(default)).map(|byte| byte.map_or('\0', char::from));
         Ok(Self {
@@ -39,8 +40,16 @@ impl CsvWriter {
     }
 
     /// Appends a record. As in Spark, one that would be an empty line is left out.
-    pub(super) fn write_record<'a>(&self, values: impl Iterator<Item = Option<&'a str>>, out: &mut String) {
+    pub fn write_record<'a>(&self, values: impl Iterator<Item = Option<&'a str>>, out: &mut String) {
         let start = out.len();
+        self.write_fields(values, out);
+        if out.len() > start {
+            out.push_str(&self.line_end);
+        }
+    }
+
+    /// Appends a record without its line end.
+    pub(crate) fn write_fields<'a>(&self, values: impl Iterator<Item = Option<&'a str>>, out: &mut String) {
         for (at, value) in values.enumerate() {
             if at > 0 {
                 out.push_str(&self.delimiter);
@@ -59,9 +68,6 @@ impl CsvWriter {
             } else {
                 out.push_str(text);
             }
-        }
-        if out.len() > start {
-            out.push_str(&self.line_end);
         }
     }
 

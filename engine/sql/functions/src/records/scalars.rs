@@ -8,35 +8,37 @@ use arrow::array::{ArrayRef, BooleanBuilder, PrimitiveBuilder, StringViewBuilder
 use arrow::compute::cast;
 use arrow::datatypes::{
     ArrowPrimitiveType, DataType, Date32Type, Decimal128Type, Float32Type, Float64Type, Int8Type, Int16Type, Int32Type,
-    Int64Type, TimeUnit, TimestampMicrosecondType,
+    Int64Type, Time64NanosecondType, TimeUnit, TimestampMicrosecondType,
 };
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::zone::time_of;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_functions::file_values::TimeParser;
+use lake_kernels::numerals::rounded_decimal;
 
-use super::Options;
-use crate::values;
+use super::{Options, TimeParser, types};
+use crate::times::timestamp;
+use crate::written;
 
 /// Parses values by the options of a reader.
 #[derive(Debug)]
-pub(super) struct ScalarParser {
-    pub(super) times: TimeParser,
+pub struct ScalarParser {
+    pub times: TimeParser,
     /// How the files spell NaN and the infinities, and how Rust does.
     non_numbers: [(String, &'static str); 3],
 }
 
 impl ScalarParser {
-    pub(super) fn new(options: &Options) -> Result<Self> {
+    pub fn new(options: &Options) -> Result<Self> {
         let non_numbers = [("nanValue", "NaN"), ("positiveInf", "Inf"), ("negativeInf", "-Inf")]
             .map(|(name, default)| (options.get(name).unwrap_or(default).to_owned(), default));
-        Ok(Self { times: TimeParser::new(options.times()?)?, non_numbers })
+        Ok(Self { times: TimeParser::new(options)?, non_numbers })
     }
 
     /// The column of these cells. A cell that is no value of the type is NULL, and its row is appended to `failed`.
     ///
     /// # Errors
     /// `invalid-job` (code `file-type`) for a type that is not read from strings.
-    pub(super) fn column<'a>(
+    pub fn column<'a>(
         &self,
         kind: &DataType,
         cells: impl ExactSizeIterator<Item = Option<Cow<'a, str>>>,
@@ -61,7 +63,7 @@ impl ScalarParser {
             DataType::Float32 => primitives::<Float32Type, _>(kind, cells, failed, |text| self.floating(&text)),
             DataType::Float64 => primitives::<Float64Type, _>(kind, cells, failed, |text| self.floating(&text)),
             DataType::Decimal128(precision, scale) => primitives::<Decimal128Type, _>(kind, cells, failed, |text| {
-                let parse = |digits: &str| values::decimal(digits, *precision, *scale);
+                let parse = |digits: &str| rounded_decimal(digits, *precision, *scale);
                 parse(&text).or_else(|| parse(&text.replace(',', "")))
             }),
             DataType::Date32 => primitives::<Date32Type, _>(kind, cells, failed, |text| self.times.date(&text)),
@@ -71,6 +73,11 @@ impl ScalarParser {
             DataType::Timestamp(TimeUnit::Microsecond, None) => {
                 primitives::<TimestampMicrosecondType, _>(kind, cells, failed, |text| self.times.timestamp_ntz(&text))
             }
+            DataType::Time64(TimeUnit::Nanosecond) => {
+                primitives::<Time64NanosecondType, _>(kind, cells, failed, |text| {
+                    Some(time_of(written::local(&format!("1970-01-01 {text}"))?.0) * 1_000)
+                })
+            }
             other => {
                 let message = format!("{} is not read from text: declare a string, and cast it", sql_type(other));
                 return Err(EngineError::invalid("file-type", message));
@@ -78,7 +85,26 @@ impl ScalarParser {
         })
     }
 
-    pub(super) fn floating<F: FromStr>(&self, text: &str) -> Option<F> {
+    /// The type that Spark infers for a field of CSV.
+    pub fn infer(&self, value: &str, prefers_date: bool) -> DataType {
+        match types::whole_number(value) {
+            Some(kind) => kind,
+            None if self.floating::<f64>(value).is_some() => DataType::Float64,
+            None if prefers_date && self.is_date(value) => DataType::Date32,
+            None if self.times.timestamp(value).is_some() => timestamp(),
+            None if boolean(value).is_some() => DataType::Boolean,
+            None => DataType::Utf8View,
+        }
+    }
+
+    /// Whether inference takes it for a date: by the pattern, or else as exactly `yyyy-MM-dd`.
+    pub fn is_date(&self, value: &str) -> bool {
+        if self.times.has_date_pattern() { self.times.date(value) } else { written::plain_day(value.as_bytes()) }
+            .is_some()
+    }
+
+    /// A floating-point number, also by the options for NaN and the infinities.
+    pub fn floating<F: FromStr>(&self, text: &str) -> Option<F> {
         match self.non_numbers.iter().find(|(spelling, _)| spelling == text) {
             Some((_, name)) => name.parse().ok(),
             None => java_number(text),
@@ -87,7 +113,7 @@ impl ScalarParser {
 }
 
 /// A floating-point number as Java parses it: between blanks, with a suffix `d` or `f`, and with its own words.
-pub(super) fn java_number<F: FromStr>(text: &str) -> Option<F> {
+pub fn java_number<F: FromStr>(text: &str) -> Option<F> {
     match text.trim_ascii().as_bytes() {
         [.., b'0'..=b'9' | b'.'] | b"NaN" | b"Infinity" | b"+Infinity" | b"-Infinity" => text.trim_ascii().parse().ok(),
         [.., b'0'..=b'9' | b'.', b'd' | b'D' | b'f' | b'F'] => {
@@ -97,12 +123,15 @@ pub(super) fn java_number<F: FromStr>(text: &str) -> Option<F> {
     }
 }
 
-pub(super) fn boolean(text: &str) -> Option<bool> {
-    values::looks_like_boolean(text).then(|| text.eq_ignore_ascii_case("true"))
+fn boolean(text: &str) -> Option<bool> {
+    [("true", true), ("false", false)]
+        .into_iter()
+        .find(|(name, _)| text.eq_ignore_ascii_case(name))
+        .map(|(_, value)| value)
 }
 
 /// As [`ScalarParser::column`], for a `kind` that `T` holds.
-pub(super) fn primitives<T: ArrowPrimitiveType, C>(
+fn primitives<T: ArrowPrimitiveType, C>(
     kind: &DataType,
     cells: impl ExactSizeIterator<Item = Option<C>>,
     failed: &mut Vec<usize>,
@@ -113,7 +142,7 @@ pub(super) fn primitives<T: ArrowPrimitiveType, C>(
     Arc::new(builder.finish())
 }
 
-pub(super) fn parse_each<C, V>(
+fn parse_each<C, V>(
     cells: impl Iterator<Item = Option<C>>,
     failed: &mut Vec<usize>,
     parse: impl Fn(C) -> Option<V>,

@@ -1,68 +1,13 @@
-//! The format and the options that a program gives a reader or writer. Pure.
+//! The options of a reader or writer, or of a function such as `from_csv`. Pure.
 
 use std::collections::BTreeMap;
 
-use arrow::datatypes::{DataType, Schema};
 use chrono::NaiveDate;
-use encoding_rs::Encoding;
-use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_functions::file_values::TimeOptions;
-use lake_engine_functions::legacy_pattern_prefix;
 use serde::{Deserialize, Serialize};
 
-use crate::encoding;
-
-/// A format of plain files.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Format {
-    /// Separated values.
-    Csv,
-    /// A JSON value on each line, or in each file.
-    Json,
-    /// Apache Parquet.
-    Parquet,
-    /// Lines as one column of strings.
-    Text,
-}
-
-impl Format {
-    /// The format with this name, in any case of letters.
-    pub fn parse(name: &str) -> Option<Self> {
-        [Self::Csv, Self::Json, Self::Parquet, Self::Text]
-            .into_iter()
-            .find(|format| name.eq_ignore_ascii_case(format.name()))
-    }
-
-    /// Spark's name.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Csv => "csv",
-            Self::Json => "json",
-            Self::Parquet => "parquet",
-            Self::Text => "text",
-        }
-    }
-
-    /// Refuses columns that such files cannot hold.
-    ///
-    /// # Errors
-    /// `invalid-job` (code `file-type`).
-    pub fn check_columns(self, columns: &Schema) -> Result<()> {
-        let fits = |at: usize, kind: &DataType| match self {
-            Self::Csv => !kind.is_nested(),
-            Self::Text => at == 0 && matches!(kind, DataType::Utf8 | DataType::Utf8View),
-            Self::Json | Self::Parquet => true,
-        };
-        let misfit = columns.fields().iter().enumerate().find(|(at, field)| !fits(*at, field.data_type()));
-        let Some((_, field)) = misfit else { return Ok(()) };
-        let remedy = if self == Self::Text { "use a single string column" } else { "use JSON or Parquet" };
-        let (name, kind) = (field.name(), sql_type(field.data_type()));
-        let message = format!("{} files cannot hold column '{name}' of type {kind}: {remedy}", self.name());
-        Err(EngineError::invalid("file-type", message))
-    }
-}
+use crate::legacy_pattern_prefix;
 
 /// What becomes of a read that Spark refuses and a shared gateway accepts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -164,32 +109,19 @@ impl Options {
         }
     }
 
-    /// The declared encoding.
-    pub fn encoding(&self) -> Result<Option<&'static Encoding>> {
-        self.get("encoding").or(self.get("charset")).map(encoding::named).transpose()
-    }
-
     /// `timeZone`, or UTC.
     pub fn zone(&self) -> Result<Zone> {
         let zone = self.get("timeZone").map_or(Some(Zone::UTC), Zone::find);
         zone.ok_or_else(|| self.invalid_value("timeZone", "a zone such as Europe/Berlin"))
     }
 
-    /// The options about dates and timestamps.
-    pub fn times(&self) -> Result<TimeOptions<'_>> {
-        Ok(TimeOptions {
-            zone: self.zone()?,
-            date: self.get("dateFormat"),
-            timestamp: self.get("timestampFormat"),
-            timestamp_ntz: self.get("timestampNTZFormat"),
-        })
-    }
-
-    pub(super) fn corrupt_column(&self) -> &str {
+    /// The column that gets the text of malformed records.
+    pub fn corrupt_column(&self) -> &str {
         self.get("columnNameOfCorruptRecord").unwrap_or("_corrupt_record")
     }
 
-    pub(super) fn is_lenient(&self) -> bool {
+    /// Whether [`Strictness::Lenient`] holds.
+    pub fn is_lenient(&self) -> bool {
         self.strictness == Strictness::Lenient
     }
 }

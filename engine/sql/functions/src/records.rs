@@ -1,0 +1,52 @@
+//! Records of CSV and JSON as Spark parses and writes them: one implementation for `spark.read` and for functions such as
+//! `from_json`. Pure.
+//!
+//! Never here: files, and the guesses that jobs make about theirs.
+
+mod csv;
+pub(crate) mod json;
+mod line_end;
+mod options;
+pub mod scalars;
+mod times;
+pub mod types;
+
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, AsArray, RecordBatch, StringArray, StructArray};
+use datafusion::error::Result;
+use lake_engine_base::zone::Zone;
+
+pub use self::csv::{CsvSyntax, CsvValues, CsvWriter, FieldBuffer};
+pub use self::json::{DecodedJson, InferredType, JsonDecoder, JsonInference, JsonOrigin, JsonSyntax};
+pub use self::line_end::LineEnd;
+pub use self::options::{Options, Strictness};
+pub use self::times::TimeParser;
+pub(crate) use self::times::TimeWriter;
+use crate::json::write::write_lines;
+use crate::string_casts;
+
+/// The values of a column as CSV has them, without quotes.
+///
+/// # Errors
+/// For an invalid pattern, or a timestamp out of range.
+pub fn csv_strings(column: &ArrayRef, options: &Options) -> Result<StringArray> {
+    TimeWriter::new(options)?.texts(column)
+}
+
+/// The values of a column as a cast to string gives them.
+///
+/// # Errors
+/// For a type without such a cast.
+pub fn cast_strings(column: &ArrayRef, zone: Zone) -> Result<StringArray> {
+    Ok(string_casts::written(column, &zone.to_string())?.as_string::<i32>().clone())
+}
+
+/// One JSON object for each row, followed by `line_end`. With `keeps_nulls`, fields that are NULL are written, too.
+///
+/// # Errors
+/// As [`csv_strings`].
+pub fn json_lines(rows: &RecordBatch, options: &Options, keeps_nulls: bool, line_end: &str) -> Result<String> {
+    let objects: ArrayRef = Arc::new(StructArray::from(rows.clone()));
+    write_lines(&objects, TimeWriter::new(options)?, keeps_nulls, line_end)
+}

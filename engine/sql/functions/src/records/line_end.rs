@@ -1,0 +1,48 @@
+//! The ends of lines, as Hadoop finds them. Pure.
+
+use lake_engine_base::Result;
+use memchr::{memchr2, memmem};
+
+use super::Options;
+
+/// What ends a line.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LineEnd {
+    /// `\n`, `\r\n` or `\r`.
+    Usual,
+    Custom(Vec<u8>),
+    EndOfFile,
+}
+
+impl LineEnd {
+    /// By the option `lineSep`.
+    pub fn new(options: &Options) -> Result<Self> {
+        Ok(match options.line_separator()? {
+            // Files with carriage returns alone arrive with line feeds.
+            None | Some("\r") => Self::Usual,
+            Some(separator) => Self::Custom(separator.into()),
+        })
+    }
+
+    /// The length of the first line without and with its end. `None` when more bytes must be seen.
+    pub fn first_line(&self, bytes: &[u8], is_last: bool) -> Option<(usize, usize)> {
+        let end = match self {
+            Self::Usual => memchr2(b'\n', b'\r', bytes),
+            Self::Custom(separator) => memmem::find(bytes, separator),
+            Self::EndOfFile => None,
+        };
+        let end = end.unwrap_or(bytes.len());
+        let next = end + self.length_at(bytes.get(end..)?);
+        (is_last || next < bytes.len()).then_some((end, next))
+    }
+
+    /// The length of the line end with which the bytes begin, or 0.
+    pub fn length_at(&self, bytes: &[u8]) -> usize {
+        match (self, bytes) {
+            (Self::Usual, [b'\r', b'\n', ..]) => 2,
+            (Self::Usual, [b'\r' | b'\n', ..]) => 1,
+            (Self::Custom(separator), _) if bytes.starts_with(separator) => separator.len(),
+            _ => 0,
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! Dates and timestamps in records, by the patterns of the options. Pure.
+
+use arrow::array::{Array, ArrayRef, AsArray, StringArray};
+use arrow::compute::cast;
+use arrow::datatypes::{DataType, TimestampMicrosecondType};
+use datafusion::common::exec_err;
+use datafusion::error::Result;
+use lake_engine_base::zone::{Zone, day_of};
+
+use super::Options;
+use crate::pattern::Pattern;
+use crate::times::timestamp;
+use crate::{string_casts, written};
+
+/// Parses dates and timestamps by patterns, or else as casts do.
+#[derive(Debug)]
+pub struct TimeParser {
+    zone: Zone,
+    date: Option<Pattern>,
+    timestamp: Option<Pattern>,
+    timestamp_ntz: Option<Pattern>,
+}
+
+impl TimeParser {
+    /// # Errors
+    /// For an invalid pattern.
+    pub fn new(options: &Options) -> Result<Self> {
+        Ok(Self {
+            zone: options.zone()?,
+            date: options.get("dateFormat").map(Pattern::new).transpose()?,
+            timestamp: options.get("timestampFormat").map(Pattern::new).transpose()?,
+            timestamp_ntz: options.get("timestampNTZFormat").map(Pattern::new).transpose()?,
+        })
+    }
+
+    /// Whether dates have a pattern.
+    pub fn has_date_pattern(&self) -> bool {
+        self.date.is_some()
+    }
+
+    /// Days since the epoch.
+    pub fn date(&self, text: &str) -> Option<i32> {
+        match &self.date {
+            Some(pattern) => pattern.read(text).map(|(local, _)| day_of(local)),
+            None => written::date(text),
+        }
+    }
+
+    /// Microseconds since the epoch.
+    pub fn timestamp(&self, text: &str) -> Option<i64> {
+        let (local, zone) = self.timestamp.as_ref().map_or_else(|| written::local(text), |by| by.read(text))?;
+        Some(zone.unwrap_or(self.zone).instant(local))
+    }
+
+    /// Microseconds of a wall-clock time. A string with a zone is none.
+    pub fn timestamp_ntz(&self, text: &str) -> Option<i64> {
+        let (local, zone) = self.timestamp_ntz.as_ref().map_or_else(|| written::local(text), |by| by.read(text))?;
+        zone.is_none().then_some(local)
+    }
+}
+
+/// Writes dates and times by the patterns of the options, or as ISO 8601 has them.
+#[derive(Debug)]
+pub(crate) struct TimeWriter {
+    zone: Zone,
+    date: Pattern,
+    time: Pattern,
+    /// That of times without a zone.
+    wall_clock: Pattern,
+}
+
+impl TimeWriter {
+    pub(crate) fn new(options: &Options) -> Result<Self> {
+        Ok(Self {
+            zone: options.zone()?,
+            date: Pattern::new(options.get("dateFormat").unwrap_or("yyyy-MM-dd"))?,
+            time: Pattern::new(options.get("timestampFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSSXXX"))?,
+            wall_clock: Pattern::new(options.get("timestampNTZFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSS"))?,
+        })
+    }
+
+    /// The values of a column; all but dates and times as a cast has them.
+    pub(crate) fn texts(&self, column: &ArrayRef) -> Result<StringArray> {
+        let (pattern, zone) = match column.data_type() {
+            DataType::Date32 => (&self.date, Zone::UTC),
+            DataType::Timestamp(_, None) => (&self.wall_clock, Zone::UTC),
+            DataType::Timestamp(_, Some(_)) => (&self.time, self.zone),
+            _ => return Ok(string_casts::written(column, "UTC")?.as_string::<i32>().clone()),
+        };
+        let write = |moment: i64| -> Result<String> {
+            let mut text = String::new();
+            match pattern.write(moment, &zone, &mut text) {
+                Some(()) => Ok(text),
+                None => exec_err!("a time is out of range: {moment} microseconds since 1970"),
+            }
+        };
+        let moments = cast(column, &timestamp())?;
+        moments.as_primitive::<TimestampMicrosecondType>().iter().map(|moment| moment.map(write).transpose()).collect()
+    }
+}
