@@ -10,12 +10,12 @@ mod temporal;
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::SchemaRef;
 use lake_engine_base::{EngineError, Result};
+use lake_pg_values::binary::{COPY_TRAILER, read_copy_header, read_field, read_tuple};
 use lake_proto::ErrorClass;
 
 use self::column::ColumnBuilder;
 use super::types::{Column, schema};
 
-pub(super) const SIGNATURE: &[u8] = b"PGCOPY\n\xff\r\n\0";
 /// A batch ends early when its values reach this many bytes: rows of large values must not fill the memory.
 const MAX_BATCH_BYTES: usize = 32 << 20;
 
@@ -130,86 +130,35 @@ impl Decoder {
 
     /// Reads whole rows and returns what is left.
     fn consume<'a>(&mut self, mut data: &'a [u8]) -> Result<&'a [u8]> {
-        if self.state == State::Header {
-            match header(data)? {
-                Some(left) => data = left,
-                None => return Ok(data),
-            }
+        let mut rest = data;
+        if self.state == State::Header
+            && read_copy_header(&mut rest).map_err(|error| malformed(&error.message))?.is_some()
+        {
             self.state = State::Rows;
+            data = rest;
         }
         while self.state == State::Rows {
-            let Some((count, fields)) = data.split_first_chunk::<2>() else { return Ok(data) };
-            let count = i16::from_be_bytes(*count);
-            if count == -1 {
+            if let Some(behind) = rest.strip_prefix(COPY_TRAILER) {
                 self.state = State::Ended;
-                data = fields;
+                data = behind;
                 break;
             }
-            if usize::try_from(count) != Ok(self.columns.len()) {
-                return Err(malformed(&format!("{count} fields in a row of {}", self.columns.len())));
+            let Some(mut fields) =
+                read_tuple(&mut rest, self.columns.len()).map_err(|error| malformed(&error.message))?
+            else {
+                break;
+            };
+            for (column, field) in self.columns.iter_mut().zip(self.schema.fields()) {
+                let value = read_field(&mut fields).ok_or_else(|| malformed("a row is shorter than its fields"))?;
+                column.append(value).map_err(|bad| bad_value(bad, field.name()))?;
             }
-            if !is_whole(fields, self.columns.len())? {
-                return Ok(data);
-            }
-            data = self.row(fields)?;
             self.rows += 1;
+            data = rest;
         }
-        if data.is_empty() { Ok(data) } else { Err(malformed("bytes after the trailer")) }
-    }
-
-    /// Reads the fields of one row that is there to its end.
-    fn row<'a>(&mut self, mut fields: &'a [u8]) -> Result<&'a [u8]> {
-        for (index, column) in self.columns.iter_mut().enumerate() {
-            let (value, left) = field(fields).ok_or_else(|| malformed("a row is shorter than its fields"))?;
-            fields = left;
-            if let Err(bad) = column.append(value) {
-                let name = self.schema.fields().get(index).map_or("?", |field| field.name().as_str());
-                return Err(bad_value(bad, name));
-            }
-        }
-        Ok(fields)
-    }
-}
-
-/// What follows the file header; `None` when more bytes are needed.
-fn header(data: &[u8]) -> Result<Option<&[u8]>> {
-    let Some((signature, left)) = data.split_at_checked(SIGNATURE.len()) else { return Ok(None) };
-    if signature != SIGNATURE {
-        return Err(malformed("no COPY signature"));
-    }
-    let Some((flags, left)) = left.split_first_chunk::<4>() else { return Ok(None) };
-    if u32::from_be_bytes(*flags) & 0xffff_0000 != 0 {
-        return Err(malformed("unknown critical flags"));
-    }
-    let Some((extension, left)) = left.split_first_chunk::<4>() else { return Ok(None) };
-    let extension = usize::try_from(u32::from_be_bytes(*extension)).map_err(|_| malformed("a large header"))?;
-    Ok(left.get(extension..))
-}
-
-/// Whether all fields of a row are there.
-fn is_whole(mut data: &[u8], fields: usize) -> Result<bool> {
-    for _ in 0..fields {
-        let Some((length, left)) = data.split_first_chunk::<4>() else { return Ok(false) };
-        let length = match i32::from_be_bytes(*length) {
-            -1 => 0,
-            length => usize::try_from(length).map_err(|_| malformed("a negative length"))?,
-        };
-        match left.get(length..) {
-            Some(left) => data = left,
-            None => return Ok(false),
-        }
-    }
-    Ok(true)
-}
-
-/// A length-prefixed value (`None` for NULL) and what follows it.
-fn field(data: &[u8]) -> Option<(Option<&[u8]>, &[u8])> {
-    let (length, left) = data.split_first_chunk::<4>()?;
-    match i32::from_be_bytes(*length) {
-        -1 => Some((None, left)),
-        length => {
-            let (value, left) = left.split_at_checked(usize::try_from(length).ok()?)?;
-            Some((Some(value), left))
+        if self.state == State::Ended && !data.is_empty() {
+            Err(malformed("bytes after the trailer"))
+        } else {
+            Ok(data)
         }
     }
 }

@@ -1,10 +1,11 @@
-//! PostgreSQL 15's types with their text forms, casts, operators and functions, over single values. Pure.
+//! PostgreSQL 15's types with their text and binary forms, casts, operators and functions, over single values. Pure.
 //!
 //! A [`Function`] has a signature as in PostgreSQL's catalogue, and [`choose`] finds the one that a call means.
 //!
 //! Never here: Arrow, plans, SQL's grammar, the catalogue of a warehouse.
 
 mod arrays;
+pub mod binary;
 mod calendar;
 #[cfg(test)]
 mod cases;

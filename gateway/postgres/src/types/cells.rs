@@ -15,17 +15,16 @@ use bytes::{BufMut, BytesMut};
 use lake_engine_base::EngineError;
 use lake_engine_pg_functions::{UNCONSTRAINED_NUMERIC, is_wrapped};
 use lake_gateway_base::problem::Problem;
+use lake_pg_values::binary::{
+    EPOCH_DAYS, EPOCH_MICROS, JSONB_VERSION, NULL_LENGTH, numeric, set_length, write_array_header,
+};
 use lake_pg_values::{Interval, Value, Zone};
 use pgwire::api::Type;
 
-use super::scalars::{DAYS_TO_2000, JSONB_VERSION, MICROS_TO_2000};
-use super::{json, kinds, numeric, scalars};
+use super::scalars::problem;
+use super::{json, kinds, scalars};
 
 const NANOS_PER_MICRO: i64 = 1_000;
-/// What stands in place of a value's length when there is none.
-pub(super) const NULL_LENGTH: i32 = -1;
-/// Arrays begin at 1.
-const FIRST_INDEX: i32 = 1;
 
 /// A column.
 #[derive(Debug)]
@@ -254,21 +253,23 @@ impl Cells {
             Values::Int8(values) => out.put_i64(values.value(row)),
             Values::Float4(values) => out.put_f32(values.value(row)),
             Values::Float8(values) => out.put_f64(values.value(row)),
-            Values::Numeric(values) => numeric::binary(&values.value_as_string(row), out)?,
-            Values::UnconstrainedNumeric(values) => numeric::binary(trimmed(&values.value_as_string(row)), out)?,
+            Values::Numeric(values) => numeric::write(&values.value_as_string(row), out).map_err(problem)?,
+            Values::UnconstrainedNumeric(values) => {
+                numeric::write(trimmed(&values.value_as_string(row)), out).map_err(problem)?
+            }
             Values::TextForm { texts, wire } => binary_of_text(texts.value(row), wire, out)?,
             Values::Object { ids, .. } => out.put_i32(ids.value(row)),
-            Values::WideNumeric(values) => numeric::binary(&values.value_as_string(row), out)?,
+            Values::WideNumeric(values) => numeric::write(&values.value_as_string(row), out).map_err(problem)?,
             Values::Text(values) => out.put_slice(values.value(row).as_bytes()),
             Values::Bytes(values) => out.put_slice(values.value(row)),
             Values::Date(values) => out.put_i32(match values.value(row) {
                 infinity @ (i32::MIN | i32::MAX) => infinity,
-                days => days.checked_sub(DAYS_TO_2000).ok_or_else(early)?,
+                days => days.checked_sub(EPOCH_DAYS).ok_or_else(early)?,
             }),
             Values::Time(values) => out.put_i64(values.value(row)),
             Values::Timestamp(values) | Values::Instant(values) => out.put_i64(match values.value(row) {
                 infinity @ (i64::MIN | i64::MAX) => infinity,
-                micros => micros.checked_sub(MICROS_TO_2000).ok_or_else(early)?,
+                micros => micros.checked_sub(EPOCH_MICROS).ok_or_else(early)?,
             }),
             Values::Interval(values) => {
                 let IntervalMonthDayNano { months, days, nanoseconds } = values.value(row);
@@ -317,7 +318,7 @@ fn trimmed(decimal: &str) -> &str {
 
 fn binary_of_text(text: &str, wire: &Type, out: &mut BytesMut) -> Result<(), Problem> {
     match *wire {
-        Type::NUMERIC => numeric::binary(text, out)?,
+        Type::NUMERIC => numeric::write(text, out).map_err(problem)?,
         Type::UUID => {
             let wrong = |_| Problem::new("22P02", format!("invalid input syntax for type uuid: \"{text}\""));
             out.put_slice(uuid::Uuid::try_parse(text).map_err(wrong)?.as_bytes());
@@ -348,16 +349,8 @@ fn binary_array(
         lengths.push(first.len());
         (items, rows) = (inner.as_ref(), first.start..first.start + first.len() * rows.len());
     }
-    if rows.is_empty() {
-        lengths.clear();
-    }
-    out.put_i32(i32::try_from(lengths.len()).map_err(|_| too_large())?);
-    out.put_i32(i32::from(rows.clone().any(|row| items.is_null(row))));
-    out.put_u32(element.oid());
-    for length in lengths {
-        out.put_i32(i32::try_from(length).map_err(|_| too_large())?);
-        out.put_i32(FIRST_INDEX);
-    }
+    write_array_header(&lengths, rows.clone().any(|row| items.is_null(row)), element.oid(), out)
+        .ok_or_else(too_large)?;
     rows.try_for_each(|row| items.sized_binary(row, zone, out))
 }
 
@@ -368,13 +361,8 @@ pub(super) fn sized(
 ) -> Result<(), Problem> {
     let begin = out.len();
     out.put_i32(0);
-    let end = out.len();
     write(out)?;
-    let length = i32::try_from(out.len() - end).map_err(|_| too_large())?;
-    if let Some(place) = out.get_mut(begin..end) {
-        place.copy_from_slice(&length.to_be_bytes());
-    }
-    Ok(())
+    out.get_mut(begin..).and_then(set_length).ok_or_else(too_large)
 }
 
 fn too_large() -> Problem {

@@ -4,17 +4,17 @@ use datafusion::common::ScalarValue;
 use lake_engine_base::EngineError;
 use lake_engine_pg_functions::{arrow_type, to_scalar};
 use lake_gateway_base::problem::Problem;
+use lake_pg_values::binary::{
+    EPOCH_DAYS, EPOCH_MICROS, JSONB_VERSION, numeric, read_array_header, read_bytes, read_field, read_int4,
+};
 use lake_pg_values::{Interval, Settings, Type as ValueType, Value};
 use pgwire::api::Type;
 use pgwire::api::results::FieldFormat;
 
 use super::kinds::element_of;
-use super::numeric;
-use super::scalars::{DAYS_TO_2000, JSONB_VERSION, MICROS_TO_2000, problem};
+use super::scalars::problem;
 
 const MICROS_PER_DAY: i64 = 86_400_000_000;
-/// As in PostgreSQL.
-const MAX_DIMENSIONS: usize = 6;
 
 /// The value of a parameter of the type that client and gateway have agreed on. One in the text format stays a string, which
 /// the statement reads as a value of its type.
@@ -46,7 +46,7 @@ pub(crate) fn binary_value(bytes: &[u8], wire: &Type) -> Result<Value, Problem> 
     let of = value_type(wire)?;
     let parse = |text: &str| Value::parse(text, &of, &Settings::default()).map_err(problem);
     match of {
-        ValueType::Numeric => parse(&numeric::text(bytes)?),
+        ValueType::Numeric => parse(&numeric::read_text(bytes).map_err(problem)?),
         ValueType::Jsonb => parse(text(bytes.strip_prefix(&[JSONB_VERSION]).ok_or_else(|| wrong_bytes(wire))?)?),
         ValueType::Text | ValueType::Char | ValueType::Json | ValueType::Unknown => parse(text(bytes)?),
         ValueType::Bytea => Ok(Value::Bytea(bytes.to_vec())),
@@ -64,47 +64,36 @@ fn of_fixed_size(mut bytes: &[u8], of: &ValueType) -> Option<Value> {
     let rest = &mut bytes;
     let since_1970 = |micros: i64| match micros {
         i64::MIN | i64::MAX => Some(micros),
-        _ => micros.checked_add(MICROS_TO_2000),
+        _ => micros.checked_add(EPOCH_MICROS),
     };
     let value = match of {
-        ValueType::Bool => Value::Bool(take::<1>(rest)? != [0]),
-        ValueType::Int2 => Value::Int(i16::from_be_bytes(take(rest)?).into()),
-        ValueType::Int4 | ValueType::Object(_) => Value::Int(int4(rest)?.into()),
-        ValueType::Int8 => Value::Int(int8(rest)?),
-        ValueType::Float4 => Value::Float4(f32::from_be_bytes(take(rest)?)),
-        ValueType::Float8 => Value::Float8(f64::from_be_bytes(take(rest)?)),
-        ValueType::Date => Value::Date(match int4(rest)? {
+        ValueType::Bool => Value::Bool(read_bytes::<1>(rest)? != [0]),
+        ValueType::Int2 => Value::Int(i16::from_be_bytes(read_bytes(rest)?).into()),
+        ValueType::Int4 | ValueType::Object(_) => Value::Int(read_int4(rest)?.into()),
+        ValueType::Int8 => Value::Int(read_int8(rest)?),
+        ValueType::Float4 => Value::Float4(f32::from_be_bytes(read_bytes(rest)?)),
+        ValueType::Float8 => Value::Float8(f64::from_be_bytes(read_bytes(rest)?)),
+        ValueType::Date => Value::Date(match read_int4(rest)? {
             infinity @ (i32::MIN | i32::MAX) => infinity,
-            days => days.checked_add(DAYS_TO_2000)?,
+            days => days.checked_add(EPOCH_DAYS)?,
         }),
-        ValueType::Time => Value::Time(int8(rest).filter(|micros| (0..=MICROS_PER_DAY).contains(micros))?),
-        ValueType::Timestamp => Value::Timestamp(since_1970(int8(rest)?)?),
-        ValueType::TimestampTz => Value::TimestampTz(since_1970(int8(rest)?)?),
+        ValueType::Time => Value::Time(read_int8(rest).filter(|micros| (0..=MICROS_PER_DAY).contains(micros))?),
+        ValueType::Timestamp => Value::Timestamp(since_1970(read_int8(rest)?)?),
+        ValueType::TimestampTz => Value::TimestampTz(since_1970(read_int8(rest)?)?),
         ValueType::Interval => {
-            Value::Interval(Interval { micros: int8(rest)?, days: int4(rest)?, months: int4(rest)? })
+            Value::Interval(Interval { micros: read_int8(rest)?, days: read_int4(rest)?, months: read_int4(rest)? })
         }
-        ValueType::Uuid => Value::Uuid(u128::from_be_bytes(take(rest)?)),
+        ValueType::Uuid => Value::Uuid(u128::from_be_bytes(read_bytes(rest)?)),
         _ => return None,
     };
     rest.is_empty().then_some(value)
 }
 
 fn array(mut bytes: &[u8], element: &Type) -> Result<Value, Problem> {
-    let lengths = dimensions(&mut bytes).ok_or_else(|| wrong_bytes(element))?;
+    let lengths = read_array_header(&mut bytes).ok_or_else(|| wrong_bytes(element))?;
     let is_empty = lengths.is_empty() || lengths.contains(&0);
     let value = if is_empty { Value::Array(Vec::new()) } else { items(&mut bytes, &lengths, element)? };
     if bytes.is_empty() { Ok(value) } else { Err(wrong_bytes(element)) }
-}
-
-/// The length of each dimension, from the head of an array.
-fn dimensions(rest: &mut &[u8]) -> Option<Vec<usize>> {
-    let count = usize::try_from(int4(rest)?).ok().filter(|count| *count <= MAX_DIMENSIONS)?;
-    let (_has_nulls, _element) = (int4(rest)?, int4(rest)?);
-    let length = |_| {
-        let (length, _first) = (int4(rest)?, int4(rest)?);
-        usize::try_from(length).ok()
-    };
-    (0..count).map(length).collect()
 }
 
 /// No length is 0, so each value takes bytes of the message.
@@ -112,25 +101,11 @@ fn items(rest: &mut &[u8], lengths: &[usize], element: &Type) -> Result<Value, P
     if let Some((length, inner)) = lengths.split_first() {
         return (0..*length).map(|_| items(rest, inner, element)).collect::<Result<_, _>>().map(Value::Array);
     }
-    let size = int4(rest).ok_or_else(|| wrong_bytes(element))?;
-    let Ok(size) = usize::try_from(size) else { return Ok(Value::Null) };
-    let (item, behind) = rest.split_at_checked(size).ok_or_else(|| wrong_bytes(element))?;
-    *rest = behind;
-    binary_value(item, element)
+    read_field(rest).ok_or_else(|| wrong_bytes(element))?.map_or(Ok(Value::Null), |item| binary_value(item, element))
 }
 
-fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
-    let (first, behind) = rest.split_first_chunk()?;
-    *rest = behind;
-    Some(*first)
-}
-
-fn int4(rest: &mut &[u8]) -> Option<i32> {
-    take(rest).map(i32::from_be_bytes)
-}
-
-fn int8(rest: &mut &[u8]) -> Option<i64> {
-    take(rest).map(i64::from_be_bytes)
+fn read_int8(rest: &mut &[u8]) -> Option<i64> {
+    read_bytes(rest).map(i64::from_be_bytes)
 }
 
 fn text(bytes: &[u8]) -> Result<&str, Problem> {

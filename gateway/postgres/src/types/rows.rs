@@ -7,11 +7,12 @@ use bytes::{BufMut, BytesMut};
 use lake_engine_base::EngineError;
 use lake_gateway_base::problem::Problem;
 use lake_pg_values::Zone;
+use lake_pg_values::binary::NULL_LENGTH;
 use pgwire::api::portal::Format;
 use pgwire::api::results::{FieldFormat, FieldInfo};
 use pgwire::messages::data::DataRow;
 
-use super::cells::{Cells, NULL_LENGTH, sized};
+use super::cells::{Cells, sized};
 use super::kinds;
 
 /// What rows are cut off of: as large as what is sent at once.

@@ -11,6 +11,7 @@ use futures::stream::{BoxStream, try_unfold};
 use futures::{Stream, StreamExt as _};
 use lake_gateway_base::interrupts::Interrupts;
 use lake_gateway_base::problem::Problem;
+use lake_pg_values::binary::{COPY_HEADER, COPY_TRAILER};
 use pgwire::error::{PgWireError, PgWireResult};
 use pgwire::messages::copy::CopyData;
 
@@ -19,10 +20,6 @@ use crate::connection::answer::Rows;
 use crate::statement::copy::Format;
 use crate::types::Zone;
 use crate::types::cells::Cells;
-
-/// What a file in binary begins with: a signature, no flags, nothing more.
-const BINARY_BEGIN: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
-const BINARY_END: &[u8] = &[0xff, 0xff];
 
 /// The protocol's number of a format.
 pub(super) fn code(format: &Format) -> i8 {
@@ -39,7 +36,7 @@ pub(super) fn lines(
 ) -> impl Stream<Item = PgWireResult<CopyData>> + Send + 'static {
     copied.store(0, Ordering::Relaxed);
     let names: Vec<String> = rows.columns.fields().iter().map(|field| field.name().clone()).collect();
-    let (begin, end) = (begin(&format, &names), if format == Format::Binary { BINARY_END } else { &[] });
+    let (begin, end) = (begin(&format, &names), if format == Format::Binary { COPY_TRAILER } else { &[] });
     let schema = Arc::clone(&rows.columns);
     let encode = move |batch: &RecordBatch| {
         let (mut lines, format) = (Lines::of(batch, &schema)?, format.clone());
@@ -126,7 +123,7 @@ impl Lines {
 fn begin(format: &Format, names: &[String]) -> BytesMut {
     let mut out = BytesMut::new();
     match format {
-        Format::Binary => out.put_slice(BINARY_BEGIN),
+        Format::Binary => out.put_slice(COPY_HEADER),
         Format::Text { has_header: true, .. } | Format::Csv { has_header: true, .. } => {
             let mut format = format.clone();
             if let Format::Csv { quotes_all, .. } = &mut format {

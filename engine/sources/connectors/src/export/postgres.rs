@@ -32,6 +32,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_postgres::{Session, connected, get};
 use lake_engine_stores::Stores;
 use lake_job::{ExportMode, PostgresTarget};
+use lake_pg_values::binary::{COPY_HEADER, COPY_TRAILER};
 use lake_proto::{ErrorClass, point};
 
 use self::changes::Changes;
@@ -355,12 +356,12 @@ impl Transfer<'_> {
         let sink = self.session.client().copy_in::<str, Bytes>(&copy).await.map_err(failed)?;
         let mut sink = pin!(sink);
         let mut sent = Sent::default();
-        let mut buffer = encode::HEADER.to_vec();
+        let mut buffer = COPY_HEADER.to_vec();
         loop {
             let batch = rows.next().await.transpose()?;
             match &batch {
                 Some(batch) => encode::encode(batch, &wires, &mut buffer)?,
-                None => buffer.extend_from_slice(encode::TRAILER),
+                None => buffer.extend_from_slice(COPY_TRAILER),
             }
             if batch.is_some() && buffer.len() < MESSAGE_BYTES {
                 continue;

@@ -12,10 +12,11 @@ use arrow::datatypes::{
     ArrowPrimitiveType, Date32Type, Field, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type,
     TimestampMicrosecondType,
 };
+use lake_pg_values::binary::{JSONB_VERSION, read_array_header, read_field};
 use uuid::Uuid;
 
 use super::super::types::Wire;
-use super::{Bad, field, numeric, temporal};
+use super::{Bad, numeric, temporal};
 
 /// One growing column.
 pub(super) struct ColumnBuilder {
@@ -157,7 +158,7 @@ impl ColumnBuilder {
             }
             Values::Text(texts) | Values::Bytea(texts) => texts.push(value)?,
             Values::Jsonb(texts) => match value.split_first() {
-                Some((1, text)) => texts.push(text)?,
+                Some((&JSONB_VERSION, text)) => texts.push(text)?,
                 _ => return Err(Bad::Malformed("jsonb of an unknown version")),
             },
             Values::List { ends, elements } => {
@@ -211,26 +212,17 @@ impl Texts {
 }
 
 /// The elements of a binary array value; their number.
-fn append_elements(value: &[u8], elements: &mut ColumnBuilder) -> Result<i32, Bad> {
+fn append_elements(mut value: &[u8], elements: &mut ColumnBuilder) -> Result<i32, Bad> {
     const SHORT: Bad = Bad::Malformed("an array that is shorter than its header says");
-    let (dimensions, left) = value.split_first_chunk::<4>().ok_or(SHORT)?;
-    // Flags and element type are known from the column.
-    let left = left.get(8..).ok_or(SHORT)?;
-    match i32::from_be_bytes(*dimensions) {
-        0 => return Ok(0),
-        1 => {}
-        more => return Err(Bad::Value(format!("an array of {more} dimensions, and a list has one"))),
-    }
-    let (count, left) = left.split_first_chunk::<4>().ok_or(SHORT)?;
-    let count = i32::from_be_bytes(*count);
-    // The lower bound has no counterpart.
-    let mut left = left.get(4..).ok_or(SHORT)?;
+    let count = match read_array_header(&mut value).ok_or(SHORT)?.as_slice() {
+        [] => 0,
+        [count] => *count,
+        more => return Err(Bad::Value(format!("an array of {} dimensions, and a list has one", more.len()))),
+    };
     for _ in 0..count {
-        let (element, next) = field(left).ok_or(SHORT)?;
-        elements.append(element)?;
-        left = next;
+        elements.append(read_field(&mut value).ok_or(SHORT)?)?;
     }
-    if left.is_empty() && count >= 0 { Ok(count) } else { Err(SHORT) }
+    i32::try_from(count).ok().filter(|_| value.is_empty()).ok_or(SHORT)
 }
 
 #[inline]

@@ -1,13 +1,12 @@
 //! Dates and times: PostgreSQL counts from 2000, Arrow from 1970; PostgreSQL has infinity, Arrow has not. Pure.
 
+use lake_pg_values::binary::{EPOCH_DAYS, EPOCH_MICROS};
+
 use super::Bad;
 
 /// Length of `HH:MM:SS.ffffff`.
 pub(super) const TIME_LENGTH: usize = 15;
 
-/// From 1970-01-01 to 2000-01-01.
-const EPOCH_DAYS: i32 = 10_957;
-const EPOCH_MICROS: i64 = 946_684_800_000_000;
 const DAY_MICROS: i64 = 86_400_000_000;
 
 /// Days since 1970 of days since 2000.

@@ -35,7 +35,7 @@ fn array(dimensions: i32, elements: &[Vec<u8>]) -> Vec<u8> {
 }
 
 fn copy(rows: &[[Vec<u8>; 3]]) -> Vec<u8> {
-    let mut bytes = [SIGNATURE, &[0; 8]].concat();
+    let mut bytes = lake_pg_values::binary::COPY_HEADER.to_vec();
     for row in rows {
         bytes.extend(3_i16.to_be_bytes());
         bytes.extend(row.concat());

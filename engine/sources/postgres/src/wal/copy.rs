@@ -13,12 +13,10 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::projection::ProjectionExec;
 use lake_job::change;
 use lake_macros::async_impl;
+use lake_pg_values::binary::EPOCH_MICROS;
 
 use super::rows::Clock;
 use crate::PostgresProvider;
-
-/// From 1970-01-01 to 2000-01-01.
-const EPOCH_MICROS: i64 = 946_684_800_000_000;
 
 /// A relation under a snapshot, with the columns of [`lake_job::change`].
 #[derive(Debug)]

@@ -9,6 +9,7 @@ use arrow::array::RecordBatch;
 use bytes::Bytes;
 use lake_engine_base::{EngineError, Result};
 use lake_job::change;
+use lake_pg_values::binary::COPY_HEADER;
 use lake_proto::ErrorClass;
 
 pub(super) use self::chains::Chains;
@@ -17,7 +18,7 @@ pub(super) use self::duplicates::LastChange;
 use super::REMEDY;
 use super::pgoutput::{Message, Old, Relation, Tuple, Value};
 use super::text::{binary, push_field, texts};
-use crate::decode::{self, Decoder, SIGNATURE};
+use crate::decode::{self, Decoder};
 use crate::types::{Column, Wire};
 
 /// Codes of errors about changes that are in the log and cannot be applied: every run fails with them until the log is passed
@@ -382,7 +383,7 @@ impl Changes {
 
     fn decoded(&mut self) -> Result<RecordBatch> {
         let mut decoder = Decoder::new(&with_changes(&self.table.columns), self.waiting.len());
-        decoder.feed(&[SIGNATURE, &[0; 8]].concat())?;
+        decoder.feed(COPY_HEADER)?;
         self.bytes = 0;
         self.altered_after.clear();
         for change in std::mem::take(&mut self.waiting) {

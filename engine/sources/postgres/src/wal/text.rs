@@ -3,15 +3,12 @@
 //! So a row that was changed is read by the same code as one that was copied, and becomes the same row.
 
 use lake_kernels::calendar::days_from_civil;
+use lake_pg_values::binary::{EPOCH_DAYS, JSONB_VERSION, NULL_LENGTH, numeric, write_array_header};
 use uuid::Uuid;
 
 use crate::types::Wire;
 
-/// From 1970-01-01 to 2000-01-01.
-const EPOCH_DAYS: i64 = 10_957;
 const DAY_MICROS: i64 = 86_400_000_000;
-/// Of binary `numeric`.
-const NEGATIVE: u16 = 0x4000;
 
 /// The value in its binary form; `None` when the text is none of this type. `separator` stands between elements of arrays.
 pub(super) fn binary(wire: &Wire, text: &[u8], separator: u8) -> Option<Vec<u8>> {
@@ -38,48 +35,15 @@ pub(super) fn binary(wire: &Wire, text: &[u8], separator: u8) -> Option<Vec<u8>>
         Wire::Time => time(text)?.to_be_bytes().to_vec(),
         Wire::Uuid => Uuid::try_parse(text).ok()?.as_bytes().to_vec(),
         Wire::Text => text.as_bytes().to_vec(),
-        Wire::Jsonb => [&[1], text.as_bytes()].concat(),
+        Wire::Jsonb => [&[JSONB_VERSION], text.as_bytes()].concat(),
         Wire::Bytea => bytes(text)?,
         Wire::List(element) => list(element, text, separator)?,
     })
 }
 
-/// Base-10000 digits, of which the first one has the weight 10000^weight.
 fn numeric(text: &str) -> Option<Vec<u8>> {
-    let special = match text {
-        "NaN" => Some(0xc000_u16),
-        "Infinity" => Some(0xd000),
-        "-Infinity" => Some(0xf000),
-        _ => None,
-    };
-    if let Some(sign) = special {
-        return Some([[0; 2], [0; 2], sign.to_be_bytes(), [0; 2]].concat());
-    }
-    let (sign, digits) = text.strip_prefix('-').map_or((0, text), |digits| (NEGATIVE, digits));
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let is_number = |digits: &str| digits.bytes().all(|digit| digit.is_ascii_digit());
-    if whole.is_empty() || !is_number(whole) || !is_number(fraction) {
-        return None;
-    }
-    let missing = |length: usize| "000".get(..(4 - length % 4) % 4).unwrap_or_default();
-    let padded = [missing(whole.len()), whole, fraction, missing(fraction.len())].concat();
-    let groups = padded.as_bytes().chunks(4);
-    let value = |group: &[u8]| group.iter().fold(0_u16, |value, digit| value * 10 + u16::from(digit - b'0'));
-    let mut groups: Vec<u16> = groups.map(value).collect();
-    let mut weight = i16::try_from(whole.len().div_ceil(4)).ok()? - 1;
-    let zeros = groups.iter().take_while(|group| **group == 0).count();
-    groups.drain(..zeros);
-    weight = weight.checked_sub(i16::try_from(zeros).ok()?)?;
-    while groups.last() == Some(&0) {
-        groups.pop();
-    }
-    if groups.is_empty() {
-        weight = 0;
-    }
-    let (count, scale) = (u16::try_from(groups.len()).ok()?, u16::try_from(fraction.len()).ok()?);
-    let mut binary = [count.to_be_bytes(), weight.to_be_bytes(), sign.to_be_bytes(), scale.to_be_bytes()].concat();
-    binary.extend(groups.iter().flat_map(|group| group.to_be_bytes()));
-    Some(binary)
+    let mut binary = Vec::new();
+    numeric::write(text, &mut binary).ok().map(|()| binary)
 }
 
 /// Days since 2000.
@@ -120,7 +84,7 @@ fn days(text: &str, is_before_christ: bool) -> Option<i64> {
     }
     // There is no year 0: 1 BC is the one before 1.
     let year = if is_before_christ { 1 - year } else { year };
-    Some(days_from_civil(year, month, day) - EPOCH_DAYS)
+    Some(days_from_civil(year, month, day) - i64::from(EPOCH_DAYS))
 }
 
 /// Microseconds of `03:04:05.123456`.
@@ -151,14 +115,11 @@ fn list(element: &Wire, text: &str, separator: u8) -> Option<Vec<u8>> {
     let text = if text.starts_with('[') { text.split_once('=')?.1 } else { text };
     let dimensions = text.bytes().take_while(|byte| *byte == b'{').count();
     let inner = text.strip_prefix('{')?.strip_suffix('}')?;
-    // Flags and the type of the elements are not read.
-    let header = |dimensions: i32| [dimensions, 0, 0].map(i32::to_be_bytes).concat();
-    if inner.is_empty() || dimensions > 1 {
-        return Some(header(if inner.is_empty() { 0 } else { i32::try_from(dimensions).ok()? }));
-    }
-    let elements = elements(inner.as_bytes(), separator)?;
-    let mut binary = header(1);
-    binary.extend([i32::try_from(elements.len()).ok()?, 1].map(i32::to_be_bytes).concat());
+    let elements = if inner.is_empty() || dimensions > 1 { Vec::new() } else { elements(inner.as_bytes(), separator)? };
+    // The decoder reads neither the flags nor the type, and refuses several dimensions by their number.
+    let lengths = if dimensions > 1 { vec![1; dimensions] } else { vec![elements.len()] };
+    let mut binary = Vec::new();
+    write_array_header(&lengths, false, 0, &mut binary)?;
     for text in elements {
         let value = match text {
             Some(text) => Some(self::binary(element, &text, separator)?),
@@ -202,7 +163,8 @@ pub(super) fn texts(texts: &[&str]) -> Option<Option<Vec<u8>>> {
     if texts.is_empty() {
         return Some(None);
     }
-    let mut array = [1, 0, 0, i32::try_from(texts.len()).ok()?, 1].map(i32::to_be_bytes).concat();
+    let mut array = Vec::new();
+    write_array_header(&[texts.len()], false, 0, &mut array)?;
     for text in texts {
         push_field(&mut array, Some(text.as_bytes()))?;
     }
@@ -211,7 +173,7 @@ pub(super) fn texts(texts: &[&str]) -> Option<Option<Vec<u8>>> {
 
 /// Adds a value with its length before it, as rows and arrays have it; `None` when it is too long for that.
 pub(super) fn push_field(bytes: &mut Vec<u8>, value: Option<&[u8]>) -> Option<()> {
-    let length = value.map_or(Some(-1), |value| i32::try_from(value.len()).ok())?;
+    let length = value.map_or(Some(NULL_LENGTH), |value| i32::try_from(value.len()).ok())?;
     bytes.extend(length.to_be_bytes());
     bytes.extend(value.unwrap_or_default());
     Some(())

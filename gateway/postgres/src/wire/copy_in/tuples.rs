@@ -1,10 +1,10 @@
 //! The rows of COPY's binary format, from bytes that come in chunks of any size. Pure.
 
 use lake_gateway_base::problem::Problem;
+use lake_pg_values::binary::{COPY_TRAILER, read_copy_header, read_field, read_tuple};
 
 use super::lines::{MAX_ROW_BYTES, malformed, too_long};
-
-const SIGNATURE: &[u8] = b"PGCOPY\n\xff\r\n\0";
+use crate::types::scalars::problem;
 
 /// The fields of a row; `None` is NULL.
 pub(super) type Tuple<'a> = Vec<Option<&'a [u8]>>;
@@ -37,13 +37,13 @@ impl Tuples {
             let unread = self.buffer.get(self.start..).unwrap_or_default();
             let mut rest = unread;
             let next = match self.part {
-                Part::Header => take_header(&mut rest)?.then_some(Part::Rows),
+                Part::Header => read_copy_header(&mut rest).map_err(problem)?.map(|()| Part::Rows),
                 Part::Rows if rest.is_empty() => return Ok(None),
-                Part::Rows if rest.starts_with(&[0xff, 0xff]) => rest.split_off(..2).map(|_| Part::End),
-                Part::Rows => match take_tuple(&mut rest, columns)? {
-                    Some(tuple) => {
+                Part::Rows if rest.starts_with(COPY_TRAILER) => rest.split_off(..2).map(|_| Part::End),
+                Part::Rows => match read_tuple(&mut rest, columns).map_err(problem)? {
+                    Some(mut fields) => {
                         self.start += unread.len() - rest.len();
-                        return Ok(Some(tuple));
+                        return Ok(Some(std::iter::from_fn(|| read_field(&mut fields)).collect()));
                     }
                     None => None,
                 },
@@ -58,49 +58,6 @@ impl Tuples {
             }
         }
     }
-}
-
-/// Whether all of it is there.
-fn take_header(rest: &mut &[u8]) -> Result<bool, Problem> {
-    if rest.iter().zip(SIGNATURE).any(|(found, expected)| found != expected) {
-        return Err(malformed("COPY file signature not recognized"));
-    }
-    let (Some(_), Some(flags), Some(extension)) = (rest.split_off(..SIGNATURE.len()), int4(rest), int4(rest)) else {
-        return Ok(false);
-    };
-    // A reader may ignore the lower half.
-    if flags >> 16 != 0 {
-        return Err(malformed("unrecognized critical flags in COPY file header"));
-    }
-    let extension = usize::try_from(extension).map_err(|_| malformed("invalid COPY file header"))?;
-    Ok(rest.split_off(..extension).is_some())
-}
-
-/// `None` when it is not all there.
-fn take_tuple<'a>(rest: &mut &'a [u8], columns: usize) -> Result<Option<Tuple<'a>>, Problem> {
-    let Some(&[high, low]) = rest.split_off(..2) else { return Ok(None) };
-    let count = i16::from_be_bytes([high, low]);
-    if usize::try_from(count) != Ok(columns) {
-        return Err(malformed(format!("row field count is {count}, expected {columns}")));
-    }
-    let mut tuple = Vec::with_capacity(columns);
-    for _ in 0..columns {
-        let field = match int4(rest) {
-            None => return Ok(None),
-            Some(-1) => None,
-            Some(length) => {
-                let length = usize::try_from(length).map_err(|_| malformed("invalid field size"))?;
-                let Some(bytes) = rest.split_off(..length) else { return Ok(None) };
-                Some(bytes)
-            }
-        };
-        tuple.push(field);
-    }
-    Ok(Some(tuple))
-}
-
-fn int4(rest: &mut &[u8]) -> Option<i32> {
-    rest.split_off(..4)?.try_into().ok().map(i32::from_be_bytes)
 }
 
 #[cfg(test)]

@@ -11,20 +11,10 @@ use arrow::datatypes::{
     Date32Type, Decimal128Type, Float32Type, Float64Type, Int16Type, Int32Type, Int64Type, TimestampMicrosecondType,
 };
 use lake_engine_base::{EngineError, Result};
+use lake_pg_values::binary::{EPOCH_DAYS, EPOCH_MICROS, NULL_LENGTH, numeric, set_length, write_array_header};
 use lake_proto::ErrorClass;
 
 use super::types::Wire;
-
-/// What stands before the first row: signature, flags and the length of an extension.
-pub(super) const HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
-/// What stands behind the last row.
-pub(super) const TRAILER: &[u8] = &[0xff, 0xff];
-
-/// Days and microseconds from 1970 to 2000, where PostgreSQL begins to count.
-const EPOCH_DAYS: i32 = 10_957;
-const EPOCH_MICROS: i64 = 946_684_800_000_000;
-/// PostgreSQL's digits of a number have this many values.
-const BASE: u128 = 10_000;
 
 /// Appends the rows of a batch, whose columns travel as `wires`.
 ///
@@ -107,7 +97,7 @@ impl<'a> Column<'a> {
     /// Appends the value with its length before it; NULL has the length -1.
     fn put(&self, row: usize, out: &mut Vec<u8>) -> Result<()> {
         if self.array.is_null(row) {
-            out.extend_from_slice(&(-1_i32).to_be_bytes());
+            out.extend_from_slice(&NULL_LENGTH.to_be_bytes());
             return Ok(());
         }
         let start = out.len();
@@ -119,7 +109,7 @@ impl<'a> Column<'a> {
             Values::Int8(values) => out.extend_from_slice(&values.value(row).to_be_bytes()),
             Values::Float4(values) => out.extend_from_slice(&values.value(row).to_be_bytes()),
             Values::Float8(values) => out.extend_from_slice(&values.value(row).to_be_bytes()),
-            Values::Numeric(values, scale) => put_numeric(values.value(row), *scale, out),
+            Values::Numeric(values, scale) => numeric::write_scaled(values.value(row), *scale, out),
             Values::Text(values) => put_text(values.value(row), out)?,
             Values::Bytea(values) => out.extend_from_slice(values.value(row)),
             // The least number stands for -infinity.
@@ -141,14 +131,10 @@ impl<'a> Column<'a> {
             }
             Values::List(values, element) => put_list(values.value(row).as_ref(), element, out)?,
         }
-        let length = i32::try_from(out.len() - start - 4).map_err(|_| {
+        out.get_mut(start..).and_then(set_length).ok_or_else(|| {
             let message = "a value has more than 2 GiB, and PostgreSQL takes at most 1 GiB: leave it out or shorten it";
             EngineError::new(ErrorClass::DataQuality, super::REFUSED_VALUE, message)
-        })?;
-        if let Some(slot) = out.get_mut(start..start + 4) {
-            slot.copy_from_slice(&length.to_be_bytes());
-        }
-        Ok(())
+        })
     }
 }
 
@@ -168,77 +154,19 @@ fn put_text(text: &str, out: &mut Vec<u8>) -> Result<()> {
     Ok(())
 }
 
-/// An array of one dimension that begins at 1; one without elements has no dimension.
 fn put_list(values: &dyn Array, element: &Wire, out: &mut Vec<u8>) -> Result<()> {
     let column = Column::of(values, element).ok_or_else(|| EngineError::internal("a list has other elements"))?;
-    let length = i32::try_from(values.len()).map_err(|_| EngineError::internal("a list is too long"))?;
-    out.extend_from_slice(&i32::from(length > 0).to_be_bytes());
-    out.extend_from_slice(&i32::from(values.null_count() > 0).to_be_bytes());
-    out.extend_from_slice(&element.oid().to_be_bytes());
-    if length > 0 {
-        out.extend_from_slice(&length.to_be_bytes());
-        out.extend_from_slice(&1_i32.to_be_bytes());
-    }
+    write_array_header(&[values.len()], values.null_count() > 0, element.oid(), out)
+        .ok_or_else(|| EngineError::internal("a list is too long"))?;
     for row in 0..values.len() {
         column.put(row, out)?;
     }
     Ok(())
 }
 
-/// A number as groups of four decimal digits on both sides of the point: how many there are, the power of the first one, the
-/// sign, digits behind the point, the groups.
-fn put_numeric(value: i128, scale: u8, out: &mut Vec<u8>) {
-    let one = 10_u128.pow(u32::from(scale));
-    let (mut whole, mut part) = (value.unsigned_abs() / one, value.unsigned_abs() % one);
-    let mut groups: Vec<u128> = Vec::new();
-    while whole > 0 {
-        groups.push(whole % BASE);
-        whole /= BASE;
-    }
-    groups.reverse();
-    let weight = groups.len();
-    let mut left = u32::from(scale);
-    while left >= 4 {
-        left -= 4;
-        let below = 10_u128.pow(left);
-        groups.push(part / below);
-        part %= below;
-    }
-    if left > 0 {
-        groups.push(part * 10_u128.pow(4 - left));
-    }
-    // Neither count exceeds twenty.
-    let short = |count: usize| i16::try_from(count).unwrap_or(i16::MAX);
-    out.extend_from_slice(&short(groups.len()).to_be_bytes());
-    out.extend_from_slice(&(short(weight) - 1).to_be_bytes());
-    out.extend_from_slice(&(if value < 0 { 0x4000_u16 } else { 0 }).to_be_bytes());
-    out.extend_from_slice(&u16::from(scale).to_be_bytes());
-    for group in groups {
-        out.extend_from_slice(&u16::try_from(group).unwrap_or(0).to_be_bytes());
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn numeric(value: i128, scale: u8) -> Vec<u16> {
-        let mut out = Vec::new();
-        put_numeric(value, scale, &mut out);
-        out.chunks(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]])).collect()
-    }
-
-    #[test]
-    fn numbers_are_cut_at_the_point_into_groups_of_four_digits() {
-        const MINUS: u16 = 0x4000;
-        // Count, weight, sign, scale, groups.
-        assert_eq!(numeric(0, 0), [0, u16::MAX, 0, 0]);
-        assert_eq!(numeric(12_345, 0), [2, 1, 0, 0, 1, 2345]);
-        assert_eq!(numeric(-12_345, 2), [2, 0, MINUS, 2, 123, 4500]);
-        assert_eq!(numeric(5, 6), [2, u16::MAX, 0, 6, 0, 500]);
-        let widest = numeric(10_i128.pow(38) - 1, 38);
-        assert_eq!((widest[0], widest[1], widest[4], widest[13]), (10, u16::MAX, 9999, 9900));
-    }
 
     #[test]
     fn a_null_has_no_bytes_and_a_list_says_its_length() {
