@@ -4,11 +4,10 @@
 //! it; here it only matters which columns there are.
 
 mod difference;
-mod wider;
 
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, FieldRef, Fields, Schema};
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema};
 use lake_engine_base::{EngineError, Result, sql_type};
 use lake_engine_delta::schema::protocol::is_true;
 use lake_engine_delta::schema::widening::ENABLED as WIDENING;
@@ -16,8 +15,8 @@ use lake_engine_delta::{Shape, Snapshot, table_schema};
 use lake_job::{Evolution, Replaced, SENSITIVE, Table, TableInput};
 
 pub use self::difference::{Difference, Loss};
-pub(super) use self::wider::wider;
 use super::{Mode, track};
+use crate::schema_merge::{MergedSchema, Mismatch, find};
 
 /// A table as a step leaves it.
 pub(super) struct Evolved {
@@ -140,9 +139,8 @@ impl Before<'_> {
         if self.has_query {
             self.refuse_lost_fields(given)?;
         }
-        let mut new = Vec::new();
-        let columns = with_new(self.columns, given, "", &mut new)?;
-        let (columns, wider) = if self.may_widen { self.widened(&columns, given)? } else { (columns, Vec::new()) };
+        let merged = MergedSchema::for_job(self.columns, self.partition_by, given, self.may_widen)?;
+        let columns = merged.fields;
         let (mut missing, mut inside) = (Vec::new(), Vec::new());
         for column in self.columns {
             match find(given, column.name()) {
@@ -155,8 +153,11 @@ impl Before<'_> {
         }
         let (old_rows, is_kept) = (self.rows != RowsBefore::Go, self.rows == RowsBefore::AreUpdated);
         let mut differences: Vec<Difference> =
-            new.iter().map(|column| Difference::New { column: sql_type::column(column), old_rows }).collect();
-        differences.extend(wider);
+            merged.added.iter().map(|column| Difference::New { column: sql_type::column(column), old_rows }).collect();
+        for (within, Mismatch { path, stored, given }) in merged.widened {
+            let column = sql_type::column(&Field::new(path, given, true));
+            differences.push(Difference::Retyped { column, was: sql_type::sql_type(&stored), within });
+        }
         let shown: Vec<&FieldRef> = missing.iter().copied().filter(|column| !is_ours(column.name())).collect();
         differences.extend(shown.iter().map(|column| Difference::Missing { column: column.name().clone(), is_kept }));
         // An update replaces the whole struct.
@@ -164,14 +165,6 @@ impl Before<'_> {
         differences.extend(renamed(columns.get(self.columns.len()..).unwrap_or_default(), &shown));
         let missing = missing.iter().map(|column| column.name().clone()).collect();
         Ok(After { columns, partition_by: self.partition_by.to_vec(), missing, differences })
-    }
-
-    /// With types that take the values of the query. Those of partition columns stay: their values are in the log.
-    fn widened(&self, columns: &Fields, given: &Fields) -> Result<(Fields, Vec<Difference>)> {
-        let is_partition = |name: &str| self.partition_by.iter().any(|column| column.eq_ignore_ascii_case(name));
-        let given: Fields = given.iter().filter(|field| !is_partition(field.name())).cloned().collect();
-        let mut found = Vec::new();
-        Ok((wider(columns, &given, "", &mut found)?, found))
     }
 
     /// With the columns of the query. Those that it gives as they are stay what they are.
@@ -229,55 +222,6 @@ impl Before<'_> {
         let message = format!("the query gives no field '{field}', which updated rows would lose: select it");
         Err(EngineError::invalid("write-columns", message))
     }
-}
-
-/// The column of this name. Delta's names are unique without regard to case.
-fn find<'a>(fields: &'a [FieldRef], name: &str) -> Option<&'a FieldRef> {
-    let name = name.to_lowercase();
-    fields.iter().find(|field| field.name().to_lowercase() == name)
-}
-
-/// The fields of `table`, and behind them those that only `given` has, which go to `new` under their paths below `above`.
-/// The keys of maps get no fields.
-///
-/// # Errors
-/// `invalid-job` for a type that no table can have.
-pub(super) fn with_new(table: &Fields, given: &Fields, above: &str, new: &mut Vec<FieldRef>) -> Result<Fields> {
-    let mut fields: Vec<FieldRef> = table.iter().cloned().collect();
-    for field in given {
-        let (path, name) = (format!("{above}{}", field.name()), field.name().to_lowercase());
-        let Some(known) = fields.iter_mut().find(|known| known.name().to_lowercase() == name) else {
-            let made = as_column(field, &path)?;
-            fields.push(renamed_to(&made, field.name()));
-            new.push(made);
-            continue;
-        };
-        *known = with_new_inside(known, field.data_type(), &path, new)?;
-    }
-    Ok(fields.into())
-}
-
-/// The field at `path` with what [`with_new`] adds to the structs in it.
-fn with_new_inside(known: &FieldRef, given: &DataType, path: &str, new: &mut Vec<FieldRef>) -> Result<FieldRef> {
-    use DataType as T;
-    let data_type = match (known.data_type(), given) {
-        (T::Struct(inside), T::Struct(given)) => T::Struct(with_new(inside, given, &format!("{path}."), new)?),
-        (T::List(item), T::List(given) | T::LargeList(given) | T::FixedSizeList(given, _)) => {
-            T::List(with_new_inside(item, given.data_type(), &format!("{path}.element"), new)?)
-        }
-        (T::Map(entries, is_sorted), T::Map(given, _)) => {
-            let (T::Struct(sides), T::Struct(given)) = (entries.data_type(), given.data_type()) else {
-                return Ok(known.clone());
-            };
-            let (Some(key), Some(value), Some(given)) = (sides.first(), sides.last(), given.last()) else {
-                return Ok(known.clone());
-            };
-            let sides = vec![key.clone(), with_new_inside(value, given.data_type(), &format!("{path}.value"), new)?];
-            T::Map(Arc::new(entries.as_ref().clone().with_data_type(T::Struct(sides.into()))), *is_sorted)
-        }
-        _ => return Ok(known.clone()),
-    };
-    Ok(Arc::new(known.as_ref().clone().with_data_type(data_type)))
 }
 
 /// The fields of `given` as those of a table. One that `table` has with its type is that one.

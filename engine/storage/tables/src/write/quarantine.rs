@@ -20,6 +20,7 @@ use url::Url;
 
 use super::evolve;
 use super::target::Target;
+use crate::schema_merge::MergedSchema;
 
 /// The quarantine of a table, as a step finds it.
 pub struct Quarantine {
@@ -87,14 +88,12 @@ fn marked(there: Snapshot, table: &Table) -> Result<Snapshot> {
 
 /// The quarantine with the columns that only `given` has behind its own, and with types that are as wide.
 fn extended(there: Snapshot, given: &Schema) -> Result<Snapshot> {
-    let (mut new, mut wider) = (Vec::new(), Vec::new());
-    let columns = evolve::with_new(there.schema().fields(), given.fields(), "", &mut new)?;
-    let columns = evolve::wider(&columns, given.fields(), "", &mut wider)?;
-    if new.is_empty() && wider.is_empty() {
+    let merged = MergedSchema::for_job(there.schema().fields(), &[], given.fields(), true)?;
+    if merged.added.is_empty() && merged.widened.is_empty() {
         return Ok(there);
     }
-    let (schema, partition_by) = (Arc::new(Schema::new(columns)), there.partition_columns().to_vec());
-    let properties = wider.first().map(|_| (widening::ENABLED.to_owned(), "true".to_owned()));
+    let (schema, partition_by) = (Arc::new(Schema::new(merged.fields)), there.partition_columns().to_vec());
+    let properties = merged.widened.first().map(|_| (widening::ENABLED.to_owned(), "true".to_owned()));
     there.reshaped(&Shape { schema, partition_by, properties: properties.into_iter().collect() })
 }
 

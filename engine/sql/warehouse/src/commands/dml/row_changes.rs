@@ -88,7 +88,7 @@ impl PlannedChange {
                 let widening = Widening { small_integers: false, by_protocol: true };
                 let merged = MergedSchema::new(&table, &change.evolving_columns(source.fields()), widening)?;
                 table = merged.apply(table)?;
-                change.qualify_new_columns(&merged.added);
+                change.qualify_new_columns(&merged.added_paths());
                 change = change.expand_stars(source.fields(), table.schema().fields());
             } else {
                 change = change.without_generated_stars(source.fields(), &table);

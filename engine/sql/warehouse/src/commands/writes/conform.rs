@@ -73,8 +73,8 @@ impl Writing<'_> {
         let merged = self.merge_by_name(table, input, write)?;
         let or_replace = if write.mode == SaveMode::Overwrite { ", or set the option overwriteSchema" } else { "" };
         let mut found = Vec::new();
-        if !merged.added.is_empty() && !self.evolves(write) {
-            let (name, added) = (self.name, merged.added.join(", "));
+        if !merged.added_paths().is_empty() && !self.evolves(write) {
+            let (name, added) = (self.name, merged.added_paths().join(", "));
             let message = format!(
                 "a schema mismatch was detected: table {name} lacks {added}; set the option mergeSchema to add that{or_replace}"
             );
