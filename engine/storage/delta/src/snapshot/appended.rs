@@ -7,6 +7,7 @@ use lake_engine_base::{EngineError, Result};
 
 use super::entries;
 use super::table::Snapshot;
+use crate::log::entry::Entry;
 use crate::log::files::LiveFile;
 
 /// What one commit has done to rows. A compaction does nothing.
@@ -20,6 +21,14 @@ pub struct Appended {
     pub removes_rows: bool,
     /// Whether it may have changed the columns.
     pub has_metadata: bool,
+}
+
+impl Appended {
+    pub(super) fn new(version: i64, entry: &Entry) -> Result<Self> {
+        let files = entry.adds.iter().filter(|add| add.data_change).map(LiveFile::of_add).collect::<Result<_>>()?;
+        let removes_rows = entry.removes.iter().any(|file| file.data_change);
+        Ok(Self { version, files, removes_rows, has_metadata: entry.metadata.is_some() })
+    }
 }
 
 /// The commits of these versions.
@@ -37,13 +46,7 @@ pub async fn appended(table: &Snapshot, versions: RangeInclusive<i64>) -> Result
             );
             return Err(EngineError::not_found("history-gone", message));
         };
-        let files = entry.adds.iter().filter(|add| add.data_change).map(LiveFile::of_add).collect::<Result<_>>()?;
-        commits.push(Appended {
-            version,
-            files,
-            has_metadata: entry.metadata.is_some(),
-            removes_rows: entry.removes.iter().any(|file| file.data_change),
-        });
+        commits.push(Appended::new(version, &entry)?);
     }
     Ok(commits)
 }

@@ -8,6 +8,7 @@ use lake_engine_stores::if_there;
 use object_store::ObjectStoreExt;
 
 use super::ancestry::{Ancestry, ancestry};
+use super::appended::Appended;
 use super::entries;
 use super::table::Snapshot;
 use super::versions::gone;
@@ -73,12 +74,11 @@ impl News {
             let reverted: BTreeSet<FileKey> = entry.removed().collect();
             self.added.retain(|file| !reverted.contains(&file.key()));
         }
-        if entry.removes.iter().any(|file| file.data_change) {
+        let commit = Appended::new(version, entry)?;
+        if commit.removes_rows {
             self.changed.get_or_insert(version);
-            return Ok(());
-        }
-        for file in entry.adds.iter().filter(|file| file.data_change) {
-            self.added.push(LiveFile::of_add(file)?);
+        } else {
+            self.added.extend(commit.files);
         }
         Ok(())
     }
