@@ -10,12 +10,13 @@ use lake_spark_proto::catalog::CatType;
 use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::{CreateTable, DataType};
 use lake_syntax::{
-    CacheCommand, CreateSchema, DropRelations, DropSchema, Listing, Name, RelationKind, Statement, StatementKind, Tree,
-    quote_name, quote_parts,
+    CacheCommand, CreateSchema, DropRelations, DropSchema, Listing, Maintenance, Name, RelationKind, Statement,
+    StatementKind, Tree, quote_name, quote_parts,
 };
 
 use super::answers::{run, run_in_engine};
 use super::client::Client;
+use super::delta::maintenance;
 use super::messages::decode;
 use super::names::{DEFAULT, GLOBAL, fits, root_schema, unquoted};
 use super::problem::{no_schema, unsupported};
@@ -141,7 +142,8 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         CatType::IsCached(asked) => one_flag(client.is_cached(&named(&asked.table_name, None)).await?),
         CatType::ClearCache(_) => change_cache(client, CacheCommand::Clear).await,
         CatType::RefreshTable(asked) => {
-            let outcome = run(client, &format!("REFRESH TABLE {}", dotted(&refreshed(&asked)?))).await;
+            let refresh = maintenance("REFRESH TABLE", name_parts(&refreshed(&asked)?), "", Maintenance::Refresh);
+            let outcome = Box::pin(run_in_engine(client, refresh, Vec::new())).await;
             outcome.or_else(|fault| client.tolerate(fault).map(|()| Rows::none()))
         }
         CatType::RefreshByPath(asked) => {

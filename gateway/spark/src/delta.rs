@@ -16,8 +16,8 @@ use lake_syntax::{FrameId, Name, Statement, When, path_name, quote_parts};
 use prost::{Message, Oneof};
 use prost_types::Any;
 
-pub(crate) use self::calls::command;
 use self::calls::{Convert, Optimize, Restore};
+pub(crate) use self::calls::{alter_table, command, maintenance};
 pub(crate) use self::read::read_source;
 use super::columns::unreadable;
 use super::merges::ChangeRequest;

@@ -13,12 +13,12 @@ use lake_engine_tables::maintain::{self, VacuumOptions};
 use lake_gateway_base::apart::apart;
 use lake_proto::{ErrorClass, Fault};
 use lake_syntax::{
-    Call, Expr, ExprId, Plan, ProcedureCall, Select, Statement, StatementKind, Tree, parse_data_type,
-    parse_sort_columns, split_name,
+    AlterAction, Alteration, Call, Expr, ExprId, Maintenance, Plan, ProcedureCall, Select, Statement, StatementKind,
+    Tree, VersionSpec, parse_data_type, parse_sort_columns, split_name,
 };
 
-use super::run;
 use crate::client::Client;
+use crate::delta::{alter_table, maintenance};
 use crate::iceberg::provider::{Source, own_table};
 use crate::iceberg_reads::stored_name;
 use crate::lending::collect;
@@ -134,23 +134,21 @@ struct Table<'a> {
 impl Table<'_> {
     /// `options` say which files are worth it, and change no row.
     async fn rewrite(&self, arguments: &Arguments<'_>) -> Result<Rows, Fault> {
-        let mut statement = format!("OPTIMIZE {}", joined(&self.name, "."));
-        if let Some(condition) = arguments.optional("where", "STRING").await? {
-            statement.push_str(&format!(" WHERE ({condition}\n)"));
-        }
+        let condition = arguments.optional("where", "STRING").await?;
         let strategy = arguments.optional("strategy", "STRING").await?.unwrap_or_default().to_lowercase();
-        match (strategy.as_str(), arguments.optional("sort_order", "STRING").await?) {
-            ("" | "binpack", None) => {}
-            ("" | "sort", Some(order)) => statement
-                .push_str(&format!(" ZORDER BY ({})", joined(parse_sort_columns(&order).map_err(syntax_error)?, ", "))),
+        let z_order = match (strategy.as_str(), arguments.optional("sort_order", "STRING").await?) {
+            ("" | "binpack", None) => Vec::new(),
+            ("" | "sort", Some(order)) => parse_sort_columns(&order).map_err(syntax_error)?,
             _ => {
                 return Err(unsupported(
                     &format!("this strategy '{strategy}'"),
                     "write 'binpack', or 'sort' with a sort_order",
                 ));
             }
-        }
-        run(self.client, &statement).await?;
+        };
+        let clause = condition.as_ref().map(|condition| format!(" WHERE {condition}")).unwrap_or_default();
+        self.run(maintenance("OPTIMIZE", self.name.clone(), &clause, Maintenance::Optimize { condition, z_order }))
+            .await?;
         let after = self.reopen().await?;
         let new = || {
             after.snapshots.iter().filter(|new| {
@@ -186,13 +184,13 @@ impl Table<'_> {
         if let Some(oldest) = listed.snapshots.get(expired).filter(|_| expired > 0) {
             // This takes the right of an owner, which the clean-up needs too.
             let version = oldest.snapshot_id - FIRST_SNAPSHOT_ID;
-            run(
-                self.client,
-                &format!(
-                    "ALTER TABLE {} SET TBLPROPERTIES ('{OLDEST_VERSION}' = '{version}')",
-                    joined(&self.name, ".")
-                ),
-            )
+            let properties = [(OLDEST_VERSION.to_owned(), version.to_string())].into();
+            let action = AlterAction::Metadata(Alteration::SetProperties(properties));
+            self.run(alter_table(
+                self.name.clone(),
+                &format!("SET TBLPROPERTIES ('{OLDEST_VERSION}' = '{version}')"),
+                action,
+            ))
             .await?;
             let (tables, location) = (self.client.warehouse.maintenance().0, self.snapshot.location().to_string());
             let options = VacuumOptions {
@@ -243,12 +241,18 @@ impl Table<'_> {
             let remedy = format!("RESTORE TABLE {name} TO VERSION AS OF {version} also takes those back");
             return Err(unsupported("a rollback past a change of columns, partitions or properties", &remedy));
         }
-        run(self.client, &format!("RESTORE TABLE {name} TO VERSION AS OF {version}")).await?;
+        let restore = Maintenance::Restore(VersionSpec::Version(version.to_string()));
+        self.run(maintenance("RESTORE TABLE", self.name.clone(), &format!(" TO VERSION AS OF {version}"), restore))
+            .await?;
         let current = |metadata: TableMetadata| long(without_empty_snapshots(metadata).current_snapshot_id);
         rows([
             ("previous_snapshot_id", current(metadata.clone())),
             ("current_snapshot_id", current(self.reopen().await?)),
         ])
+    }
+
+    async fn run(&self, statement: Statement) -> Result<Rows, Fault> {
+        collect(Box::pin(self.client.run_statement(statement)).await?).await
     }
 
     async fn reopen(&self) -> Result<TableMetadata, Fault> {

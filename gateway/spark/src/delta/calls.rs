@@ -234,15 +234,20 @@ impl Optimize {
 }
 
 /// `verb` and `clauses` describe it in the journal.
-fn maintenance(verb: &str, table: Name, clauses: &str, work: Maintenance) -> Statement {
+pub(crate) fn maintenance(verb: &str, table: Name, clauses: &str, work: Maintenance) -> Statement {
     let description = format!("{verb} {}{clauses}", quote_parts(&table));
     Statement::new(StatementKind::Maintenance(table, work), Tree::default(), &description)
 }
 
 fn alter(table: Option<Table>, clauses: &str, action: AlterAction) -> Result<Statement, Fault> {
-    let alter = AlterTable { is_view: false, name: table_name(table)?, if_exists: false, action };
-    let description = format!("ALTER TABLE {} {clauses}", quote_parts(&alter.name));
-    Ok(Statement::new(StatementKind::AlterTable(Box::new(alter)), Tree::default(), &description))
+    Ok(alter_table(table_name(table)?, clauses, action))
+}
+
+/// `clauses` describe it in the journal.
+pub(crate) fn alter_table(name: Name, clauses: &str, action: AlterAction) -> Statement {
+    let description = format!("ALTER TABLE {} {clauses}", quote_parts(&name));
+    let alter = AlterTable { is_view: false, name, if_exists: false, action };
+    Statement::new(StatementKind::AlterTable(Box::new(alter)), Tree::default(), &description)
 }
 
 /// With its description.
