@@ -46,7 +46,7 @@ use self::file_columns::scan_with_file;
 use self::file_storage::FileStorage;
 use self::post_commit::PostCommitLocks;
 use self::program::ProgramState;
-use self::result_cache::Answers;
+use self::result_cache::ResultCache;
 use crate::statement::column_types::with_types_and_modifiers;
 use crate::{
     AnswerCounts, ClusterOptions, Entry, EntryKind, QueryLimits, SessionPolicy, WarehouseOptions, with_definition,
@@ -65,7 +65,7 @@ pub struct Warehouse {
     /// For large queries.
     pub(super) cluster: Arc<OnceLock<Cluster>>,
     limits: Arc<OnceLock<Limits>>,
-    answers: OnceLock<Arc<Answers>>,
+    result_cache: OnceLock<Arc<ResultCache>>,
     pub(super) journal: Arc<Journal>,
     pub(super) branches: OpenBranches,
     pub(super) beside: PostCommitLocks,
@@ -146,7 +146,7 @@ impl Warehouse {
             tables,
             cluster: Arc::default(),
             limits: Arc::default(),
-            answers: OnceLock::new(),
+            result_cache: OnceLock::new(),
             journal: Arc::default(),
             branches: OpenBranches::default(),
             beside: PostCommitLocks::default(),
@@ -200,12 +200,12 @@ impl Warehouse {
 
     /// Remembers answers that would be the same again, in so many bytes. Only the first call counts.
     pub fn remember_answers(&self, most_bytes: usize) {
-        self.answers.get_or_init(|| Arc::new(Answers::new(most_bytes)));
+        self.result_cache.get_or_init(|| Arc::new(ResultCache::new(most_bytes)));
     }
 
     /// How remembered answers are used.
     pub fn answer_counts(&self) -> AnswerCounts {
-        self.answers().map(|answers| answers.counts()).unwrap_or_default()
+        self.result_cache().map(|cache| cache.counts()).unwrap_or_default()
     }
 
     /// How many queries run, and how many wait; none where there is no limit.
@@ -297,8 +297,8 @@ impl Warehouse {
         &self.journal
     }
 
-    pub(super) fn answers(&self) -> Option<&Arc<Answers>> {
-        self.answers.get()
+    pub(super) fn result_cache(&self) -> Option<&Arc<ResultCache>> {
+        self.result_cache.get()
     }
 
     pub(super) fn queue(&self) -> Option<&Arc<Queue>> {

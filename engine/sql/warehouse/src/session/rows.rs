@@ -49,7 +49,7 @@ impl Session {
         }
         let is_work = needs_place(query)?;
         let has_defaults = Switches::of(context.state_ref().read().config_options()) == Switches::default();
-        let answers = self.warehouse.answers().filter(|_| is_work && has_defaults && self.may_remember_answers());
+        let answers = self.warehouse.result_cache().filter(|_| is_work && has_defaults && self.may_remember_answers());
         let question = answers.and_then(|_| Question::of(&self.user(), self.language, planned));
         if let (Some(answers), Some(question)) = (answers, &question)
             && let Some(rows) = answers.find(question)?

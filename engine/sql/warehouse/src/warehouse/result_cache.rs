@@ -55,7 +55,7 @@ impl Question {
 }
 
 /// The answers that a process remembers.
-pub(crate) struct Answers {
+pub(crate) struct ResultCache {
     most_bytes: usize,
     kept: Mutex<Kept>,
 }
@@ -91,7 +91,7 @@ pub struct AnswerCounts {
     pub missed: u64,
 }
 
-impl Answers {
+impl ResultCache {
     pub(crate) fn new(most_bytes: usize) -> Self {
         Self { most_bytes, kept: Mutex::default() }
     }
