@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lake_master_core::Effect;
 use lake_proto::v1::master_message::Message;
-use lake_proto::{DriverId, ErrorClass, Fault, WorkerId, channel, v1};
+use lake_proto::{DriverId, ErrorClass, ErrorCode, Fault, WorkerId, channel, v1};
 
 use crate::leadership::Leadership;
 use crate::liveness::Link;
@@ -50,7 +50,7 @@ fn credentials(master: &Master, link: &Link, driver: &DriverId, epoch: u64) -> R
 /// Tells a worker that it must start over under a fresh id.
 pub(crate) fn reject(link: &Link, worker: &WorkerId) {
     let message = format!("{worker} was declared lost; stop its work and register again under a fresh instance");
-    let fault = Fault::new(ErrorClass::Conflict, "worker-lost", message);
+    let fault = Fault::new(ErrorClass::Conflict, ErrorCode::WorkerLost, message);
     send(link, Message::Rejected(v1::Rejected { failure: Some(fault.into()) }));
 }
 

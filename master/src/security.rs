@@ -20,7 +20,7 @@ use std::time::Duration;
 use lake_master_core::security::Token as KeptToken;
 use lake_master_core::{Application, Command, DeployMode, State as ClusterState};
 use lake_proto::host::{now_ms, now_s};
-use lake_proto::{AppId, DriverId, ErrorClass, Fault, WorkerId, v1};
+use lake_proto::{AppId, DriverId, ErrorClass, ErrorCode, Fault, WorkerId, v1};
 use lake_raft::Raft;
 use lake_security::access::{Call, Caller, State, allowed};
 use lake_security::authority::{Authority, new_cluster_id};
@@ -270,7 +270,7 @@ impl Security {
             None | Some(Link::Plain) if self.is_required => {
                 let message = "this master takes calls with TLS only; give --token-file, LAKE_TOKEN_FILE or LAKE_TOKEN \
                                with a token of the cluster, and use a version that knows them";
-                return Err(Fault::new(ErrorClass::Denied, "plain-call", message));
+                return Err(Fault::new(ErrorClass::Denied, ErrorCode::PlainCall, message));
             }
             None | Some(Link::Plain) => Access::Open,
             Some(Link::Encrypted) if !self.is_required => Access::Open,

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, Serializer};
 use tonic::{Code, Status};
 
-use crate::v1;
+use crate::{ErrorCode, v1};
 
 const CLASS_HEADER: &str = "lake-error-class";
 const CODE_HEADER: &str = "lake-error-code";
@@ -154,6 +154,11 @@ impl Fault {
     /// A fault of lake itself.
     pub fn internal(message: impl Into<String>) -> Self {
         Self::new(ErrorClass::Internal, "internal", message)
+    }
+
+    /// Its code, to match on.
+    pub fn kind(&self) -> ErrorCode {
+        ErrorCode::from_name(&self.code)
     }
 
     /// The same fault with `context: ` before its message.

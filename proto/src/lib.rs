@@ -8,7 +8,7 @@ pub mod alert;
 pub mod app_name;
 mod changes;
 pub mod channel;
-pub mod codes;
+mod codes;
 pub mod error;
 pub mod folders;
 pub mod heap;
@@ -48,6 +48,7 @@ pub mod v1 {
 pub const CALLS: &[&str] = include!(concat!(env!("OUT_DIR"), "/calls.rs"));
 
 pub use alert::{AlertKind, AlertSettings};
+pub use codes::ErrorCode;
 pub use error::{ErrorClass, Fault};
 pub use ids::{AppId, DriverId, QueryId, SubmissionId, WorkerId};
 pub use state::{ApplicationState, AttemptState, QueryState, Role, StepState, WorkerState};

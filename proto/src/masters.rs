@@ -13,8 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
+use crate::ErrorCode;
 use crate::channel::{Opening, Way};
-use crate::codes;
 use crate::error::{ErrorClass, Fault, names_class};
 use crate::program::heartbeat_runtime;
 use crate::quantity::duration;
@@ -153,7 +153,7 @@ impl Masters {
     ///
     /// # Errors
     /// What the leader refuses; `unavailable` when no master answers in time, or the leader says so for as long, and at
-    /// once [`codes::NO_ANSWER`], which is about another master.
+    /// once `no-answer`, which is about another master.
     pub async fn call<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, Fault>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -354,7 +354,7 @@ impl Search {
             return Err(Fault::new(ErrorClass::InvalidJob, "master-url", message));
         }
         let fault = Fault::from(status.clone());
-        if fault.class != ErrorClass::Unavailable || fault.code == codes::NO_ANSWER {
+        if fault.class != ErrorClass::Unavailable || fault.kind() == ErrorCode::NoAnswer {
             return Err(fault);
         }
         self.refusal = Some(fault);

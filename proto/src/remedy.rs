@@ -1,6 +1,6 @@
 //! The next thing to do after a failure. Pure.
 
-use crate::{ErrorClass, Fault, codes};
+use crate::{ErrorClass, Fault};
 
 /// For inputs that cannot be read on from where they were read up to.
 const OPTIONS: &str =
@@ -42,7 +42,7 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
             "free space on the disk of the warehouse, or on that of the work directory (--work-dir, --local-dir)"
         }
         "memory" => "give the workers more memory (lake worker --memory), or the driver (--driver-memory)",
-        codes::TIMEOUT => "raise job.timeout, or give the job more cores",
+        "timeout" => "raise job.timeout, or give the job more cores",
         "task-timeout" => "raise job.task_timeout, or look in the named worker's log what the task waits for",
         "job-under-way" => "wait until the other run has ended, or submit in cluster mode, where it is queued",
         "queue-full" => {

@@ -13,7 +13,7 @@ const TESTS: [&str; 5] = ["testing", "tests", "tests.rs", "simulation.rs", "benc
 const DOCUMENTS: [&str; 2] = ["docs/errors.md", "docs/job-toml.md"];
 /// Where codes are the names of an enum's variants.
 const JOB_CODES: &str = "engine/jobs/job/src/code.rs";
-/// The codes by which another crate than the one that gives them decides.
+/// Where `ErrorCode` is.
 const SHARED_CODES: &str = "proto/src/codes.rs";
 /// Functions that take a code first.
 const SHORTHANDS: [&str; 3] = ["invalid", "not_found", "unavailable"];
@@ -38,27 +38,25 @@ fn every_code_has_a_row_and_every_row_a_code() -> Result<()> {
     Ok(())
 }
 
-/// A literal beside the constant could be changed on one side alone.
+/// A literal beside the variant could be changed on one side alone.
 #[test]
-fn a_code_by_which_another_crate_decides_is_written_once() -> Result<()> {
+fn a_code_that_decides_something_is_written_once_and_matched_by_type() -> Result<()> {
     let sources = sources()?;
     let shared = sources.iter().find(|source| source.path == SHARED_CODES).context(SHARED_CODES)?;
-    let shared: BTreeSet<&str> = texts_of_constants(&shared.tokens).into_iter().map(|(_, code)| code).collect();
+    let shared: BTreeSet<&str> = shared.tokens.windows(3).filter_map(variant).map(|(_, code)| code).collect();
     let produced = produced(&sources);
     let unused: Vec<&&str> = shared.iter().filter(|code| !produced.contains_key(**code)).collect();
     assert!(!shared.is_empty() && unused.is_empty(), "no error has these codes: {unused:?}");
     let mut again = Vec::new();
-    for source in &sources {
+    for source in sources.iter().filter(|source| source.path != JOB_CODES) {
         let codes = codes_of(source).into_iter().filter_map(|value| match value {
-            Value::Code(code) => Some(code),
+            Value::Code(code) => Some(code).filter(|code| shared.contains(code)),
             Value::Constant(_) => None,
         });
-        let compared = source.tokens.windows(5).filter_map(compared_code);
-        for code in codes.chain(compared).filter(|code| shared.contains(code)) {
-            again.push(format!("'{code}' in {}", source.path));
-        }
+        let compared = (0..source.tokens.len()).filter_map(|index| compared_code(&source.tokens, index));
+        again.extend(codes.chain(compared).map(|code| format!("'{code}' in {}", source.path)));
     }
-    assert!(again.is_empty(), "use the constants of {SHARED_CODES}: {}", again.join(", "));
+    assert!(again.is_empty(), "use the ErrorCode of {SHARED_CODES}: {}", again.join(", "));
     Ok(())
 }
 
@@ -79,10 +77,13 @@ fn a_code_is_found_in_every_form_and_nothing_else_is() {
     let found = |path: &str| produced(&[source(path)]).into_keys().collect::<Vec<_>>();
     let forms = ["by-arm", "by-call", "by-class", "by-constant", "by-default", "by-shorthand", "by-tuple"];
     assert_eq!(found("some.rs"), forms);
-    let shared = Source { path: SHARED_CODES.to_owned(), tokens: tokens(r#"pub const SHARED: &str = "by-module";"#) };
-    let user = r#"Fault::new(ErrorClass::Conflict, codes::SHARED, message); fault.code == "by-literal""#;
+    let shared = Source { path: SHARED_CODES.to_owned(), tokens: tokens(r#"Shared = "by-module","#) };
+    let user = r#"Fault::new(ErrorClass::Conflict, ErrorCode::Shared, message); fault.code == "by-literal""#;
     let user = Source { path: "some.rs".to_owned(), tokens: tokens(user) };
-    assert_eq!(user.tokens.windows(5).filter_map(compared_code).collect::<Vec<_>>(), ["by-literal"]);
+    assert_eq!(
+        (0..user.tokens.len()).filter_map(|index| compared_code(&user.tokens, index)).collect::<Vec<_>>(),
+        ["by-literal"]
+    );
     assert_eq!(produced(&[shared, user]).into_keys().collect::<Vec<_>>(), ["by-module"]);
     assert!(found(JOB_CODES).contains(&"job-file".to_owned()));
     assert_eq!(production("a\n#[cfg(test)]\nmod tests {\nb"), "a\n");
@@ -214,7 +215,8 @@ pub(crate) fn tokens(text: &str) -> Vec<Token> {
 fn produced(sources: &[Source]) -> Places {
     let mut constants: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
     for source in sources {
-        for (name, text) in texts_of_constants(&source.tokens) {
+        let variants = source.tokens.windows(3).filter_map(variant).filter(|_| source.path == SHARED_CODES);
+        for (name, text) in texts_of_constants(&source.tokens).into_iter().chain(variants) {
             constants.entry(name).or_default().push((source.path.as_str(), text));
         }
     }
@@ -245,12 +247,16 @@ fn codes_of(source: &Source) -> Vec<Value<'_>> {
     places.filter_map(|place| value(&source.tokens, place)).collect()
 }
 
-/// The code in `.code == "…"`.
-fn compared_code(tokens: &[Token]) -> Option<&str> {
-    match (after(tokens, 0, "."), path(tokens, 1, &["code"]), after(tokens, 2, "=="), tokens.get(4)) {
-        (Some(_), Some(_), Some(_), Some(Token::Text(text))) => Some(text.as_str()),
-        _ => None,
-    }
+/// The code in `.code == "…"` or `.code() != "…"`.
+fn compared_code(tokens: &[Token], index: usize) -> Option<&str> {
+    let next = path(tokens, after(tokens, index, ".")?, &["code"])?;
+    let operand = ["==", "!=", "()==", "()!="].iter().find_map(|marks| after(tokens, next, marks))?;
+    if let Token::Text(text) = tokens.get(operand)? { is_code(text).then_some(text) } else { None }
+}
+
+/// `Name = "…"`.
+fn variant(tokens: &[Token]) -> Option<(&str, &str)> {
+    if let [Token::Word(name), Token::Mark('='), Token::Text(code)] = tokens { Some((name, code)) } else { None }
 }
 
 /// `const NAME: &str = "…"`.
@@ -331,6 +337,7 @@ fn value(tokens: &[Token], index: usize) -> Option<Value<'_>> {
         last = next;
     }
     match tokens.get(last)? {
+        Token::Word(name) if path(tokens, index, &["ErrorCode"]).is_some() => Some(Value::Constant(name)),
         Token::Word(name) if name.chars().all(|c| c.is_ascii_uppercase() || c == '_') => Some(Value::Constant(name)),
         _ => None,
     }

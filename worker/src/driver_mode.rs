@@ -16,7 +16,7 @@ use lake_engine_session::session;
 use lake_engine_stores::Guard;
 use lake_proto::host::allow_huge_pages;
 use lake_proto::v1::LaunchDriver;
-use lake_proto::{DriverId, ErrorClass, Fault, last_word};
+use lake_proto::{DriverId, ErrorClass, ErrorCode, Fault, last_word};
 use lake_security::bundle::{self, Ways};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -164,7 +164,7 @@ pub async fn run(command: Command) -> Result<(), Fault> {
         outcome = &mut driver => return outcome,
         () = lasting() => {}
         () = orphaned(command.parent) => {
-            return Err(Fault::new(ErrorClass::Unavailable, "worker-lost", "the worker of this driver is gone"));
+            return Err(Fault::new(ErrorClass::Unavailable, ErrorCode::WorkerLost, "the worker of this driver is gone"));
         }
     }
     if stop.signal() {

@@ -11,7 +11,7 @@ use futures::Stream;
 use lake_proto::host::unix_ms;
 use lake_proto::v1::worker_logs_server::WorkerLogs;
 use lake_proto::v1::{LogChunk, ReadLogRequest};
-use lake_proto::{DriverId, ErrorClass, Fault, codes};
+use lake_proto::{DriverId, ErrorClass, ErrorCode, Fault};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncSeekExt};
 use tokio::sync::mpsc;
@@ -108,7 +108,7 @@ impl Logs {
             Some(Err(error)) => unreadable(driver, &error),
             None => {
                 let message = format!("the worker stopped before the log of {driver} was sent to its end");
-                Fault::new(ErrorClass::Unavailable, codes::WORKER_STOPPING, message)
+                Fault::new(ErrorClass::Unavailable, ErrorCode::WorkerStopping, message)
             }
         };
         // This fails when the reader is gone. One that does not read is not waited for.
@@ -173,5 +173,5 @@ impl WorkerLogs for Logs {
 }
 
 fn unreadable(driver: &str, error: &std::io::Error) -> Fault {
-    Fault::new(ErrorClass::Unavailable, "io", format!("the log of {driver} cannot be read: {error}"))
+    Fault::new(ErrorClass::Unavailable, ErrorCode::Io, format!("the log of {driver} cannot be read: {error}"))
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use lake_proto::channel::{Way, connect};
 use lake_proto::host::now_s;
 use lake_proto::v1::security_client::SecurityClient;
-use lake_proto::{ErrorClass, Fault, v1};
+use lake_proto::{ErrorClass, ErrorCode, Fault, v1};
 use lake_security::access::{self, Call, Caller};
 use lake_security::credentials::Credentials;
 use lake_security::dial::{self, Dialer};
@@ -332,7 +332,7 @@ fn no_token() -> Fault {
     let message = "this worker has no token: give --token-file with one that 'lake submit token create --role worker' makes. \
                    On the host of the only master, the user who started that needs none. --security permissive joins a \
                    cluster that has no tokens";
-    Fault::new(ErrorClass::Denied, "token-missing", message)
+    Fault::new(ErrorClass::Denied, ErrorCode::TokenMissing, message)
 }
 
 /// A fresh key, and the request for its certificate.

@@ -28,16 +28,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use lake_engine_base::EngineError;
 use lake_engine_base::column_cache::{self, CacheCounts};
 use lake_engine_base::memory;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_operators::python::Pool;
 use lake_engine_session::{functions, session};
 use lake_engine_stores::{Guard, guard_files};
 use lake_metrics::worker::Tally;
 use lake_proto::v1::task_status::Outcome;
 use lake_proto::v1::{Held, HeldAttempt, HeldQuery, LaunchTask, PrepareQuery, TaskMetrics, TaskRef, TaskStatus};
-use lake_proto::{ErrorClass, Fault, QueryId, codes};
+use lake_proto::{ErrorClass, Fault, QueryId};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -179,7 +179,7 @@ impl Tasks {
             return refused(EngineError::internal(format!("query id '{}' is not valid", task.query_id)));
         };
         if self.stopping.load(Ordering::Acquire) {
-            return refused(EngineError::unavailable(codes::WORKER_STOPPING, "this worker is stopping"));
+            return refused(EngineError::unavailable(ErrorCode::WorkerStopping, "this worker is stopping"));
         }
         let Some(query) = self.queries.lock().get(&query_id).cloned() else {
             let message = format!("query {query_id} was not prepared on this worker");
@@ -347,8 +347,9 @@ impl Tasks {
         if let Some(shared) = shared.as_ref() {
             return Ok(shared.clone());
         }
-        let memory = usize::try_from(self.memory_limit())
-            .map_err(|_| EngineError::new(ErrorClass::Resource, codes::MEMORY, "the memory setting is too large"))?;
+        let memory = usize::try_from(self.memory_limit()).map_err(|_| {
+            EngineError::new(ErrorClass::Resource, ErrorCode::Memory, "the memory setting is too large")
+        })?;
         let runtime = session::runtime(memory, &self.work.spill())?;
         guard_files(&runtime, &self.guard);
         let (functions, python) = (Arc::new(functions::functions()), self.python.clone());

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use lake_engine_base::error::class_of_io;
 use lake_proto::folders::WORKERS_START;
-use lake_proto::{AppId, DriverId, ErrorClass, Fault, QueryId, codes};
+use lake_proto::{AppId, DriverId, ErrorClass, ErrorCode, Fault, QueryId};
 
 const SHUFFLE: &str = "shuffle";
 const SPILL: &str = "spill";
@@ -44,7 +44,7 @@ impl WorkDir {
                 None | Some(ErrorClass::NotFound) => ErrorClass::Unavailable,
                 Some(class) => class,
             };
-            Fault::new(class, codes::WORK_DIR, format!("cannot use work directory {}: {error}", path.display()))
+            Fault::new(class, ErrorCode::WorkDir, format!("cannot use work directory {}: {error}", path.display()))
         };
         Self::try_open(path, instance).map_err(|error| failed(&error))
     }

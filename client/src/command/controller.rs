@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use lake_proto::visible::lines;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use tokio::time::sleep;
 
 use self::api::Api;
@@ -184,7 +184,15 @@ impl Controller {
 /// Whether the fault is one of the cluster or of the controller's token. No change of the object helps then, so the next look
 /// tries again.
 fn is_tried_again(fault: &Fault) -> bool {
-    let is_about_token = fault.code.starts_with("token-") || fault.code == "role";
+    let is_about_token = matches!(
+        fault.kind(),
+        ErrorCode::TokenExpired
+            | ErrorCode::TokenFile
+            | ErrorCode::TokenForm
+            | ErrorCode::TokenMissing
+            | ErrorCode::TokenRole
+            | ErrorCode::TokenUnknown
+    ) || fault.kind() == ErrorCode::Role;
     is_about_token || matches!(fault.class, ErrorClass::Unavailable | ErrorClass::Resource)
 }
 

@@ -2,7 +2,7 @@
 
 use clap::Parser;
 use lake_proto::visible::one_line;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_security::token::Token;
 use lake_security::{private, source};
 
@@ -42,7 +42,7 @@ async fn carry_out(options: &LoginOptions) -> Result<(), Fault> {
         return print(&login.token);
     };
     private::write(&file, login.token.as_bytes()).map_err(|error| {
-        Fault::new(ErrorClass::Resource, "token-file", format!("cannot write {}: {error}", file.display()))
+        Fault::new(ErrorClass::Resource, ErrorCode::TokenFile, format!("cannot write {}: {error}", file.display()))
     })?;
     say(format_args!("signed in as {name}; the token is in {}", file.display()));
     Ok(())

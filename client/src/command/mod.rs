@@ -43,7 +43,7 @@ pub(crate) use controller::run as controller;
 pub(crate) use init::run as init;
 #[cfg(feature = "local")]
 pub use init::{InitOptions, in_shell};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_security::source;
 pub use login::LoginOptions;
 pub(crate) use login::run as login;
@@ -155,7 +155,7 @@ fn client(options: &Options) -> Result<Client, Fault> {
 /// A client for a second try after `fault`. A master that was started on this host meanwhile opens its port before it leaves
 /// its token, so a call may have gone without one.
 fn client_with_new_token(options: &Options, fault: Fault) -> Result<Client, Fault> {
-    if fault.code != "plain-call" || source::way(options.token_file.as_deref(), &options.master)?.is_plain() {
+    if fault.kind() != ErrorCode::PlainCall || source::way(options.token_file.as_deref(), &options.master)?.is_plain() {
         return Err(fault);
     }
     client(options)

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use lake_job::{Language, Pipeline, TableInput};
 use lake_proto::v1::{ApplicationStatus, StepProgress, SubmitOptions, SubmitRequest, SubmitResponse};
 use lake_proto::written::attached;
-use lake_proto::{ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, Fault, StepState, app_name};
+use lake_proto::{ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, ErrorCode, Fault, StepState, app_name};
 use lake_telemetry::trace;
 use tracing::field::Empty;
 use tracing::{Instrument, Span};
@@ -174,7 +174,7 @@ fn check_table(pipeline: &Pipeline, table: &str) -> Result<(), Fault> {
         return Ok(());
     }
     let message = format!("--show {table}: the job has no such table, it has {}", names.join(", "));
-    Err(Fault::new(ErrorClass::NotFound, "table", message))
+    Err(Fault::new(ErrorClass::NotFound, ErrorCode::Table, message))
 }
 
 /// Whether the job's queries could mean something else.

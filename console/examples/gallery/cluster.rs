@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lake_proto::{AlertKind, ApplicationState, ErrorClass, Fault, Role, WorkerState, v1};
+use lake_proto::{AlertKind, ApplicationState, ErrorClass, ErrorCode, Fault, Role, WorkerState, v1};
 use lake_record::{Alert, ApplicationSummary, ApplicationView, Step, WorkerView};
 use lake_web::findings::{Failure, Health, Late, TableAge};
 use lake_web::pages::{Active, Cluster, Daemon, MasterLine, OpenCaller, PageHeader, Sample, Scheduled};
@@ -73,7 +73,9 @@ fn application(number: u32, name: &str, state: &str, ago_ms: u64, steps: usize) 
         started_at_ms: if state == "SUBMITTED" { 0 } else { submitted_at_ms + 40 },
         ended_at_ms: if is_over { submitted_at_ms + 42_000 + u64::from(number) * 1_777 } else { 0 },
         failure: match state {
-            "FAILED" => Some(Fault::new(ErrorClass::DataQuality, "expectation", "has_category: 12 rows violate it")),
+            "FAILED" => {
+                Some(Fault::new(ErrorClass::DataQuality, ErrorCode::Expectation, "has_category: 12 rows violate it"))
+            }
             "KILLED" => Some(Fault::new(ErrorClass::Cancelled, "killed", "killed on request")),
             _ => None,
         },
@@ -164,7 +166,11 @@ fn troubled() -> Health {
         job_name: job.to_owned(),
         app_id: format!("app-20261121092837-{hours:04}"),
         ended_at_ms: NOW_MS - hours * 3_600_000,
-        failure: Some(Fault::new(ErrorClass::DataQuality, "expectation", "has_category: 12 of 412 rows violate it")),
+        failure: Some(Fault::new(
+            ErrorClass::DataQuality,
+            ErrorCode::Expectation,
+            "has_category: 12 of 412 rows violate it",
+        )),
         times,
         is_over,
     };

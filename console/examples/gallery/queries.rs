@@ -1,6 +1,6 @@
 //! Queries with stages, operators and attempts, by a generator that always gives the same.
 
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_record::{
     AttemptRecord, AttemptState, AttemptTotals, OperatorMetrics, OperatorRecord, QueryRecord, QueryState, StageRecord,
 };
@@ -97,7 +97,7 @@ pub(crate) fn stage(number: u32, made: &Made, chance: &mut Chance) -> StageRecor
         let rows = made.rows * (80 + chance.below(40)) / 100 * heavy;
         let failure = (state == AttemptState::Failed).then(|| {
             let message = "s3://lakehouse/bronze/orders/part-00017.parquet cannot be read: connection reset by peer";
-            Fault::new(ErrorClass::Unavailable, lake_proto::codes::STORE, message)
+            Fault::new(ErrorClass::Unavailable, ErrorCode::Store, message)
         });
         attempts.push(AttemptRecord {
             task: index.saturating_sub(made.failures),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lake_proto::{ApplicationState, ErrorClass, Fault, StepState};
+use lake_proto::{ApplicationState, ErrorClass, ErrorCode, Fault, StepState};
 use lake_record::{
     ApplicationRecord, ApplicationSummary, DriverAttempt, Origin, QueryState, StepRecord, ViolatingRows,
 };
@@ -50,7 +50,7 @@ pub(crate) fn summary(number: u64, job: &str, state: &str, started_at_ms: u64) -
 fn launches(start_ms: u64, is_over: bool) -> Vec<DriverAttempt> {
     let lost = Fault::new(
         ErrorClass::Unavailable,
-        "worker-lost",
+        ErrorCode::WorkerLost,
         "worker-20261119081502-h8-7078, which ran the driver, was lost: no heartbeat for 5 s",
     );
     vec![
@@ -162,7 +162,7 @@ fn failed() -> ApplicationRecord {
     let mut summary = summary(17, "retail", "FAILED", start_ms);
     let fault = Fault::new(
         ErrorClass::DataQuality,
-        "expectation",
+        ErrorCode::Expectation,
         "table silver.products: expectation has_category (category <> '') is violated by 12 of 412 rows; this step committed nothing",
     );
     summary.failure = Some(fault.clone());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_record::{ApplicationRecord, ReadKind, StepRecord, StepTime};
 use lake_web::pages::Job;
 
@@ -34,7 +34,7 @@ pub(crate) fn retail() -> Vec<Run> {
         }
         if state == "FAILED" {
             summary.failure =
-                Some(Fault::new(ErrorClass::Unavailable, lake_proto::codes::STORE, "s3://lakehouse does not answer"));
+                Some(Fault::new(ErrorClass::Unavailable, ErrorCode::Store, "s3://lakehouse does not answer"));
         }
         runs.push((Arc::new(summary), steps.into()));
     }

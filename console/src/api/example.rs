@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lake_proto::{ApplicationState, ErrorClass, Fault, StepState, codes};
+use lake_proto::{ApplicationState, ErrorClass, ErrorCode, Fault, StepState};
 use lake_record::{
     ApplicationRecord, ApplicationSummary, AttemptRecord, AttemptState, AttemptTotals, DriverAttempt,
     ExpectationResult, OperatorMetrics, OperatorRecord, QueryRecord, QueryState, ReadKind, ReadRecord, StageRecord,
@@ -133,7 +133,7 @@ pub(crate) fn query(id: &str, step: &str, state: QueryState, stages: Vec<StageRe
         accepted_at_ms: 3_700,
         ended_at_ms: if is_over { 4_800 } else { 0 },
         failure: (state == QueryState::Failed)
-            .then(|| Fault::new(ErrorClass::Resource, codes::MEMORY, "no memory is left")),
+            .then(|| Fault::new(ErrorClass::Resource, ErrorCode::Memory, "no memory is left")),
         stages,
         ..QueryRecord::default()
     }
@@ -149,7 +149,7 @@ fn failed_stage(id: u32) -> StageRecord {
     let mut lost = attempt(0, 0, AttemptState::Lost);
     lost.worker_id = "worker-2".to_owned();
     let mut failed = attempt(1, 1, AttemptState::Failed);
-    failed.failure = Some(Fault::new(ErrorClass::Resource, codes::MEMORY, "no memory is left"));
+    failed.failure = Some(Fault::new(ErrorClass::Resource, ErrorCode::Memory, "no memory is left"));
     let again = attempt(0, 2, AttemptState::Success);
     let slow = AttemptRecord { is_speculative: true, ..attempt(2, 3, AttemptState::Killed) };
     StageRecord { tasks_done: 1, attempts: vec![lost, failed, again, slow], ..empty_stage(id, &[]) }

@@ -13,9 +13,9 @@ use ballista_core::error::BallistaError;
 use datafusion::error::DataFusionError;
 use datafusion::parquet::errors::ParquetError;
 use deltalake_core::DeltaTableError;
-use lake_proto::{ErrorClass, Fault, codes};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 
-pub use self::find::{BAD_FILE, bare, class_of_io, damage, find_classed, find_own, io_below};
+pub use self::find::{bare, class_of_io, damage, find_classed, find_own, io_below};
 use self::find::{classify_ballista, classify_io, classify_store, unreadable_parquet};
 
 /// What engine functions return.
@@ -28,22 +28,22 @@ pub struct EngineError(#[from] pub Fault);
 
 impl EngineError {
     /// An error from its parts.
-    pub fn new(class: ErrorClass, code: &str, message: impl Into<String>) -> Self {
+    pub fn new(class: ErrorClass, code: impl Into<String>, message: impl Into<String>) -> Self {
         Self(Fault::new(class, code, message))
     }
 
     /// `invalid-job`: the author must change the job.
-    pub fn invalid(code: &str, message: impl Into<String>) -> Self {
+    pub fn invalid(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self::new(ErrorClass::InvalidJob, code, message)
     }
 
     /// `not-found`.
-    pub fn not_found(code: &str, message: impl Into<String>) -> Self {
+    pub fn not_found(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self::new(ErrorClass::NotFound, code, message)
     }
 
     /// `unavailable`: the same call may work later.
-    pub fn unavailable(code: &str, message: impl Into<String>) -> Self {
+    pub fn unavailable(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self::new(ErrorClass::Unavailable, code, message)
     }
 
@@ -60,6 +60,11 @@ impl EngineError {
     /// Stable short name.
     pub fn code(&self) -> &str {
         &self.0.code
+    }
+
+    /// Its code, to match on.
+    pub fn kind(&self) -> ErrorCode {
+        self.0.kind()
     }
 
     /// The same error with `context: ` before its message.
@@ -93,16 +98,18 @@ impl From<DataFusionError> for EngineError {
         }
         let message = words::of_datafusion(&error);
         let (class, code) = match error.find_root() {
-            DataFusionError::SQL(..) => (ErrorClass::InvalidJob, "sql-syntax"),
+            DataFusionError::SQL(..) => (ErrorClass::InvalidJob, ErrorCode::SqlSyntax.name()),
             DataFusionError::Plan(_) | DataFusionError::SchemaError(..) | DataFusionError::Diagnostic(..) => {
-                (ErrorClass::InvalidJob, "sql-plan")
+                (ErrorClass::InvalidJob, ErrorCode::SqlPlan.name())
             }
-            DataFusionError::NotImplemented(_) => (ErrorClass::InvalidJob, "sql-unsupported"),
-            DataFusionError::Configuration(_) => (ErrorClass::InvalidJob, "setting"),
-            DataFusionError::ResourcesExhausted(_) => (ErrorClass::Resource, codes::MEMORY),
+            DataFusionError::NotImplemented(_) => (ErrorClass::InvalidJob, ErrorCode::SqlUnsupported.name()),
+            DataFusionError::Configuration(_) => (ErrorClass::InvalidJob, ErrorCode::Setting.name()),
+            DataFusionError::ResourcesExhausted(_) => (ErrorClass::Resource, ErrorCode::Memory.name()),
             // Evaluation of the user's expressions on the user's rows: casts, division by zero, overflow.
-            DataFusionError::ArrowError(..) | DataFusionError::Execution(_) => (ErrorClass::InvalidJob, "sql-runtime"),
-            _ => (ErrorClass::Internal, "engine"),
+            DataFusionError::ArrowError(..) | DataFusionError::Execution(_) => {
+                (ErrorClass::InvalidJob, ErrorCode::SqlRuntime.name())
+            }
+            _ => (ErrorClass::Internal, ErrorCode::Engine.name()),
         };
         Self::new(class, code, message)
     }
@@ -136,14 +143,14 @@ impl From<BallistaError> for EngineError {
     fn from(error: BallistaError) -> Self {
         classify_ballista(&error).or_else(|| find_classed(&error)).unwrap_or_else(|| match error {
             BallistaError::DataFusionError(inner) => (*inner).into(),
-            other => Self::new(ErrorClass::Internal, "ballista", plain::plain(&other.to_string())),
+            other => Self::new(ErrorClass::Internal, ErrorCode::Ballista.name(), plain::plain(&other.to_string())),
         })
     }
 }
 
 impl From<io::Error> for EngineError {
     fn from(error: io::Error) -> Self {
-        classify_io(&error).unwrap_or_else(|| Self::unavailable("io", error.to_string()))
+        classify_io(&error).unwrap_or_else(|| Self::unavailable(ErrorCode::Io, error.to_string()))
     }
 }
 

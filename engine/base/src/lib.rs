@@ -46,5 +46,7 @@ pub mod wire_node;
 pub mod worklist;
 pub mod zone;
 
+pub use lake_proto::ErrorCode;
+
 pub use error::{EngineError, Result};
 pub use lake_kernels::numerals::plain_decimals;

@@ -17,8 +17,8 @@ use std::sync::{Arc, OnceLock};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::{CustomMetricValue, ExecutionPlanMetricsSet, Metric, MetricValue};
 use lake_job::{MaxMalformed, ParseMode};
-use lake_proto::ErrorClass;
 use lake_proto::quantity::{count, counted};
+use lake_proto::{ErrorClass, ErrorCode};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -95,7 +95,7 @@ impl Malformed {
             count(malformed),
             counted(read, "record")
         );
-        Err(EngineError::new(ErrorClass::DataQuality, "malformed-records", message))
+        Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::MalformedRecords, message))
     }
 }
 

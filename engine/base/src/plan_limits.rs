@@ -7,13 +7,12 @@ use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
 use lake_job::MAX_TYPE_DEPTH;
+use lake_proto::ErrorCode;
 
 use crate::EngineError;
 use crate::cancellation::checkpoint;
 use crate::memory::ensure_room;
 
-/// The code of a query that is beyond a limit.
-pub const TOO_LARGE: &str = "sql-too-large";
 /// SELECTs, tables and their like. A CTE counts for each use, so a short query can have very many.
 pub const MAX_PARTS: usize = 50_000;
 pub const MAX_EXPRESSIONS: usize = 5_000_000;
@@ -93,7 +92,7 @@ pub fn ensure_room_to_parse(text: &str) -> Result<()> {
 
 /// The refusal of a query that has this.
 pub fn too_large(found: impl Display) -> DataFusionError {
-    EngineError::invalid(TOO_LARGE, format!("the query has {found}: write a part of it to a table")).into()
+    EngineError::invalid(ErrorCode::SqlTooLarge, format!("the query has {found}: write a part of it to a table")).into()
 }
 
 pub fn check_count(count: usize, limit: usize, what: &str) -> Result<()> {
@@ -146,5 +145,5 @@ pub fn is_oversized(data_type: &DataType) -> bool {
 pub fn oversized_type() -> DataFusionError {
     let message =
         format!("a type has more than {MAX_TYPE_DEPTH} levels or {MAX_TYPE_FIELDS} fields: write the value as JSON");
-    EngineError::invalid(TOO_LARGE, message).into()
+    EngineError::invalid(ErrorCode::SqlTooLarge, message).into()
 }

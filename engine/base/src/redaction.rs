@@ -10,7 +10,7 @@ use datafusion::error::DataFusionError;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::TryStreamExt as _;
-use lake_proto::ErrorClass;
+use lake_proto::{ErrorClass, ErrorCode};
 
 use crate::EngineError;
 
@@ -20,34 +20,34 @@ pub const SETTING: &str = "lake_redact_errors";
 const NOTICE: &str = "values are not shown, because they may be sensitive or hidden by a view";
 
 /// Codes of `invalid-job` whose messages may quote rows, and what is said instead.
-const ROW_ERRORS: [(&str, &str); 5] = [
-    ("sql-runtime", "an expression has failed on a row"),
-    ("write-cast", "a value does not fit the type of its column"),
-    ("script", "the script has failed"),
-    ("python-exception", "a function in Python has raised an exception"),
-    ("source-query", "the query has failed in the database"),
+const ROW_ERRORS: [(ErrorCode, &str); 5] = [
+    (ErrorCode::SqlRuntime, "an expression has failed on a row"),
+    (ErrorCode::WriteCast, "a value does not fit the type of its column"),
+    (ErrorCode::Script, "the script has failed"),
+    (ErrorCode::PythonException, "a function in Python has raised an exception"),
+    (ErrorCode::SourceQuery, "the query has failed in the database"),
 ];
 
 /// Codes of `data-quality` whose messages have only names, counts and ages.
-const COUNTING_ERRORS: [&str; 18] = [
-    "bad-file",
-    "clock-went-back",
-    "columns-changed",
-    "commit-lost",
-    "constraint",
-    "contract",
-    "empty-snapshot",
-    "expectation",
-    "file-rewritten",
-    "http-incomplete",
-    "model-quality",
-    "no-change-feed",
-    "publish-incomplete",
-    "rows-changed",
-    "source-drift",
-    "source-truncated",
-    "stale",
-    "table-restored",
+const COUNTING_ERRORS: [ErrorCode; 18] = [
+    ErrorCode::BadFile,
+    ErrorCode::ClockWentBack,
+    ErrorCode::ColumnsChanged,
+    ErrorCode::CommitLost,
+    ErrorCode::Constraint,
+    ErrorCode::Contract,
+    ErrorCode::EmptySnapshot,
+    ErrorCode::Expectation,
+    ErrorCode::FileRewritten,
+    ErrorCode::HttpIncomplete,
+    ErrorCode::ModelQuality,
+    ErrorCode::NoChangeFeed,
+    ErrorCode::PublishIncomplete,
+    ErrorCode::RowsChanged,
+    ErrorCode::SourceDrift,
+    ErrorCode::SourceTruncated,
+    ErrorCode::Stale,
+    ErrorCode::TableRestored,
 ];
 
 /// A phrase of a message, and what is said instead. That has the phrase again, because clients get their exception by it.
@@ -111,12 +111,19 @@ impl Redaction {
 
 /// The error without values of rows. Class and code stay, and so does a message about the statement or its environment.
 pub fn redact(error: EngineError) -> EngineError {
-    let fallback = match (error.class(), error.code()) {
+    let fallback = match (error.class(), error.kind()) {
         (ErrorClass::DataQuality, code) if COUNTING_ERRORS.contains(&code) => None,
-        (ErrorClass::DataQuality, "bad-record" | "malformed-records") => Some("records of a source do not parse"),
-        (ErrorClass::DataQuality, "merge-null") => Some("rows have no value in a column of keys or sequence_by"),
+        (ErrorClass::DataQuality, ErrorCode::BadRecord | ErrorCode::MalformedRecords) => {
+            Some("records of a source do not parse")
+        }
+        (ErrorClass::DataQuality, ErrorCode::MergeNull) => {
+            Some("rows have no value in a column of keys or sequence_by")
+        }
         (ErrorClass::DataQuality, _) => Some("rows were refused: 'lake help errors' has the cause of this code"),
-        (ErrorClass::Internal, "engine" | "ballista" | "shuffle-write" | "task-panic") => Some("the engine has failed"),
+        (
+            ErrorClass::Internal,
+            ErrorCode::Engine | ErrorCode::Ballista | ErrorCode::ShuffleWrite | ErrorCode::TaskPanic,
+        ) => Some("the engine has failed"),
         (_, code) => ROW_ERRORS.iter().find(|(known, _)| *known == code).map(|(_, text)| *text),
     };
     match fallback {
@@ -127,10 +134,12 @@ pub fn redact(error: EngineError) -> EngineError {
 
 /// As [`redact`], for a plan that was running. Functions also report a bad argument from a row as a mistake in the statement.
 pub fn redact_running(error: EngineError) -> EngineError {
-    match error.code() {
-        "sql-plan" | "sql-syntax" | "sql-unsupported" | "setting" | "time-zone" => {
-            replace_message(error, "a function cannot take the arguments of a row")
-        }
+    match error.kind() {
+        ErrorCode::SqlPlan
+        | ErrorCode::SqlSyntax
+        | ErrorCode::SqlUnsupported
+        | ErrorCode::Setting
+        | ErrorCode::TimeZone => replace_message(error, "a function cannot take the arguments of a row"),
         _ => redact(error),
     }
 }

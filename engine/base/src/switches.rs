@@ -8,6 +8,7 @@ use datafusion::common::config::{ConfigEntry, ConfigExtension, ConfigField as _,
 use datafusion::common::config_err;
 use datafusion::error::Result;
 use datafusion::prelude::{SessionConfig, SessionContext};
+use lake_proto::ErrorCode;
 
 use crate::EngineError;
 
@@ -217,7 +218,7 @@ pub fn switched(mut config: SessionConfig, switches: &BTreeMap<String, String>) 
     });
     for (name, value) in switches {
         set(options, name, value).map_err(|error| {
-            EngineError::invalid("setting", format!("engine setting {name} = {value}: {}", error.message()))
+            EngineError::invalid(ErrorCode::Setting, format!("engine setting {name} = {value}: {}", error.message()))
         })?;
     }
     if Switches::of(options).plain {

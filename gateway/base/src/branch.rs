@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_warehouse::{User, Warehouse};
 use lake_job::BranchName;
 use tonic::metadata::MetadataMap;
@@ -25,7 +25,7 @@ pub fn from_headers(metadata: &MetadataMap) -> Result<Option<BranchName>> {
 /// `invalid-job` (code `branch`) for what is no name of a branch, also for an empty one: a variable that is not set must not lead
 /// to production.
 pub fn parse(name: &str) -> Result<BranchName> {
-    name.parse().map_err(|why: String| EngineError::invalid("branch", why))
+    name.parse().map_err(|why: String| EngineError::invalid(ErrorCode::Branch, why))
 }
 
 /// The warehouse for the sessions of a client.

@@ -17,7 +17,7 @@ use lake_engine_warehouse::audit::{Event, Kind};
 use lake_engine_warehouse::{Caller, User, Warehouse};
 use lake_oidc::Provider;
 use lake_proto::host::now_s;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use parking_lot::Mutex;
 use pgwire::api::auth::sasl::scram::{SCRAM_ITERATIONS, ScramSecret};
 use pgwire::api::auth::{AuthSource, LoginInfo, Password};
@@ -146,14 +146,18 @@ impl Users {
 
     /// Logs and counts a wrong name or password. Returns when the client may get its answer.
     pub async fn record_failure(&self, name: &str, address: Option<IpAddr>) {
-        self.record_refusal(name, address, &Fault::new(ErrorClass::Denied, "login", "wrong name or password"));
+        self.record_refusal(name, address, &Fault::new(ErrorClass::Denied, ErrorCode::Login, "wrong name or password"));
         let delay = self.throttle.lock().fail(self.unknown.hash_one(name), address, Instant::now());
         tokio::time::sleep(delay).await;
     }
 
     /// For a client that is not asked for its token, because that would be sent in clear.
     pub fn record_plain_token(&self, name: &str, address: Option<IpAddr>) {
-        self.record_refusal(name, address, &Fault::new(ErrorClass::Denied, "login", "the connection is not encrypted"));
+        self.record_refusal(
+            name,
+            address,
+            &Fault::new(ErrorClass::Denied, ErrorCode::Login, "the connection is not encrypted"),
+        );
     }
 
     /// Has a login that failed in the log and in the audit.

@@ -1,8 +1,8 @@
 //! Why a statement or a connection is refused, as PostgreSQL's clients read it: SQLSTATE, message, hint, place. Pure.
 
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_warehouse::conditions::postgres_state;
-use lake_proto::{ErrorClass, Fault, codes};
+use lake_proto::{ErrorClass, Fault};
 use pgwire::error::{ErrorInfo, PgWireError, SEVERITY_ERROR, SEVERITY_FATAL};
 
 /// What stands between the problem and the remedy in the engine's messages.
@@ -111,29 +111,29 @@ fn null_violation(message: &str) -> Option<String> {
 
 /// The SQLSTATE of a failure in the engine. Drivers use it to choose an exception; nothing here decides by it.
 fn state(fault: &Fault) -> &'static str {
-    match (fault.class, fault.code.as_str()) {
-        (ErrorClass::InvalidJob, "sql-syntax") => "42601",
-        (ErrorClass::InvalidJob, "sql-too-large") => "54001",
-        (ErrorClass::InvalidJob, "sql-unsupported" | "not-supported") => "0A000",
-        (ErrorClass::InvalidJob, "setting" | "time-zone") => "22023",
-        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains("division by zero") => "22012",
-        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.to_lowercase().contains("overflow") => "22003",
-        (ErrorClass::InvalidJob, "sql-runtime") if fault.message.contains("more than one row") => "21000",
-        (ErrorClass::InvalidJob, "sql-runtime") => "22000",
+    match (fault.class, fault.kind()) {
+        (ErrorClass::InvalidJob, ErrorCode::SqlSyntax) => "42601",
+        (ErrorClass::InvalidJob, ErrorCode::SqlTooLarge) => "54001",
+        (ErrorClass::InvalidJob, ErrorCode::SqlUnsupported | ErrorCode::NotSupported) => "0A000",
+        (ErrorClass::InvalidJob, ErrorCode::Setting | ErrorCode::TimeZone) => "22023",
+        (ErrorClass::InvalidJob, ErrorCode::SqlRuntime) if fault.message.contains("division by zero") => "22012",
+        (ErrorClass::InvalidJob, ErrorCode::SqlRuntime) if fault.message.to_lowercase().contains("overflow") => "22003",
+        (ErrorClass::InvalidJob, ErrorCode::SqlRuntime) if fault.message.contains("more than one row") => "21000",
+        (ErrorClass::InvalidJob, ErrorCode::SqlRuntime) => "22000",
         (ErrorClass::InvalidJob, _) if fault.message.contains("no column '") => "42703",
         (ErrorClass::InvalidJob, _) if fault.message.contains("nvalid function '") => "42883",
         (ErrorClass::InvalidJob, _) => "42000",
-        (ErrorClass::NotFound, "schema") => "3F000",
+        (ErrorClass::NotFound, ErrorCode::Schema) => "3F000",
         (ErrorClass::NotFound, _) => "42P01",
-        (ErrorClass::Conflict, "table-exists" | "view-exists") => "42P07",
-        (ErrorClass::Conflict, "schema-exists") => "42P06",
-        (ErrorClass::Conflict, "columns-changed") => "0A000",
+        (ErrorClass::Conflict, ErrorCode::TableExists | ErrorCode::ViewExists) => "42P07",
+        (ErrorClass::Conflict, ErrorCode::SchemaExists) => "42P06",
+        (ErrorClass::Conflict, ErrorCode::ColumnsChanged) => "0A000",
         (ErrorClass::Conflict, _) => "40001",
-        (ErrorClass::Resource, codes::MEMORY) => "53200",
-        (ErrorClass::Resource, codes::DISK_FULL) => "53100",
+        (ErrorClass::Resource, ErrorCode::Memory) => "53200",
+        (ErrorClass::Resource, ErrorCode::DiskFull) => "53100",
         // Of PostgreSQL's states the one by which drivers know that a server is full.
-        (ErrorClass::Resource, "query-queue") => "53300",
-        (ErrorClass::Resource, "answer-rows") => "54000",
+        (ErrorClass::Resource, ErrorCode::QueryQueue) => "53300",
+        (ErrorClass::Resource, ErrorCode::AnswerRows) => "54000",
         (ErrorClass::Resource, _) => "53000",
         (ErrorClass::Unavailable, _) => "08006",
         (ErrorClass::Cancelled, _) => "57014",

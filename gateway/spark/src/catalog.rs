@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, ListBuilder, StringBuilder};
 use bytes::Bytes;
 use lake_engine_warehouse::EntryKind;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_spark_proto::catalog::CatType;
 use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::{CreateTable, DataType};
@@ -104,7 +104,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             let Some(name) = find_function(client, &asked.function_name, asked.db_name.as_deref()).await? else {
                 let message =
                     format!("there is no function {}: spark.catalog.listFunctions() has all", asked.function_name);
-                return Err(Fault::new(ErrorClass::InvalidJob, "sql-plan", message));
+                return Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlPlan, message));
             };
             functions(&[name])
         }
@@ -223,7 +223,7 @@ pub(super) async fn known(client: &Client, called: &str) -> Result<String, Fault
 fn was_found(found: Result<String, Fault>) -> Result<bool, Fault> {
     match found {
         Ok(_) => Ok(true),
-        Err(fault) if fault.code == "schema" => Ok(false),
+        Err(fault) if fault.kind() == ErrorCode::Schema => Ok(false),
         Err(fault) => Err(fault),
     }
 }

@@ -18,9 +18,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use lake_engine_base::EngineError;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::switches::from_spark_settings;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_sql::resolver::builtin_functions;
 use lake_engine_warehouse::{Caller, Session, User, Warehouse};
 use lake_gateway_base::held::Held;
@@ -213,8 +213,9 @@ impl Client {
     /// Gives the engine those of its settings that differ.
     fn change_engine(&self, old: &Settings, new: &Settings) -> Result<(), EngineError> {
         let ansi = new.get(ANSI).unwrap_or("true");
-        let invalid =
-            |_| EngineError::invalid("sql-plan", format!("'{ansi}' is no value of {ANSI}: write true or false"));
+        let invalid = |_| {
+            EngineError::invalid(ErrorCode::SqlPlan, format!("'{ansi}' is no value of {ANSI}: write true or false"))
+        };
         let is_ansi = ansi.trim().to_ascii_lowercase().parse::<bool>().map_err(invalid)?;
         self.session.set_switches(&from_spark_settings(new.own()))?;
         if let Some(policy) = new.get(MAP_KEYS).filter(|policy| old.get(MAP_KEYS) != Some(*policy)) {

@@ -10,7 +10,7 @@ use lake_engine_iceberg::properties::has_metadata;
 use lake_engine_warehouse::table_url;
 use lake_gateway_base::apart::{self, apart};
 use lake_job::TableName;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_syntax::{Expr, Literal, Plan, PlanId, Statement, TableVersion, Tree, VersionSpec, split_name};
 
 use crate::client::Client;
@@ -165,8 +165,13 @@ impl IcebergRead {
 
 /// The name that the warehouse has for a table.
 pub(crate) async fn stored_name(client: &Client, name: &[String]) -> Result<TableName, Fault> {
-    let missing =
-        || Fault::new(ErrorClass::NotFound, "table", format!("there is no table {}: check its name", name.join(".")));
+    let missing = || {
+        Fault::new(
+            ErrorClass::NotFound,
+            ErrorCode::Table,
+            format!("there is no table {}: check its name", name.join(".")),
+        )
+    };
     Ok(entry(client, name).await?.ok_or_else(missing)?.name)
 }
 

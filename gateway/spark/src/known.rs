@@ -7,7 +7,7 @@ use std::sync::Arc;
 use arrow::array::{
     ArrayRef, Int32Array, Int64Array, ListBuilder, MapBuilder, StringBuilder, TimestampMicrosecondArray,
 };
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_delta::Snapshot;
 use lake_engine_tables::maintain::{commits, commits_in_full};
 use lake_gateway_base::apart::{self, apart};
@@ -46,7 +46,7 @@ pub(super) async fn answer(client: &Client, asked: &Asked) -> Result<Rows, Fault
             Ok(_) => rows([("value", flags([true].into_iter()))]),
             // A shared gateway opens no table there, but it must not deny that there is one.
             Err(fault)
-                if fault.code == "spark-unsupported"
+                if fault.kind() == ErrorCode::SparkUnsupported
                     && let Some(path) = delta_path(&name_parts(name)).map(str::to_owned) =>
             {
                 rows([("value", flags([client.files.has_delta_log(&path).await.ok_or(fault)?].into_iter()))])

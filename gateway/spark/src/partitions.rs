@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use arrow::array::AsArray as _;
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_connectors::export::partition_folder;
 use lake_proto::{ErrorClass, Fault};
 use lake_syntax::quote_name;
@@ -23,7 +23,7 @@ use crate::names::joined;
 pub(super) async fn list(client: &Client, table: &[String], wanted: &[(String, String)]) -> Result<Rows, Fault> {
     columns(client, table).await?;
     let (keys, table) = (partition_columns(client, entry(client, table).await?.as_ref()).await?, joined(table, "."));
-    let invalid = |message: String| Fault::new(ErrorClass::InvalidJob, "sql-plan", message);
+    let invalid = |message: String| Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlPlan, message);
     if keys.is_empty() {
         client.tolerate(invalid(format!("table {table} is not partitioned: DESCRIBE shows its columns")))?;
         return rows([("partition", texts(std::iter::empty()))]);

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use lake_engine_warehouse::conditions::{DELTA_PACKAGE, SPARK, Thrown, classify};
 use lake_engine_warehouse::{Outside, place};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_syntax::ParseError;
 use prost::Message;
 use serde_json::json;
@@ -41,7 +41,7 @@ struct ErrorInfo {
 
 /// The refusal of something that only Spark has; `what` names it, `instead` what works here.
 pub(super) fn unsupported(what: &str, instead: &str) -> Fault {
-    Fault::new(ErrorClass::InvalidJob, "spark-unsupported", format!("{what} is not supported here: {instead}"))
+    Fault::new(ErrorClass::InvalidJob, ErrorCode::SparkUnsupported, format!("{what} is not supported here: {instead}"))
 }
 
 /// A mistake in a text that the gateway parses itself.
@@ -49,7 +49,7 @@ pub(super) fn syntax_error(error: ParseError) -> Fault {
     let ParseError { message, position, condition } = error;
     Fault::new(
         ErrorClass::InvalidJob,
-        "sql-syntax",
+        ErrorCode::SqlSyntax,
         format!("{}:{}: {message} [{condition}]", position.line, position.column),
     )
 }
@@ -96,7 +96,7 @@ fn status((exception, class, state): Thrown<'_>, message: &str) -> Status {
 /// The refusal of a schema that is not there.
 pub(super) fn no_schema(name: &str) -> Fault {
     let message = format!("there is no schema {name}: SHOW SCHEMAS lists them; tables without one are in {DEFAULT}");
-    Fault::new(ErrorClass::NotFound, "schema", message)
+    Fault::new(ErrorClass::NotFound, ErrorCode::Schema, message)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use lake_engine_connectors::export::Found;
 use lake_engine_iceberg::partition::HiddenField;
 use lake_engine_streaming::Options;
 use lake_engine_warehouse::{self as warehouse, Creation, Matching, TableWrite};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
 use lake_spark_proto::write_operation_v2::Mode;
@@ -136,7 +136,7 @@ fn check_layout(write: &WriteOperation) -> Result<(), Fault> {
         }
         _ => return Ok(()),
     };
-    Err(Fault::new(ErrorClass::InvalidJob, "sql-unsupported", message))
+    Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlUnsupported, message))
 }
 
 /// `df.writeTo(…)`

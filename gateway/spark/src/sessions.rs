@@ -11,7 +11,7 @@ use lake_gateway_base::credentials::{Credentials, of_scheme};
 use lake_gateway_base::held::Held;
 use lake_gateway_base::login::{Proof, Users};
 use lake_job::BranchName;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use parking_lot::Mutex;
 use ring::digest::{SHA256, digest};
 use tokio::time::Instant;
@@ -287,7 +287,7 @@ fn credentials(header: &str) -> Option<Credentials> {
 }
 
 fn denied(message: &str) -> Status {
-    refusal(&Fault::new(ErrorClass::Denied, "login", message))
+    refusal(&Fault::new(ErrorClass::Denied, ErrorCode::Login, message))
 }
 
 #[cfg(test)]

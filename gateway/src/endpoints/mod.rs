@@ -31,7 +31,7 @@ use lake_gateway_postgres::types::Zone;
 use lake_http::{Remote, prefix, status_of};
 use lake_job::{Endpoint, PathPart};
 use lake_job_file::LoadOptions;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -218,7 +218,7 @@ async fn ask(
 ) -> Result<Response, Refusal> {
     let longest = endpoints.longest;
     let mut answer = timeout(longest, Box::pin(endpoints.answer(at, caller, in_path.clone(), in_query.clone()))).await;
-    if matches!(&answer, Ok(Err(fault)) if fault.code == "columns-changed") {
+    if matches!(&answer, Ok(Err(fault)) if fault.kind() == ErrorCode::ColumnsChanged) {
         // A table has other columns than when the query was understood.
         endpoints.ready.lock().remove(&(at, caller.client.name.clone()));
         answer = timeout(longest, Box::pin(endpoints.answer(at, caller, in_path, in_query))).await;
@@ -257,7 +257,7 @@ async fn admit(State(endpoints): State<Arc<Endpoints>>, mut request: Request, ne
     let Some(caller) = caller else {
         let message =
             "this gateway has users: send a valid name and password with the scheme Basic, or a token as Bearer";
-        let fault = Fault::new(ErrorClass::Denied, "login", message);
+        let fault = Fault::new(ErrorClass::Denied, ErrorCode::Login, message);
         let challenge = [(header::WWW_AUTHENTICATE, HeaderValue::from_static("Basic realm=\"lake\""))];
         return (StatusCode::UNAUTHORIZED, challenge, Json(json!({"error": fault}))).into_response();
     };

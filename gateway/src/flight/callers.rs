@@ -16,7 +16,7 @@ use lake_gateway_base::held::Held;
 use lake_gateway_base::login::{Proof, Users};
 use lake_job::Language;
 use lake_proto::listener::SlotHandle;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use parking_lot::Mutex;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -230,7 +230,7 @@ fn new_token() -> Result<String, Fault> {
 
 /// By this code clients know that they must log in.
 fn denied(message: &str) -> Status {
-    let status = Status::from(Fault::new(ErrorClass::Denied, "login", message));
+    let status = Status::from(Fault::new(ErrorClass::Denied, ErrorCode::Login, message));
     Status::with_metadata(Code::Unauthenticated, message, status.metadata().clone())
 }
 

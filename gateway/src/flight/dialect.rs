@@ -1,7 +1,7 @@
 //! The SQL that a client chooses with a header. Pure.
 
 use lake_job::Language;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_syntax::{AccessStatement, Expr, Statement, StatementKind};
 use tonic::metadata::MetadataMap;
 
@@ -15,7 +15,7 @@ pub(super) fn from_headers(headers: &MetadataMap) -> Result<Language, Fault> {
         Some(b"spark") => Ok(Language::Spark),
         Some(_) => Err(Fault::new(
             ErrorClass::InvalidJob,
-            "setting",
+            ErrorCode::Setting,
             format!("the header {HEADER} names no dialect: expected spark or version1"),
         )),
     }
@@ -32,5 +32,5 @@ pub(super) fn check(Statement { kind, tree, .. }: &Statement) -> Result<(), Faul
     } else {
         return Ok(());
     };
-    Err(Fault::new(ErrorClass::InvalidJob, "sql-unsupported", message))
+    Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlUnsupported, message))
 }

@@ -18,7 +18,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::PartitionStream;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _, future};
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_warehouse::{Answer, Caller, Session, Warehouse};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
@@ -89,7 +89,7 @@ async fn is_there(session: &Held<Session>, table: &str) -> Result<bool, Fault> {
 }
 
 fn way(command: &CommandStatementIngest) -> Result<Way, Fault> {
-    let unsupported = |what: &str| Err(Fault::new(ErrorClass::InvalidJob, "sql-unsupported", what));
+    let unsupported = |what: &str| Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlUnsupported, what));
     if command.temporary {
         return unsupported("rows cannot be ingested into a temporary table: name a table of the warehouse");
     }

@@ -28,7 +28,7 @@ use lake_gateway_base::grpc::Settings;
 use lake_gateway_base::{apart, schemas};
 use lake_job::Language;
 use lake_metrics::gateway::Tally;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use prost::Message as _;
 use tokio_util::sync::CancellationToken;
 use tonic::metadata::AsciiMetadataValue;
@@ -115,7 +115,7 @@ impl Service {
                 Answer::Done { rows, .. } => Ok(rows.unwrap_or_default()),
                 Answer::Rows(_) => {
                     let message = "the statement gives rows: run it as a query";
-                    Err(Fault::new(ErrorClass::InvalidJob, "sql-unsupported", message))
+                    Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlUnsupported, message))
                 }
             }
         });
@@ -178,7 +178,7 @@ fn without_transaction(transaction: Option<&Bytes>) -> Result<(), Fault> {
         None => Ok(()),
         Some(_) => {
             let message = "transactions are not supported: switch autocommit on";
-            Err(Fault::new(ErrorClass::InvalidJob, "sql-unsupported", message))
+            Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlUnsupported, message))
         }
     }
 }

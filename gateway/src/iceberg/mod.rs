@@ -30,7 +30,7 @@ use lake_gateway_base::login::Users;
 use lake_gateway_base::schemas::{self, PUBLIC};
 use lake_http::{Remote, status_of};
 use lake_job::TableName;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -58,9 +58,6 @@ pub(crate) struct Catalog {
     pub(crate) users: Option<Users>,
 }
 
-/// The code by which clients know that they have to log in.
-const LOGIN: &str = "login";
-
 type Answer = Result<Json<Value>, Refusal>;
 
 /// An answer that clients of Iceberg read as an error.
@@ -75,11 +72,11 @@ impl<E: Into<Fault>> From<E> for Refusal {
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
         let Self(fault) = self;
-        let status = if fault.code == LOGIN { StatusCode::UNAUTHORIZED } else { status_of(fault.class) };
-        let kind = match (fault.class, fault.code.as_str()) {
-            (ErrorClass::NotFound, "schema") => "NoSuchNamespaceException".to_owned(),
-            (ErrorClass::NotFound, "table") => "NoSuchTableException".to_owned(),
-            (class, code) => format!("{class}/{code}"),
+        let status = if fault.kind() == ErrorCode::Login { StatusCode::UNAUTHORIZED } else { status_of(fault.class) };
+        let kind = match (fault.class, fault.kind()) {
+            (ErrorClass::NotFound, ErrorCode::Schema) => "NoSuchNamespaceException".to_owned(),
+            (ErrorClass::NotFound, ErrorCode::Table) => "NoSuchTableException".to_owned(),
+            (class, _) => format!("{class}/{}", fault.code),
         };
         let error = json!({"error": {"message": fault.message, "type": kind, "code": status.as_u16()}});
         (status, Json(error)).into_response()
@@ -113,7 +110,7 @@ async fn check(State(catalog): State<Arc<Catalog>>, mut request: Request, next: 
         return next.run(request).await;
     }
     let message = "this catalogue has users: send a valid name and password with the scheme Basic";
-    Refusal(Fault::new(ErrorClass::Denied, LOGIN, message)).into_response()
+    Refusal(Fault::new(ErrorClass::Denied, ErrorCode::Login, message)).into_response()
 }
 
 async fn config() -> Json<Value> {
@@ -207,7 +204,7 @@ impl Catalog {
         if schemas::schemas(&self.warehouse).await?.iter().any(|schema| schema == name) {
             return Ok(());
         }
-        Err(Fault::new(ErrorClass::NotFound, "schema", format!("there is no schema '{name}'")))
+        Err(Fault::new(ErrorClass::NotFound, ErrorCode::Schema, format!("there is no schema '{name}'")))
     }
 
     async fn open(&self, schema: &str, table: &str, caller: Caller) -> Result<Snapshot, Fault> {
@@ -226,7 +223,8 @@ impl Catalog {
             self.warehouse.journal().record(event.with_fault(found.as_ref().err()));
         }
         let found = found?;
-        let missing = || Fault::new(ErrorClass::NotFound, "table", format!("there is no table '{schema}.{table}'"));
+        let missing =
+            || Fault::new(ErrorClass::NotFound, ErrorCode::Table, format!("there is no table '{schema}.{table}'"));
         found.ok_or_else(missing)
     }
 }

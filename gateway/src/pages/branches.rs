@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::Extension;
 use axum::extract::{Path, State};
 use axum::response::{Html, IntoResponse, Response};
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_tables::maintain::branches::{self, BranchDiffOptions, NamedDiff};
 use lake_engine_tables::maintain::{Cell, ChangedRow, TableDiff};
 use lake_engine_warehouse::Caller;
@@ -73,7 +73,7 @@ pub(super) async fn one(
             let tables = Vec::from_iter(found.tables.into_iter().map(|table| shown(table, &hidden)));
             Html(page::branch(&visitor, found.branch.as_str(), &tables, &found.objects)).into_response()
         }
-        Err(error) if error.code() == "branch" => missing(&visitor, "There is no such branch."),
+        Err(error) if error.kind() == ErrorCode::Branch => missing(&visitor, "There is no such branch."),
         Err(error) => troubled(&visitor, &error.into()),
     }
 }

@@ -35,7 +35,7 @@ use lake_gateway_base::login::Users;
 use lake_gateway_base::problem::Problem;
 use lake_gateway_postgres::wire::Shared;
 use lake_http::{CSRF_HEADER, Remote, caller, opened_page, refusal_in_text, relayed, status_of};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_web::pages::gateway::{self as page, Statement, Visitor, route};
 use lake_web::pages::{Site, assets};
 use serde::Deserialize;
@@ -71,7 +71,7 @@ impl Pages {
     fn check(&self, remote: Option<&Remote>) -> Result<(), Fault> {
         if self.users.is_none() && remote.is_none_or(|remote| !remote.address.is_loopback()) {
             let message = "without users the pages are for the host of the gateway alone: start it with --users";
-            return Err(Fault::new(ErrorClass::Denied, "login", message));
+            return Err(Fault::new(ErrorClass::Denied, ErrorCode::Login, message));
         }
         Ok(())
     }
@@ -90,7 +90,7 @@ impl Pages {
     async fn relayed_visitor(&self, headers: &HeaderMap, address: Option<IpAddr>) -> Result<(Visitor, Caller), Fault> {
         let value = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
         let address = value(relayed::ADDRESS).and_then(|given| given.parse().ok()).or(address);
-        let denied = |message: &str| Err(Fault::new(ErrorClass::Denied, "login", message));
+        let denied = |message: &str| Err(Fault::new(ErrorClass::Denied, ErrorCode::Login, message));
         match (&self.users, value(relayed::TICKET)) {
             (Some(users), Some(ticket)) => {
                 let client = Box::pin(users.ticket_holder(ticket, address)).await?;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use lake_proto::{
-    AppId, ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, DEFAULT_MAX_ATTEMPTS, DriverId, ErrorClass, Fault,
-    SubmissionId, WorkerId, codes,
+    AppId, ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, DEFAULT_MAX_ATTEMPTS, DriverId, ErrorClass, ErrorCode, Fault,
+    SubmissionId, WorkerId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -18,8 +18,6 @@ pub const SETTLING_LAUNCHES: u32 = 3;
 const MAX_EXCUSED_LOSSES: usize = 3;
 /// The same for workers that leave with notice. It bounds [`Application::launches`].
 const MAX_EXCUSED_DRAINS: usize = 1_000;
-/// The code of a launch whose worker was lost without notice.
-pub(crate) const WORKER_LOST: &str = "worker-lost";
 
 /// Where the driver runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -288,7 +286,7 @@ impl Application {
     pub fn counted_attempts(&self) -> u32 {
         let faults = || self.launches.iter().filter_map(|launch| launch.fault.as_ref());
         let drains = faults().filter(|fault| is_drain(fault)).count().min(MAX_EXCUSED_DRAINS);
-        let losses = faults().filter(|fault| fault.code == WORKER_LOST).count().min(MAX_EXCUSED_LOSSES);
+        let losses = faults().filter(|fault| fault.kind() == ErrorCode::WorkerLost).count().min(MAX_EXCUSED_LOSSES);
         self.attempt.saturating_sub(u32::try_from(drains + losses).unwrap_or(0))
     }
 
@@ -444,7 +442,7 @@ impl Phase {
 
 /// Whether a driver ended with this fault because its worker left with notice.
 pub(crate) fn is_drain(fault: &Fault) -> bool {
-    [codes::WORKER_STOPPING, codes::WORKER_DRAINING].contains(&fault.code.as_str())
+    matches!(fault.kind(), ErrorCode::WorkerStopping | ErrorCode::WorkerDraining)
 }
 
 /// Why a killed application, and its driver, ended.

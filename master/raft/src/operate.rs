@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lake_proto::{ErrorClass, Fault, codes};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
@@ -37,7 +37,7 @@ impl Raft {
     ///
     /// # Errors
     /// `unavailable` when this member does not lead, or the new one does not answer (within two seconds, code
-    /// [`codes::NO_ANSWER`]) or catch up; `conflict` when the number is in use or another change is under way; `invalid-job` when another master answers at `address`.
+    /// `no-answer`) or catch up; `conflict` when the number is in use or another change is under way; `invalid-job` when another master answers at `address`.
     pub async fn add_member(&self, id: u64, address: &str) -> Result<Group, Fault> {
         self.check_leader()?;
         let group = self.group().await?;
@@ -129,7 +129,7 @@ impl Raft {
                     "master {id} did not get the log within {} s and stays a learner; add it again when it is reachable",
                     CATCH_UP_TIMEOUT.as_secs()
                 );
-                return Err(Fault::new(ErrorClass::Unavailable, codes::NO_ANSWER, message));
+                return Err(Fault::new(ErrorClass::Unavailable, ErrorCode::NoAnswer, message));
             }
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -145,5 +145,5 @@ fn not_added(id: u64, address: &str, fault: Fault) -> Fault {
         "master {id} is not added, because none answers at {address} ({fault}); start it with --join and --id {id}, and \
          check the address"
     );
-    Fault::new(ErrorClass::Unavailable, codes::NO_ANSWER, message)
+    Fault::new(ErrorClass::Unavailable, ErrorCode::NoAnswer, message)
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use lake_proto::channel::{MAX_MESSAGE_BYTES, Way};
 use lake_proto::v1::raft_peers_client::RaftPeersClient;
-use lake_proto::{ErrorClass, Fault, codes, v1};
+use lake_proto::{ErrorClass, ErrorCode, Fault, v1};
 use parking_lot::Mutex;
 use raft::eraftpb::{Message, MessageType};
 use tokio::sync::{mpsc, watch};
@@ -202,7 +202,7 @@ async fn within(
         Ok(Err(status)) => Err(status.into()),
         Err(_) => {
             let message = format!("no answer within {} s", limit.as_secs());
-            Err(Fault::new(ErrorClass::Unavailable, codes::NO_ANSWER, message))
+            Err(Fault::new(ErrorClass::Unavailable, ErrorCode::NoAnswer, message))
         }
     }
 }

@@ -1,7 +1,6 @@
 use std::time::Duration;
 
 use lake_master_core::{Registration, digest};
-use lake_proto::codes;
 use tempfile::TempDir;
 
 use super::*;
@@ -92,7 +91,7 @@ async fn a_member_at_an_address_without_a_master_is_refused_at_once_with_that_ad
     for address in [closed, listener.local_addr().unwrap()].map(|address| address.to_string()) {
         let added = tokio::time::timeout(Duration::from_secs(5), raft.add_member(4, &address));
         let fault = added.await.unwrap().unwrap_err();
-        assert_eq!((fault.class, fault.code.as_str()), (ErrorClass::Unavailable, codes::NO_ANSWER));
+        assert_eq!((fault.class, fault.code.as_str()), (ErrorClass::Unavailable, "no-answer"));
         assert!(fault.message.contains(&format!("none answers at {address} (")), "{fault}");
         assert!(fault.message.contains("--join and --id 4"), "{fault}");
     }

@@ -17,7 +17,7 @@ mod workers;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use lake_proto::{ErrorClass, Fault, QueryId, WorkerId, codes};
+use lake_proto::{ErrorClass, ErrorCode, Fault, QueryId, WorkerId};
 use lake_record::account::Account;
 use lake_scheduler_core::{Event, Queries};
 use tokio::sync::{mpsc, watch};
@@ -149,5 +149,5 @@ impl Owner {
 
 pub(crate) fn stopped(query: &QueryId) -> Fault {
     let message = format!("query {query} cannot run: this master is not scheduling any more; ask the leader");
-    Fault::new(ErrorClass::Unavailable, codes::SCHEDULER_STOPPED, message)
+    Fault::new(ErrorClass::Unavailable, ErrorCode::SchedulerStopped, message)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lake_proto::host::is_same_host;
 use lake_proto::places::{Right, normal};
 use lake_proto::v1::security_server::Security;
-use lake_proto::{ErrorClass, Fault, v1};
+use lake_proto::{ErrorClass, ErrorCode, Fault, v1};
 use lake_security::access::Caller;
 use lake_security::listener::{Link, Peer};
 use lake_security::token::Role;
@@ -165,8 +165,9 @@ impl Security for Service {
 
     async fn identify(&self, request: Request<v1::IdentifyRequest>) -> Result<Response<v1::IdentifyResponse>, Status> {
         self.master.confirm().await?;
-        let refused =
-            |why: &str| Fault::new(ErrorClass::Denied, "login", format!("this token is no login at a gateway: {why}"));
+        let refused = |why: &str| {
+            Fault::new(ErrorClass::Denied, ErrorCode::Login, format!("this token is no login at a gateway: {why}"))
+        };
         if !self.master.has_joined() {
             return Err(refused("the cluster has joined no warehouse").into());
         }

@@ -2,7 +2,7 @@
 
 use lake_master_core::Command;
 use lake_proto::host::now_s;
-use lake_proto::{DriverId, ErrorClass, Fault, v1};
+use lake_proto::{DriverId, ErrorClass, ErrorCode, Fault, v1};
 use lake_security::access::Caller;
 use lake_security::authority::new_cluster_id;
 use lake_security::bundle;
@@ -19,7 +19,7 @@ impl Security {
     pub(crate) async fn enroll_master(&self, extensions: &Extensions) -> Result<v1::MasterSecrets, Fault> {
         let token = extensions.get::<Admitted>().and_then(Admitted::token_id).ok_or_else(|| {
             let message = "a master joins with a token of the role master";
-            Fault::new(ErrorClass::Denied, "token-missing", message)
+            Fault::new(ErrorClass::Denied, ErrorCode::TokenMissing, message)
         })?;
         let secrets = self.keys.secrets()?;
         self.raft.propose(Command::RevokeToken { id: token.to_owned() }).await?;
@@ -39,7 +39,7 @@ impl Security {
             }
             Some(Access::Checked(Caller::Unknown) | Access::Open) | None => {
                 let message = "a certificate needs a token with the role worker";
-                return Err(Fault::new(ErrorClass::Denied, "token-missing", message));
+                return Err(Fault::new(ErrorClass::Denied, ErrorCode::TokenMissing, message));
             }
         };
         self.follow()?;

@@ -1,7 +1,7 @@
 //! People and programs that come by HTTP: with a token, with the session of a browser, or with nothing. Edge.
 
 use lake_proto::host::{now_ms, now_s};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_security::access::Caller;
 use lake_security::token::{Role, Token};
 
@@ -68,7 +68,7 @@ impl Security {
         let Caller::Token { id, role } = self.holder(token)? else { return Err(no_certificates()) };
         if !role.includes(Role::View) {
             let message = format!("pages are for tokens with the role view; this one has the role {role}");
-            return Err(Fault::new(ErrorClass::Denied, "role", message));
+            return Err(Fault::new(ErrorClass::Denied, ErrorCode::Role, message));
         }
         self.session_of(&id)
     }
@@ -104,7 +104,7 @@ impl Security {
 
 /// Options of the command line do not help those who come by HTTP.
 fn over_http(refusal: Fault) -> Fault {
-    if refusal.code != "token-missing" {
+    if refusal.kind() != ErrorCode::TokenMissing {
         return refusal;
     }
     let message =

@@ -28,7 +28,7 @@ impl Members for Leader {
 
     async fn add(&self, _: Request<AddMemberRequest>) -> Result<Response<MemberList>, Status> {
         self.0.fetch_add(1, Ordering::SeqCst);
-        Err(Fault::new(ErrorClass::Unavailable, codes::NO_ANSWER, "none answers at h4:7077").into())
+        Err(Fault::new(ErrorClass::Unavailable, "no-answer", "none answers at h4:7077").into())
     }
 
     async fn remove(&self, _: Request<RemoveMemberRequest>) -> Result<Response<MemberList>, Status> {
@@ -53,7 +53,7 @@ async fn a_leader_is_asked_again_for_what_may_pass_and_once_for_what_does_not_an
     assert_eq!(calls(), 2);
     let add = |channel: Channel| async move { MembersClient::new(channel).add(AddMemberRequest::default()).await };
     let fault = masters.call(add).await.unwrap_err();
-    assert_eq!((fault.code.as_str(), fault.message.as_str()), (codes::NO_ANSWER, "none answers at h4:7077"));
+    assert_eq!((fault.code.as_str(), fault.message.as_str()), ("no-answer", "none answers at h4:7077"));
     assert_eq!(calls(), 1);
     let remove =
         |channel: Channel| async move { MembersClient::new(channel).remove(RemoveMemberRequest::default()).await };

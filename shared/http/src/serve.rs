@@ -17,7 +17,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use lake_proto::host::is_same_host;
 use lake_proto::listener::{Listener, Slot};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -95,7 +95,7 @@ async fn connection(stream: TcpStream, remote: SocketAddr, slot: Slot, port: Por
 /// The answer to every request that comes without TLS to a port that speaks it.
 async fn refuse_plain(uri: Uri) -> Response {
     let message = "this port speaks TLS: write https:// in place of http://";
-    let fault = Fault::new(ErrorClass::Denied, "plain-call", message);
+    let fault = Fault::new(ErrorClass::Denied, ErrorCode::PlainCall, message);
     let mut response = refusal_in_text(&uri, StatusCode::BAD_REQUEST, &fault);
     forbid(response.headers_mut());
     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

@@ -1,6 +1,6 @@
 //! Whether a call is allowed. Pure: one function for every call of every port.
 
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 
 use crate::calls::{Rule, rule};
 use crate::identity::{Identity, Kind};
@@ -61,7 +61,7 @@ pub fn allowed(caller: &Caller, call: Call<'_>, state: State<'_>) -> Result<(), 
     match caller {
         Caller::Unknown => Err(Fault::new(
             ErrorClass::Denied,
-            "token-missing",
+            ErrorCode::TokenMissing,
             format!("{} needs a token; give --token-file, LAKE_TOKEN_FILE or LAKE_TOKEN", call.name),
         )),
         Caller::Token { id, role } => token_may(rule, id, *role, call, state),
@@ -96,7 +96,7 @@ fn token_may(rule: Rule, id: &str, role: Role, call: Call<'_>, state: State<'_>)
         return Ok(());
     }
     let message = format!("{} needs a token with the role {needed}; this one has the role {role}", call.name);
-    Err(Fault::new(ErrorClass::Denied, "role", message))
+    Err(Fault::new(ErrorClass::Denied, ErrorCode::Role, message))
 }
 
 fn process_may(rule: Rule, identity: &Identity, call: Call<'_>) -> Result<(), Fault> {

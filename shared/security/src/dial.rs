@@ -8,7 +8,7 @@ use std::task::{Context, Poll};
 
 use hyper_util::rt::TokioIo;
 use lake_proto::channel::Way;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use rustls::ClientConfig;
 use rustls::client::Resumption;
 use rustls::pki_types::ServerName;
@@ -28,8 +28,6 @@ use crate::{ALPN, ALPN_WITH_TOKEN, provider};
 
 /// What is sent in clear as the server's name. The real one is that of the cluster, which a joining process does not know.
 const SENT_NAME: &str = "lake.internal";
-/// The code of a server that answers a handshake with something else.
-const NO_TLS: &str = "tls";
 
 /// Opens connections to servers of one kind, for `Endpoint::connect_with_connector`. Cheap to clone.
 #[derive(Clone)]
@@ -110,7 +108,7 @@ impl Dialer {
                     Ok(channel) => return Ok(channel),
                     Err(error) => fault_of(&error),
                 };
-                if refusal.code != NO_TLS {
+                if refusal.kind() != ErrorCode::Tls {
                     return Err(refusal);
                 }
                 endpoint.connect().await.map_err(|error| fault_of(&error))
@@ -174,7 +172,7 @@ fn failed(error: &io::Error) -> Fault {
                 "the server does not speak TLS as a lake cluster does ({cause}); check the address; if the cluster \
                  has no tokens, remove yours from --token-file, LAKE_TOKEN or ~/.config/lake/token"
             );
-            Fault::new(ErrorClass::Denied, NO_TLS, message)
+            Fault::new(ErrorClass::Denied, ErrorCode::Tls, message)
         }),
         None => unavailable(format!("the connection broke in the TLS handshake: {error}")),
     }

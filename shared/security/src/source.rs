@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use lake_proto::channel::Way;
 use lake_proto::masters::master_addresses;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 
 use crate::dial::Dialer;
 use crate::private;
@@ -30,7 +30,7 @@ pub fn given(file: Option<&Path>) -> Result<Option<Token>, Fault> {
         // Other messages have the name of the file, and would bring the token into logs.
         Some(file) if file.to_string_lossy().parse::<Token>().is_ok() => {
             let message = format!("expected the name of a token file, found a token: give that in {VARIABLE}");
-            Err(Fault::new(ErrorClass::InvalidJob, "token-file", message))
+            Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::TokenFile, message))
         }
         Some(file) => in_file(file)?.ok_or_else(|| unreadable(file, "it is not there")).map(Some),
         None => env::var(VARIABLE).ok().filter(|token| !token.is_empty()).map(|token| token.parse()).transpose(),
@@ -83,7 +83,7 @@ fn in_file(file: &Path) -> Result<Option<Token>, Fault> {
 
 fn unreadable(file: &Path, why: &str) -> Fault {
     let message = format!("the token file {} cannot be read: {why}", file.display());
-    Fault::new(ErrorClass::InvalidJob, "token-file", message)
+    Fault::new(ErrorClass::InvalidJob, ErrorCode::TokenFile, message)
 }
 
 /// A file in the configuration of this user.

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 
 use crate::pin::Pin;
 use crate::secret::{Secret, decode, encode, random};
@@ -95,7 +95,7 @@ impl FromStr for Role {
             let names = Self::ALL.map(Self::name).join(", ");
             Fault::new(
                 ErrorClass::InvalidJob,
-                "token-role",
+                ErrorCode::TokenRole,
                 format!("no token has the role '{name}': expected one of {names}"),
             )
         })
@@ -156,7 +156,7 @@ impl Token {
         };
         let text = text.ok_or_else(|| {
             let message = "the header Authorization is neither 'Bearer TOKEN' nor 'Basic' with the token as password";
-            Fault::new(ErrorClass::Denied, "token-form", message)
+            Fault::new(ErrorClass::Denied, ErrorCode::TokenForm, message)
         })?;
         text.parse()
     }
@@ -174,7 +174,7 @@ impl FromStr for Token {
     fn from_str(text: &str) -> Result<Self, Fault> {
         let invalid = |what: &str| {
             let message = format!("the token is not valid: {what}; expected the whole line {FORM} as it was shown");
-            Fault::new(ErrorClass::Denied, "token-form", message)
+            Fault::new(ErrorClass::Denied, ErrorCode::TokenForm, message)
         };
         // Editors of Windows put a mark before UTF-8.
         let parts: Vec<&str> = text.trim_start_matches('\u{feff}').trim().split('.').collect();
@@ -207,7 +207,7 @@ pub fn admit(token: &Token, record: Option<&Record>, now_ms: u64) -> Result<Role
     let Some(record) = record.filter(|record| record.id == token.id && token.secret.has_digest(&record.digest)) else {
         let message =
             "the token is not known to this cluster, or was revoked; create one with 'lake submit token create'";
-        return Err(Fault::new(ErrorClass::Denied, "token-unknown", message));
+        return Err(Fault::new(ErrorClass::Denied, ErrorCode::TokenUnknown, message));
     };
     record.role_at(now_ms)
 }
@@ -220,7 +220,7 @@ impl Record {
     pub fn role_at(&self, now_ms: u64) -> Result<Role, Fault> {
         if self.expires_at_ms.is_some_and(|end| end <= now_ms) {
             let message = format!("the token {} has expired; create another one", self.id);
-            return Err(Fault::new(ErrorClass::Denied, "token-expired", message));
+            return Err(Fault::new(ErrorClass::Denied, ErrorCode::TokenExpired, message));
         }
         Ok(self.role)
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lake_proto::quantity::duration;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, TrustAnchor, UnixTime};
@@ -229,7 +229,7 @@ fn wrong_cluster(found: Option<&Name>) -> Fault {
         "the other side is {who}, and not signed by the authority that is expected here; use a token of the cluster at this \
          address, or the address of the token's cluster"
     );
-    Fault::new(ErrorClass::Denied, "wrong-cluster", message)
+    Fault::new(ErrorClass::Denied, ErrorCode::WrongCluster, message)
 }
 
 fn refused(error: &webpki::Error) -> Fault {

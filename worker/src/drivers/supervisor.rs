@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use lake_engine_driver::program_directory;
 use lake_proto::v1::{DriverExited, DriverStarted, DriverStatus, LaunchDriver, driver_status::Outcome};
-use lake_proto::{AppId, DriverId, ErrorClass, Fault, codes};
+use lake_proto::{AppId, DriverId, ErrorClass, ErrorCode, Fault};
 use tokio_util::sync::CancellationToken;
 
 use super::process::Process;
@@ -115,7 +115,7 @@ pub(super) fn failed(fault: Fault) -> DriverExited {
 
 /// What a driver of a worker that was stopped ends with.
 pub(super) fn stopping() -> Fault {
-    Fault::new(ErrorClass::Unavailable, codes::WORKER_STOPPING, "the worker of this driver was stopped")
+    Fault::new(ErrorClass::Unavailable, ErrorCode::WorkerStopping, "the worker of this driver was stopped")
 }
 
 fn describe(exited: &DriverExited) -> String {

@@ -13,7 +13,7 @@ use lake_http::{Remote, refusal_in_text, status_of};
 use lake_proto::masters::Masters;
 use lake_proto::v1::ListRequest;
 use lake_proto::v1::submissions_client::SubmissionsClient;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_security::calls::{Rule, rule};
 use lake_security::dial::Dialer;
 use lake_security::token::Token;
@@ -54,7 +54,7 @@ impl Gate {
         let shown = headers.get(header::AUTHORIZATION).and_then(|shown| shown.to_str().ok()).ok_or_else(|| {
             let message = "pages of workers need the header 'Authorization: Bearer TOKEN'; the masters show the same logs \
                            after a sign-in";
-            Fault::new(ErrorClass::Denied, "token-missing", message)
+            Fault::new(ErrorClass::Denied, ErrorCode::TokenMissing, message)
         })?;
         let token = Token::of_authorization(shown)?;
         let digest = token.digest();

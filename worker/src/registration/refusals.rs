@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// Each try with a token that does not count is a line of the audit log, which takes only so many refusals a day.
@@ -28,9 +28,9 @@ pub(super) struct Refusals {
 impl Refusals {
     /// Notes why a try has failed, and says whether that is a refusal of a new kind.
     pub(super) fn note(&mut self, fault: &Fault) -> bool {
-        let is_of_token = matches!(fault.code.as_str(), "token-unknown" | "token-expired" | "role");
+        let is_of_token = matches!(fault.kind(), ErrorCode::TokenUnknown | ErrorCode::TokenExpired | ErrorCode::Role);
         self.is_token_bad |= is_of_token;
-        if is_of_token || fault.code == "wrong-cluster" {
+        if is_of_token || fault.kind() == ErrorCode::WrongCluster {
             self.lasting = Some(fault.clone());
         } else {
             self.has_other_failure = true;

@@ -18,7 +18,7 @@ use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use lake_proto::v1::ShuffleBlock;
 use lake_proto::v1::shuffle_block::Kind;
-use lake_proto::{ErrorClass, Fault, QueryId, codes};
+use lake_proto::{ErrorClass, ErrorCode, Fault, QueryId};
 use rustix::io::Errno;
 use tonic::Status;
 
@@ -122,7 +122,7 @@ pub(crate) fn unreadable(error: &io::Error) -> Status {
         Some(errno @ (Errno::MFILE | Errno::NFILE | Errno::NOMEM)) => (ErrorClass::Unavailable, errno.to_string()),
         _ => (ErrorClass::NotFound, error.kind().to_string()),
     };
-    Fault::new(class, codes::SHUFFLE_FETCH, format!("the worker cannot read the shuffle file: {reason}")).into()
+    Fault::new(class, ErrorCode::ShuffleFetch, format!("the worker cannot read the shuffle file: {reason}")).into()
 }
 
 fn partition_range(data: &Path, partition: u64) -> io::Result<Range<u64>> {

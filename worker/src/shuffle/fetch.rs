@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use arrow_flight::Action;
 use futures::{StreamExt, TryStreamExt};
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
+use lake_proto::ErrorClass;
 use lake_proto::v1::{FetchBlocks, Holder, ShuffleBlock};
-use lake_proto::{ErrorClass, codes};
 use prost::Message;
 use tonic::{Code, Status};
 
@@ -49,7 +49,7 @@ impl FetchError {
     pub(crate) fn new(class: ErrorClass, holder: &Holder, stage: u32, reason: &str) -> Self {
         let (worker_id, address) = (holder.worker_id.clone(), peers::address(holder));
         let message = format!("cannot fetch the output of stage {stage} from {worker_id} at {address}: {reason}");
-        Self { worker_id, stage, cause: EngineError::new(class, codes::SHUFFLE_FETCH, message) }
+        Self { worker_id, stage, cause: EngineError::new(class, ErrorCode::ShuffleFetch, message) }
     }
 }
 

@@ -10,12 +10,12 @@ use datafusion::common::config::ConfigOptions;
 use datafusion::error::DataFusionError;
 use datafusion::execution::TaskContext;
 use datafusion::physical_plan::ExecutionPlan;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_operators::python::Task;
 use lake_engine_session::codec;
 use lake_engine_session::operators::substitute;
 use lake_proto::v1::{LaunchTask, ShuffleOutput, TaskDone, TaskMetrics};
-use lake_proto::{ErrorClass, QueryId, codes};
+use lake_proto::{ErrorClass, QueryId};
 use lake_telemetry::trace;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::Span;
@@ -122,7 +122,7 @@ pub(super) async fn run_plan(
 /// The plan came from our own master: if it does not decode, that is never the author's fault.
 fn undecodable(error: EngineError) -> Failed {
     // Rows within a plan travel as IPC, which otherwise is between tasks.
-    let error = if error.class() == ErrorClass::InvalidJob || error.code() == codes::SHUFFLE_FETCH {
+    let error = if error.class() == ErrorClass::InvalidJob || error.kind() == ErrorCode::ShuffleFetch {
         EngineError::new(ErrorClass::Internal, "plan-decode", error.0.message)
     } else {
         error
@@ -255,7 +255,7 @@ fn put_probe_below(
 fn path_text(path: &Path) -> Result<String, Failed> {
     path.to_str().map(str::to_owned).ok_or_else(|| {
         let message = format!("work directory {} is not UTF-8: choose another --work-dir", path.display());
-        Failed::from(EngineError::new(ErrorClass::Internal, codes::WORK_DIR, message))
+        Failed::from(EngineError::new(ErrorClass::Internal, ErrorCode::WorkDir, message))
     })
 }
 

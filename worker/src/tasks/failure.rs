@@ -9,11 +9,11 @@ use std::path::Path;
 use arrow::error::ArrowError;
 use ballista_core::error::BallistaError;
 use datafusion::error::DataFusionError;
-use lake_engine_base::EngineError;
 use lake_engine_base::error::io_below;
 use lake_engine_base::redaction::redact_running;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::v1::{FetchFailure, TaskFailed};
-use lake_proto::{ErrorClass, Fault, codes};
+use lake_proto::{ErrorClass, Fault};
 
 use crate::host;
 use crate::shuffle::fetch::FetchError;
@@ -50,7 +50,7 @@ impl Failed {
             return Self::unwritable(directory, &classed.0.message);
         }
         // What cannot be written as IPC looks like what cannot be read.
-        let is_unclear = classed.class() == ErrorClass::InvalidJob || classed.code() == codes::SHUFFLE_FETCH;
+        let is_unclear = classed.class() == ErrorClass::InvalidJob || classed.kind() == ErrorCode::ShuffleFetch;
         if !is_unclear {
             return Self::from(classed);
         }
@@ -60,13 +60,13 @@ impl Failed {
                 "cannot write shuffle data: {free} bytes are free below {}; free space or use another --work-dir",
                 directory.display()
             );
-            return Self::from(EngineError::new(ErrorClass::Resource, codes::DISK_FULL, message));
+            return Self::from(EngineError::new(ErrorClass::Resource, ErrorCode::DiskFull, message));
         }
         // Ballista's writers turn the errors of their files into text.
         if let Err(error) = probe_write(directory) {
             return Self::unwritable(directory, &error.to_string());
         }
-        Self::from(EngineError::new(ErrorClass::Internal, "shuffle-write", classed.0.message))
+        Self::from(EngineError::new(ErrorClass::Internal, ErrorCode::ShuffleWrite, classed.0.message))
     }
 
     /// The error of a spill file looks like that of a user's file, so the directory is tried before a query ends for one.
@@ -84,7 +84,7 @@ impl Failed {
     /// A disk that fails, has become read-only or is gone: another worker can run the task.
     fn unwritable(directory: &Path, reason: &str) -> Self {
         let message = format!("cannot write below {}: {reason}", directory.display());
-        Self::from(EngineError::new(ErrorClass::Resource, codes::WORK_DIR, message))
+        Self::from(EngineError::new(ErrorClass::Resource, ErrorCode::WorkDir, message))
     }
 
     /// The same without values of rows.
@@ -161,7 +161,7 @@ mod tests {
     use super::*;
 
     fn fetch_failed() -> FetchError {
-        let cause = EngineError::unavailable(codes::SHUFFLE_FETCH, "gone");
+        let cause = EngineError::unavailable("shuffle-fetch", "gone");
         FetchError { worker_id: "worker-7".to_owned(), stage: 3, cause }
     }
 

@@ -8,10 +8,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use datafusion::common::runtime::SpawnedTask;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::v1::shuffle_block::Kind;
 use lake_proto::v1::{CopyOutput, CopyStatus, HeldOutput, Holder, OutputsMoved, ShuffleBlock, TaskDone, TaskRef};
-use lake_proto::{ErrorClass, Fault, QueryId, codes};
+use lake_proto::{ErrorClass, Fault, QueryId};
 use prost::Message;
 use uuid::Uuid;
 
@@ -85,7 +85,7 @@ async fn copy(query: &Query, sources: &Sources, source: &Holder, attempt: u64) -
     let (free, needed) = (host::disk(&sources.files.shuffle).free_bytes, held::shuffle_bytes(&report));
     if !missing.is_empty() && free < needed.saturating_add(MIN_FREE_BYTES) {
         let message = format!("no room for a copy of {needed} bytes: {free} bytes are free in the work directory");
-        return Err(EngineError::new(ErrorClass::Resource, codes::DISK_FULL, message));
+        return Err(EngineError::new(ErrorClass::Resource, ErrorCode::DiskFull, message));
     }
     for file in missing {
         // Local readers take any file that exists for a whole one.

@@ -23,7 +23,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Rep
 use futures::{Stream, StreamExt};
 use lake_engine_base::batches::compact;
 use lake_engine_base::memory::Account;
-use lake_engine_base::{EngineError, plan_methods};
+use lake_engine_base::{EngineError, ErrorCode, plan_methods};
 use lake_engine_delta::is_actions;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
@@ -263,7 +263,11 @@ pub(super) fn panic_fault(panic: &(dyn Any + Send)) -> EngineError {
         .map(|text| (*text).to_owned())
         .or_else(|| panic.downcast_ref::<String>().cloned())
         .unwrap_or_else(|| "no message".to_owned());
-    EngineError::new(ErrorClass::Internal, "task-panic", format!("the task panicked: {text}; please report this"))
+    EngineError::new(
+        ErrorClass::Internal,
+        ErrorCode::TaskPanic,
+        format!("the task panicked: {text}; please report this"),
+    )
 }
 
 #[cfg(test)]

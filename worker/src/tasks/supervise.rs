@@ -5,9 +5,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use futures::TryFutureExt;
-use lake_engine_base::EngineError;
 use lake_engine_base::memory::Account;
-use lake_proto::codes;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::v1::Ack;
 use lake_proto::v1::task_status::Outcome;
 use tokio_util::sync::CancellationToken;
@@ -41,7 +40,7 @@ impl Tasks {
             Ok(running) => running.await.unwrap_or_else(|error| {
                 Err(Failed::from(match error.try_into_panic() {
                     Ok(panic) => probe::panic_fault(panic.as_ref()),
-                    Err(_) => EngineError::unavailable(codes::WORKER_STOPPING, "this worker is stopping"),
+                    Err(_) => EngineError::unavailable(ErrorCode::WorkerStopping, "this worker is stopping"),
                 }))
             }),
         };
@@ -81,7 +80,7 @@ impl Tasks {
         let failed = match outcome {
             Ok(output) => return Outcome::Done(output.done),
             Err(_) if self.stopping.load(Ordering::Acquire) => {
-                Failed::from(EngineError::unavailable(codes::WORKER_STOPPING, "this worker was stopped"))
+                Failed::from(EngineError::unavailable(ErrorCode::WorkerStopping, "this worker was stopped"))
             }
             Err(_) if token.is_cancelled() => return Outcome::Cancelled(Ack {}),
             Err(failed) => failed,

@@ -8,7 +8,7 @@ use std::process::Stdio;
 use lake_engine_tables::maintain::branches;
 use lake_job::BranchName;
 use lake_proto::quantity::counted;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use tokio::process::Command;
 
 use super::options::Comparison;
@@ -59,7 +59,7 @@ pub(super) async fn run(
         Box::pin(branches::drop_branch(&warehouse, &name)).await?;
         let message = "the run has written no table of this warehouse's branch, so nothing is proved: check --as-of, and give \
                        --warehouse the spark.sql.warehouse.dir of a program that sets its own";
-        return Err(Fault::new(ErrorClass::NotFound, "table", message).into());
+        return Err(Fault::new(ErrorClass::NotFound, ErrorCode::Table, message).into());
     }
     print_answer(&found, output)?;
     let code = verdict(&found);

@@ -18,7 +18,7 @@ use lake_engine_session::session::{local_config, runtime, session};
 use lake_engine_stores::{Profiles, RetryLimit, Stores};
 use lake_job::{FilesSource, RESCUED, SourceInput};
 use lake_job_file::LoadOptions;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 
 use super::looked::{Column, Kind, Looked, Written};
 use super::text::{keys, string};
@@ -93,13 +93,13 @@ impl<'a> Files<'a> {
 
     /// The same files as text of Western Windows, where that may mend the fault.
     fn in_western(self, fault: &Fault) -> Option<Self> {
-        let may_help = self.format == "csv" && self.written.encoding.is_none() && fault.code == "bad-file";
+        let may_help = self.format == "csv" && self.written.encoding.is_none() && fault.kind() == ErrorCode::BadFile;
         may_help.then_some(Self { written: Written { encoding: Some(WESTERN), ..self.written }, ..self })
     }
 
     /// The same files with declared columns, where the fault may be a header that has a name twice.
     fn with_own_names(self, fault: &Fault) -> Option<Self> {
-        let may_help = self.format == "csv" && !self.written.renames && fault.code == "source-schema";
+        let may_help = self.format == "csv" && !self.written.renames && fault.kind() == ErrorCode::SourceSchema;
         may_help.then_some(Self { written: Written { renames: true, ..self.written }, ..self })
     }
 
@@ -168,7 +168,7 @@ async fn named(files: Files<'_>) -> Result<(FilesProvider, Files<'_>), Fault> {
     match provider(renamed).await {
         Ok(found) => Ok((found, renamed)),
         // Names are compared before the rest of the text is looked at.
-        Err(other) if other.code == "bad-file" => Err(other),
+        Err(other) if other.kind() == ErrorCode::BadFile => Err(other),
         Err(_) => Err(fault),
     }
 }

@@ -32,7 +32,7 @@ use lake_job::{Language, StorageProfile};
 use lake_proto::quantity::{count, counted, duration};
 use lake_proto::remedy::remedy;
 use lake_proto::visible::lines;
-use lake_proto::{ErrorClass, Fault, MASTER_SEARCH};
+use lake_proto::{ErrorClass, ErrorCode, Fault, MASTER_SEARCH};
 use lake_security::{bundle, source};
 
 use self::grid::Column;
@@ -263,7 +263,7 @@ impl Client<'_> {
 
     /// Where the rows of the next query go.
     fn out(&self) -> Result<(Option<Target>, Out), Fault> {
-        let refused = |message: &str| Err(Fault::new(ErrorClass::InvalidJob, "output-file", message));
+        let refused = |message: &str| Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::OutputFile, message));
         match &self.options.output_file {
             Some(_) if self.has_file.replace(true) => {
                 refused("--output-file takes the rows of one query, and here is another")
@@ -314,7 +314,7 @@ impl Client<'_> {
         let mut out = Out::standard();
         let drawn = grid::draw(&columns, &rows, width(false));
         out.write_all(drawn.as_bytes()).and_then(|()| out.flush()).map_err(|error| {
-            Fault::new(ErrorClass::Resource, "output-file", format!("cannot write to standard output: {error}"))
+            Fault::new(ErrorClass::Resource, ErrorCode::OutputFile, format!("cannot write to standard output: {error}"))
         })
     }
 }
@@ -352,7 +352,9 @@ fn placed(fault: Fault, statement: Statement<'_>) -> Fault {
 fn explained(fault: &Fault) -> String {
     let next = match fault.class {
         ErrorClass::InvalidJob => "correct the statement",
-        ErrorClass::NotFound if !matches!(fault.code.as_str(), "table-version" | "files-gone" | "output-file") => {
+        ErrorClass::NotFound
+            if !matches!(fault.kind(), ErrorCode::TableVersion | ErrorCode::FilesGone | ErrorCode::OutputFile) =>
+        {
             "\\d lists the tables"
         }
         _ => remedy(fault),

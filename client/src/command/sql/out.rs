@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use lake_proto::Fault;
 use lake_proto::visible::lines;
+use lake_proto::{ErrorCode, Fault};
 
 use crate::report::class_of;
 
@@ -127,7 +127,7 @@ impl Drop for Target {
 }
 
 fn failed(path: &Path, error: &io::Error) -> Fault {
-    Fault::new(class_of(error), "output-file", format!("cannot write {}: {error}", path.display()))
+    Fault::new(class_of(error), ErrorCode::OutputFile, format!("cannot write {}: {error}", path.display()))
 }
 
 #[cfg(test)]

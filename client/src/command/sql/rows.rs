@@ -10,9 +10,9 @@ use arrow::error::ArrowError;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use arrow::{csv, json};
 use futures::{Stream, StreamExt};
-use lake_engine_base::EngineError;
 use lake_engine_base::batches::with_text_keys;
 use lake_engine_base::parquet_file::ParquetWriter;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_warehouse::with_calendar_intervals;
 use lake_proto::{ErrorClass, Fault};
 use parquet::file::properties::WriterProperties;
@@ -196,7 +196,7 @@ fn without_nested(batch: &RecordBatch) -> Result<RecordBatch, ArrowError> {
 fn failed(error: ArrowError) -> Fault {
     match &error {
         ArrowError::IoError(..) => {
-            Fault::new(ErrorClass::Resource, "output-file", format!("cannot write the rows: {error}"))
+            Fault::new(ErrorClass::Resource, ErrorCode::OutputFile, format!("cannot write the rows: {error}"))
         }
         _ => Fault::from(EngineError::from(error)).within("cannot write the rows in this format"),
     }

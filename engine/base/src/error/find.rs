@@ -10,14 +10,11 @@ use datafusion::error::DataFusionError;
 use datafusion::parquet::errors::ParquetError;
 pub(super) use delta_kernel::Error as KernelError;
 use lake_proto::error::names_class;
-use lake_proto::{ErrorClass, Fault, codes};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use tonic::Status;
 
 use super::plain::plain;
 use super::{EngineError, words};
-
-/// Code of a data file whose bytes are not what its format says.
-pub const BAD_FILE: &str = "bad-file";
 
 /// The first error in the chain of causes whose type says its class.
 pub fn find_classed(error: &(dyn Error + 'static)) -> Option<EngineError> {
@@ -52,7 +49,7 @@ pub fn find_own(error: &(dyn Error + 'static)) -> Option<EngineError> {
 /// Why a Parquet file cannot be decoded; `None` when something else has failed, such as the store it is in, or when the
 /// error already says which file it is.
 pub fn damage(error: &DataFusionError) -> Option<String> {
-    let is_elsewhere = find_classed(error).is_some_and(|found| found.code() != BAD_FILE);
+    let is_elsewhere = find_classed(error).is_some_and(|found| found.kind() != ErrorCode::BadFile);
     if is_elsewhere || find_own(error).is_some() {
         return None;
     }
@@ -82,7 +79,7 @@ pub(super) fn unreadable_parquet(error: &ParquetError) -> EngineError {
 }
 
 fn unreadable(why: &str) -> EngineError {
-    EngineError::new(ErrorClass::DataQuality, BAD_FILE, format!("not a readable Parquet file: {why}"))
+    EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, format!("not a readable Parquet file: {why}"))
 }
 
 fn classify(error: &(dyn Error + 'static)) -> Option<EngineError> {
@@ -112,7 +109,7 @@ fn classify(error: &(dyn Error + 'static)) -> Option<EngineError> {
             ArrowError::IoError(_, inner) => find_classed(inner),
             ArrowError::ParquetError(text) => Some(unreadable(&plain(text))),
             // Nothing that a user has is read as IPC: these are rows between tasks, and what sent them is gone or broke.
-            ArrowError::IpcError(text) => Some(EngineError::unavailable(codes::SHUFFLE_FETCH, text.clone())),
+            ArrowError::IpcError(text) => Some(EngineError::unavailable(ErrorCode::ShuffleFetch, text.clone())),
             _ => None,
         };
     }
@@ -122,7 +119,7 @@ fn classify(error: &(dyn Error + 'static)) -> Option<EngineError> {
             FlightError::Arrow(inner) => find_classed(inner),
             FlightError::ExternalError(inner) => find_classed(inner.as_ref()),
             FlightError::ProtocolError(text) | FlightError::DecodeError(text) => {
-                Some(EngineError::unavailable(codes::SHUFFLE_FETCH, text.clone()))
+                Some(EngineError::unavailable(ErrorCode::ShuffleFetch, text.clone()))
             }
             FlightError::NotYetImplemented(_) => None,
         };
@@ -143,7 +140,7 @@ fn classify_status(status: &Status) -> EngineError {
     if names_class(status) {
         return Fault::from(status.clone()).into();
     }
-    EngineError::unavailable(codes::SHUFFLE_FETCH, status.to_string())
+    EngineError::unavailable(ErrorCode::ShuffleFetch, status.to_string())
 }
 
 fn classify_datafusion(error: &DataFusionError) -> Option<EngineError> {
@@ -158,7 +155,7 @@ fn classify_datafusion(error: &DataFusionError) -> Option<EngineError> {
         DataFusionError::Context(_, inner) => find_classed(inner.as_ref()),
         DataFusionError::Shared(inner) => find_classed(inner.as_ref()),
         DataFusionError::ResourcesExhausted(text) => {
-            Some(EngineError::new(ErrorClass::Resource, codes::MEMORY, words::of_memory(text)))
+            Some(EngineError::new(ErrorClass::Resource, ErrorCode::Memory, words::of_memory(text)))
         }
         _ => None,
     }
@@ -205,7 +202,9 @@ pub(super) fn classify_store(error: &object_store::Error) -> EngineError {
             (ErrorClass::Conflict, "object-exists")
         }
         Store::InvalidPath { .. } | Store::UnknownConfigurationKey { .. } => (ErrorClass::InvalidJob, "object-path"),
-        _ => return find_refusal(error).unwrap_or_else(|| EngineError::unavailable(codes::STORE, error.to_string())),
+        _ => {
+            return find_refusal(error).unwrap_or_else(|| EngineError::unavailable(ErrorCode::Store, error.to_string()));
+        }
     };
     EngineError::new(class, code, error.to_string())
 }
@@ -255,8 +254,8 @@ pub fn class_of_io(kind: io::ErrorKind) -> Option<ErrorClass> {
 pub(super) fn classify_io(error: &io::Error) -> Option<EngineError> {
     let class = class_of_io(error.kind())?;
     let code = match class {
-        ErrorClass::Resource if error.kind() == io::ErrorKind::OutOfMemory => codes::MEMORY,
-        ErrorClass::Resource => codes::DISK_FULL,
+        ErrorClass::Resource if error.kind() == io::ErrorKind::OutOfMemory => ErrorCode::Memory.name(),
+        ErrorClass::Resource => ErrorCode::DiskFull.name(),
         ErrorClass::NotFound => "file-not-found",
         ErrorClass::Denied => "file-denied",
         _ => "io",
@@ -266,7 +265,7 @@ pub(super) fn classify_io(error: &io::Error) -> Option<EngineError> {
 
 pub(super) fn classify_ballista(error: &BallistaError) -> Option<EngineError> {
     let (class, code) = match error {
-        BallistaError::FetchFailed(..) => (ErrorClass::Unavailable, codes::SHUFFLE_FETCH),
+        BallistaError::FetchFailed(..) => (ErrorClass::Unavailable, ErrorCode::ShuffleFetch.name()),
         BallistaError::GrpcError(status) => return Some(classify_status(status)),
         BallistaError::TonicError(_) | BallistaError::GrpcConnectionError(_) | BallistaError::GrpcActionError(_) => {
             (ErrorClass::Unavailable, "transport")

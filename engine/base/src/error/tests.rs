@@ -36,16 +36,16 @@ fn a_damaged_file_is_not_read_again_whatever_its_error_is_wrapped_in() {
     for damaged in damages {
         for wrap in WRAPPERS {
             let error = EngineError::from(wrap(damaged()));
-            assert_eq!((error.class(), error.code()), (ErrorClass::DataQuality, BAD_FILE), "{error}");
+            assert_eq!((error.class(), error.code()), (ErrorClass::DataQuality, "bad-file"), "{error}");
             assert!(!error.is_transient());
             assert!(error.to_string().starts_with("not a readable Parquet file: "), "{error}");
             assert!(damage(&wrap(damaged())).is_some());
         }
-        assert_eq!(EngineError::from(damaged()).code(), BAD_FILE);
+        assert_eq!(EngineError::from(damaged()).code(), "bad-file");
     }
     let lost = DataFusionError::from(ArrowError::from(ParquetError::General("Corrupt footer".to_owned())));
     assert_eq!(damage(&lost).as_deref(), Some("corrupt footer"));
-    assert_eq!(EngineError::from(lost).code(), BAD_FILE);
+    assert_eq!(EngineError::from(lost).code(), "bad-file");
 }
 
 #[test]

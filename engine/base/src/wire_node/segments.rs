@@ -21,6 +21,7 @@ use datafusion_proto::protobuf::physical_plan_node::PhysicalPlanType;
 use datafusion_proto::protobuf::{
     PhysicalExprNode, PhysicalExtensionExprNode, PhysicalExtensionNode, PhysicalPlanNode,
 };
+use lake_proto::ErrorCode;
 use prost::Message;
 
 use crate::EngineError;
@@ -82,7 +83,7 @@ impl Converter {
                 "the query has more than {MAX_DEPTH} operators and expressions inside each other, which a cluster cannot \
                  run: write a part of it to a table, or run it in one process"
             );
-            return Err(EngineError::invalid("sql-unsupported", message).into());
+            return Err(EngineError::invalid(ErrorCode::SqlUnsupported, message).into());
         }
         self.depth.set(depth + 1);
         let converted = convert();

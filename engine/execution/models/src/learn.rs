@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use datafusion::error::Result;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_job::{Model, ModelKind};
 use lake_proto::ErrorClass;
 
@@ -55,7 +55,7 @@ pub(super) fn learn(rows: Rows, model: &Model) -> Result<Learned> {
         measures::of_numbers(&scores, tested)
     };
     if let Some(problem) = measures::unmet(&model.limits, &measures, tested.len()) {
-        return Err(EngineError::new(ErrorClass::DataQuality, "model-quality", problem).into());
+        return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::ModelQuality, problem).into());
     }
     let all: f64 = gains.iter().sum();
     let importance = gains.into_iter().map(|gain| if all > 0.0 { gain / all } else { 0.0 }).collect();

@@ -17,7 +17,7 @@ use datafusion::logical_expr::{
 use flate2::Compression;
 use flate2::read::ZlibDecoder;
 use flate2::write::ZlibEncoder;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_job::PREDICT;
 use parking_lot::Mutex;
 
@@ -78,7 +78,7 @@ impl Version {
 /// A function that asks a model was called without one.
 pub(super) fn unasked() -> EngineError {
     let message = "only queries ask models: write predict in the SELECT of one, and the condition over its column";
-    EngineError::invalid("sql-unsupported", message)
+    EngineError::invalid(ErrorCode::SqlUnsupported, message)
 }
 
 /// The model in a plan, which is read once for many batches.

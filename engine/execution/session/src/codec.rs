@@ -16,9 +16,9 @@ use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion_proto::physical_plan::{
     ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
 };
-use lake_engine_base::EngineError;
 use lake_engine_base::wire_node::{Expressions, WireNode, is_decodable};
 pub use lake_engine_base::wire_node::{decode_plan, encode_plan};
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_delta::{DeltaFilesScanExec, DeltaWriteExec};
 use lake_engine_files::FilesScanExec;
 use lake_engine_kafka::KafkaScanExec;
@@ -92,7 +92,7 @@ pub(crate) fn encode_query(plan: &Arc<dyn ExecutionPlan>) -> lake_engine_base::R
     let refusal = |problem: &str| {
         let message =
             format!("{problem}, which a cluster cannot run: write a part of it to a table, or run it in one process");
-        EngineError::invalid("sql-unsupported", message)
+        EngineError::invalid(ErrorCode::SqlUnsupported, message)
     };
     if plan.exists(|node| Ok(node.is::<StreamingTableExec>()))? {
         return Err(refusal(&format!(

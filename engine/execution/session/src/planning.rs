@@ -25,7 +25,7 @@ use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::memory::Account;
 use lake_engine_base::switches::Switches;
-use lake_engine_base::{EngineError, Result, dialect};
+use lake_engine_base::{EngineError, ErrorCode, Result, dialect};
 use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, passes_order, spills_cheaply};
 use lake_engine_sql::repeated_plans::align_repetitions;
 
@@ -65,7 +65,7 @@ impl OptimizedPlan {
         if recursion::is_recursive(&query) {
             if !is_resolved {
                 return Err(EngineError::invalid(
-                    "sql-unsupported",
+                    ErrorCode::SqlUnsupported,
                     "WITH RECURSIVE that names itself is not supported",
                 ));
             }

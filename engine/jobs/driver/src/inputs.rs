@@ -31,7 +31,7 @@ use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::read_set::ReadSet;
 use lake_engine_base::redaction::Redaction;
 use lake_engine_base::switches::switched;
-use lake_engine_base::{EngineError, Result, new_rows, older_versions};
+use lake_engine_base::{EngineError, ErrorCode, Result, new_rows, older_versions};
 use lake_engine_connectors::source::stream::{Cursor, Reader, Whole};
 use lake_engine_connectors::source::{self, Opened, Shown};
 use lake_engine_delta::transaction::publication::SnapshotSet;
@@ -463,7 +463,7 @@ async fn missing(pipeline: &Pipeline, name: &TableName, stores: &Arc<Stores>) ->
         let message = format!(
             "{name} is a view, and jobs read only tables: write its query into the step, or make it a table with a step of its own"
         );
-        return EngineError::invalid("sql-unsupported", message);
+        return EngineError::invalid(ErrorCode::SqlUnsupported, message);
     }
     let address = pipeline.table_location(name);
     let mut message = format!("table {name} does not exist: there is no Delta table at {address}");
@@ -473,7 +473,7 @@ async fn missing(pipeline: &Pipeline, name: &TableName, stores: &Arc<Stores>) ->
     if let Some((1 | 2, meant)) = closest {
         let _ = write!(message, "; did you mean '{meant}'?");
     }
-    EngineError::not_found("table", message)
+    EngineError::not_found(ErrorCode::Table, message)
 }
 
 /// Application id and version of the transaction with which a run commits to a table.

@@ -17,7 +17,7 @@ use datafusion::error::{DataFusionError, Result as PlanResult};
 use futures::stream::{self, BoxStream, StreamExt};
 use lake_engine_base::error::{find_own, words};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -170,7 +170,7 @@ pub fn shaped(place: &str, batch: &RecordBatch, uuids: &BTreeSet<String>, output
             Some(column) => cast(column, field.data_type(), &strict).map_err(|error| {
                 EngineError::new(
                     ErrorClass::DataQuality,
-                    "bad-record",
+                    ErrorCode::BadRecord,
                     format!(
                         "{place} column '{}' cannot be read as {}: {}",
                         field.name(),
@@ -233,7 +233,7 @@ fn unreadable(file: &OpenFile, error: &ArrowError) -> EngineError {
         file.name,
         words::of_arrow(error)
     );
-    EngineError::invalid("source-schema", message)
+    EngineError::invalid(ErrorCode::SourceSchema, message)
 }
 
 fn reason(error: &DataFusionError) -> String {

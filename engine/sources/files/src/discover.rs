@@ -2,7 +2,7 @@
 
 use arrow::datatypes::{Field, Schema};
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::FileFormat;
 
 use super::exec::ScanSpec;
@@ -153,7 +153,7 @@ fn check_present<'a>(
     match missing.first() {
         None => Ok(()),
         Some(column) => Err(EngineError::invalid(
-            "source-schema",
+            ErrorCode::SourceSchema,
             format!("declared column '{column}' is in none of the files; '{name}' has {}", text::column_names(first)),
         )),
     }

@@ -8,7 +8,7 @@ use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use indexmap::IndexMap;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
 use url::Url;
@@ -107,7 +107,7 @@ pub(super) fn values_of<'a>(
         None => Ok(array),
         Some(row) => Err(EngineError::new(
             ErrorClass::DataQuality,
-            "bad-file",
+            ErrorCode::BadFile,
             format!(
                 "a folder says {}={}, and column '{}' is declared as {}; rename the folder, or declare another type",
                 column.key,

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use encoding_rs::Encoding;
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 
 use super::input::{self, OpenFile};
 use super::listing::{Listing, SourceFile};
@@ -87,7 +87,7 @@ async fn sample(file: OpenFile, bytes: usize, encoding: Option<&'static Encoding
 /// `invalid-job`: there is nothing that a schema could come from.
 pub(super) fn nothing_to_infer(what: &str) -> EngineError {
     EngineError::invalid(
-        "source-schema",
+        ErrorCode::SourceSchema,
         format!("the columns cannot be inferred: {what} in what was looked at; declare the schema"),
     )
 }

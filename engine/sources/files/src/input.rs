@@ -12,8 +12,8 @@ use encoding_rs::Encoding;
 use flate2::read::ZlibDecoder;
 use futures::{StreamExt, stream};
 use lake_engine_base::error::{find_classed, find_own};
-use lake_engine_base::{EngineError, Result};
-use lake_proto::{ErrorClass, codes};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_proto::ErrorClass;
 use object_store::{GetOptions, GetRange, ObjectStore};
 use tokio::sync::mpsc;
 
@@ -72,7 +72,7 @@ impl OpenFile {
             object_store::Error::NotFound { .. } => self.changed("it is gone"),
             other => {
                 let cause = find_classed(other);
-                let cause = cause.unwrap_or_else(|| EngineError::unavailable(codes::STORE, other.to_string()));
+                let cause = cause.unwrap_or_else(|| EngineError::unavailable(ErrorCode::Store, other.to_string()));
                 cause.within(format!("cannot read '{}'", self.name))
             }
         }
@@ -92,7 +92,7 @@ impl OpenFile {
 
     /// `data-quality`: the file's bytes are not what its format says.
     pub(super) fn bad(&self, what: impl std::fmt::Display) -> EngineError {
-        EngineError::new(ErrorClass::DataQuality, "bad-file", format!("'{}' cannot be read: {what}", self.name))
+        EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, format!("'{}' cannot be read: {what}", self.name))
     }
 }
 

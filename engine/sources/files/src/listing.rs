@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use datafusion::common::runtime::SpawnedTask;
 use futures::TryStreamExt;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_proto::store_url;
 use object_store::path::Path;
@@ -220,7 +220,7 @@ fn base_url(text: &str) -> Result<Url> {
 
 fn none_found(path: &str) -> EngineError {
     EngineError::not_found(
-        "source-files",
+        ErrorCode::SourceFiles,
         format!(
             "no files at '{path}' (names that begin with '_' or '.', and half-copied files, do not count); check the \
              path, or whether its writer has run"

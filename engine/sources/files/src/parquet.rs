@@ -28,7 +28,7 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use lake_engine_base::error::{damage, find_classed, words};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
 use lake_engine_optimizer::workarounds::old_dates::OldDates;
 use lake_engine_stores::requests::{MAX_SMALL_FILE_BYTES, Requests, slice_of};
@@ -312,7 +312,7 @@ fn damaged(file: &OpenFile, error: DataFusionError) -> EngineError {
     match error.find_root() {
         DataFusionError::ArrowError(arrow, _) => EngineError::new(
             ErrorClass::DataQuality,
-            "bad-record",
+            ErrorCode::BadRecord,
             format!(
                 "'{}' has a value that is not of its column's declared type: {}",
                 file.name,

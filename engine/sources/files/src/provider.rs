@@ -15,7 +15,7 @@ use datafusion::logical_expr::utils::conjunction;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::zone::Zone;
-use lake_engine_base::{EngineError, Result, worklist};
+use lake_engine_base::{EngineError, ErrorCode, Result, worklist};
 use lake_engine_stores::Stores;
 use lake_job::{FileFormat, FilesSource, ParseMode, RESCUED};
 use lake_macros::async_impl;
@@ -265,7 +265,10 @@ impl FilesProvider {
 
 fn checked(table: Schema, source_name: &str) -> Result<SchemaRef> {
     if table.fields().is_empty() {
-        return Err(EngineError::invalid("source-schema", format!("the files of '{source_name}' have no columns")));
+        return Err(EngineError::invalid(
+            ErrorCode::SourceSchema,
+            format!("the files of '{source_name}' have no columns"),
+        ));
     }
     schema::check_names(table.fields().iter().map(|field| field.name().as_str()), "the source")?;
     Ok(Arc::new(table))

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Schema, TimeUnit};
 use lake_engine_base::batches::plain_value;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{Column, ColumnType, RESCUED};
 
 use super::text::shown;
@@ -40,7 +40,7 @@ pub fn declared(columns: &[Column]) -> Result<Schema> {
     let fields: Vec<Field> =
         columns.iter().map(|column| Field::new(&column.name, arrow_type(column.data_type), true)).collect();
     if fields.is_empty() {
-        return Err(EngineError::invalid("source-schema", "the declared schema has no columns"));
+        return Err(EngineError::invalid(ErrorCode::SourceSchema, "the declared schema has no columns"));
     }
     check_names(fields.iter().map(|field| field.name().as_str()), "the declared schema")?;
     Ok(Schema::new(fields))
@@ -55,13 +55,13 @@ pub fn check_names<'a>(names: impl Iterator<Item = &'a str>, place: &str) -> Res
     for name in names {
         if name.contains('\0') {
             return Err(EngineError::invalid(
-                "source-schema",
+                ErrorCode::SourceSchema,
                 format!("{place} has column {}, and a name cannot have a zero byte; rename it", shown(name)),
             ));
         }
         if !seen.insert(name.to_lowercase()) {
             return Err(EngineError::invalid(
-                "source-schema",
+                ErrorCode::SourceSchema,
                 format!("{place} has column '{name}' twice (names must differ in more than case); rename one of them"),
             ));
         }
@@ -85,7 +85,7 @@ pub fn column_of(schema: &Schema, name: &str) -> Option<usize> {
 pub fn with_rescued(table: &Schema) -> Result<Schema> {
     if let Some(field) = table.fields().iter().find(|field| field.name().eq_ignore_ascii_case(RESCUED)) {
         return Err(EngineError::invalid(
-            "source-schema",
+            ErrorCode::SourceSchema,
             format!(
                 "column '{}' has the name that mode = \"permissive\" keeps for rows that do not parse; rename it or \
                  choose another mode",

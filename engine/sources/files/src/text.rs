@@ -13,7 +13,7 @@ use arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
 use lake_engine_base::malformed::Reading;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::ParseMode;
 use lake_proto::ErrorClass;
 
@@ -133,7 +133,7 @@ impl TextPlan {
         {
             let remedy = "correct it, or set mode = \"permissive\" or \"drop\"";
             let message = format!("{}; {remedy}", self.described(fault, &place(fault.row)));
-            return Err(EngineError::new(ErrorClass::DataQuality, "bad-record", message));
+            return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::BadRecord, message));
         }
         let first = || faulty.values().next().map(|fault| self.described(fault, &place(fault.row))).unwrap_or_default();
         self.reading.add(rows, faulty.len(), first);
@@ -189,7 +189,7 @@ pub(super) fn utf8<'a>(bytes: &'a [u8], place: &Place<'_>) -> Result<&'a str> {
         let place = place.describe(bytes, valid);
         let remedy = "set encoding = \"windows-1252\" if a Western Windows wrote it, or the name of its encoding";
         let message = format!("{place}: byte 0x{byte:02x} is not UTF-8; {remedy}");
-        EngineError::new(ErrorClass::DataQuality, "bad-file", message)
+        EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, message)
     })
 }
 

@@ -13,9 +13,9 @@ use std::time::{Duration, Instant};
 
 use krafka::auth::{AuthConfig, TlsConfig};
 use krafka::consumer::{Consumer, IsolationLevel};
-use krafka::error::ErrorCode;
+use krafka::error::ErrorCode as BrokerCode;
 use krafka::{Kafka, KrafkaError};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::{Brokers, Trusted};
 use lake_job::Mechanism;
 use lake_proto::ErrorClass;
@@ -153,7 +153,7 @@ impl Client {
         loop {
             match Box::pin(reader.next()).await {
                 Ok(Some(_)) => {}
-                Err(error) if error.code() != "source-gap" => return Err(error),
+                Err(error) if error.kind() != ErrorCode::SourceGap => return Err(error),
                 Ok(None) | Err(_) => return Ok(reader.epoch),
             }
         }
@@ -169,7 +169,7 @@ impl Client {
         loop {
             match Box::pin(reader.next()).await {
                 Ok(Some(records)) => all.extend(records),
-                Err(error) if error.code() != "source-gap" => return Err(error),
+                Err(error) if error.kind() != ErrorCode::SourceGap => return Err(error),
                 Ok(None) | Err(_) => return Ok(all),
             }
         }
@@ -224,7 +224,7 @@ impl Client {
     /// The client leaves a topic without a right out of its metadata, like one that does not exist.
     fn why_missing(&self, topic: &str) -> KrafkaError {
         match reader::topic_error(&self.kafka, topic) {
-            Some(code @ ErrorCode::TopicAuthorizationFailed) => KrafkaError::broker(code, format!("topic '{topic}'")),
+            Some(code @ BrokerCode::TopicAuthorizationFailed) => KrafkaError::broker(code, format!("topic '{topic}'")),
             _ => KrafkaError::unknown_topic(topic),
         }
     }
@@ -304,7 +304,7 @@ fn is_missing(error: &KrafkaError) -> bool {
     match error {
         KrafkaError::UnknownTopic { .. } => true,
         KrafkaError::Broker { code, .. } => {
-            matches!(code, ErrorCode::UnknownTopicOrPartition | ErrorCode::UnknownTopicId)
+            matches!(code, BrokerCode::UnknownTopicOrPartition | BrokerCode::UnknownTopicId)
         }
         _ => false,
     }
@@ -315,20 +315,22 @@ fn explained(error: &KrafkaError, connection: &str) -> EngineError {
     let (class, code, message) = match error {
         error if is_missing(error) => (
             ErrorClass::NotFound,
-            "source-topic",
+            ErrorCode::SourceTopic.name(),
             format!("there is no such topic, or the user of the connection does not see it: {error}"),
         ),
-        error if error.is_retriable() => {
-            (ErrorClass::Unavailable, "source-unavailable", format!("the brokers do not answer: {error}"))
-        }
-        KrafkaError::Broker { code: ErrorCode::TopicAuthorizationFailed, .. } => (
+        error if error.is_retriable() => (
+            ErrorClass::Unavailable,
+            ErrorCode::SourceUnavailable.name(),
+            format!("the brokers do not answer: {error}"),
+        ),
+        KrafkaError::Broker { code: BrokerCode::TopicAuthorizationFailed, .. } => (
             ErrorClass::Denied,
             "source-denied",
             format!("its user may not read the topic: {error}; grant the operations Describe and Read"),
         ),
         KrafkaError::Auth { .. }
         | KrafkaError::Broker {
-            code: ErrorCode::SaslAuthenticationFailed | ErrorCode::ClusterAuthorizationFailed,
+            code: BrokerCode::SaslAuthenticationFailed | BrokerCode::ClusterAuthorizationFailed,
             ..
         } => (
             ErrorClass::Denied,
@@ -340,7 +342,7 @@ fn explained(error: &KrafkaError, connection: &str) -> EngineError {
         KrafkaError::Config { .. } => (ErrorClass::InvalidJob, "source-connection", error.to_string()),
         KrafkaError::NoOffset { .. } => (
             ErrorClass::NotFound,
-            "source-gap",
+            ErrorCode::SourceGap.name(),
             format!("the brokers have removed records while they were read: {error}; run the job again"),
         ),
         _ => (ErrorClass::Internal, "source-internal", error.to_string()),

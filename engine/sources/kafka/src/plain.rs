@@ -10,7 +10,7 @@ use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef, TimeUnit};
 use bytes::Bytes;
 use lake_engine_base::malformed::Reading;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::ParseMode;
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
@@ -60,7 +60,7 @@ impl Plain {
         let rows: Vec<&Record> = match (self, malformed.first()) {
             (Self::Text(ParseMode::FailFast), Some(first)) => {
                 let message = format!("{}, and mode = \"fail_fast\" refuses it: read it as binary", place(first));
-                return Err(EngineError::new(ErrorClass::DataQuality, "malformed-records", message));
+                return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::MalformedRecords, message));
             }
             (Self::Text(ParseMode::Permissive), Some(_)) => records.iter().collect(),
             (Self::Text(_) | Self::Bytes | Self::SparkBytes, _) => kept,

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::{self as stores, Access, Purpose};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -74,7 +74,7 @@ pub(super) async fn open(connection: &stores::Connection, name: &str) -> Result<
                 Ok(true) => return Ok(session),
                 Ok(false) => {
                     let found = format!("{} is no server for target_session_attrs", way.target(&session.server));
-                    refusal = worse(refusal, EngineError::unavailable(errors::UNAVAILABLE, found));
+                    refusal = worse(refusal, EngineError::unavailable(ErrorCode::SourceUnavailable, found));
                     session.close().await;
                 }
                 Err(error) => refusal = worse(refusal, error),
@@ -164,7 +164,7 @@ impl Way {
     fn failure(&self, refusal: Option<EngineError>) -> EngineError {
         let nowhere = || {
             let found = format!("the hosts of connection '{}' have no address", self.name);
-            EngineError::unavailable(errors::UNAVAILABLE, found)
+            EngineError::unavailable(ErrorCode::SourceUnavailable, found)
         };
         refusal.unwrap_or_else(nowhere)
     }
@@ -232,7 +232,9 @@ impl Way {
     fn explain(&self, refused: &Refused, server: &Server) -> EngineError {
         let target = &self.target(server);
         match &refused.error {
-            None => EngineError::unavailable(errors::UNAVAILABLE, format!("{target} does not answer the log-in")),
+            None => {
+                EngineError::unavailable(ErrorCode::SourceUnavailable, format!("{target} does not answer the log-in"))
+            }
             Some(_) if refused.lacks_tls => EngineError::invalid(
                 tls::CODE,
                 format!(

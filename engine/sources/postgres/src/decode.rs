@@ -9,7 +9,7 @@ mod temporal;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
 use arrow::datatypes::SchemaRef;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_pg_values::binary::{COPY_TRAILER, read_copy_header, read_field, read_tuple};
 use lake_proto::ErrorClass;
 
@@ -28,8 +28,6 @@ enum Bad {
     Value(String),
 }
 
-/// The code of errors about values without counterpart.
-pub(super) const VALUE: &str = "source-value";
 /// How their messages end.
 pub(super) const ADVICE: &str = "; correct the row there, or filter or cast it with a `query` in place of the table";
 
@@ -102,7 +100,10 @@ impl Decoder {
     /// `unavailable` when the server stopped before the trailer: rows would be missing.
     pub(super) fn end_copy(&mut self) -> Result<()> {
         if self.state != State::Ended || !self.rest.is_empty() {
-            return Err(EngineError::unavailable("source-unavailable", "the server ended its answer in mid-row"));
+            return Err(EngineError::unavailable(
+                ErrorCode::SourceUnavailable,
+                "the server ended its answer in mid-row",
+            ));
         }
         self.state = State::Header;
         Ok(())
@@ -170,9 +171,11 @@ fn malformed(what: &str) -> EngineError {
 fn bad_value(bad: Bad, column: &str) -> EngineError {
     match bad {
         Bad::Malformed(what) => malformed(&format!("column '{column}': {what}")),
-        Bad::Value(what) => {
-            EngineError::new(ErrorClass::DataQuality, VALUE, format!("column '{column}' holds {what}{ADVICE}"))
-        }
+        Bad::Value(what) => EngineError::new(
+            ErrorClass::DataQuality,
+            ErrorCode::SourceValue,
+            format!("column '{column}' holds {what}{ADVICE}"),
+        ),
     }
 }
 

@@ -1,6 +1,6 @@
 //! What the server says about a relation: its columns, its kind, how large it is. Edge.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::Relation;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
@@ -183,7 +183,7 @@ async fn check_query(session: &Session, query: &str) -> Result<String> {
     let prepared = prepared.map_err(|error| session.explain(&error, Some(query)))?;
     if prepared.columns().is_empty() || !prepared.params().is_empty() {
         return Err(EngineError::invalid(
-            "source-query",
+            ErrorCode::SourceQuery,
             "the query must be a SELECT with at least one column and without parameters",
         ));
     }

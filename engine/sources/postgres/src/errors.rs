@@ -5,19 +5,13 @@
 use std::error::Error as _;
 use std::io;
 
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::ErrorClass;
 use tokio_postgres::Error;
 use tokio_postgres::error::{DbError, ErrorPosition};
 
 /// Code of a snapshot that no longer exists at the server.
 pub(super) const SNAPSHOT_GONE: &str = "source-snapshot";
-
-/// Code of a server that cannot be reached or ends what it was doing.
-pub(super) const UNAVAILABLE: &str = "source-unavailable";
-
-/// Code of a lock that another session does not give back.
-pub(super) const LOCKED: &str = "source-locked";
 
 /// Class and code of an SQLSTATE.
 pub(super) fn class_of(sqlstate: &str) -> (ErrorClass, &'static str) {
@@ -26,23 +20,23 @@ pub(super) fn class_of(sqlstate: &str) -> (ErrorClass, &'static str) {
         "42P01" | "3F000" => return (ErrorClass::NotFound, "source-table"),
         "42703" => return (ErrorClass::NotFound, "source-column"),
         // Text that cannot be sent as UTF-8.
-        "22021" | "22P05" => return (ErrorClass::DataQuality, "source-value"),
+        "22021" | "22P05" => return (ErrorClass::DataQuality, ErrorCode::SourceValue.name()),
         "3D000" => return (ErrorClass::NotFound, "source-database"),
-        "55P03" => return (ErrorClass::Unavailable, LOCKED),
+        "55P03" => return (ErrorClass::Unavailable, ErrorCode::SourceLocked.name()),
         // Such as a materialized view that was never filled: the hint says what to do, and waiting does not help.
-        "55000" => return (ErrorClass::InvalidJob, "source-query"),
+        "55000" => return (ErrorClass::InvalidJob, ErrorCode::SourceQuery.name()),
         // The server ends transactions that are idle or last too long.
-        "25P03" | "25P04" => return (ErrorClass::Unavailable, UNAVAILABLE),
+        "25P03" | "25P04" => return (ErrorClass::Unavailable, ErrorCode::SourceUnavailable.name()),
         _ => {}
     }
     match sqlstate.get(..2).unwrap_or_default() {
         "28" => (ErrorClass::Denied, "source-denied"),
         "53" => (ErrorClass::Resource, "source-resource"),
         // Connections, rolled-back transactions, locks, operators and operating systems, foreign servers.
-        "08" | "40" | "55" | "57" | "58" | "HV" => (ErrorClass::Unavailable, UNAVAILABLE),
+        "08" | "40" | "55" | "57" | "58" | "HV" => (ErrorClass::Unavailable, ErrorCode::SourceUnavailable.name()),
         // The query itself, or its values: a repeat fails again.
         "0A" | "21" | "22" | "23" | "25" | "2F" | "38" | "39" | "42" | "44" | "54" | "P0" => {
-            (ErrorClass::InvalidJob, "source-query")
+            (ErrorClass::InvalidJob, ErrorCode::SourceQuery.name())
         }
         _ => (ErrorClass::Internal, "source-internal"),
     }
@@ -55,10 +49,13 @@ pub(super) fn of_statement(error: &Error, query: Option<&str>) -> EngineError {
         return EngineError::new(class, code, describe(database, query));
     }
     if error.is_closed() {
-        return EngineError::unavailable(UNAVAILABLE, "the server closed the connection");
+        return EngineError::unavailable(ErrorCode::SourceUnavailable, "the server closed the connection");
     }
     match io_cause(error) {
-        Some(cause) => EngineError::unavailable(UNAVAILABLE, format!("the connection to the server failed: {cause}")),
+        Some(cause) => EngineError::unavailable(
+            ErrorCode::SourceUnavailable,
+            format!("the connection to the server failed: {cause}"),
+        ),
         None => EngineError::internal(format!("the server's answer was not understood: {error}")),
     }
 }
@@ -73,7 +70,10 @@ pub(super) fn of_connecting(error: &Error, target: &str, without_password: Optio
         return unreachable(target, cause);
     }
     if error.is_closed() {
-        return EngineError::unavailable(UNAVAILABLE, format!("{target} closed the connection during log-in"));
+        return EngineError::unavailable(
+            ErrorCode::SourceUnavailable,
+            format!("{target} closed the connection during log-in"),
+        );
     }
     // What is left is log-in itself: a method that is not supported, or no password for one that wants it.
     let found = error.source().map_or_else(|| error.to_string(), ToString::to_string);
@@ -83,7 +83,7 @@ pub(super) fn of_connecting(error: &Error, target: &str, without_password: Optio
 
 /// No connection came about.
 pub(super) fn unreachable(target: &str, cause: &dyn std::error::Error) -> EngineError {
-    EngineError::unavailable(UNAVAILABLE, format!("{target} cannot be reached: {cause}"))
+    EngineError::unavailable(ErrorCode::SourceUnavailable, format!("{target} cannot be reached: {cause}"))
 }
 
 /// Whether neither the server nor the way to it is to blame.

@@ -35,7 +35,7 @@ use datafusion::catalog::{Session as PlanningSession, TableProvider};
 use datafusion::error::Result as PlanResult;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::ExecutionPlan;
-use lake_engine_base::{EngineError, Result, worklist};
+use lake_engine_base::{EngineError, ErrorCode, Result, worklist};
 use lake_engine_stores::{Holders, Stores};
 use lake_job::{PostgresSource, Relation};
 use lake_macros::async_impl;
@@ -138,7 +138,7 @@ async fn locked(session: &Session, relation: &Relation, holders: &Holders) -> Re
     loop {
         session.run("SAVEPOINT look").await?;
         let error = match describe::describe(session, relation).await {
-            Err(error) if error.code() == errors::LOCKED => error,
+            Err(error) if error.kind() == ErrorCode::SourceLocked => error,
             described => {
                 let described = described?;
                 // A snapshot is not exported from a part of a transaction.

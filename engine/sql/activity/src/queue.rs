@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::LogicalPlan;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_tables::catalog::User;
 use lake_proto::pools::{Pool, Pools, Usage};
 use lake_proto::{ErrorClass, quantity};
@@ -234,7 +234,7 @@ impl Drop for Place {
 
 fn full(why: &str) -> EngineError {
     let remedy = "expected some of the queries that run to end; read or close open answers, or try again later";
-    EngineError::new(ErrorClass::Resource, "query-queue", format!("{why}: {remedy}"))
+    EngineError::new(ErrorClass::Resource, ErrorCode::QueryQueue, format!("{why}: {remedy}"))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Columns by a regular expression of Java, as `colRegex` of a data frame chooses them. Pure.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use regex::Regex;
 
 use super::java_regex::translated;
@@ -24,7 +24,7 @@ impl ColumnPattern {
                 "the pattern '{pattern}' for columns is not understood: write one such as 'price_.*', or '(a|b)?+.+' \
                  for all but a and b"
             );
-            EngineError::invalid("sql-plan", message)
+            EngineError::invalid(ErrorCode::SqlPlan, message)
         };
         let split = pattern.strip_prefix('(').and_then(|inner| inner.split_once(")?+"));
         let (group, rest) = match split {

@@ -1,7 +1,7 @@
 //! A SQLSTATE on its way to the client. It travels at the end of the message, as Spark's conditions do. Pure.
 
 use datafusion::error::DataFusionError;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_pg_values::Error;
 
 /// Any other state is reported as the first one of its class.
@@ -17,8 +17,8 @@ pub fn engine_error(error: Error) -> DataFusionError {
     let message = format!("{} [{}]", error.message, error.state);
     match error.state {
         "XX000" => EngineError::internal(message),
-        "0A000" => EngineError::invalid("sql-unsupported", message),
-        _ => EngineError::invalid("sql-runtime", message),
+        "0A000" => EngineError::invalid(ErrorCode::SqlUnsupported, message),
+        _ => EngineError::invalid(ErrorCode::SqlRuntime, message),
     }
     .into()
 }

@@ -17,7 +17,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
 use datafusion::logical_expr::ExplainOption;
 use datafusion::physical_plan::memory::MemoryStream;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::planning;
 use lake_engine_tables::catalog::Outside;
 use lake_job::{Language, TableName};
@@ -45,7 +45,7 @@ use crate::session::Session;
 use crate::statement::bound::{BoundStatement, in_names, refused};
 
 pub(super) fn no_schema(name: &str) -> EngineError {
-    EngineError::not_found("schema", format!("there is no schema {name}: SHOW SCHEMAS lists them"))
+    EngineError::not_found(ErrorCode::Schema, format!("there is no schema {name}: SHOW SCHEMAS lists them"))
 }
 
 /// The refusal to drop or rename a table whose place the warehouse does not decide.
@@ -196,7 +196,7 @@ pub(crate) async fn run_command(session: &Session, statement: &BoundStatement) -
             let own = output::catalog_name(session.language);
             let missing = || {
                 EngineError::not_found(
-                    "schema",
+                    ErrorCode::Schema,
                     format!("there is no catalogue '{name}': expected {own} [CATALOG_NOT_FOUND]"),
                 )
             };

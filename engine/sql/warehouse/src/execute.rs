@@ -9,9 +9,7 @@ use datafusion::common::ScalarValue;
 use lake_engine_activity::journal::Watch;
 use lake_engine_activity::queue::Size;
 use lake_engine_base::memory::Account;
-use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::CONFLICT;
-use lake_engine_delta::transaction::publication::RACE;
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::unread;
 use lake_engine_sql::rounding::rounded;
 use lake_job::Language;
@@ -86,7 +84,8 @@ impl Session {
             attempt += 1;
             match Box::pin(self.plan_and_run(prepared, parameters.clone(), watch)).await {
                 Err(error)
-                    if (error.code() == RACE || (is_write && error.code() == CONFLICT))
+                    if (error.kind() == ErrorCode::PublishRace
+                        || (is_write && error.kind() == ErrorCode::DeltaConflict))
                         && attempt < writes::ATTEMPTS => {}
                 answer => return answer,
             }

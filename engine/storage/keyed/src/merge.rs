@@ -6,7 +6,7 @@
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::Schema;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 
 use crate::batches::{At, Batches};
@@ -192,7 +192,7 @@ impl MergeDecider {
             self.plan.table,
             self.batches.shown_key(at)
         );
-        EngineError::new(ErrorClass::DataQuality, "merge-duplicate-target", message)
+        EngineError::new(ErrorClass::DataQuality, ErrorCode::MergeDuplicateTarget, message)
     }
 
     fn answer(&mut self) -> Result<RecordBatch> {

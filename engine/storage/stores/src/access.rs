@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::Setting;
 use lake_proto::ErrorClass;
 use lake_proto::folders::{self, HEAD_BYTES, MAX_TOKEN_FILE_BYTES, REPLICATED_LOG, WORKERS_START};
@@ -38,13 +38,13 @@ impl Access {
                 std::env::var(name).map(without_line_end).map_err(|_| {
                     let process = this_process();
                     let message = format!("{what}: environment variable {name} is not set in {process}");
-                    EngineError::not_found("secret", message)
+                    EngineError::not_found(ErrorCode::Secret, message)
                 })
             }
             Setting::Cluster(name) => {
                 let message =
                     format!("{what}: '{name}' of the cluster stands for a whole connection, and not for one value");
-                Err(EngineError::not_found("secret", message))
+                Err(EngineError::not_found(ErrorCode::Secret, message))
             }
             Setting::File(path) => {
                 let text = self.read_secret_file(path, what)?;
@@ -65,7 +65,10 @@ impl Access {
         self.check(Purpose::Secret, Path::new(path)).map_err(|error| error.within(what))?;
         std::fs::read_to_string(path).map(|text| text.trim().to_owned()).map_err(|error| {
             let process = this_process();
-            EngineError::not_found("secret", format!("{what}: secret file {path} cannot be read by {process}: {error}"))
+            EngineError::not_found(
+                ErrorCode::Secret,
+                format!("{what}: secret file {path} cannot be read by {process}: {error}"),
+            )
         })
     }
 
@@ -158,7 +161,7 @@ impl Purpose {
     fn denied(self, message: String) -> EngineError {
         match self {
             Self::Data => EngineError::new(ErrorClass::Denied, "local-denied", message),
-            Self::Secret => EngineError::new(ErrorClass::Denied, "secret-denied", message),
+            Self::Secret => EngineError::new(ErrorClass::Denied, ErrorCode::SecretDenied, message),
         }
     }
 }

@@ -6,9 +6,9 @@
 mod azure;
 mod google;
 
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
+use lake_proto::ErrorClass;
 use lake_proto::store_url::Cloud;
-use lake_proto::{ErrorClass, codes};
 
 pub(super) use self::azure::batch_refusal;
 
@@ -127,7 +127,7 @@ fn s3_refusal(request: &Request<'_>, answer: &Answer<'_>) -> Option<Refusal> {
         (BAD_REQUEST, code) if FINAL.contains(&code) || code.starts_with("KMS.") => {
             let said = element(answer.body, "Message").unwrap_or("no reason given");
             let why = format!("the store refuses {} of '{}' ({code}): {said}", request.method, request.path());
-            Some(Refusal::Final(EngineError::invalid("storage", why)))
+            Some(Refusal::Final(EngineError::invalid(ErrorCode::Storage, why)))
         }
         // HEAD has no room for a code.
         (BAD_REQUEST, "") if request.method == "HEAD" => match answer.region {
@@ -140,10 +140,10 @@ fn s3_refusal(request: &Request<'_>, answer: &Answer<'_>) -> Option<Refusal> {
         (CONFLICT, "ConditionalRequestConflict" | "OperationAborted") => {
             let path = request.path();
             let why = format!("the store takes no write of '{path}', because of another one that has not ended");
-            Some(Refusal::Passing(EngineError::unavailable(codes::STORE, why)))
+            Some(Refusal::Passing(EngineError::unavailable(ErrorCode::Store, why)))
         }
         (NOT_IMPLEMENTED, "NotImplemented") if request.is_create => Some(Refusal::Final(EngineError::invalid(
-            "store-unsafe",
+            ErrorCode::StoreUnsafe,
             format!(
                 "the store of bucket '{bucket}' does not know If-None-Match, so concurrent Delta commits could overwrite \
                  each other; use a store that supports conditional writes"
@@ -187,14 +187,14 @@ fn elsewhere(request: &Request<'_>, answer: &Answer<'_>) -> EngineError {
             format!("the store refuses requests for bucket '{bucket}': {said}; check endpoint and region in {section}")
         }
     };
-    EngineError::invalid("storage", why)
+    EngineError::invalid(ErrorCode::Storage, why)
 }
 
 /// `invalid-job`: the object is in an archive, from which it has to be fetched first.
 fn archived(request: &Request<'_>, answer: &Answer<'_>) -> EngineError {
     let (path, class) = (request.path(), element(answer.body, "StorageClass").unwrap_or("an archive"));
     let why = format!("object '{path}' cannot be read, because it is in {class}; restore it, or choose other files");
-    EngineError::invalid("storage", why)
+    EngineError::invalid(ErrorCode::Storage, why)
 }
 
 /// The text of an element of an answer in XML.

@@ -21,7 +21,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::BranchName;
 use lake_proto::ErrorClass;
 use object_store::path::Path;
@@ -124,7 +124,10 @@ impl Branch {
     /// `not-found` (code `branch`) when it is not.
     pub async fn open(stores: &Arc<Stores>, root: &Url, name: &BranchName) -> Result<Arc<Self>> {
         Self::find(stores, root, name).await?.ok_or_else(|| {
-            EngineError::not_found("branch", format!("'{root}' has no branch '{name}': lake branch list shows them"))
+            EngineError::not_found(
+                ErrorCode::Branch,
+                format!("'{root}' has no branch '{name}': lake branch list shows them"),
+            )
         })
     }
 
@@ -146,7 +149,7 @@ impl Branch {
     pub async fn create(stores: &Arc<Stores>, root: &Url, name: &BranchName, base: Option<Base>) -> Result<Arc<Self>> {
         let (branch, is_new) = Self::put_record(stores, root, name, base).await?;
         let message = || format!("'{root}' has a branch '{name}' already: take another name, or run lake branch drop");
-        if is_new { Ok(branch) } else { Err(EngineError::new(ErrorClass::Conflict, "branch", message())) }
+        if is_new { Ok(branch) } else { Err(EngineError::new(ErrorClass::Conflict, ErrorCode::Branch, message())) }
     }
 
     async fn put_record(

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{ConnectionProfile, KafkaProfile, Setting, StorageProfile};
 use lake_proto::ErrorClass;
 use lake_proto::places::{Places, Right};
@@ -65,7 +65,7 @@ impl Stores {
                 "connection '{name}': the cluster has no connection '{of_cluster}' for this run. Administrators declare it in \
                  --profiles-file of the masters, and grant connection://{of_cluster}; runs in client and local mode get none"
             );
-            EngineError::new(ErrorClass::NotFound, "secret", message)
+            EngineError::new(ErrorClass::NotFound, ErrorCode::Secret, message)
         })
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::ErrorClass;
 use lake_proto::host::this_process;
 use lake_proto::store_url::Cloud;
@@ -171,7 +171,7 @@ fn without_tls(error: &TlsError, cloud: Cloud) -> Option<EngineError> {
         TlsError::InvalidMessage(_) => "if it speaks plain HTTP, endpoint must begin with http://".to_owned(),
         _ => return None,
     };
-    Some(EngineError::invalid("storage", format!("no encrypted connection to the store: {error}; {advice}")))
+    Some(EngineError::invalid(ErrorCode::Storage, format!("no encrypted connection to the store: {error}; {advice}")))
 }
 
 #[cfg(test)]

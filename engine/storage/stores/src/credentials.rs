@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::Setting;
 use object_store::CredentialProvider;
 use object_store::aws::AwsCredential;
@@ -81,7 +81,7 @@ impl References {
         let sent = [Some(credential.key_id.as_str()), credential.token.as_deref()];
         if !sent.into_iter().flatten().all(fits_header) {
             let why = format!("{}: the access key or its session token has a blank or a line break in it", self.what);
-            return Err(EngineError::invalid("storage", why));
+            return Err(EngineError::invalid(ErrorCode::Storage, why));
         }
         Ok(credential)
     }

@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::StorageProfile;
 use lake_proto::host::this_process;
 use lake_proto::store_url::{self, Cloud};
@@ -99,7 +99,7 @@ fn build(mut builder: GoogleCloudStorageBuilder, declared: &Options) -> Result<G
                 let why = format!(
                     "the file of GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_SERVICE_ACCOUNT cannot be read by {process}"
                 );
-                EngineError::not_found("secret", format!("{why}: {error}"))
+                EngineError::not_found(ErrorCode::Secret, format!("{why}: {error}"))
             })?;
             if is_user(&json)? {
                 builder.with_application_credentials(path)

@@ -38,7 +38,7 @@ use std::time::Duration;
 
 use datafusion::execution::object_store::ObjectStoreUrl;
 use datafusion::execution::runtime_env::RuntimeEnv;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{ConnectionProfile, Setting, StorageProfile};
 use lake_proto::places::Places;
 use lake_proto::store_url::{self, Cloud, Container, FORMS};
@@ -374,7 +374,7 @@ impl Stores {
                 object_store::Error::NotFound { .. } => answers::missing(url.host_str().unwrap_or_default()),
                 other => other.into(),
             };
-            let is_unsafe = error.code() == "store-unsafe";
+            let is_unsafe = error.kind() == ErrorCode::StoreUnsafe;
             error.within(if is_unsafe { format!("'{url}' is not safe") } else { format!("cannot write to '{url}'") })
         })?;
         self.probed.lock().insert(origin);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::StorageProfile;
 use lake_proto::ErrorClass;
 use lake_proto::store_url::Cloud;
@@ -36,17 +36,17 @@ impl Options {
             // A setting of Hadoop that a program has made and no key stands for. Its value is the remedy.
             if key.starts_with("fs.") {
                 return Err(EngineError::invalid(
-                    "storage-key",
+                    ErrorCode::StorageKey,
                     format!("the setting {key} is not supported: {value}"),
                 ));
             }
             if !StorageProfile::has_key(cloud, key) {
-                return Err(EngineError::invalid("storage-key", format!("storage key '{key}' is not known")));
+                return Err(EngineError::invalid(ErrorCode::StorageKey, format!("storage key '{key}' is not known")));
             }
             // Keys without a token are passed on with a variable that is there and empty.
             if value.is_empty() && key != "session_token" {
                 let message = format!("{what} is empty; give it a value or leave it out");
-                return Err(EngineError::invalid("storage", message));
+                return Err(EngineError::invalid(ErrorCode::Storage, message));
             }
             options.add(key, &value);
         }
@@ -119,7 +119,7 @@ pub(super) fn variable(name: &str) -> Option<String> {
 
 /// `invalid-job`: the options do not make a client.
 pub(super) fn unusable(why: impl Into<String>) -> EngineError {
-    EngineError::invalid("storage", why.into())
+    EngineError::invalid(ErrorCode::Storage, why.into())
 }
 
 /// `denied`: credentials are missing, or the store has refused them.

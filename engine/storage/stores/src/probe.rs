@@ -5,8 +5,7 @@
 
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use lake_engine_base::{EngineError, Result};
-use lake_proto::codes;
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use object_store::path::Path;
 use object_store::{ObjectStore, PutMode, PutOptions};
 
@@ -37,7 +36,10 @@ async fn races(store: &dyn ObjectStore, objects: &[Path]) -> Result<(), object_s
     if is_shown {
         return Ok(());
     }
-    Err(own(EngineError::unavailable(codes::STORE, "the store tells no writer of a new object that it has written it")))
+    Err(own(EngineError::unavailable(
+        ErrorCode::Store,
+        "the store tells no writer of a new object that it has written it",
+    )))
 }
 
 /// Whether one writer has won and others know that they have not. Otherwise the answer to the one that may have won was lost.
@@ -56,7 +58,7 @@ async fn race(store: &dyn ObjectStore, object: &Path) -> Result<bool, object_sto
     }
     match (winners, losers, failure) {
         (2.., ..) => Err(own(EngineError::invalid(
-            "store-unsafe",
+            ErrorCode::StoreUnsafe,
             format!(
                 "{winners} of {WRITERS} writers that created one object at the same time all got a success, so \
                  concurrent Delta commits could overwrite each other; use a store that honours If-None-Match"

@@ -7,8 +7,7 @@ use std::thread::available_parallelism;
 use bytes::Bytes;
 use datafusion::common::runtime::SpawnedTask;
 use futures::future::{BoxFuture, try_join_all};
-use lake_engine_base::{EngineError, Result};
-use lake_proto::codes;
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use tokio::sync::Semaphore;
 
 /// A file of at most this size is read whole: a second request would take longer than its unused bytes.
@@ -76,7 +75,10 @@ pub fn slice_of(bytes: &Bytes, start: u64, range: &Range<u64>) -> Result<Bytes> 
     let within = |position: u64| usize::try_from(position.checked_sub(start)?).ok();
     match within(range.start).zip(within(range.end)) {
         Some((from, to)) if from <= to && to <= bytes.len() => Ok(bytes.slice(from..to)),
-        _ => Err(EngineError::unavailable(codes::STORE, format!("the answer of the store lacks the bytes {range:?}"))),
+        _ => Err(EngineError::unavailable(
+            ErrorCode::Store,
+            format!("the answer of the store lacks the bytes {range:?}"),
+        )),
     }
 }
 

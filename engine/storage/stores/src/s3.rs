@@ -7,7 +7,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{Setting, StorageProfile};
 use lake_proto::store_url::Cloud;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
@@ -40,7 +40,8 @@ pub(super) fn open(
 ) -> Result<AmazonS3> {
     let bucket = url.host_str().filter(|host| !host.is_empty());
     let bucket = bucket.ok_or_else(|| EngineError::invalid("url-bucket", format!("'{url}' names no bucket")))?;
-    let unusable = |why: String| EngineError::invalid("storage", format!("storage for '{url}' is not usable: {why}"));
+    let unusable =
+        |why: String| EngineError::invalid(ErrorCode::Storage, format!("storage for '{url}' is not usable: {why}"));
     let declared = Options::from_profile(Cloud::S3, url, profile, access)?;
     let builder = configured(bucket, Declared::new(&declared), amazon::variables().into_iter()).map_err(unusable)?;
     let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| DEFAULT_REGION.to_owned());

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::{DateTime, Utc};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::transaction::newest::written_at;
 use lake_engine_delta::transaction::publication::SnapshotSet;
-use lake_engine_delta::{CONFLICT, Snapshot, has_changed_since};
+use lake_engine_delta::{Snapshot, has_changed_since};
 use lake_job::TableName;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
@@ -257,7 +257,7 @@ impl Isolation {
     pub fn explain(&self, mut error: EngineError) -> EngineError {
         let state = self.state.lock();
         let named = state.names.iter().find(|(location, _)| error.0.message.contains(&format!("'{location}'")));
-        if let Some((_, binding)) = named.filter(|_| error.code() == CONFLICT) {
+        if let Some((_, binding)) = named.filter(|_| error.kind() == ErrorCode::DeltaConflict) {
             error.0.message = conflict(&binding.name, "was written by others during this transaction").0.message;
         }
         error

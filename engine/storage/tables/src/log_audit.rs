@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use chrono::Utc;
 use futures::future::try_join_all;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::snapshot::ledger::{Description, describe};
 use lake_engine_delta::transaction::receipts::{Receipt, has_receipts, lost_commits};
 use lake_engine_delta::{Snapshot, remove_objects};
@@ -76,5 +76,5 @@ async fn report(table: &Snapshot, lost: Vec<Receipt>) -> Result<EngineError> {
          those rows again, or run the job with --full-refresh; {next}. To prevent it, {REMEDY}",
         table.location()
     );
-    Ok(EngineError::new(ErrorClass::DataQuality, "commit-lost", message))
+    Ok(EngineError::new(ErrorClass::DataQuality, ErrorCode::CommitLost, message))
 }

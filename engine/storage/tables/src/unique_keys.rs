@@ -9,7 +9,7 @@ use std::sync::Arc;
 use datafusion::functions_aggregate::expr_fn::count;
 use datafusion::logical_expr::{Expr, ident, lit};
 use datafusion::prelude::SessionContext;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot};
 use lake_proto::ErrorClass;
 
@@ -63,7 +63,7 @@ pub async fn check(context: &SessionContext, table: &Snapshot, files: Vec<LiveFi
                 "duplicate key value violates unique constraint \"{name}\" on ({}); nothing was written",
                 columns.join(", ")
             );
-            return Err(EngineError::new(ErrorClass::DataQuality, "constraint", message));
+            return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::Constraint, message));
         }
     }
     Ok(())

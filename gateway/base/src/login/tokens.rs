@@ -9,7 +9,7 @@ use lake_engine_warehouse::{Caller, Groups, Masters, User};
 use lake_oidc::Subject;
 use lake_proto::v1::security_client::SecurityClient;
 use lake_proto::v1::{IdentifyRequest, IdentifyResponse};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_security::token::Token;
 use parking_lot::Mutex;
 use tonic::transport::Channel;
@@ -171,5 +171,5 @@ fn no_cluster() -> Fault {
 }
 
 fn refused(message: String) -> Fault {
-    Fault::new(ErrorClass::Denied, "login", message)
+    Fault::new(ErrorClass::Denied, ErrorCode::Login, message)
 }

@@ -11,7 +11,7 @@ use lake_engine_iceberg::metadata::{self, TableMetadata};
 use lake_engine_iceberg::properties::OLDEST_VERSION;
 use lake_engine_tables::maintain::{self, VacuumOptions};
 use lake_gateway_base::apart::apart;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_syntax::{
     AlterAction, Alteration, Call, Expr, ExprId, Maintenance, Plan, ProcedureCall, Select, Statement, StatementKind,
     Tree, VersionSpec, parse_data_type, parse_sort_columns, split_name,
@@ -224,7 +224,7 @@ impl Table<'_> {
         let missing = || {
             Fault::new(
                 ErrorClass::NotFound,
-                "table-version",
+                ErrorCode::TableVersion,
                 format!("{name} has no such snapshot: its table `snapshots` lists them"),
             )
         };

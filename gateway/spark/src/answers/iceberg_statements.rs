@@ -1,6 +1,6 @@
 //! Statements about the namespaces and tables of Iceberg's catalogues that the engine cannot run as they are. Edge.
 
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_connectors::source::iceberg::RestCatalog;
 use lake_engine_delta::DeltaTable;
 use lake_engine_stores::Stores;
@@ -185,7 +185,7 @@ impl Folder<'_> {
             Request::CreateNamespace { may_exist: false } if is_there => {
                 return Err(Fault::new(
                     ErrorClass::Conflict,
-                    "schema-exists",
+                    ErrorCode::SchemaExists,
                     format!("the namespace {name} already exists: write IF NOT EXISTS"),
                 ));
             }

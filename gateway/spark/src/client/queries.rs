@@ -9,7 +9,7 @@ use futures::StreamExt as _;
 use lake_engine_warehouse::{Answer, Prepared, TableWrite};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
-use lake_proto::Fault;
+use lake_proto::{ErrorCode, Fault};
 use lake_syntax::{DataType, Expr, Literal, Parser, PlanId, Statement, StatementKind, Tree, split_name};
 
 use super::Client;
@@ -75,7 +75,7 @@ impl Client {
         let checked = self.checked.lock().take_if(|checked| Some(&checked.key) == key.as_ref());
         if let Some(checked) = checked {
             match self.start(&checked.query).await {
-                Err(fault) if fault.code == "columns-changed" => {}
+                Err(fault) if fault.kind() == ErrorCode::ColumnsChanged => {}
                 outcome => return outcome,
             }
         }

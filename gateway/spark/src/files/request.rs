@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_connectors::export::SUCCESS_OPTION;
 use lake_engine_files::spark::{Format, Options, Strictness};
 use lake_job::resolve_location;
@@ -85,7 +85,7 @@ pub(crate) fn table_options(
     let (mut options, mut warnings) = (Options::default(), Vec::new());
     for direction in [Direction::Write, Direction::Read] {
         warnings = check(format.name(), direction, given)
-            .map_err(|fault| EngineError::invalid("sql-unsupported", fault.message))?;
+            .map_err(|fault| EngineError::invalid(ErrorCode::SqlUnsupported, fault.message))?;
         for (name, value) in
             given.iter().filter(|(name, _)| verdict(format.name(), direction, name) == Verdict::Honoured)
         {
@@ -94,7 +94,7 @@ pub(crate) fn table_options(
     }
     if options.get("basePath").is_some() {
         return Err(EngineError::invalid(
-            "sql-unsupported",
+            ErrorCode::SqlUnsupported,
             "a table takes no basePath: make that folder its LOCATION",
         ));
     }

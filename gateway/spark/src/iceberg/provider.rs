@@ -12,7 +12,7 @@ use datafusion::datasource::MemTable;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::ExecutionPlan;
 use futures::future::BoxFuture;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_connectors::source::iceberg::{IcebergTable, MetadataTable, RestCatalog, Selection};
 use lake_engine_delta::Snapshot;
 use lake_engine_delta::snapshot::ledger::log_of;
@@ -45,7 +45,8 @@ impl Source {
             match source {
                 Self::Own(warehouse, name, user) => open_own(own_table(&warehouse, name, user).await?).await,
                 Self::Path(stores, url) => {
-                    let missing = || EngineError::not_found("table", format!("there is no Iceberg table at '{url}'"));
+                    let missing =
+                        || EngineError::not_found(ErrorCode::Table, format!("there is no Iceberg table at '{url}'"));
                     IcebergTable::open(&stores, &url).await?.ok_or_else(missing)
                 }
                 Self::Rest(stores, RestOptions(options), mut namespace) => {
@@ -68,7 +69,7 @@ pub(crate) async fn own_table(warehouse: &Held<Arc<Warehouse>>, name: TableName,
 async fn open_own(table: Snapshot) -> Result<IcebergTable> {
     let found = lake_engine_delta::transaction::iceberg::metadata(&table).await?;
     let (mut metadata, _) =
-        found.ok_or_else(|| EngineError::not_found("table", "the table has lost its Iceberg metadata"))?;
+        found.ok_or_else(|| EngineError::not_found(ErrorCode::Table, "the table has lost its Iceberg metadata"))?;
     let first = metadata.snapshots.first().map_or(0, |snapshot| snapshot.snapshot_id - FIRST_SNAPSHOT_ID);
     let times: HashMap<i64, i64> = log_of(&table).await?.times(first..metadata.last_sequence_number).collect();
     for (snapshot, entry) in metadata.snapshots.iter_mut().zip(&mut metadata.snapshot_log) {
@@ -154,7 +155,7 @@ impl TableProvider for IcebergProvider {
         let rows = Box::pin(self.rows()).await?;
         if rows.schema().fields() != self.columns.fields() {
             let message = "the Iceberg table has got other columns: make the view or data frame again";
-            return Err(EngineError::invalid("columns-changed", message).into());
+            return Err(EngineError::invalid(ErrorCode::ColumnsChanged, message).into());
         }
         rows.scan(session, projection, filters, limit).await
     }

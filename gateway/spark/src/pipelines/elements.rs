@@ -1,6 +1,6 @@
 //! The SQL files of a pipeline. Pure.
 
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_syntax::{DatasetClauses, DatasetKind, ParseError, PipelineStatement, parse_pipeline};
 
 use super::graph::{Flow, Graph, Kind, Output, wrong};
@@ -11,7 +11,7 @@ use super::graph::{Flow, Graph, Kind, Output, wrong};
 /// `invalid-job` for what is not supported, and as [`Graph::add`].
 pub(super) fn add(graph: &mut Graph, text: &str) -> Result<(), Fault> {
     let statements = parse_pipeline(text).map_err(|error| match error.condition {
-        ParseError::REFUSED => Fault::new(ErrorClass::InvalidJob, "spark-unsupported", error.message),
+        ParseError::REFUSED => Fault::new(ErrorClass::InvalidJob, ErrorCode::SparkUnsupported, error.message),
         _ => wrong(error.message),
     })?;
     for statement in statements {

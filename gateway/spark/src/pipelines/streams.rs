@@ -14,7 +14,7 @@ use lake_job_file::LoadOptions;
 use lake_proto::channel::MAX_MESSAGE_BYTES;
 use lake_proto::v1::submissions_client::SubmissionsClient;
 use lake_proto::v1::{ApplicationStatus, KillRequest, ListRequest, StatusRequest};
-use lake_proto::{ApplicationState, Fault};
+use lake_proto::{ApplicationState, ErrorCode, Fault};
 use lake_spark_proto::command::CommandType;
 use lake_spark_proto::execute_plan_response::ResponseType;
 use lake_spark_proto::streaming_query_command::Command;
@@ -177,7 +177,7 @@ fn filled(mode: &str, rows: Bytes) -> Result<(Kind, Flow), Fault> {
 
 /// The same failure. For a query that needs more than the new rows, it says what a program can write instead.
 fn with_remedy(mut fault: Fault) -> Fault {
-    if fault.code == "incremental-query" {
+    if fault.kind() == ErrorCode::IncrementalQuery {
         fault.message.push_str("; in PySpark, outputMode(\"complete\") makes the table anew from all rows");
     }
     fault

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_syntax::{BinaryOp, Expr, ExprId, NodeId, Plan, PlanId};
 
 use super::Translator;
@@ -42,7 +42,7 @@ impl Translator<'_> {
                 && self.describe(left).eq_ignore_ascii_case(&self.describe(right))
             {
                 let message = format!("{}: join the data frames [CANNOT_RESOLVE_DATAFRAME_COLUMN]", problem(left));
-                return Err(Fault::new(ErrorClass::InvalidJob, "sql-plan", message));
+                return Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlPlan, message));
             }
             if is_foreign(id) {
                 self.client.warn(format!("{}, so it is found by its name", problem(id)));

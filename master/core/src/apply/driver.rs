@@ -1,11 +1,10 @@
 //! The life of a driver: assigned, started, ended in one of many ways, relaunched or not. Pure.
 
-use lake_proto::{AppId, DriverId, ErrorClass, Fault, StepState, WorkerId, codes};
+use lake_proto::{AppId, DriverId, ErrorClass, ErrorCode, Fault, StepState, WorkerId};
 
 use super::{Followed, Stamp, rejected};
 use crate::application::{
-    Application, ApplicationKind, Attempt, DeployMode, Ended, Phase, ProcessEnd, SETTLING_LAUNCHES, WORKER_LOST,
-    is_drain, killed,
+    Application, ApplicationKind, Attempt, DeployMode, Ended, Phase, ProcessEnd, SETTLING_LAUNCHES, is_drain, killed,
 };
 use crate::command::Exit;
 use crate::event::{Event, ScheduleChange};
@@ -21,7 +20,7 @@ const UNAVAILABLE_DELAY_MS: u64 = 5_000;
 const MAX_RELAUNCH_DELAY_MS: u64 = 30_000;
 /// What another launch would only repeat, whatever its class says: a query that took its workers down would take down
 /// more, and a run that has used up its time has none left.
-const NOT_AGAIN: [&str; 2] = [codes::WORKER_LOSSES, codes::TIMEOUT];
+const NOT_AGAIN: [ErrorCode; 2] = [ErrorCode::WorkerLosses, ErrorCode::Timeout];
 
 /// Why an attempt is over.
 enum Cause {
@@ -203,7 +202,8 @@ pub(super) fn worker_lost(state: &mut State, stamp: Stamp, worker: &WorkerId, re
     let has_left = state.worker(worker).is_some_and(|gone| matches!(gone.state, WorkerState::Decommissioned { .. }));
     for (app, driver, attempt) in lost {
         let message = format!("{driver} was lost with {worker}: {reason}");
-        let code = if has_left && attempt.excuses_worker_loss { codes::WORKER_STOPPING } else { WORKER_LOST };
+        let code =
+            if has_left && attempt.excuses_worker_loss { ErrorCode::WorkerStopping } else { ErrorCode::WorkerLost };
         let fault = Fault::new(ErrorClass::Unavailable, code, message);
         attempt_over(state, stamp, &app, attempt, Cause::Lost(fault), events);
     }
@@ -237,7 +237,7 @@ fn attempt_over(state: &mut State, stamp: Stamp, app: &AppId, attempt: Attempt, 
     let may_retry = match &cause {
         Cause::Lost(_) => true,
         Cause::Failed(fault) | Cause::NotStarted(fault) => {
-            fault.class.is_retryable() && !NOT_AGAIN.contains(&fault.code.as_str())
+            fault.class.is_retryable() && !NOT_AGAIN.contains(&fault.kind())
         }
     };
     let has_attempts = match &application.ending {

@@ -1,7 +1,7 @@
 //! Workers come, come back and are lost. Pure.
 
 use lake_proto::ids::InvalidId;
-use lake_proto::{ErrorClass, WorkerId};
+use lake_proto::{ErrorClass, ErrorCode, WorkerId};
 
 use super::{Followed, Stamp, driver, rejected};
 use crate::command::Registration;
@@ -77,7 +77,7 @@ fn start_over(worker: &WorkerId, gone: &WorkerState) -> Event {
         WorkerState::Alive | WorkerState::Decommissioned { .. } => "has drained and left".to_owned(),
     };
     let message = format!("{worker} {why}; stop its work and register again under a fresh instance");
-    rejected(ErrorClass::Conflict, "worker-lost", message)
+    rejected(ErrorClass::Conflict, ErrorCode::WorkerLost.name(), message)
 }
 
 fn alive_at(state: &State, registration: &Registration) -> Vec<WorkerId> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lake_proto::{ErrorClass, Fault, WorkerId, codes};
+use lake_proto::{ErrorClass, ErrorCode, Fault, WorkerId};
 
 use crate::ids::{Attempt, StageId, TaskIndex};
 use crate::losses::Loss;
@@ -73,7 +73,7 @@ pub(crate) fn after_task_failure(failures: u32, stage: &str, task: TaskIndex, fa
 pub(crate) fn kills_workers(stage: &str, task: TaskIndex, workers: &[&str]) -> Fault {
     Fault::new(
         ErrorClass::Resource,
-        codes::WORKER_LOSSES,
+        ErrorCode::WorkerLosses,
         format!(
             "task {task} of {stage} lost {} workers while it ran on them ({}), and is not run on more: look for the \
              cause in their logs (memory?), then run the job again",
@@ -114,7 +114,7 @@ pub(crate) fn after_fetch_failure(
     }
     Err(Fault::new(
         ErrorClass::Unavailable,
-        codes::SHUFFLE_FETCH,
+        ErrorCode::ShuffleFetch,
         format!(
             "worker {reader} cannot fetch the output of stage {producer} from worker {holder}, after {} tries ({fault}): \
              check the Flight port and the work directory of the latter, then run the job again",

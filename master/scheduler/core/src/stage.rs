@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
-use lake_proto::{Fault, WorkerId, codes};
+use lake_proto::{ErrorCode, Fault, WorkerId};
 
 use crate::event::{Kept, Sizing, StageDefinition};
 use crate::ids::{Attempt, StageId, TaskIndex};
@@ -278,7 +278,7 @@ impl<O> Stage<O> {
         self.failed.insert(index);
         self.tasks.get_mut(&index).map_or(0, |task| {
             task.avoid.insert(worker.clone());
-            task.memory_failures += u32::from(fault.code == codes::MEMORY);
+            task.memory_failures += u32::from(fault.kind() == ErrorCode::Memory);
             task.failures += 1;
             task.failures
         })

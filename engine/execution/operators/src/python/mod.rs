@@ -13,7 +13,7 @@ mod pool;
 mod process;
 mod ready;
 
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use tokio_util::sync::CancellationToken;
 
 pub use self::calls::Called;
@@ -21,8 +21,6 @@ pub use self::need::{Need, need};
 pub use self::parts::{PythonMapExec, is_table, opened, table};
 pub use self::pool::Pool;
 pub use self::ready::{Pickled, Ready};
-
-const REFUSED: &str = "python-worker";
 
 /// What the functions in the plan of a task run with.
 #[derive(Debug, Clone)]
@@ -35,10 +33,10 @@ pub struct Task {
 
 /// A worker cannot run functions at all. Its task is not tried again.
 fn refusal(message: String) -> EngineError {
-    EngineError::invalid(REFUSED, message)
+    EngineError::invalid(ErrorCode::PythonWorker, message)
 }
 
 /// Whether a query has failed because a worker cannot run functions at all.
 pub fn is_refusal(error: &EngineError) -> bool {
-    error.code() == REFUSED
+    error.kind() == ErrorCode::PythonWorker
 }

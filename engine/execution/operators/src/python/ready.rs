@@ -8,7 +8,7 @@ use arrow::datatypes::SchemaRef;
 use arrow::ipc::reader::StreamReader;
 use bytes::Bytes;
 use lake_engine_base::batches::stream;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use tokio::time::timeout;
 
@@ -179,7 +179,7 @@ impl Ready {
 
     pub(super) fn exception(&self, text: &[u8]) -> EngineError {
         let message = format!("the function {} failed: {}", self.name, String::from_utf8_lossy(text));
-        EngineError::invalid("python-exception", message)
+        EngineError::invalid(ErrorCode::PythonException, message)
     }
 
     pub(super) fn lost(&self) -> EngineError {

@@ -27,10 +27,10 @@ use datafusion::physical_plan::streaming::{PartitionStream, StreamingTableExec};
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::prelude::SessionContext;
 use futures::{TryStreamExt, stream};
-use lake_engine_base::EngineError;
 use lake_engine_base::batches::shaped;
 use lake_engine_base::config::is_for_cluster;
 use lake_engine_base::switches::Switches;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_sql::postgres::is_postgres;
 use lake_engine_sql::recursion::max_level;
 use lake_engine_unnest::plan_contains;
@@ -99,7 +99,7 @@ impl Recursion {
         } else {
             return Ok(());
         };
-        Err(EngineError::invalid("sql-runtime", format!("a recursive CTE has more than {problem}")).into())
+        Err(EngineError::invalid(ErrorCode::SqlRuntime, format!("a recursive CTE has more than {problem}")).into())
     }
 }
 

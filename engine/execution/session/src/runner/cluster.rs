@@ -14,14 +14,14 @@ use datafusion::prelude::SessionConfig;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::program_activity::Action;
 use lake_engine_base::redaction::{self, Redaction};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_macros::async_impl;
 use lake_proto::channel::{MAX_MESSAGE_BYTES, Way};
 use lake_proto::masters::{Masters, Turn};
 use lake_proto::v1::query_event::Event;
 use lake_proto::v1::{self, QueryEvent, StageProgress, TaskResult};
-use lake_proto::{ErrorClass, Fault, codes};
+use lake_proto::{ErrorClass, Fault};
 use lake_telemetry::trace::{self, traced};
 use tokio::sync::watch;
 use tonic::{Code, Streaming};
@@ -179,7 +179,7 @@ impl ClusterRunner {
         // A master of an earlier release leads.
         if status.code() == Code::Unimplemented {
             let message = "this master attaches no queries";
-            return Err(EngineError::new(ErrorClass::Conflict, codes::QUERY_CHANGED, message));
+            return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::QueryChanged, message));
         }
         let fault = Fault::from(status.clone());
         if fault.class == ErrorClass::Unavailable {
@@ -260,7 +260,7 @@ async fn follow(
             Some(Event::Finished(finished)) => {
                 return match finished.failure.map(Fault::from) {
                     None => Ok(whole(finished.tasks, &results).map(|()| Answered { results, events })),
-                    Some(fault) if fault.code == codes::SCHEDULER_STOPPED => Err(fault.into()),
+                    Some(fault) if fault.kind() == ErrorCode::SchedulerStopped => Err(fault.into()),
                     Some(fault) => Ok(Err(fault.into())),
                 };
             }
@@ -333,7 +333,7 @@ impl QueryRunner for ClusterRunner {
 
 /// Whether the leading master says that the query cannot be attached there.
 fn is_refused(call: &Call, refusal: &EngineError) -> bool {
-    matches!(call, Call::Attach { .. }) && [codes::QUERY_CHANGED, codes::QUERY_OVER].contains(&refusal.code())
+    matches!(call, Call::Attach { .. }) && matches!(refusal.kind(), ErrorCode::QueryChanged | ErrorCode::QueryOver)
 }
 
 fn hopeless(label: &str, last: &EngineError) -> EngineError {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use chrono::Utc;
 use datafusion::execution::SessionState;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::session::{local_config, runtime};
 use lake_engine_sql::spark_sql;
 use lake_engine_stores::{RetryLimit, Stores};
@@ -75,10 +75,10 @@ fn has_functions(state: &SessionState, names: &[String]) -> bool {
 
 /// Whether a gateway would fail, too. It reads views, and has functions that jobs lack.
 fn is_mistake(error: &EngineError) -> bool {
-    match (error.class(), error.code()) {
-        (ErrorClass::NotFound, code) => code == "table",
+    match (error.class(), error.kind()) {
+        (ErrorClass::NotFound, code) => code == ErrorCode::Table,
         // The resolver's unknown functions are among these.
-        (ErrorClass::InvalidJob, "sql-unsupported") => false,
+        (ErrorClass::InvalidJob, ErrorCode::SqlUnsupported) => false,
         (ErrorClass::InvalidJob, _) => true,
         _ => false,
     }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{DeltaTable, Settled, committed, settle};
 use lake_engine_stores::{Stores, parse_url};
 use lake_engine_tables::{catalog, pending_commits};
@@ -62,7 +62,7 @@ async fn step(
     let Some(snapshot) = DeltaTable::open(stores, &location).await? else {
         // It was there when the commit was permitted.
         let message = format!("there is no Delta table at {location} any more");
-        return Err(EngineError::new(ErrorClass::NotFound, "table", message));
+        return Err(EngineError::new(ErrorClass::NotFound, ErrorCode::Table, message));
     };
     let mut transaction = transaction(pipeline, table, identity.run_number);
     let mut last_round = None;

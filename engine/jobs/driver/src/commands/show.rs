@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::util::pretty::pretty_format_batches_with_schema;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::log::stats;
 use lake_engine_delta::{DeltaTable, DeltaTableProvider};
 use lake_engine_session::session::{local_config, runtime, session};
@@ -46,8 +46,9 @@ async fn rows(pipeline: &Pipeline, table: &str, limit: usize) -> Result<Shown> {
         None => quarantine_named(pipeline, table, &stores).await?,
     };
     let snapshot = DeltaTable::open(&stores, &location).await?;
-    let snapshot = snapshot
-        .ok_or_else(|| EngineError::not_found("table", format!("table {table} was never written at {location}")))?;
+    let snapshot = snapshot.ok_or_else(|| {
+        EngineError::not_found(ErrorCode::Table, format!("table {table} was never written at {location}"))
+    })?;
     let files = snapshot.live_files().await?;
     let session = session(local_config(1), runtime(MEMORY_BYTES, &std::env::temp_dir())?, stores);
     let provider = Arc::new(DeltaTableProvider::new(snapshot));
@@ -74,7 +75,10 @@ async fn quarantine_named(pipeline: &Pipeline, table: &str, stores: &Arc<Stores>
         return parse_url(&found.location);
     }
     let names: Vec<String> = pipeline.tables.iter().map(|step| step.name.to_string()).collect();
-    Err(EngineError::not_found("table", format!("the job has no table '{table}': it has {}", names.join(", "))))
+    Err(EngineError::not_found(
+        ErrorCode::Table,
+        format!("the job has no table '{table}': it has {}", names.join(", ")),
+    ))
 }
 
 /// The first `limit` rows, and whether there were more.

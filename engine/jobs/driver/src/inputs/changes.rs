@@ -6,7 +6,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_connectors::source::stream::{self, Begun, Followed, Logged, NewChanges};
 use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_postgres::wal::{self, Drift, DriftKind};
@@ -35,7 +35,7 @@ pub(crate) fn followed_source<'a>(pipeline: &'a Pipeline, table: &Table) -> Opti
 
 /// Whether the error says that the log does not go on at the position of the step's table.
 pub(crate) fn is_log_lost(error: &EngineError) -> bool {
-    ["source-gap", "source-slot-missing", "source-slot-lost"].contains(&error.code())
+    matches!(error.kind(), ErrorCode::SourceGap | ErrorCode::SourceSlotMissing | ErrorCode::SourceSlotLost)
 }
 
 impl Opening<'_> {
@@ -92,7 +92,7 @@ impl Opening<'_> {
             let (identity, is_partial) = (identity(&logged.fingerprint), logged.stored.is_partial);
             let staged = match Box::pin(self.logged(&mut logged.log, &source.name, &identity, is_partial)).await {
                 Ok(staged) => staged,
-                Err(error) if wal::NOT_APPLIED.contains(&error.code()) => {
+                Err(error) if wal::NOT_APPLIED.contains(&error.kind()) => {
                     logged.drift = Some(Drift::without_log(cause(&error)));
                     break (logged, None, Some(error));
                 }

@@ -13,7 +13,7 @@ use datafusion::logical_expr::{
 };
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{DeltaTableProvider, Snapshot};
 use lake_engine_postgres::wal::{Clock, Fingerprint};
 use lake_job::{AUDIT, Table, WriteMode, change};
@@ -69,7 +69,7 @@ impl Recopied {
              late ones: run the job with --full-refresh",
             self.cause, table.name
         );
-        Err(EngineError::new(ErrorClass::DataQuality, "source-drift", message))
+        Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::SourceDrift, message))
     }
 
     /// For a merge that has deleted rows of the table's `version`. The other modes still have them.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use datafusion::logical_expr::lit;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_connectors::source::stream::{Followed, position_id};
 use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_delta::Snapshot;
@@ -126,7 +126,7 @@ impl Opening<'_> {
             self.table.name,
             wal::REMEDY
         );
-        EngineError::new(ErrorClass::DataQuality, "source-drift", message)
+        EngineError::new(ErrorClass::DataQuality, ErrorCode::SourceDrift, message)
     }
 
     /// The changes from `position` to the copy; `None` when they cannot be applied.
@@ -141,7 +141,7 @@ impl Opening<'_> {
         let mut log = Box::pin(following.log_until(position, copied.position, stored.clock, are_applied)).await?;
         let (identity, is_partial) = (identity(&copied.fingerprint), stored.is_partial || self.must_copy());
         let staged = match Box::pin(self.logged(&mut log, followed.name, &identity, is_partial)).await {
-            Err(error) if wal::NOT_APPLIED.contains(&error.code()) => return Ok(None),
+            Err(error) if wal::NOT_APPLIED.contains(&error.kind()) => return Ok(None),
             staged => staged?,
         };
         let (notes, migrations) = (log.notes(), log.migrations());

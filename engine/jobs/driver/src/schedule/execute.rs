@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lake_engine_base::{EngineError, Result, cancellation};
+use lake_engine_base::{EngineError, ErrorCode, Result, cancellation};
 use lake_job::Publish;
+use lake_proto::ErrorClass;
 use lake_proto::v1::StepRecord;
-use lake_proto::{ErrorClass, codes};
 use tokio_util::sync::CancellationToken;
 
 use super::{acknowledge, publish};
@@ -32,7 +32,7 @@ impl Run {
             Err(_) => {}
         }
         let message = format!("job '{name}' did not end within its timeout of {} s", limit.as_secs());
-        Err(EngineError::new(ErrorClass::Resource, codes::TIMEOUT, message))
+        Err(EngineError::new(ErrorClass::Resource, ErrorCode::Timeout, message))
     }
 
     async fn execute_steps(self, recorded: Vec<StepRecord>) -> Result<Vec<StepRecord>> {

@@ -12,13 +12,13 @@ use std::time::Instant;
 
 use futures::future::try_join_all;
 use lake_engine_base::Result;
+use lake_engine_delta::DeltaTable;
 use lake_engine_delta::transaction::publication::{Publication, PublishedTable, staged_log};
-use lake_engine_delta::{CONFLICT, DeltaTable};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::pending_commits;
 use lake_job::Table;
 use lake_proto::v1::StepRecord;
-use lake_proto::{ErrorClass, StepState};
+use lake_proto::{ErrorClass, ErrorCode, StepState};
 use tracing::Instrument;
 
 use crate::inputs::transaction;
@@ -50,7 +50,9 @@ pub(crate) async fn execute(run: &Arc<Run>, recorded: &[StepRecord]) -> Result<V
         match Box::pin(publish_tables(run, recorded)).await {
             // Rounds are repeated by their own rules.
             Err(error)
-                if error.code() == CONFLICT && attempt < MAX_ATTEMPTS && !run.pipeline.trigger.keeps_running() =>
+                if error.kind() == ErrorCode::DeltaConflict
+                    && attempt < MAX_ATTEMPTS
+                    && !run.pipeline.trigger.keeps_running() =>
             {
                 tracing::info!("publication refused, and the steps that are concerned run again: {error}");
                 attempt += 1;

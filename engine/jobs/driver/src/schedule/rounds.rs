@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use chrono::{DateTime, Utc};
-use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{CONFLICT, DeltaTable, OVERTAKEN};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_delta::DeltaTable;
 use lake_engine_stores::parse_url;
 use lake_job::Trigger;
 use lake_proto::StepState;
@@ -36,8 +36,6 @@ const LAST_ROUND: Duration = Duration::from_secs(5);
 const LAST_RECORDS: Duration = Duration::from_secs(3);
 /// Rounds in a row that others keep from committing.
 const LOST_RACES: u32 = 10;
-/// The code of a database or of brokers that do not answer.
-const SOURCE_AWAY: &str = "source-unavailable";
 /// So long rounds are tried again then. Another driver would be started only after a pause that may be as long.
 const WAIT_FOR_SOURCES: Duration = Duration::from_secs(30);
 /// A database reads its log once more to move a slot, so that is not done after each round.
@@ -294,15 +292,15 @@ impl Rounds {
     /// Whether the round failed only because a table was written meanwhile: by other writers, or by an earlier driver of the
     /// run whose commit was still on its way. Two runs of a job at once would go on like that for ever, so one of them ends.
     fn is_lost_race(&self, error: &EngineError) -> bool {
-        let may_be_earlier = error.code() == OVERTAKEN && !self.ledger.has_committed();
-        self.lost_races < LOST_RACES && (error.code() == CONFLICT || may_be_earlier)
+        let may_be_earlier = error.kind() == ErrorCode::DeltaOvertaken && !self.ledger.has_committed();
+        self.lost_races < LOST_RACES && (error.kind() == ErrorCode::DeltaConflict || may_be_earlier)
     }
 
     /// Whether the round, which began at `started`, failed because a source has been away for a short time. One that has never
     /// answered this driver is not waited for: its address may be wrong.
     fn is_short_outage(&self, error: &EngineError, started: Instant) -> bool {
         let is_short = self.away_since.unwrap_or(started).elapsed() < WAIT_FOR_SOURCES;
-        self.ended > 0 && error.code() == SOURCE_AWAY && is_short
+        self.ended > 0 && error.kind() == ErrorCode::SourceUnavailable && is_short
     }
 
     /// Waits until an input may have something new, or the last round is to be done again.

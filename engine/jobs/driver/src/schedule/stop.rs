@@ -5,7 +5,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::ErrorClass;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -83,7 +83,7 @@ impl Stop {
     pub(crate) fn reason(&self) -> EngineError {
         match self.0.why.get() {
             Some(Why::Draining) => EngineError::unavailable(
-                lake_proto::codes::WORKER_DRAINING,
+                ErrorCode::WorkerDraining,
                 "the worker of this driver is being drained: the job goes on elsewhere",
             ),
             Some(Why::Killed) => {

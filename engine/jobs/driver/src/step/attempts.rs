@@ -2,9 +2,8 @@
 
 use std::time::Instant;
 
-use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::transaction::publication::RACE;
-use lake_engine_delta::{CONFLICT, CommitOutcome, DIFFERENT, Snapshot};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_delta::{CommitOutcome, Snapshot};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::write;
 use lake_job::{SENSITIVE, Table};
@@ -38,11 +37,12 @@ async fn execute_with_retries(run: &Run, index: usize) -> Result<StepRecord> {
         match attempt(run, index, table, &mut is_new).await {
             // A table has a first commit only once, so that a step in any mode may lose to it.
             Err(error)
-                if is_lost_race(&error) && (write::is_repeated(table) || (is_new && error.code() == CONFLICT)) =>
+                if is_lost_race(&error)
+                    && (write::is_repeated(table) || (is_new && error.kind() == ErrorCode::DeltaConflict)) =>
             {
                 tracing::info!(table = %table.name, "the table was written by others: the step is done again on what it is now");
             }
-            Err(error) if error.code() == RACE => {
+            Err(error) if error.kind() == ErrorCode::PublishRace => {
                 tracing::info!(table = %table.name, "inputs are opened again: {error}")
             }
             outcome => return outcome,
@@ -53,7 +53,7 @@ async fn execute_with_retries(run: &Run, index: usize) -> Result<StepRecord> {
 
 /// Whether others have committed first, or created the table with other columns.
 fn is_lost_race(error: &EngineError) -> bool {
-    error.class() == ErrorClass::Conflict && [CONFLICT, DIFFERENT].contains(&error.code())
+    error.class() == ErrorClass::Conflict && matches!(error.kind(), ErrorCode::DeltaConflict | ErrorCode::DeltaCreate)
 }
 
 /// `is_new` gets whether the table was not there.

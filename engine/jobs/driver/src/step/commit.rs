@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use deltalake_core::kernel::Add;
-use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{CONFLICT, CommitOutcome, CommitRequest, DeltaTable, Snapshot, commit_while, committed};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_delta::{CommitOutcome, CommitRequest, DeltaTable, Snapshot, commit_while, committed};
 use lake_engine_tables::maintain::branches::RunSettings;
 use lake_engine_tables::pending_commits;
 use lake_engine_tables::write::quarantine::Quarantine;
@@ -164,7 +164,7 @@ impl Step<'_> {
             "table '{}' was made and written by others while this step ran; run the step again",
             table.location()
         );
-        Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message))
+        Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message))
     }
 
     /// Removes data files that no commit will name. They would be harmless orphans, so a failure to remove one is

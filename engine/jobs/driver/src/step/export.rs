@@ -12,7 +12,7 @@ use datafusion::common::Column;
 use datafusion::logical_expr::{Expr, ident};
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream, execute_stream};
 use datafusion::prelude::{DataFrame, SessionContext};
-use lake_engine_base::{EngineError, Result, places};
+use lake_engine_base::{EngineError, ErrorCode, Result, places};
 use lake_engine_connectors::export::{self, Advance, Known, Sent};
 use lake_engine_connectors::source::stream::{self, Reader};
 use lake_engine_session::operators::substitute;
@@ -44,7 +44,7 @@ const ATTEMPTS: usize = 3;
 pub(crate) async fn execute(run: &Run, index: usize, export: &Export) -> Result<StepRecord> {
     for _ in 1..ATTEMPTS {
         match Box::pin(attempt(run, index, export)).await {
-            Err(error) if error.code() == export::RACED => {
+            Err(error) if error.kind() == ErrorCode::ExportRaced => {
                 tracing::info!(table = %export.step.name, "another run has exported first: the step goes on behind it");
             }
             outcome => return outcome,

@@ -11,7 +11,7 @@ use datafusion::logical_expr::expr_rewriter::unnormalize_col;
 use datafusion::logical_expr::{Expr, ExprSchemable as _, LogicalPlan, ident, lit};
 use datafusion::prelude::DataFrame;
 use lake_engine_base::redaction::Redaction;
-use lake_engine_base::{EngineError, Result, new_rows};
+use lake_engine_base::{EngineError, ErrorCode, Result, new_rows};
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_engine_session::runner::local::LocalRunner;
 use lake_engine_session::runner::{Query, QueryRunner as _, fresh_query_id};
@@ -40,7 +40,7 @@ struct Candidate {
 
 /// The error of running `query`, with a column and a row that have its value, if they are found in time.
 pub(crate) async fn locate(run: &Run, table: &Table, query: &LogicalPlan, error: EngineError) -> EngineError {
-    if error.code() != "sql-runtime" || Redaction::current().is_enabled() || !can_reread(&run.pipeline, table) {
+    if error.kind() != ErrorCode::SqlRuntime || Redaction::current().is_enabled() || !can_reread(&run.pipeline, table) {
         return error;
     }
     let Some(value) = failed_value(&error.0.message).map(str::to_owned) else { return error };

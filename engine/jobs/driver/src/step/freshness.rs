@@ -14,7 +14,7 @@ use datafusion::logical_expr::ident;
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_connectors::source::Shown;
 use lake_engine_delta::{DeltaTableProvider, Snapshot, changed_at_ms};
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
@@ -96,7 +96,7 @@ impl Looking<'_> {
         if failures.is_empty() {
             return Ok(ages);
         }
-        Err(EngineError::new(ErrorClass::DataQuality, "stale", failures.join("; ")))
+        Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::Stale, failures.join("; ")))
     }
 
     /// What is wrong with the age of an input by the values of its column.

@@ -3,8 +3,9 @@
 use lake_engine_base::Result;
 use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_stores::parse_url;
-use lake_engine_tables::maintain::rewind::{UNKNOWN_RESTORE, rewind};
+use lake_engine_tables::maintain::rewind::rewind;
 use lake_job::{Start, Table, WriteMode};
+use lake_proto::ErrorCode;
 
 use crate::inputs::transaction;
 use crate::report::event::StepEvent;
@@ -35,7 +36,7 @@ pub(crate) async fn open_target(run: &Run, index: usize, table: &Table) -> Resul
             return Ok(Some(target));
         }
         let restored = match Box::pin(rewind(&target, &step, &may_write)).await {
-            Err(error) if error.code() == UNKNOWN_RESTORE && !needs_position => None,
+            Err(error) if error.kind() == ErrorCode::TableRestored && !needs_position => None,
             outcome => outcome?,
         };
         let Some(version) = restored else {

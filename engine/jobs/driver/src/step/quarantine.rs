@@ -8,10 +8,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::log::files::FileKey;
 use lake_engine_delta::operations::pending::{Pending, Replaces};
-use lake_engine_delta::{CONFLICT, Change, CommitRequest, DeltaTable, LiveFile, Snapshot, Written, commit_while};
+use lake_engine_delta::{Change, CommitRequest, DeltaTable, LiveFile, Snapshot, Written, commit_while};
 use lake_engine_tables::write::quarantine::Quarantine;
 use lake_engine_tables::write::target::Target;
 use lake_proto::ErrorClass;
@@ -83,5 +83,5 @@ async fn check_unchanged(read: &Snapshot, files: &[LiveFile]) -> Result<()> {
         return Ok(());
     }
     let message = format!("quarantine '{}' was changed while its rows were replayed; run it again", read.location());
-    Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message))
+    Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message))
 }

@@ -16,7 +16,7 @@ use datafusion::catalog::TableProvider;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::malformed::Malformed;
-use lake_engine_base::{EngineError, Result, dialect, places};
+use lake_engine_base::{EngineError, ErrorCode, Result, dialect, places};
 use lake_engine_connectors::source::stream;
 use lake_engine_delta::operations::pending::Replaces;
 use lake_engine_delta::{DeltaTable, DeltaTableProvider, QuarantineSpec, Snapshot, Written};
@@ -349,7 +349,7 @@ async fn refuse_lost(table: &Table, frame: &DataFrame, session: &SessionContext)
                 "source '{source}' has a column '{name}', which audit = true would replace; leave audit out, or give the \
                  column another name with sql = \"SELECT {name} AS …\""
             );
-            return Err(EngineError::invalid("source-schema", message));
+            return Err(EngineError::invalid(ErrorCode::SourceSchema, message));
         }
     }
     Ok(())

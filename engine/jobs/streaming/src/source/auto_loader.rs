@@ -7,7 +7,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, Schema, SchemaRef};
 use arrow::ipc::reader::StreamReader;
 use arrow::ipc::writer::StreamWriter;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::spark::file_log::damaged;
 use lake_engine_files::spark::{Format, Listing, Options, ReadRequest};
 use lake_engine_stores::{Stores, parse_url};
@@ -55,7 +55,7 @@ impl SchemaLog {
         let Some(new) = columns.fields().get(known.fields().len()) else { return Ok(()) };
         self.write(&columns).await?;
         let message = format!("files have the new column '{}': start the query again, or name a schema", new.name());
-        Err(EngineError::invalid("columns-changed", message))
+        Err(EngineError::invalid(ErrorCode::ColumnsChanged, message))
     }
 
     /// The known columns, and behind them the new ones, each with a type that takes its values in all groups.

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use datafusion::catalog::TableProvider;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{
     Appended, ChangesProvider, DeltaTableProvider, Feed, LiveFile, Snapshot, Wanted, appended, version_of,
 };
@@ -102,7 +102,7 @@ impl DeltaSource {
         let is_replaced = then.physical != now.physical && !column_changes(then, now).is_empty();
         if is_replaced || layout(&table) != layout(&self.first) {
             let message = format!("the columns of '{}' have changed: start the query again", table.location());
-            return Err(EngineError::new(ErrorClass::Conflict, "columns-changed", message));
+            return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::ColumnsChanged, message));
         }
         Ok(table)
     }
@@ -185,18 +185,18 @@ impl DeltaSource {
             "the stream has not read version {version} of '{}', {problem} begin again with a new checkpointLocation",
             self.first.location()
         );
-        Err(EngineError::new(ErrorClass::Conflict, "columns-changed", message))
+        Err(EngineError::new(ErrorClass::Conflict, ErrorCode::ColumnsChanged, message))
     }
 
     /// One for each version; `None` for one that the log has lost, if the stream may pass over it.
     async fn commits(&self, table: &Snapshot, versions: RangeInclusive<i64>) -> Result<Vec<Option<Appended>>> {
         match appended(table, versions.clone()).await {
-            Err(error) if error.code() == "history-gone" && !self.settings.fails_on_loss => {}
+            Err(error) if error.kind() == ErrorCode::HistoryGone && !self.settings.fails_on_loss => {}
             commits => return Ok(commits?.into_iter().map(Some).collect()),
         }
         let commit = |version: i64| async move {
             match appended(table, version..=version).await {
-                Err(error) if error.code() == "history-gone" => Ok(None),
+                Err(error) if error.kind() == ErrorCode::HistoryGone => Ok(None),
                 commits => commits.map(|mut commits| commits.pop()),
             }
         };
@@ -257,7 +257,7 @@ impl DeltaSource {
                     commit.version,
                     self.first.location()
                 );
-                return Err(EngineError::new(ErrorClass::DataQuality, "rows-changed", message));
+                return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::RowsChanged, message));
             }
             _ => {}
         }
@@ -394,6 +394,6 @@ impl Source for DeltaSource {
 async fn newest(warehouse: &Warehouse, name: &TableName, user: &User) -> Result<Snapshot> {
     Box::pin(warehouse.table(name, user)).await?.ok_or_else(|| {
         let message = format!("there is no Delta table {name}: a stream reads a table that is there, and no view");
-        EngineError::not_found("table", message)
+        EngineError::not_found(ErrorCode::Table, message)
     })
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use arrow::datatypes::SchemaRef;
 use async_trait::async_trait;
 use datafusion::catalog::TableProvider;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::spark::file_log::{FileLog, damaged};
 use lake_engine_files::spark::{Format, Listing, ReadRequest, open_listed};
 use lake_proto::store_url;
@@ -150,7 +150,7 @@ impl FileSource {
     /// A folder that has lost all its files is missing in S3.
     async fn list(&self) -> Result<Listing> {
         match Box::pin(Listing::new(&self.request)).await {
-            Err(error) if error.code() == "source-files" => Ok(Listing::default()),
+            Err(error) if error.kind() == ErrorCode::SourceFiles => Ok(Listing::default()),
             outcome => outcome,
         }
     }
@@ -289,7 +289,7 @@ impl Source for FileSource {
             let message = format!(
                 "the file '{missing}' of an unfinished batch is gone: bring it back, or set ignoreMissingFiles"
             );
-            return Err(EngineError::not_found("source-files", message));
+            return Err(EngineError::not_found(ErrorCode::SourceFiles, message));
         }
         let groups = match self.schemas.as_ref().filter(|_| listing.files().next().is_some()) {
             Some(schemas) => {
@@ -326,7 +326,7 @@ async fn first_columns(request: &ReadRequest) -> Result<SchemaRef> {
     // A pattern may match later, and S3 has no folder before its first file.
     let may_be_missing = request.locations.iter().any(|at| at.url.contains(WILDCARDS) || !at.url.starts_with("file:"));
     let mut listing = match Box::pin(Listing::new(request)).await {
-        Err(error) if error.code() == "source-files" && may_be_missing => Listing::default(),
+        Err(error) if error.kind() == ErrorCode::SourceFiles && may_be_missing => Listing::default(),
         outcome => outcome?,
     };
     if request.schema.is_some() {

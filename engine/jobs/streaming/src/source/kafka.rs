@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_kafka::Range;
 use lake_engine_kafka::spark::{Connection, RecordTable, columns};
 use lake_engine_stores::Brokers;
@@ -120,8 +120,10 @@ impl KafkaSource {
         }
         for topic in named.into_iter().flatten() {
             match connection.topic(&topic).await {
-                Err(error) if error.code() == "source-topic" && self.topics.is_some() => {}
-                Err(error) if error.code() == "source-topic" => tracing::warn!("a stream waits for topic '{topic}'"),
+                Err(error) if error.kind() == ErrorCode::SourceTopic && self.topics.is_some() => {}
+                Err(error) if error.kind() == ErrorCode::SourceTopic => {
+                    tracing::warn!("a stream waits for topic '{topic}'")
+                }
                 found => found.map(|_| topics.push(topic))?,
             }
         }
@@ -150,7 +152,7 @@ impl KafkaSource {
                 ms => connection.at_time(&topic, ms).await,
             };
             match found {
-                Err(error) if error.code() == "source-topic" => self.topics = None,
+                Err(error) if error.kind() == ErrorCode::SourceTopic => self.topics = None,
                 found => {
                     let found = found?.into_iter().filter(|(partition, _)| self.subscription.has(&topic, *partition));
                     all.insert(topic.clone(), found.collect());
@@ -200,7 +202,7 @@ impl KafkaSource {
     fn lost(&self, problem: &str) -> Result<()> {
         if self.fails_on_loss {
             let message = format!("records may be lost, because {problem}: set failOnDataLoss to false to go on");
-            return Err(EngineError::not_found("source-gap", message));
+            return Err(EngineError::not_found(ErrorCode::SourceGap, message));
         }
         tracing::warn!("records may be lost, because {problem}");
         Ok(())
@@ -211,7 +213,7 @@ impl KafkaSource {
         let message = format!("records may be lost, because {topic}-{partition} is gone");
         if self.fails_on_loss {
             let message = format!("{message}: set failOnDataLoss to false to go on");
-            return Err(EngineError::new(ErrorClass::Unavailable, "source-unavailable", message));
+            return Err(EngineError::new(ErrorClass::Unavailable, ErrorCode::SourceUnavailable, message));
         }
         if self.missing.insert((topic.to_owned(), partition)) {
             tracing::warn!("{message}");

@@ -36,9 +36,6 @@ pub use self::folder::{
 pub use self::postgres::save::{DatabaseTable, Replacement, save_table};
 use crate::source::stream::Positions;
 
-/// Code of new rows of which another run has sent some meanwhile. None of them is sent.
-pub const RACED: &str = "export-raced";
-
 /// Gives the right to show the rows, or says why there is none. It is waited for once, as late as possible.
 pub(crate) type Permission<'a> = BoxFuture<'a, Result<()>>;
 
@@ -183,7 +180,7 @@ pub fn with_readable_intervals(
 ///
 /// # Errors
 /// `invalid-job` for columns that do not fit, or a target that others fill; `data-quality` for rows that the target refuses;
-/// `conflict` when a later run has sent its rows, or (code [`RACED`]) another one has moved the positions that `advance` begins
+/// `conflict` when a later run has sent its rows, or (code `export-raced`) another one has moved the positions that `advance` begins
 /// at; otherwise the class of the rows' query, the target or the permission.
 pub async fn send(
     stores: &Arc<Stores>,

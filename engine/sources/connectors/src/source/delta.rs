@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::transaction::publication::SnapshotSet;
 use lake_engine_delta::{DeltaTable, DeltaTableProvider, Snapshot, Wanted, as_it_was};
 use lake_engine_stores::{Stores, parse_url};
@@ -75,7 +75,7 @@ fn opened(table: Snapshot, location: &Url) -> Opened {
 fn no_table(address: &str) -> EngineError {
     let message =
         format!("there is no Delta table at {address}: its folder has no _delta_log; for other files say their format");
-    EngineError::not_found("table", message)
+    EngineError::not_found(ErrorCode::Table, message)
 }
 
 /// The Delta table of which a folder of files is a partition.

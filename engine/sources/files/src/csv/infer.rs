@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use arrow::datatypes::{DataType, Field, Schema};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{CsvOptions, TimePattern};
 
 pub(super) use self::hints::hint;
@@ -357,7 +357,7 @@ impl Column {
 fn columns_of(sample: &Sample, format: &CsvFormat, known: &[Column]) -> Result<Option<(Vec<(String, bool)>, usize)>> {
     let Some(head) = header::read(&sample.bytes, format, &[], sample.is_whole) else {
         return Err(EngineError::invalid(
-            "source-schema",
+            ErrorCode::SourceSchema,
             format!("the header of '{}' does not end within {} bytes", sample.name, sample.bytes.len()),
         ));
     };

@@ -1,6 +1,6 @@
 //! Text that is no CSV, or has a delimiter that is not looked for. Pure.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::CsvOptions;
 use lake_proto::ErrorClass;
 
@@ -27,7 +27,7 @@ pub(super) fn refuse_other_formats(samples: &[Sample], declared: &CsvOptions) ->
     match samples.iter().find_map(|sample| Some((&sample.name, other_format(&sample.bytes)?))) {
         Some((name, found)) => {
             let message = format!("'{name}' cannot be read: {found}");
-            Err(EngineError::new(ErrorClass::DataQuality, "bad-file", message))
+            Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, message))
         }
         None => Ok(()),
     }

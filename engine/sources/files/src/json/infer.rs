@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Fields, Schema};
 use indexmap::IndexMap;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 
 use super::lenient;
@@ -300,7 +300,7 @@ impl Inference {
             let other = self.members.keys().find(|name| name.to_lowercase() == column.to_lowercase());
             if let Some(other) = other.filter(|_| !self.members.contains_key(column)) {
                 let message = format!("declared column '{column}' is '{other}' in the files; declare it as '{other}'");
-                return Err(EngineError::invalid("source-schema", message));
+                return Err(EngineError::invalid(ErrorCode::SourceSchema, message));
             }
         }
         Ok(())

@@ -9,7 +9,7 @@ use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringViewArray};
 use arrow::compute::kernels::cmp::eq;
 use arrow::compute::nullif;
 use arrow::datatypes::DataType;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_functions::records::scalars::ScalarParser;
 use lake_engine_functions::records::{CsvSyntax, CsvValues, FieldBuffer};
 use lake_kernels::csv::{Fields, plain_columns};
@@ -66,7 +66,7 @@ impl CsvDecoder {
         }
         let message =
             format!("the header of '{file}' has {found}, and the schema {expected}: correct one, or set enforceSchema");
-        Err(EngineError::new(ErrorClass::DataQuality, "bad-file", message))
+        Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, message))
     }
 
     /// Finds the next records, and returns the text that the plain ones are in.

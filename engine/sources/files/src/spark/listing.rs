@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures::TryStreamExt;
 use futures::future::try_join_all;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::{Stores, parse_url};
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
@@ -171,7 +171,7 @@ async fn list_one(
     exists |= pattern.is_empty() && base.scheme() == "file" && base.to_file_path().is_ok_and(|path| path.is_dir());
     if !exists {
         let message = format!("Path does not exist: {}; check it, or whether its writer has run", location.url);
-        return Err(EngineError::not_found("source-files", message));
+        return Err(EngineError::not_found(ErrorCode::SourceFiles, message));
     }
     keep_visible(files, &prefix, options, warnings)
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, BooleanArray, RecordBatch, RecordBatchOptions, StringViewArray};
 use arrow::compute::filter_record_batch;
 use arrow::datatypes::{DataType, FieldRef, Schema, SchemaRef};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::ParseMode;
 use lake_proto::ErrorClass;
 
@@ -33,7 +33,7 @@ impl RowPlan {
         let corrupt = options.corrupt_column();
         if schema.column_with_name(corrupt).is_some_and(|(_, field)| *field.data_type() != DataType::Utf8View) {
             let message = format!("column '{corrupt}' gets the text of corrupt records: declare it as a string");
-            return Err(EngineError::invalid("source-schema", message));
+            return Err(EngineError::invalid(ErrorCode::SourceSchema, message));
         }
         let fields: Vec<FieldRef> = schema.fields().iter().filter(|field| field.name() != corrupt).cloned().collect();
         let output = Arc::new(schema.project(projection)?);
@@ -96,7 +96,7 @@ pub(super) fn malformed_record(file: &str, record: &str) -> EngineError {
     let record = shown(record);
     let message =
         format!("'{file}' has the malformed record {record}: correct it, or set mode to PERMISSIVE, not FAILFAST");
-    EngineError::new(ErrorClass::DataQuality, "bad-record", message)
+    EngineError::new(ErrorClass::DataQuality, ErrorCode::BadRecord, message)
 }
 
 /// A batch that may have no columns.

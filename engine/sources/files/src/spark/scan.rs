@@ -9,7 +9,7 @@ use arrow::datatypes::{DataType, Field, Fields, Schema};
 use datafusion::execution::SendableRecordBatchStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result, worklist};
+use lake_engine_base::{EngineError, ErrorCode, Result, worklist};
 use lake_engine_functions::records::scalars::ScalarParser;
 use lake_engine_functions::records::types;
 use lake_engine_functions::timestamp;
@@ -181,7 +181,7 @@ impl SparkScan {
         let Some(value) = failed.first().and_then(|row| *values.get(*row)?) else { return Ok(column) };
         let (name, kind) = (field.name(), sql_type(field.data_type()));
         let message = format!("the folder {name}={value} has no {kind}: rename it, or declare another type");
-        Err(EngineError::new(ErrorClass::DataQuality, "bad-file", message))
+        Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, message))
     }
 }
 

@@ -15,7 +15,7 @@ use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use lake_engine_base::malformed::Reading;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
-use lake_engine_base::{EngineError, Result, memory};
+use lake_engine_base::{EngineError, ErrorCode, Result, memory};
 use lake_job::ExcelOptions;
 use lake_proto::ErrorClass;
 
@@ -181,7 +181,7 @@ impl Rows {
                     sql_type(field.data_type()),
                     text::shown(texts.value(*row))
                 );
-                return Err(EngineError::new(ErrorClass::DataQuality, "bad-record", message));
+                return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::BadRecord, message));
             }
         }
         self.count(rows);

@@ -10,7 +10,7 @@ use krafka::__private::kafka_metadata;
 use krafka::__private::protocol::{
     ApiKey, FetchPartitionRequest, FetchRequest, FetchResponse, FetchTopicRequest, VersionedDecode, VersionedEncode,
 };
-use krafka::error::ErrorCode;
+use krafka::error::ErrorCode as BrokerCode;
 use krafka::{Kafka, KrafkaError};
 use lake_engine_base::{EngineError, Result};
 
@@ -46,7 +46,7 @@ pub(crate) struct Reader {
 }
 
 /// What the brokers last had against a topic.
-pub(super) fn topic_error(kafka: &Kafka, topic: &str) -> Option<ErrorCode> {
+pub(super) fn topic_error(kafka: &Kafka, topic: &str) -> Option<BrokerCode> {
     kafka_metadata(kafka).topic_error(topic)
 }
 
@@ -131,12 +131,12 @@ impl Reader {
         let found = response.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
         let code = if response.error_code.is_ok() { found.error_code } else { response.error_code };
         match code {
-            ErrorCode::None => {
+            BrokerCode::None => {
                 Ok(Batches::new(partition, found.records.unwrap_or_default(), &found.aborted_transactions))
             }
-            ErrorCode::OffsetOutOfRange => Err(KrafkaError::no_offset(vec![(self.topic.clone(), partition)])),
+            BrokerCode::OffsetOutOfRange => Err(KrafkaError::no_offset(vec![(self.topic.clone(), partition)])),
             // The partition may only have moved. The metadata says whether the topic is gone.
-            ErrorCode::UnknownTopicOrPartition => Err(KrafkaError::broker(ErrorCode::NotLeaderForPartition, "fetch")),
+            BrokerCode::UnknownTopicOrPartition => Err(KrafkaError::broker(BrokerCode::NotLeaderForPartition, "fetch")),
             code => Err(KrafkaError::broker(code, "fetch")),
         }
     }

@@ -16,7 +16,7 @@ use arrow_avro::schema::{AvroSchema, Fingerprint, FingerprintAlgorithm, SchemaSt
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use lake_engine_base::error::words;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::avro as files;
 use lake_engine_files::text::{Fault, TextPlan};
 
@@ -37,7 +37,7 @@ pub(super) fn schema_id(value: &[u8]) -> Option<i32> {
 pub(super) fn columns(id: i32, json: &str) -> Result<Schema> {
     let decoder = decoder(id, json, 1).map_err(|error| {
         let message = format!("schema {id} has no columns that can be read: {}", words::of_arrow(&error));
-        EngineError::invalid("source-schema", message)
+        EngineError::invalid(ErrorCode::SourceSchema, message)
     })?;
     let readable = files::readable(&decoder.schema(), Some(json.as_bytes()));
     let fields = readable.fields().iter().map(|field| match field.data_type() {

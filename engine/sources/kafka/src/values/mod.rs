@@ -13,7 +13,7 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use lake_engine_base::malformed::Reading;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::schema::{check_names, column_of, declared, readable, with_rescued};
 use lake_engine_files::text::TextPlan;
 use lake_engine_files::union::union;
@@ -288,7 +288,7 @@ fn unplanned(name: &str) -> String {
 
 fn no_columns(source: &KafkaSource, why: &str) -> EngineError {
     let message = format!("the columns of topic '{}' are not known, because {why}: declare 'schema'", source.topic);
-    EngineError::invalid("source-schema", message)
+    EngineError::invalid(ErrorCode::SourceSchema, message)
 }
 
 #[cfg(test)]

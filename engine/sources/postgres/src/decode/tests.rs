@@ -27,7 +27,7 @@ fn null() -> Vec<u8> {
 
 fn array(dimensions: i32, elements: &[Vec<u8>]) -> Vec<u8> {
     let mut bytes = [dimensions, 1, 23].map(i32::to_be_bytes).concat();
-    if dimensions > 0 {
+    for _ in 0..dimensions {
         bytes.extend([i32::try_from(elements.len()).unwrap(), 1].map(i32::to_be_bytes).concat());
     }
     bytes.extend(elements.concat());

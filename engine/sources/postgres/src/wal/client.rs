@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Connection;
 use lake_proto::ErrorClass;
 use pgwire_replication::{Lsn, PgWireError, ReplicationClient, ReplicationConfig};
@@ -14,7 +14,7 @@ use uuid::Uuid;
 use super::timeline::Timeline;
 use super::tunnel::Tunnel;
 use crate::connect::{Server, Way};
-use crate::errors::{self, UNAVAILABLE};
+use crate::errors;
 use crate::options::{self, Mode};
 use crate::session::{SETTINGS, Session};
 use crate::tls;
@@ -95,7 +95,7 @@ pub(super) fn explain(error: &PgWireError) -> EngineError {
             EngineError::new(class, code, message)
         }
         PgWireError::Auth(_) => EngineError::new(ErrorClass::Denied, "source-denied", message),
-        PgWireError::Io(_) | PgWireError::Task(_) => EngineError::unavailable(UNAVAILABLE, message),
+        PgWireError::Io(_) | PgWireError::Task(_) => EngineError::unavailable(ErrorCode::SourceUnavailable, message),
         _ => EngineError::internal(message),
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use arrow::array::RecordBatch;
 use bytes::Bytes;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use pgwire_replication::{Lsn, ReplicationClient, ReplicationConfig, ReplicationEvent};
 use tokio_postgres::SimpleQueryMessage;
 
@@ -22,7 +22,6 @@ use super::tape::decoded;
 use super::trace::{Commit, Trace, unknown_label};
 use super::tunnel::Tunnel;
 use super::{catalog, slot};
-use crate::errors::UNAVAILABLE;
 use crate::session::Session;
 use crate::sql;
 use crate::types::Column;
@@ -188,11 +187,13 @@ impl Log {
             let Some(client) = &mut self.client else { break };
             let event = match tokio::time::timeout(LONGEST_SILENCE, client.recv()).await {
                 Ok(Ok(Some(event))) => event,
-                Ok(Ok(None)) => return Err(EngineError::unavailable(UNAVAILABLE, "the database ended its log")),
+                Ok(Ok(None)) => {
+                    return Err(EngineError::unavailable(ErrorCode::SourceUnavailable, "the database ended its log"));
+                }
                 Ok(Err(error)) => return Err(reason(&self.session, &self.slot, explain(&error)).await),
                 Err(_) => {
                     let message = format!("the database sent nothing of its log for {} s", LONGEST_SILENCE.as_secs());
-                    return Err(EngineError::unavailable(UNAVAILABLE, message));
+                    return Err(EngineError::unavailable(ErrorCode::SourceUnavailable, message));
                 }
             };
             self.take(event)?;

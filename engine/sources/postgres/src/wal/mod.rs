@@ -37,7 +37,7 @@ use std::time::Duration;
 
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_job::{PostgresSource, Relation, change};
 
@@ -180,7 +180,7 @@ impl Following<'_> {
                     client::shown(slot.confirmed),
                     client::shown(position)
                 );
-                Some(EngineError::not_found("source-gap", message))
+                Some(EngineError::not_found(ErrorCode::SourceGap, message))
             }
             Some(_) => None,
         }
@@ -227,7 +227,7 @@ impl Following<'_> {
             });
         }
         let message = format!("table {} was altered {COPIES} times while it was to be copied", self.table.name);
-        Err(EngineError::unavailable(super::errors::LOCKED, message))
+        Err(EngineError::unavailable(ErrorCode::SourceLocked, message))
     }
 
     /// The position behind everything that there is. From here on the server keeps what comes later.
@@ -337,7 +337,7 @@ impl Watch {
         };
         let answer = tokio::time::timeout(LONG_WAIT, session.value("SELECT pg_current_wal_flush_lsn()")).await;
         let silent =
-            |_| EngineError::unavailable(super::errors::UNAVAILABLE, "the database does not say where its log ends");
+            |_| EngineError::unavailable(ErrorCode::SourceUnavailable, "the database does not say where its log ends");
         let end = answer.map_err(silent)??;
         self.session = Some(session);
         Ok(end)
@@ -387,7 +387,7 @@ async fn noted<T>(slot: impl Future<Output = T>) -> T {
 fn missing_slot(name: &str) -> EngineError {
     let message =
         format!("replication slot '{name}' was dropped, and with it what was changed since the last run: {REMEDY}");
-    EngineError::not_found("source-slot-missing", message)
+    EngineError::not_found(ErrorCode::SourceSlotMissing, message)
 }
 
 /// A session at a server whose log can be followed: the `earlier` one with its stream, as long as it answers so.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use uuid::Uuid;
 
 use super::client::{self, shown};
@@ -64,7 +64,7 @@ impl Following<'_> {
              synchronized_standby_slots): save the rows that the database has lost, then {REMEDY}",
             shown(position)
         );
-        Ok(Some(EngineError::not_found("source-gap", message)))
+        Ok(Some(EngineError::not_found(ErrorCode::SourceGap, message)))
     }
 
     /// What has changed rows since `known` without being logged. A reader without a fingerprint is taken to be right.

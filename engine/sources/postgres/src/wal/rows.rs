@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use arrow::array::RecordBatch;
 use bytes::Bytes;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::change;
 use lake_pg_values::binary::COPY_HEADER;
 use lake_proto::ErrorClass;
@@ -23,10 +23,8 @@ use crate::types::{Column, Wire};
 
 /// Codes of errors about changes that are in the log and cannot be applied: every run fails with them until the log is passed
 /// over.
-pub const NOT_APPLIED: [&str; 3] = [CHANGED_VALUE, COLUMNS_CHANGED, TRUNCATED];
-const CHANGED_VALUE: &str = "changed-value";
-const COLUMNS_CHANGED: &str = "columns-changed";
-const TRUNCATED: &str = "source-truncated";
+pub const NOT_APPLIED: [ErrorCode; 3] =
+    [ErrorCode::ChangedValue, ErrorCode::ColumnsChanged, ErrorCode::SourceTruncated];
 /// So many bytes are kept in memory before they go into a file.
 const ROUND_BYTES: usize = 32 << 20;
 /// What a row takes besides its values.
@@ -283,7 +281,7 @@ impl Changes {
         }
         let message =
             format!("table {} was emptied by TRUNCATE, which does not say what rows it had: {REMEDY}", self.table.name);
-        Err(EngineError::new(ErrorClass::DataQuality, TRUNCATED, message))
+        Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::SourceTruncated, message))
     }
 
     /// Adds a row whose values are in the order of the log.
@@ -370,14 +368,14 @@ impl Changes {
     /// `data-quality` (code `changed-value`) for a value without counterpart; as [`Decoder::feed`] and [`Decoder::batch`].
     pub(super) fn batch(&mut self) -> Result<RecordBatch> {
         self.decoded().map_err(|error| {
-            if error.code() != decode::VALUE {
+            if error.kind() != ErrorCode::SourceValue {
                 return error;
             }
             // The log keeps the value when the row is corrected, and a query has no changes.
             let found = error.0.message.strip_suffix(decode::ADVICE).unwrap_or(&error.0.message);
             let message =
                 format!("in a change of table {}, {found}: correct the row there, and {REMEDY}", self.table.name);
-            EngineError::new(ErrorClass::DataQuality, CHANGED_VALUE, message)
+            EngineError::new(ErrorClass::DataQuality, ErrorCode::ChangedValue, message)
         })
     }
 
@@ -433,7 +431,7 @@ impl Changes {
 fn layout(table: &Table, relation: &Relation) -> Result<Layout> {
     let changed = |what: String| {
         let message = format!("{what} since the changes of table {} were read: {REMEDY}", table.name);
-        EngineError::new(ErrorClass::DataQuality, COLUMNS_CHANGED, message)
+        EngineError::new(ErrorClass::DataQuality, ErrorCode::ColumnsChanged, message)
     };
     let mut places = Vec::with_capacity(table.columns.len());
     for (column, type_id) in table.columns.iter().zip(&table.types) {

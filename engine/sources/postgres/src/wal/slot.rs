@@ -6,14 +6,13 @@
 
 use std::time::{Duration, Instant};
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::bytes;
 use sha2::{Digest, Sha256};
 
 use super::REMEDY;
 use super::client::{position, shown};
-use crate::errors::UNAVAILABLE;
 use crate::session::Session;
 use crate::sql;
 
@@ -72,7 +71,7 @@ impl Slot {
             "the server has thrown away the log that replication slot '{name}' had not read, as its {setting} says: raise that \
              or run the job more often, and now {REMEDY}"
         );
-        EngineError::not_found("source-slot-lost", message)
+        EngineError::not_found(ErrorCode::SourceSlotLost, message)
     }
 
     /// What to do before the server throws log away that the slot needs: when half of the time for that is over.
@@ -255,7 +254,7 @@ pub(super) async fn wait_until_visible(session: &Session, transactions: impl Ite
         if begun.elapsed() > LONGEST_WAIT {
             let message =
                 "the database has logged transactions that it does not show: does a standby that it waits for answer?";
-            return Err(EngineError::unavailable(UNAVAILABLE, message));
+            return Err(EngineError::unavailable(ErrorCode::SourceUnavailable, message));
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }

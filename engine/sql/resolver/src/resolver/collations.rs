@@ -11,8 +11,8 @@ use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::FunctionRegistry;
 use datafusion::functions::core::expr_fn::{get_field, greatest, least, r#struct};
 use datafusion::logical_expr::{AggregateUDF, Expr, WindowFunctionDefinition, lit, when};
-use lake_engine_base::EngineError;
 use lake_engine_base::dialect::COLLATION;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_functions::Collation;
 use lake_syntax::NodeId;
 
@@ -88,7 +88,7 @@ impl Resolver<'_> {
     /// The collation by which the values are compared with each other.
     pub(super) fn comparing_collation<'e>(&self, values: impl IntoIterator<Item = &'e Expr>) -> Result<Collation> {
         let message = "strings of different collations are compared: choose one with COLLATE [INDETERMINATE_COLLATION_IN_EXPRESSION]";
-        self.derive_common(values)?.0.ok_or_else(|| EngineError::invalid("sql-plan", message).into())
+        self.derive_common(values)?.0.ok_or_else(|| EngineError::invalid(ErrorCode::SqlPlan, message).into())
     }
 
     /// What has the same bytes for strings that the collation takes for equal, and has their order.
@@ -157,7 +157,7 @@ impl Resolver<'_> {
                     }
                     ("instr", _) => {
                         return Err(EngineError::invalid(
-                            "sql-unsupported",
+                            ErrorCode::SqlUnsupported,
                             "with a collation instr takes no start: write locate",
                         )
                         .into());
@@ -252,7 +252,7 @@ impl Resolver<'_> {
                 if own.1 == Strength::Explicit {
                     let names = [common.0, own.0].map(name_of).join(" and ");
                     let message = format!("the collations {names} are both asked for [COLLATION_MISMATCH.EXPLICIT]");
-                    return Err(EngineError::invalid("sql-plan", message).into());
+                    return Err(EngineError::invalid(ErrorCode::SqlPlan, message).into());
                 }
                 common.0 = None;
             }

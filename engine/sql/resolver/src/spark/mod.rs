@@ -25,8 +25,8 @@ use arrow::array::timezone::Tz;
 use datafusion::execution::session_state::SessionStateBuilder;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
-use lake_engine_base::EngineError;
 use lake_engine_base::dialect::{EvalMode, Spoken};
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_functions::{self as functions, string_casts};
 
 pub(crate) use self::arithmetic::{Operation, flatten_sums};
@@ -57,7 +57,7 @@ pub fn session_of(
     let time_zone = time_zone.unwrap_or(DEFAULT_ZONE);
     if time_zone.parse::<Tz>().is_err() {
         let message = format!("there is no time zone '{time_zone}': write one such as Europe/Berlin");
-        return Err(EngineError::invalid("time-zone", message).within("job.time_zone"));
+        return Err(EngineError::invalid(ErrorCode::TimeZone, message).within("job.time_zone"));
     }
     let mode = EvalMode::from_config(&config);
     let config = config

@@ -8,7 +8,7 @@ use datafusion::sql::sqlparser::ast::{
     WildcardAdditionalOptions,
 };
 use datafusion::sql::sqlparser::tokenizer::Span as Place;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_job_sql::walk::walk_mut;
 
 use super::meanings::{Inner, Meanings};
@@ -262,5 +262,5 @@ fn coalesce(values: [Sql; 2]) -> Sql {
 fn refused(place: Place, message: impl Into<String>) -> DataFusionError {
     let message = message.into();
     let diagnostic = Diagnostic::new_error(message.clone(), Span::try_from_sqlparser_span(place));
-    DataFusionError::from(EngineError::invalid("sql-unsupported", message)).with_diagnostic(diagnostic)
+    DataFusionError::from(EngineError::invalid(ErrorCode::SqlUnsupported, message)).with_diagnostic(diagnostic)
 }

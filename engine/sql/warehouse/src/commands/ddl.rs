@@ -12,7 +12,7 @@ pub(crate) mod relations;
 pub(crate) mod temporary;
 pub(crate) mod views;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_tables::catalog::{Edit, Grant, Outside, Scope, User, is_audit_table, name_taken};
 use lake_job::TableName;
 
@@ -176,7 +176,7 @@ pub(crate) async fn check_schema(session: &Session, sight: &Sight, name: &str) -
 
 pub(crate) async fn table_not_found(session: &Session, name: &TableName) -> EngineError {
     let entries = session.warehouse.entries().await.unwrap_or_default();
-    EngineError::not_found("table", diagnostics::no_table(&name.to_string(), &entries))
+    EngineError::not_found(ErrorCode::Table, diagnostics::no_table(&name.to_string(), &entries))
 }
 
 pub(crate) async fn has_schema(session: &Session, sight: &Sight, name: &str) -> Result<bool> {

@@ -5,8 +5,8 @@ pub(crate) mod row_changes;
 use datafusion::common::ScalarValue;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
-use lake_engine_delta::CONFLICT;
 use lake_job::TableName;
+use lake_proto::ErrorCode;
 
 use self::row_changes::PlannedChange;
 use super::file_tables::write::{truncate_files, write_files};
@@ -71,7 +71,7 @@ pub(crate) async fn change_rows(session: &Session, change: &RowChange, parameter
         attempt += 1;
         let found = Box::pin(plan_change(session, change)).await?;
         match Box::pin(found.apply(session, change, parameters)).await {
-            Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+            Err(error) if error.kind() == ErrorCode::DeltaConflict && attempt < writes::ATTEMPTS => {}
             Err(error) => return Err(error),
             Ok(changes) => {
                 let rows = Some(changes.inserted + changes.updated + changes.deleted);
@@ -102,7 +102,7 @@ pub(crate) async fn truncate(session: &Session, name: &TableName) -> Result<Answ
         }
         let table = target::open(&session.warehouse, &sight, name).await?;
         match table_writer(session, name, &session.context, &sight).remove_all(table, "TRUNCATE").await {
-            Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+            Err(error) if error.kind() == ErrorCode::DeltaConflict && attempt < writes::ATTEMPTS => {}
             Err(error) => return Err(error),
             Ok(()) => return Ok(done("TRUNCATE TABLE")),
         }

@@ -9,7 +9,7 @@ pub(crate) mod spark;
 
 use lake_engine_activity::Caller;
 use lake_engine_activity::audit::{Event, Kind};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::catalog::{Right, User, named};
 use lake_engine_tables::maintain::{
@@ -76,7 +76,7 @@ impl Warehouse {
 
     /// Where the table is. By its name another one might be found, whose name is written otherwise.
     fn place(&self, table: &TableName) -> Result<String> {
-        let missing = || EngineError::not_found("table", format!("there is no table '{table}'"));
+        let missing = || EngineError::not_found(ErrorCode::Table, format!("there is no table '{table}'"));
         self.tables.location(table).map(String::from).ok_or_else(missing)
     }
 

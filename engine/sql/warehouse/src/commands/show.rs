@@ -6,7 +6,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
 use datafusion::sql::sqlparser::ast::{Ident, ObjectName, Statement};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_tables::catalog::View;
@@ -59,7 +59,7 @@ pub(crate) async fn describe_detail(session: &Session, name: &TableName) -> Resu
     let names = session.names().await?;
     if names.sight.objects.views.contains_key(name) {
         let message = format!("{name} is a view, and has no files: use DESCRIBE, or SHOW CREATE VIEW");
-        return Err(EngineError::invalid("sql-unsupported", message));
+        return Err(EngineError::invalid(ErrorCode::SqlUnsupported, message));
     }
     let table = target::open(&session.warehouse, &names.sight, name).await?;
     names.check(name)?;

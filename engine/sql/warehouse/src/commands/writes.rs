@@ -20,11 +20,9 @@ use arrow::datatypes::{Int64Type, Schema};
 use chrono::{DateTime, Utc};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SessionContext};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::definition::TableDefinition;
-use lake_engine_delta::{
-    CONFLICT, Change, DeltaTable, LiveFile, NewTable, Reads, Snapshot, WriteSpec, Written, table_schema,
-};
+use lake_engine_delta::{Change, DeltaTable, LiveFile, NewTable, Reads, Snapshot, WriteSpec, Written, table_schema};
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_tables::catalog::{CreateMode, Edit, Outside, check_spark_folder, name_taken};
 use lake_engine_tables::unique_keys::{self, has_keys};
@@ -87,7 +85,7 @@ pub(crate) fn check_name(name: &TableName) -> Result<()> {
     };
     if lake_engine_tables::catalog::is_audit_table(name) {
         return Err(EngineError::invalid(
-            "sql-plan",
+            ErrorCode::SqlPlan,
             format!("{name} is the audit of the warehouse: use another name"),
         ));
     }
@@ -95,7 +93,7 @@ pub(crate) fn check_name(name: &TableName) -> Result<()> {
         return Ok(());
     }
     let message = format!("'{name}' is no name for a table: expected ASCII letters, digits, '_' and '-'");
-    Err(EngineError::invalid("sql-plan", message))
+    Err(EngineError::invalid(ErrorCode::SqlPlan, message))
 }
 
 /// A statement that writes one table.
@@ -142,8 +140,10 @@ impl Writing<'_> {
         let (target, mut rows) = Box::pin(self.write_files(step, &location, found, &plan, &columns)).await?;
         history::describe_definition(&mut rows, operation, &target);
         match (Box::pin(self.publish(target, &location, Some(definition), &rows)).await, mode) {
-            (Err(error), CreateMode::IfNotExists) if error.code() == CONFLICT => return Ok(None),
-            (Err(error), CreateMode::Create) if error.code() == CONFLICT => return Err(name_taken("table", self.name)),
+            (Err(error), CreateMode::IfNotExists) if error.kind() == ErrorCode::DeltaConflict => return Ok(None),
+            (Err(error), CreateMode::Create) if error.kind() == ErrorCode::DeltaConflict => {
+                return Err(name_taken("table", self.name));
+            }
             (published, _) => published?,
         }
         if let Some(path) = path {

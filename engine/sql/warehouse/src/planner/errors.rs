@@ -2,7 +2,7 @@
 
 use datafusion::error::DataFusionError;
 use datafusion::sql::sqlparser::ast::ObjectName;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 
 use super::names::Names;
 use crate::statement::diagnostics::{at, located, no_table};
@@ -15,7 +15,7 @@ pub(crate) async fn explained(names: &Names, query: &Query, error: DataFusionErr
     if let Some(stream) = tables.iter().find(|table| table.is_stream) {
         let message =
             "stream(…) gives what is new since the last run of a job, and here is none: read the table itself";
-        return at(stream.position, EngineError::invalid("sql-unsupported", message));
+        return at(stream.position, EngineError::invalid(ErrorCode::SqlUnsupported, message));
     }
     let is_missing = |relation: &&TableReference| missing.iter().any(|missing| is_named(&relation.name, missing));
     let Some(relation) = tables.iter().find(is_missing) else { return located(error) };
@@ -24,7 +24,7 @@ pub(crate) async fn explained(names: &Names, query: &Query, error: DataFusionErr
     let wanted: Vec<&str> =
         relation.name.0.iter().filter_map(|part| part.as_ident()).map(|part| part.value.as_str()).collect();
     let message = no_table(&wanted.join("."), &entries);
-    at(relation.position, EngineError::not_found("table", message))
+    at(relation.position, EngineError::not_found(ErrorCode::Table, message))
 }
 
 fn is_named(relation: &ObjectName, (schema, table): &(String, String)) -> bool {

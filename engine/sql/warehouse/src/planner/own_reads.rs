@@ -6,8 +6,8 @@ use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::datasource::source_as_provider;
 use datafusion::logical_expr::LogicalPlan;
-use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{CONFLICT, DeltaTableProvider, Snapshot};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_delta::{DeltaTableProvider, Snapshot};
 use lake_proto::ErrorClass;
 
 use super::cache::rows::CachedTable;
@@ -38,7 +38,7 @@ pub(crate) fn reads_target(plan: &LogicalPlan, target: &Snapshot) -> Result<bool
             if table.snapshot().is_some_and(|read| read.version() < target.version()) {
                 let message =
                     format!("table '{}' was written while this statement was planned: run it again", target.location());
-                return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message));
+                return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message));
             }
             is_read = true;
         }

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::future::Future;
 use std::sync::Arc;
 
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_sql::resolver::{Variable, Variables};
 use lake_engine_tables::catalog::SqlFunction;
 use lake_syntax::ParseError;
@@ -69,7 +69,7 @@ pub(crate) fn is_session_qualifier(qualifier: &[String]) -> bool {
 
 /// A mistake with Spark's name for it.
 pub(crate) fn invalid(condition: &str, message: impl Display) -> EngineError {
-    EngineError::invalid("sql-plan", format!("{message} [{condition}]"))
+    EngineError::invalid(ErrorCode::SqlPlan, format!("{message} [{condition}]"))
 }
 
 pub(crate) fn syntax(error: ParseError) -> EngineError {

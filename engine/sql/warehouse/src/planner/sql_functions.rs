@@ -7,7 +7,7 @@ use std::cell::LazyCell;
 use std::sync::Arc;
 
 use datafusion::execution::session_state::SessionState;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_sql::resolver::{StoredNodes, builtin_functions};
 use lake_engine_tables::catalog::{Right, SqlFunction};
 use lake_job::{ASK_MODELS, TableName};
@@ -43,7 +43,7 @@ impl Names {
                 if is_stored && ASK_MODELS.contains(&call.name.as_str()) {
                     let message =
                         format!("a stored function cannot call {}: write a view or a temporary function", call.name);
-                    return Err(EngineError::invalid("sql-unsupported", message));
+                    return Err(EngineError::invalid(ErrorCode::SqlUnsupported, message));
                 }
                 let callee = self.find_callee(call, callers.last(), &state.config_options().catalog.default_schema);
                 let Some(callee) = callee.filter(|_| !call.qualifier.is_empty() || !builtin.contains(&call.name))
@@ -59,7 +59,7 @@ impl Names {
                     let message = format!(
                         "expected at most {MAX_CALLS} calls of SQL functions, and {MAX_NESTING} within each other"
                     );
-                    return Err(EngineError::invalid("sql-unsupported", message));
+                    return Err(EngineError::invalid(ErrorCode::SqlUnsupported, message));
                 }
                 let (context, chain) = (format!("function {}", call.name), [callers.as_slice(), &[callee]].concat());
                 let (source, mut function) = parse_definition(callee.0)?;
@@ -130,7 +130,7 @@ pub(crate) fn parse_definition(function: &SqlFunction) -> Result<(Tree, Function
             Ok((tree, create.function))
         }
         _ => Err(EngineError::invalid(
-            "sql-unsupported",
+            ErrorCode::SqlUnsupported,
             "a newer release of Lake has made a function that the statement calls",
         )),
     }

@@ -1,6 +1,6 @@
 //! Opens the Delta table that a statement names, and refuses whatever else has that name. Edge.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::Snapshot;
 use lake_job::TableName;
 
@@ -19,16 +19,16 @@ pub(crate) async fn open(warehouse: &Warehouse, sight: &Sight, name: &TableName)
     }
     if FileStorage::find(&sight.objects, name).is_some() {
         let message = format!("{name} is a table of plain files, and this takes a Delta table: copy its rows into one");
-        return Err(EngineError::invalid("sql-unsupported", message));
+        return Err(EngineError::invalid(ErrorCode::SqlUnsupported, message));
     }
     if sight.objects.views.contains_key(name) {
         return Err(is_view(name));
     }
     let entries = warehouse.entries().await?;
-    Err(EngineError::not_found("table", diagnostics::no_table(&name.to_string(), &entries)))
+    Err(EngineError::not_found(ErrorCode::Table, diagnostics::no_table(&name.to_string(), &entries)))
 }
 
 /// The error of a statement that would write a view.
 pub(crate) fn is_view(name: &TableName) -> EngineError {
-    EngineError::invalid("sql-unsupported", format!("{name} is a view: rows go into the tables that it reads"))
+    EngineError::invalid(ErrorCode::SqlUnsupported, format!("{name} is a view: rows go into the tables that it reads"))
 }

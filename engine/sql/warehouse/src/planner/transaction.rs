@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use arrow::datatypes::SchemaRef;
 use chrono::{DateTime, Utc};
-use lake_engine_base::{EngineError, Result, cancellation};
+use lake_engine_base::{EngineError, ErrorCode, Result, cancellation};
 use lake_engine_delta::transaction::publication::SnapshotSet;
 use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot};
 use lake_engine_tables::catalog::{Edit, Objects, Tables};
@@ -237,7 +237,7 @@ impl Transaction {
             return Ok(());
         }
         let message = "a table with a change data feed is changed by one statement of a transaction: COMMIT first";
-        Err(EngineError::invalid("sql-unsupported", message))
+        Err(EngineError::invalid(ErrorCode::SqlUnsupported, message))
     }
 
     /// Takes a change of `table`, whose files were `live` when the transaction began, in place of a commit.

@@ -22,7 +22,7 @@ use lake_engine_activity::identity;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::moment::{Moment, asks_for_time};
 use lake_engine_base::plan_limits::PlanSize;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::scan::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
@@ -160,7 +160,7 @@ pub(crate) fn with_columns(plan: LogicalPlan, names: &[String]) -> Result<Logica
     let fields = plan.schema().fields().len();
     if !names.is_empty() && names.len() != fields {
         let message = format!("there are {} names for {fields} columns", names.len());
-        return Err(EngineError::invalid("sql-plan", message));
+        return Err(EngineError::invalid(ErrorCode::SqlPlan, message));
     }
     let mut columns = Vec::with_capacity(fields);
     for (at, (table, field)) in plan.schema().iter().enumerate() {
@@ -237,7 +237,7 @@ pub(crate) fn with_listed_columns(plan: LogicalPlan, listed: &[String], language
         let mut seen = BTreeSet::new();
         if let Some(name) = names.iter().find(|name| !seen.insert(*name)) {
             return Err(EngineError::invalid(
-                "sql-plan",
+                ErrorCode::SqlPlan,
                 format!("column \"{name}\" specified more than once [42701]"),
             ));
         }
@@ -282,7 +282,7 @@ fn original_columns(plan: LogicalPlan, view: &View, listed: &[String]) -> Result
                 let message = format!(
                     "its query has no column '{name}' any more: create the view again [INCOMPATIBLE_VIEW_SCHEMA_CHANGE]"
                 );
-                return Err(EngineError::invalid("sql-plan", message));
+                return Err(EngineError::invalid(ErrorCode::SqlPlan, message));
             }
         }
     }
@@ -308,7 +308,7 @@ pub(crate) async fn planned(
     }
     let within = |error: EngineError| error.within(format!("view {name}"));
     if names.is_above(name, &own) {
-        return Err(within(EngineError::invalid("sql-unsupported", "it reads itself")));
+        return Err(within(EngineError::invalid(ErrorCode::SqlUnsupported, "it reads itself")));
     }
     let (query, clauses) = stored_query(view).map_err(within)?;
     let zone = view.columns.metadata().get(TIME_ZONE).map(String::as_str).or(names.time_zone());

@@ -11,7 +11,7 @@ use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::datasource::{provider_as_source, source_as_provider};
 use datafusion::logical_expr::LogicalPlan;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot, Wanted, as_it_was};
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_proto::ErrorClass;
@@ -89,7 +89,7 @@ impl Session {
 pub(crate) async fn only(planned: &Planned, part: Part) -> Result<Planned> {
     let changed = || {
         let message = "the table has changed since the query was divided into parts: ask for them again";
-        EngineError::new(ErrorClass::Conflict, "columns-changed", message)
+        EngineError::new(ErrorClass::Conflict, ErrorCode::ColumnsChanged, message)
     };
     let newest = only_table(&planned.plan)?.ok_or_else(changed)?;
     let table = Box::pin(as_it_was(&newest, Wanted::Version(part.version))).await?;

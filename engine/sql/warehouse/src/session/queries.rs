@@ -8,7 +8,7 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_sql::spark::has_reordered_structs;
 use lake_job::Language;
 use lake_job_sql::MAKE_ROWS;
@@ -80,7 +80,7 @@ impl Session {
         if self.answers_as_delta() && has_reordered_structs(&planned.plan)? {
             let message =
                 "structs that must have one type have their fields in different orders: write them in one order";
-            self.tolerate(EngineError::invalid("sql-plan", message), "pairs the fields by name")?;
+            self.tolerate(EngineError::invalid(ErrorCode::SqlPlan, message), "pairs the fields by name")?;
         }
         Ok(planned)
     }

@@ -20,7 +20,7 @@ use futures::{StreamExt as _, stream};
 use lake_engine_activity::journal::Watch;
 use lake_engine_activity::queue::{Place, Size, needs_place};
 use lake_engine_base::switches::Switches;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::operators;
 use lake_engine_session::partition_order::{
     coalesce_in_order, execute_in_order, is_serial, is_small, mixes_rows, serial,
@@ -210,7 +210,7 @@ fn too_many(most: u64) -> DataFusionError {
          group the rows",
         quantity::counted(most, "row")
     );
-    EngineError::new(ErrorClass::Resource, "answer-rows", message).into()
+    EngineError::new(ErrorClass::Resource, ErrorCode::AnswerRows, message).into()
 }
 
 /// Clients know the columns of a statement from when it was prepared, and take its rows for such.
@@ -232,7 +232,7 @@ pub(crate) fn check_columns(prepared: &Schema, now: &Schema) -> Result<()> {
 
 pub(crate) fn columns_changed() -> EngineError {
     let message = "the columns of the answer have changed since the statement was prepared: prepare it again";
-    EngineError::new(ErrorClass::Conflict, "columns-changed", message)
+    EngineError::new(ErrorClass::Conflict, ErrorCode::ColumnsChanged, message)
 }
 
 #[cfg(test)]

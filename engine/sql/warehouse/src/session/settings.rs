@@ -7,7 +7,7 @@ use arrow::array::timezone::Tz;
 use datafusion::common::config::MapKeyDedupPolicy;
 use lake_engine_base::statement_settings::StatementSettings;
 use lake_engine_base::switches::switched;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_job::{Language, TableName};
 
@@ -29,7 +29,7 @@ impl Session {
     pub fn set_switches(&self, switches: &BTreeMap<String, String>) -> Result<()> {
         if !self.warehouse.policy().has_process_rights && switches.contains_key("hash_join_buffering_capacity") {
             return Err(EngineError::invalid(
-                "setting",
+                ErrorCode::Setting,
                 "hash_join_buffering_capacity is for jobs and programs: unset it",
             ));
         }
@@ -61,7 +61,7 @@ impl Session {
     pub fn set_time_zone(&self, zone: &str) -> Result<()> {
         if zone.parse::<Tz>().is_err() {
             let message = format!("there is no time zone '{zone}': write one such as Europe/Berlin");
-            return Err(EngineError::invalid("time-zone", message));
+            return Err(EngineError::invalid(ErrorCode::TimeZone, message));
         }
         let shared = self.context.state_ref();
         match self.language {
@@ -80,7 +80,7 @@ impl Session {
     pub fn set_map_key_policy(&self, policy: &str) -> Result<()> {
         let Ok(known) = policy.parse::<MapKeyDedupPolicy>() else {
             let message = format!("'{policy}' is no policy for keys of maps: write EXCEPTION or LAST_WIN");
-            return Err(EngineError::invalid("sql-plan", message));
+            return Err(EngineError::invalid(ErrorCode::SqlPlan, message));
         };
         self.context.state_ref().write().config_mut().options_mut().spark.map_key_dedup_policy = known;
         Ok(())
@@ -92,7 +92,7 @@ impl Session {
     /// `invalid-job` (code `sql-plan`) for no name.
     pub fn set_schema(&self, schema: &str) -> Result<()> {
         if schema.is_empty() {
-            return Err(EngineError::invalid("sql-plan", "a schema has a name"));
+            return Err(EngineError::invalid(ErrorCode::SqlPlan, "a schema has a name"));
         }
         if self.answers_as_delta() {
             self.move_temporary_views(in_names(&self.schema()), in_names(schema));

@@ -5,7 +5,7 @@ mod clauses;
 use std::sync::Arc;
 
 use datafusion::logical_expr::ExplainFormat;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_tables::catalog::{CreateMode, Edit, Grant};
 use lake_engine_tables::catalog::{Grantee, Scope};
 use lake_job::TableName;
@@ -192,7 +192,7 @@ impl BoundStatement {
 }
 
 pub(crate) fn refused(what: &str) -> EngineError {
-    EngineError::invalid("sql-unsupported", what)
+    EngineError::invalid(ErrorCode::SqlUnsupported, what)
 }
 
 /// A schema as names of tables have it.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::spark;
 use lake_engine_files::spark::{FileTable, Format, Location, Options, ReadRequest};
 use lake_engine_stores::parse_url;
@@ -71,7 +71,7 @@ impl FileStorage {
         let request =
             ReadRequest { format: self.format, locations, base_path: None, options: self.options.clone(), schema };
         match Box::pin(spark::open(request)).await {
-            Err(error) if error.code() == "source-files" => Ok(None),
+            Err(error) if error.kind() == ErrorCode::SourceFiles => Ok(None),
             opened => Ok(Some(opened?.0)),
         }
     }

@@ -15,7 +15,7 @@ use datafusion::object_store::path::Path;
 use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use futures::future::join_all;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{DeltaWriteExec, Written};
 use lake_engine_operators::python::{Need, need, opened};
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
@@ -192,7 +192,7 @@ impl Fallback {
             *self.unavailable_at.lock() = Some(Instant::now());
         }
         if self.reported.lock().insert(error.code().to_owned()) {
-            let hint = if error.code().starts_with("secret") {
+            let hint = if matches!(error.kind(), ErrorCode::Secret | ErrorCode::SecretDenied) {
                 "; the program's keys reach workers only over TLS, or with spark.lake.sendKeysInClear=true"
             } else {
                 ""
@@ -210,7 +210,7 @@ impl Fallback {
 fn depends_on_place(error: &EngineError) -> bool {
     match error.class() {
         ErrorClass::Cancelled | ErrorClass::DataQuality => false,
-        ErrorClass::InvalidJob => error.code().starts_with("storage"),
+        ErrorClass::InvalidJob => matches!(error.kind(), ErrorCode::Storage | ErrorCode::StorageKey),
         _ => true,
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use deltalake_core::DeltaTableError;
 use futures::TryStreamExt;
-use lake_engine_base::EngineError;
-use lake_engine_base::error::{BAD_FILE, find_classed, words};
+use lake_engine_base::error::{find_classed, words};
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::ErrorClass;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
@@ -26,7 +26,7 @@ const SMALLEST_PARQUET_BYTES: u64 = 12;
 /// else `internal`, with the file that is damaged when there is one.
 pub(crate) async fn explained(root: &dyn ObjectStore, doing: &str, error: DeltaTableError) -> EngineError {
     let (classed, said) = (find_classed(&error), words::of_delta(&error));
-    if let Some(classed) = classed.filter(|classed| classed.code() != BAD_FILE) {
+    if let Some(classed) = classed.filter(|classed| classed.kind() != ErrorCode::BadFile) {
         return classed.within(doing);
     }
     // Only to say more: a store that fails now has not made the log unreadable.

@@ -26,8 +26,6 @@ use super::marker::{MARKER, Marker};
 pub const RESTORE: &str = "RESTORE";
 /// Code of a log that is damaged.
 pub(crate) const DAMAGED: &str = "delta-log";
-/// The code of a commit that does not stand after others have written the table.
-pub const CONFLICT: &str = "delta-conflict";
 /// How commits name their writer.
 pub(crate) const ENGINE: &str = concat!("lake/", env!("CARGO_PKG_VERSION"));
 

@@ -7,14 +7,14 @@
 use std::collections::BTreeMap;
 
 use deltalake_core::kernel::Add;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use lake_proto::visible::one_line;
 use object_store::path::Path;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use crate::log::entry::{CONFLICT, RESTORE};
+use crate::log::entry::RESTORE;
 use crate::log::file_objects::objects;
 use crate::log::files::LiveFile;
 use crate::schema::protocol::is_true;
@@ -22,7 +22,7 @@ use crate::snapshot::difference::{difference, is_cursor, written_since};
 use crate::snapshot::ledger::add_again;
 use crate::snapshot::state::folder_of;
 use crate::snapshot::table::Snapshot;
-use crate::snapshot::versions::{NO_FILES, gone, opened};
+use crate::snapshot::versions::{gone, opened};
 use crate::transaction::change::{Change, Reads, Removes};
 use crate::transaction::commit::CommitRequest;
 
@@ -78,7 +78,7 @@ impl Back {
                 self.from,
                 self.to
             );
-            return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message));
+            return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message));
         }
         let before = opened(table, self.to).await?;
         refuse_unlike(table, &before)?;
@@ -191,7 +191,7 @@ async fn refuse_incomplete(before: &Snapshot, adds: &[LiveFile], states: &[(Stri
         "table '{location}' cannot go back to version {}, because files of it are gone: {named}{others}",
         before.version()
     );
-    Err(EngineError::not_found(NO_FILES, message))
+    Err(EngineError::not_found(ErrorCode::FilesGone, message))
 }
 
 #[cfg(test)]

@@ -20,8 +20,8 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::batch_filter;
 use datafusion::physical_plan::metrics::Count;
 use futures::{StreamExt, TryStreamExt, future, stream};
-use lake_engine_base::error::{BAD_FILE, damage};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::error::damage;
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
 use lake_engine_optimizer::workarounds::old_dates::{Julian, OldDates};
 use lake_engine_stores::Stores;
@@ -266,7 +266,7 @@ fn damaged(table: &Url, error: DataFusionError) -> DataFusionError {
     match damage(&error) {
         Some(why) => {
             let message = format!("a data file of table '{table}' is damaged: {why}");
-            EngineError::new(ErrorClass::DataQuality, BAD_FILE, message).into()
+            EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, message).into()
         }
         None => error,
     }

@@ -15,10 +15,9 @@ use datafusion::execution::cache::cache_manager::FileMetadataCache;
 use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use lake_engine_base::EngineError;
 use lake_engine_base::column_cache::ColumnCache;
-use lake_engine_base::error::BAD_FILE;
 use lake_engine_base::memory;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_stores::requests::{MAX_SMALL_FILE_BYTES, Requests, slice_of};
 use lake_proto::ErrorClass;
 use object_store::memory::InMemory;
@@ -144,8 +143,9 @@ impl Reader {
 
     async fn fetch(&self, ranges: &[Range<u64>]) -> lake_engine_base::Result<Vec<Bytes>> {
         if let Some(whole) = self.whole().await? {
-            let damaged =
-                |_| EngineError::new(ErrorClass::DataQuality, BAD_FILE, "its footer names bytes beyond its end");
+            let damaged = |_| {
+                EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, "its footer names bytes beyond its end")
+            };
             return ranges.iter().map(|range| slice_of(&whole, 0, range).map_err(damaged)).collect();
         }
         match &self.readers.requests {
@@ -208,7 +208,7 @@ pub(super) async fn explained(store: &dyn ObjectStore, meta: &ObjectMeta, error:
             "data file '{}' is damaged: it has {} bytes, the log says {}",
             meta.location, found.size, meta.size
         );
-        return EngineError::new(ErrorClass::DataQuality, BAD_FILE, message);
+        return EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, message);
     }
     error.within(format!("data file '{}'", meta.location))
 }

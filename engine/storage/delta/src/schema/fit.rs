@@ -8,7 +8,7 @@ use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::util::display::{FormatOptions, array_value_to_string};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 
@@ -92,7 +92,7 @@ fn not_null(values: &ArrayRef, field: &Field, around: Option<&NullBuffer>, path:
     }
     let values = counted(violations, "value");
     let message = format!("constraint '{path} NOT NULL' is violated by at least {values}; nothing was written");
-    Err(EngineError::new(ErrorClass::DataQuality, "constraint", message))
+    Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::Constraint, message))
 }
 
 fn cast(array: &ArrayRef, to: &DataType, path: &str) -> Result<ArrayRef> {
@@ -100,7 +100,7 @@ fn cast(array: &ArrayRef, to: &DataType, path: &str) -> Result<ArrayRef> {
     cast_with_options(array, to, &strict).map_err(|_| {
         let value = unfit(array, to).map_or_else(|| "a value".to_owned(), |value| format!("the value {value}"));
         EngineError::invalid(
-            "write-cast",
+            ErrorCode::WriteCast,
             format!(
                 "{value} of column '{path}' ({}) does not fit the table's type {}{}",
                 sql_type(array.data_type()),

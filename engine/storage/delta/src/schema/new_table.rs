@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use arrow::datatypes::{DataType, Schema, SchemaRef};
-use lake_engine_base::{EngineError, Result, sql_type};
+use lake_engine_base::{EngineError, ErrorCode, Result, sql_type};
 use lake_job::{STATS_COLUMNS, column_names};
 
 use super::columns::physical_path;
@@ -15,8 +15,6 @@ use super::types::table_schema;
 const FEED_COLUMNS: [&str; 3] = ["_change_type", "_commit_version", "_commit_timestamp"];
 /// Properties whose features need work at creation that we do not do.
 const REFUSED: [&str; 2] = ["delta.enableInCommitTimestamps", "delta.enableRowTracking"];
-/// The code of a table that cannot be created; with class `conflict`, because others have created another one there.
-pub const DIFFERENT: &str = "delta-create";
 
 /// What a new table is made of.
 #[derive(Debug, Clone)]
@@ -72,7 +70,7 @@ pub(crate) fn reserved_by_feed(table: &str, column: &str) -> EngineError {
 /// # Errors
 /// `invalid-job`, code `delta-create` or `delta-property`.
 pub(crate) fn check_layout(schema: &SchemaRef, table: &NewTable) -> Result<()> {
-    let refused = |message: String| Err(EngineError::invalid(DIFFERENT, message));
+    let refused = |message: String| Err(EngineError::invalid(ErrorCode::DeltaCreate, message));
     let names: Vec<&str> = schema.fields().iter().map(|field| field.name().as_str()).collect();
     for name in &table.partition_by {
         let Ok(field) = schema.field_with_name(name) else {

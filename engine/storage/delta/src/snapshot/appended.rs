@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use futures::TryStreamExt as _;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 
 use super::entries;
 use super::table::Snapshot;
@@ -44,7 +44,7 @@ pub async fn appended(table: &Snapshot, versions: RangeInclusive<i64>) -> Result
                  checkpointLocation",
                 table.location()
             );
-            return Err(EngineError::not_found("history-gone", message));
+            return Err(EngineError::not_found(ErrorCode::HistoryGone, message));
         };
         commits.push(Appended::new(version, &entry)?);
     }

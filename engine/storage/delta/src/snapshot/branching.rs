@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use futures::TryStreamExt;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_engine_stores::branch::{Branch, Fork, forks_at};
 use lake_proto::ErrorClass;
@@ -12,7 +12,6 @@ use object_store::path::Path;
 use url::Url;
 
 use super::table::{Snapshot, normal};
-use crate::log::entry::CONFLICT;
 use crate::log::listing::{Kind, kind_of};
 
 /// How a writer has found the log of a table. In production, and while commits are staged, its methods do nothing.
@@ -40,7 +39,7 @@ impl BranchWrite {
             return Ok(());
         }
         let message = format!("another writer of the branch has forked table '{location}' meanwhile; run it again");
-        Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message))
+        Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message))
     }
 }
 

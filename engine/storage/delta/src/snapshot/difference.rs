@@ -3,11 +3,10 @@
 use std::collections::HashSet;
 
 use futures::TryStreamExt;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 
 use super::entries::entries;
 use super::table::Snapshot;
-use super::versions::NO_VERSION;
 use crate::log::files::{FileKey, LiveFile};
 
 /// The first versions after `version`, `most` of them, that have given the table other rows, columns or properties.
@@ -30,7 +29,7 @@ pub async fn written_since(table: &Snapshot, version: i64, most: usize) -> Resul
 
 fn no_entry(table: &Snapshot, version: i64) -> EngineError {
     let message = format!("the log of table '{}' does not have version {version} any more", table.location());
-    EngineError::not_found(NO_VERSION, message)
+    EngineError::not_found(ErrorCode::TableVersion, message)
 }
 
 /// The files that only the older version has, and those that only the table has now.

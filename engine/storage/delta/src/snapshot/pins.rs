@@ -4,7 +4,7 @@
 //! back to an older version leaves it as it is, and a new table in the same folder has none of the old one's.
 
 use futures::TryStreamExt;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::if_there;
 use lake_job::PinName;
 use object_store::path::Path;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::difference::difference;
 use super::readable::WINDOW;
 use super::table::Snapshot;
-use super::versions::{NO_FILES, NO_VERSION, gone, opened};
+use super::versions::{gone, opened};
 use crate::log::file_objects::objects;
 
 /// The file beside the pins that has the end of the gap behind them.
@@ -57,7 +57,7 @@ pub(crate) async fn version(table: &Snapshot, name: PinName) -> Result<i64> {
     {
         let message =
             format!("pin '{name}' names a version of production that the branch does not have: read it there");
-        return Err(EngineError::not_found(NO_VERSION, message));
+        return Err(EngineError::not_found(ErrorCode::TableVersion, message));
     }
     Ok(version)
 }
@@ -113,7 +113,7 @@ pub async fn remove(table: &Snapshot, name: PinName) -> Result<()> {
 pub async fn open(table: &Snapshot, version: i64) -> Result<Option<Snapshot>> {
     match opened(table, version).await {
         Ok(then) => Ok(Some(then)),
-        Err(error) if error.code() == NO_VERSION => Ok(None),
+        Err(error) if error.kind() == ErrorCode::TableVersion => Ok(None),
         Err(error) => Err(error),
     }
 }
@@ -157,7 +157,7 @@ async fn check_whole(table: &Snapshot, version: i64) -> Result<()> {
         "version {version} of table '{}' cannot be kept: its data file '{file}' was cleaned up, as VACUUM does",
         table.location()
     );
-    Err(EngineError::not_found(NO_FILES, message))
+    Err(EngineError::not_found(ErrorCode::FilesGone, message))
 }
 
 async fn read(table: &Snapshot, name: PinName) -> Result<Option<i64>> {
@@ -172,7 +172,7 @@ async fn read(table: &Snapshot, name: PinName) -> Result<Option<i64>> {
 
 fn no_pin(table: &Snapshot, name: PinName) -> EngineError {
     let message = format!("table '{}' has no pin '{name}': lake table pins lists them", table.location());
-    EngineError::not_found(NO_VERSION, message)
+    EngineError::not_found(ErrorCode::TableVersion, message)
 }
 
 fn path_of(table: &Snapshot, name: PinName) -> Path {

@@ -14,7 +14,7 @@ use deltalake_core::kernel::Snapshot as LogSnapshot;
 use deltalake_core::logstore::{LogStoreRef, StorageConfig, default_logstore};
 use futures::StreamExt;
 use lake_engine_base::error::{bare, words};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
 use object_store::path::Path;
@@ -44,9 +44,6 @@ mod reshaped;
 mod segment;
 mod transactions;
 mod upgraded;
-
-/// The code of a run whose job has written the table with a later number.
-pub const OVERTAKEN: &str = "delta-overtaken";
 
 /// A table by its location.
 pub struct DeltaTable;
@@ -398,7 +395,7 @@ impl Snapshot {
         match self.txn_version(app_id).await? {
             Some(done) if done > *run => Err(EngineError::new(
                 ErrorClass::Conflict,
-                OVERTAKEN,
+                ErrorCode::DeltaOvertaken,
                 format!(
                     "run {run} cannot write table '{}': run {done} of the same job, which is a later one, has written it; \
                      runs of one job must not overlap, also not from other clusters or in local mode. Submit the job again. \

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use chrono::{DateTime, SecondsFormat, Utc};
 use futures::{StreamExt, TryStreamExt, stream};
 pub use lake_engine_base::as_of::Wanted;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_iceberg::export::FIRST_SNAPSHOT_ID;
 use lake_engine_iceberg::properties::{OLDEST_VERSION, has_metadata};
 use lake_engine_stores::{Stores, if_there};
@@ -27,10 +27,6 @@ use crate::log::files::{FileKey, LiveFile};
 use crate::log::listing::Log;
 use crate::schema::protocol::is_true;
 
-/// The code of a version that a table does not have, or not any more.
-pub(crate) const NO_VERSION: &str = "table-version";
-/// The code of a version whose files are gone.
-pub(crate) const NO_FILES: &str = "files-gone";
 /// Files that are looked for at once.
 const FILES_AT_ONCE: usize = 32;
 /// Files that are looked for before an older version is read. If others are gone, reading them says so.
@@ -81,7 +77,7 @@ async fn check_files(table: &Snapshot, now: &HashSet<FileKey>, was: &Snapshot) -
             table.location(),
             table.version()
         );
-        return Err(EngineError::not_found(NO_FILES, message));
+        return Err(EngineError::not_found(ErrorCode::FilesGone, message));
     }
     Ok(())
 }
@@ -129,7 +125,7 @@ pub async fn version_of(table: &Snapshot, wanted: Wanted) -> Result<i64> {
             let message =
                 || format!("table '{}' has no snapshot {id}: its table `snapshots` lists them", table.location());
             let version = Some(id - FIRST_SNAPSHOT_ID).filter(|version| (oldest..=table.version()).contains(version));
-            version.ok_or_else(|| EngineError::not_found(NO_VERSION, message()))
+            version.ok_or_else(|| EngineError::not_found(ErrorCode::TableVersion, message()))
         }
         Wanted::Version(version) => Err(no_version(table, version, &log_of(table).await?)),
         Wanted::At(moment_ms) => version_at(table, moment_ms).await,
@@ -202,7 +198,7 @@ fn no_version(table: &Snapshot, version: i64, log: &Log) -> EngineError {
         "table '{}' has no version {version}: expected one from {oldest} to {newest}; older ones are cleaned up after some time",
         table.location()
     );
-    EngineError::not_found(NO_VERSION, message)
+    EngineError::not_found(ErrorCode::TableVersion, message)
 }
 
 /// The newest version that the table had at this moment, in milliseconds since the epoch.
@@ -220,7 +216,7 @@ async fn version_at(table: &Snapshot, moment_ms: i64) -> Result<i64> {
             table.location(),
             shown(moment_ms)
         );
-        return Err(EngineError::not_found(NO_VERSION, message));
+        return Err(EngineError::not_found(ErrorCode::TableVersion, message));
     }
     let (log, newest) = (log_of(table).await?, table.version());
     let first = log.times(oldest(table, &log)..newest + 1).next().map_or(newest, |(version, _)| version);
@@ -253,7 +249,7 @@ async fn version_at(table: &Snapshot, moment_ms: i64) -> Result<i64> {
         shown(moment_ms),
         shown(first_ms)
     );
-    Err(EngineError::not_found(NO_VERSION, message))
+    Err(EngineError::not_found(ErrorCode::TableVersion, message))
 }
 
 /// The newest of the versions whose entry says that it was made until this moment. Later entries say later times.

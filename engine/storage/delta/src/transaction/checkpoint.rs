@@ -5,7 +5,7 @@ mod tombstones;
 use delta_kernel::checkpoint::{CheckpointSpec, V2CheckpointConfig};
 use delta_kernel::table_features::TableFeature;
 use delta_kernel::table_properties::CheckpointPolicy;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::if_there;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
@@ -89,7 +89,7 @@ async fn keep_if_same(root: &dyn ObjectStore, version: i64, entry: Option<Mark>)
     for name in ["_last_checkpoint".to_owned(), format!("{version:020}.checkpoint.parquet")] {
         remove_objects(root, vec![Path::from(format!("_delta_log/{name}"))]).await?;
     }
-    Err(EngineError::not_found("table", "the table was removed meanwhile"))
+    Err(EngineError::not_found(ErrorCode::Table, "the table was removed meanwhile"))
 }
 
 async fn write(snapshot: &Snapshot, version: i64) -> Result<()> {

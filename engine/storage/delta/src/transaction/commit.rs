@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use arrow::datatypes::Schema;
 use deltalake_core::kernel::{Add, CommitInfo, Transaction};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
 use object_store::ObjectStore;
@@ -21,7 +21,7 @@ use super::conflict::{Conflict, Intent, Winner, check};
 use super::newest::outdated;
 use super::publication::{self, Lock};
 use super::{iceberg, receipts};
-use crate::log::entry::{COMMIT_ID, CONFLICT, Draft, ENGINE, Entry, Put, RESTORE, put_or_stage, read};
+use crate::log::entry::{COMMIT_ID, Draft, ENGINE, Entry, Put, RESTORE, put_or_stage, read};
 use crate::log::files::{LiveFile, Removal, Return};
 use crate::log::{partition_zone, short_lived};
 use crate::schema::columns::Mapping;
@@ -107,7 +107,7 @@ pub async fn commit_while(
     if let Some(what) = why_outdated? {
         let (location, version) = (snapshot.location(), snapshot.version());
         let message = format!("table '{location}' {what} after version {version} was read; run the step again");
-        return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message));
+        return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message));
     }
     if is_committed? {
         Box::pin(iceberg::after_commit(stores, snapshot, snapshot.version())).await;
@@ -277,7 +277,7 @@ impl<'a> Attempt<'a> {
     fn conflict(&self, version: i64, why: &str) -> EngineError {
         EngineError::new(
             ErrorClass::Conflict,
-            CONFLICT,
+            ErrorCode::DeltaConflict,
             format!(
                 "table '{}' was written by others while this step ran: version {version} came after version {}, on \
                  which the step is based, and {why}; run the step again",

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use arrow::datatypes::Schema;
 use deltalake_core::kernel::CommitInfo;
-use lake_engine_base::{EngineError, Result, sql_type};
+use lake_engine_base::{EngineError, ErrorCode, Result, sql_type};
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
 use serde_json::json;
@@ -14,9 +14,9 @@ use url::Url;
 
 use super::commit::{CommitRequest, metrics, transactions, warn_of_names};
 use super::iceberg;
-use crate::log::entry::{CONFLICT, Draft, Put, put_or_stage};
+use crate::log::entry::{Draft, Put, put_or_stage};
 use crate::schema::definition::{MAPPING_MODE, TableDefinition};
-use crate::schema::new_table::{DIFFERENT, NewTable, planned_schema};
+use crate::schema::new_table::{NewTable, planned_schema};
 use crate::schema::protocol::Protocol;
 use crate::snapshot::branching;
 use crate::snapshot::table::{DeltaTable, Snapshot, normal};
@@ -68,7 +68,7 @@ pub(crate) async fn create_with_rows(
         }
     }
     let message = format!("table '{location}' was created by others while this statement ran: run it again");
-    Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message))
+    Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message))
 }
 
 /// Writes version 0 unless there is one, and opens the table that is there afterwards.
@@ -135,7 +135,7 @@ fn agreeing(existing: Snapshot, schema: &Schema, table: &NewTable) -> Result<Sna
     }
     Err(EngineError::new(
         ErrorClass::Conflict,
-        DIFFERENT,
+        ErrorCode::DeltaCreate,
         format!(
             "table '{}' exists already with other columns or partitioning: expected {} partitioned by [{}], found {} \
              partitioned by [{}]",

@@ -24,13 +24,13 @@ mod snapshot_set;
 mod staged;
 mod staged_table;
 
-pub use apply::{INCOMPLETE, finish_all};
+pub use apply::finish_all;
 pub use branch::{has_reached_production, is_published, stage_branch};
 pub use decision::RECORDS;
 pub use entries::relabel;
 pub(crate) use lock::{Lock, catch_up, is_decided};
-pub use publish::{PENDING, Publication};
-pub use snapshot_set::{RACE, SnapshotSet};
+pub use publish::Publication;
+pub use snapshot_set::SnapshotSet;
 pub(crate) use staged::{keep_condition, reserve};
 pub use staged::{restore, staged_log};
 pub use staged_table::PublishedTable;

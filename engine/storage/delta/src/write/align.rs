@@ -7,7 +7,7 @@ use arrow::compute::kernels::cmp::eq;
 use arrow::compute::nullif;
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 
 use super::Target;
 use crate::schema::fit::{fit, place_of};
@@ -223,7 +223,7 @@ fn can_store(from: &DataType, to: &DataType, path: &str) -> Result<()> {
         return Ok(());
     }
     Err(EngineError::invalid(
-        "write-types",
+        ErrorCode::WriteTypes,
         format!(
             "column '{path}' of the query is {}, the table's is {}: values could be lost; CAST it in the query, or declare \
              its type in the `schema` of the source{}",
@@ -247,7 +247,7 @@ fn no_zone(is_instant: bool, path: &str) -> EngineError {
              say in which zone it is, such as {path} AT TIME ZONE 'UTC'"
         )
     };
-    EngineError::invalid("write-types", message)
+    EngineError::invalid(ErrorCode::WriteTypes, message)
 }
 
 fn can_store_struct(from: &Fields, to: &Fields, path: &str) -> Result<()> {

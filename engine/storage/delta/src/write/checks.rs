@@ -4,7 +4,7 @@ use arrow::array::{Array, AsArray, BooleanArray, ListArray, ListBuilder, RecordB
 use arrow::compute::{filter_record_batch, not, prep_null_mask_filter};
 use arrow::datatypes::{DataType, Field};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
 
@@ -177,7 +177,7 @@ pub(super) fn not_null(batch: &RecordBatch, schema: &arrow::datatypes::Schema, t
 fn violated(what: &str, rows: u64, table: &str) -> EngineError {
     EngineError::new(
         ErrorClass::DataQuality,
-        "constraint",
+        ErrorCode::Constraint,
         format!("{what} of table '{table}' is violated by at least {}; nothing was written", counted(rows, "row")),
     )
 }

@@ -12,7 +12,7 @@ use delta_kernel::table_properties::DataSkippingNumIndexedCols;
 use deltalake_core::datafile::writer::{PartitionWriter, PartitionWriterConfig};
 use deltalake_core::kernel::scalars::ScalarExt;
 use lake_engine_base::parquet_file::mark_gregorian;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_iceberg::partition::PARTITION_TAG;
 use lake_kernels::java_numbers::{scientific_decimal, write_number};
 use object_store::ObjectStore;
@@ -226,7 +226,7 @@ fn row_group_bytes(pool: &dyn MemoryPool) -> usize {
 /// An instant of a partition. Without a zone Spark would take it for the time of its session's.
 fn instant(micros: i64) -> Result<String> {
     let instant = DateTime::from_timestamp_micros(micros).ok_or_else(|| {
-        EngineError::invalid("write-cast", format!("{micros} µs since 1970 is no date that can be written"))
+        EngineError::invalid(ErrorCode::WriteCast, format!("{micros} µs since 1970 is no date that can be written"))
     })?;
     Ok(instant.format("%Y-%m-%dT%H:%M:%S%.6fZ").to_string())
 }

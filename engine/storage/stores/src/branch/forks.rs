@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::BranchName;
 use lake_proto::store_url;
 use object_store::path::Path;
@@ -170,7 +170,7 @@ impl Branch {
                 "the log of table '{bucket}/{root}' does not reach back to the beginning of branch '{name}': make a branch that \
                  begins later"
             );
-            EngineError::not_found("table-version", message)
+            EngineError::not_found(ErrorCode::TableVersion, message)
         })?;
         Ok(Some(*self.forks.bases.lock().entry(key).or_insert(version)))
     }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use url::Url;
 
@@ -77,7 +77,7 @@ impl Branch {
             "branch '{name}' was copied from '{origin}', and both have written '{table}', which is outside of the copy: publish or \
              drop it there, and remove .lake/branches/{name}.json here"
         );
-        EngineError::new(ErrorClass::Conflict, "branch", message)
+        EngineError::new(ErrorClass::Conflict, ErrorCode::Branch, message)
     }
 }
 

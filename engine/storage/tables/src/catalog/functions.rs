@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::TableName;
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
@@ -74,13 +74,13 @@ impl FunctionEdit {
 pub fn function_exists(name: &impl Display) -> EngineError {
     let message =
         format!("there is a function {name} already: CREATE OR REPLACE takes its place [ROUTINE_ALREADY_EXISTS]");
-    EngineError::invalid("sql-plan", message)
+    EngineError::invalid(ErrorCode::SqlPlan, message)
 }
 
 /// The error of a name that no function has.
 pub fn no_function(name: &impl Display) -> EngineError {
     EngineError::invalid(
-        "sql-plan",
+        ErrorCode::SqlPlan,
         format!("there is no function {name}: SHOW USER FUNCTIONS lists them [ROUTINE_NOT_FOUND]"),
     )
 }

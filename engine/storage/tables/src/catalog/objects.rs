@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::datatypes::{FieldRef, Schema, SchemaRef};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{Language, TableName};
 use lake_proto::ErrorClass;
 
@@ -203,7 +203,7 @@ impl Objects {
                 (Some(_), CreateMode::IfNotExists) => {}
                 (Some(_), CreateMode::Create) => {
                     let message = format!("there is a view {name} already: CREATE OR REPLACE VIEW takes its place");
-                    return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
+                    return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::ViewExists, message));
                 }
                 (older, _) => {
                     view.comment = view.comment.or_else(|| older.and_then(|older| older.comment.clone()));
@@ -425,7 +425,7 @@ impl Objects {
         }
         let message =
             format!("table {name} was dropped or renamed by others meanwhile: SHOW TABLES lists what is there");
-        Err(EngineError::not_found("table", message))
+        Err(EngineError::not_found(ErrorCode::Table, message))
     }
 }
 
@@ -433,7 +433,7 @@ impl Objects {
 pub fn name_taken(what: &str, name: &TableName) -> EngineError {
     EngineError::new(
         ErrorClass::Conflict,
-        "table-exists",
+        ErrorCode::TableExists,
         format!("{what} {name} already exists: drop it, or use another name"),
     )
 }
@@ -445,7 +445,7 @@ fn no_view(name: &TableName) -> EngineError {
 /// That of a schema which is there, with tables or without.
 pub fn schema_exists(name: &str) -> EngineError {
     let message = format!("there is a schema {name} already: write CREATE SCHEMA IF NOT EXISTS");
-    EngineError::new(ErrorClass::Conflict, "schema-exists", message)
+    EngineError::new(ErrorClass::Conflict, ErrorCode::SchemaExists, message)
 }
 
 #[cfg(test)]

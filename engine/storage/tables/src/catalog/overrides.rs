@@ -6,8 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::TryStreamExt;
-use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::CONFLICT;
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::branch::Branch;
 use lake_job::TableName;
 use lake_proto::ErrorClass;
@@ -96,7 +95,7 @@ impl Overrides {
             if found.bytes().await? != body {
                 return Err(EngineError::new(
                     ErrorClass::Conflict,
-                    CONFLICT,
+                    ErrorCode::DeltaConflict,
                     "others keep changing the names of the branch",
                 ));
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_job::TableName;
 use lake_proto::ErrorClass;
@@ -38,7 +38,7 @@ pub async fn check_spark_folder(
                 "a new table {name} would hide the one that Spark has written: take that over with CREATE TABLE {name} USING delta \
                  LOCATION '{folder}', or choose another name"
             );
-            Err(EngineError::new(ErrorClass::Conflict, "table-exists", message))
+            Err(EngineError::new(ErrorClass::Conflict, ErrorCode::TableExists, message))
         }
     }
 }

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_plan::collect;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{
-    CONFLICT, Change, CommitRequest, DeltaTable, DeltaTableProvider, NewTable, Snapshot, WriteSpec, Written,
-    checkpoint_if_due, commit, plan_write,
+    Change, CommitRequest, DeltaTable, DeltaTableProvider, NewTable, Snapshot, WriteSpec, Written, checkpoint_if_due,
+    commit, plan_write,
 };
 use lake_engine_session::session::{local_config, session};
 use lake_job::TableName;
@@ -105,7 +105,7 @@ impl Stored {
     pub async fn change_all(&self, edits: &[Edit]) -> Result<()> {
         for _ in 1..ATTEMPTS {
             match Box::pin(self.attempt(edits)).await {
-                Err(error) if error.class() == ErrorClass::Conflict && error.code() == CONFLICT => {}
+                Err(error) if error.class() == ErrorClass::Conflict && error.kind() == ErrorCode::DeltaConflict => {}
                 outcome => return outcome,
             }
         }

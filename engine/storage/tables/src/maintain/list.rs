@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::{StreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_delta::{DeltaTable, Size};
 use lake_engine_stores::Stores;
@@ -71,7 +71,7 @@ pub async fn list(warehouse: &Warehouse) -> Result<Tables, Fault> {
 
 async fn measured(listed: ListedTable, stores: &Arc<Stores>, location: &Url) -> Result<ListedTable> {
     let table = DeltaTable::open(stores, location).await?;
-    let table = table.ok_or_else(|| EngineError::not_found("table", "it was removed while it was listed"))?;
+    let table = table.ok_or_else(|| EngineError::not_found(ErrorCode::Table, "it was removed while it was listed"))?;
     let size = table.count(Size::default(), |_| true).await?;
     let newest = describe(&table, table.version()).await?;
     Ok(ListedTable {

@@ -5,10 +5,10 @@
 
 use std::fmt;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::snapshot::ledger::describe;
 use lake_engine_delta::{
-    Back, CONFLICT, CommitOutcome, Size, Snapshot, Wanted, checkpoint_if_due, commit, version_of, written_since,
+    Back, CommitOutcome, Size, Snapshot, Wanted, checkpoint_if_due, commit, version_of, written_since,
 };
 use lake_job::AsOf;
 use lake_proto::quantity::{count, counted, noun};
@@ -67,7 +67,7 @@ pub async fn restore_seen(warehouse: &Warehouse, name: &str, then: AsOf, seen: i
     let table = warehouse.open(name).await?;
     if let Some(later) = written_since(&table, seen, 1).await?.first() {
         let message = format!("table '{name}' was to go back, and version {later} has come since: look at it again");
-        return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message));
+        return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message));
     }
     Box::pin(settle(table, Wanted::of(then, None)?, dry_run)).await
 }

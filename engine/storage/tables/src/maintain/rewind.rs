@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::try_join_all;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::snapshot::ledger::{Description, describe};
 use lake_engine_delta::transaction::commit::MayWrite;
 use lake_engine_delta::{
@@ -14,8 +14,6 @@ use lake_proto::ErrorClass;
 
 use super::next_transaction;
 
-/// The code of a table that was restored to a version that the log does not have.
-pub const UNKNOWN_RESTORE: &str = "table-restored";
 const REWIND: &str = "REWIND";
 const MAX_ENTRIES_AT_ONCE: i64 = 32;
 
@@ -93,5 +91,5 @@ fn unknown(table: &Snapshot, version: i64) -> EngineError {
          the job with --full-refresh, or with --start-at now to go on without the rows that were taken back",
         table.location()
     );
-    EngineError::new(ErrorClass::DataQuality, UNKNOWN_RESTORE, message)
+    EngineError::new(ErrorClass::DataQuality, ErrorCode::TableRestored, message)
 }

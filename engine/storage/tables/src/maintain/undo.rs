@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use chrono::Utc;
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::operations::pending::{self, Replaces};
-use lake_engine_delta::transaction::publication::{PENDING, Publication};
+use lake_engine_delta::transaction::publication::Publication;
 use lake_engine_delta::{Back, DeltaTable, Snapshot, commit};
 use lake_engine_stores::Stores;
 use lake_proto::Fault;
@@ -189,8 +189,8 @@ async fn restore_together(stores: &Arc<Stores>, written: &[(&Snapshot, Back)], r
         Box::pin(commit(&staging, &base, request)).await?;
     }
     let publication = Box::pin(Publication::check(&staging)).await?;
-    let published = Box::pin(publication.publish(&|| Ok(()))).await.map_err(|error| match error.code() {
-        PENDING => EngineError::unavailable("undo-waits", format!("the run is taken back: {error}")),
+    let published = Box::pin(publication.publish(&|| Ok(()))).await.map_err(|error| match error.kind() {
+        ErrorCode::PublishPending => EngineError::unavailable("undo-waits", format!("the run is taken back: {error}")),
         _ => error,
     })?;
     for table in published {

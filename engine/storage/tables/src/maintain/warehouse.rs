@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::operations::pending::{self, Pending};
 use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_stores::branch::Branch;
@@ -83,7 +83,8 @@ impl Warehouse {
     pub(super) async fn open(&self, name: &str) -> Result<Snapshot> {
         if name.contains("://") {
             let found = Box::pin(DeltaTable::open(&self.tables.stores, &parse_url(name)?)).await?;
-            let missing = || EngineError::not_found("table", format!("there is no Delta Lake table at '{name}'"));
+            let missing =
+                || EngineError::not_found(ErrorCode::Table, format!("there is no Delta Lake table at '{name}'"));
             return found.ok_or_else(missing);
         }
         catalog::follow(&self.tables).await?;
@@ -99,7 +100,10 @@ impl Warehouse {
             count if count > NAMED_AT_MOST => format!("{} and others", some.join(", ")),
             _ => some.join(", "),
         };
-        Err(EngineError::not_found("table", format!("'{}' has no table '{name}': it has {known}", self.tables.root())))
+        Err(EngineError::not_found(
+            ErrorCode::Table,
+            format!("'{}' has no table '{name}': it has {known}", self.tables.root()),
+        ))
     }
 
     /// Where all tables are, by their names.

@@ -6,7 +6,7 @@ use arrow::datatypes::{DataType, Schema};
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, ident, lit};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::Watermark;
 use lake_proto::{ErrorClass, quantity};
 
@@ -73,7 +73,7 @@ pub fn check_clock(watermark: &Watermark, now_ms: i64) -> Result<()> {
         watermark.column,
         quantity::duration(Duration::from_millis(ahead_ms))
     );
-    Err(EngineError::new(ErrorClass::DataQuality, "clock-went-back", message))
+    Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::ClockWentBack, message))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use datafusion::logical_expr::Expr;
 use datafusion::physical_expr::PhysicalExpr;
 use lake_engine_base::malformed::Malformed;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result, places};
+use lake_engine_base::{EngineError, ErrorCode, Result, places};
 use lake_engine_delta::schema::constraints;
 use lake_engine_delta::{Check, CheckKind, WriteSpec, Written};
 use lake_engine_sql::spark_sql;
@@ -224,7 +224,7 @@ pub fn enforce(table: &Table, written: &Written) -> Result<()> {
         return contract::enforce(table, written);
     }
     let message = format!("{}; this step committed nothing", failed.join("; "));
-    Err(EngineError::new(ErrorClass::DataQuality, "expectation", message))
+    Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::Expectation, message))
 }
 
 fn is_beyond(most: MaxViolations, violations: u64, checked: u64) -> bool {

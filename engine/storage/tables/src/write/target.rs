@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::Schema;
 use chrono::{DateTime, Utc};
 use datafusion::prelude::SessionContext;
-use lake_engine_base::{EngineError, Result, places};
+use lake_engine_base::{EngineError, ErrorCode, Result, places};
 use lake_engine_delta::{Check, NewTable, Snapshot, WriteSpec};
 use lake_engine_session::session;
 use lake_engine_sql::spark_sql;
@@ -128,7 +128,7 @@ fn check_partitioning(table: &Table, target: &Snapshot) -> Result<()> {
     }
     let (wanted, found) = (table.partition_by.join(", "), found.join(", "));
     Err(EngineError::invalid(
-        "partition-mismatch",
+        ErrorCode::PartitionMismatch,
         format!(
             "partition_by is [{wanted}] but the table is partitioned by [{found}]: a table keeps what it was created with, \
              unless evolve = \"overwrite\" replaces it"

@@ -13,7 +13,7 @@ use bytes::{Bytes, BytesMut};
 use chrono::Utc;
 use futures::stream::{BoxStream, try_unfold};
 use futures::{SinkExt as _, StreamExt as _};
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_gateway_base::problem::Problem;
 use lake_pg_values::{Settings, Zone};
 use pgwire::api::ClientInfo as _;
@@ -129,13 +129,15 @@ fn batches(
                 Ok(None) => {}
                 Err(error) => {
                     let message = failure.get_or_init(|| *error).problem.message.clone();
-                    return Err(EngineError::invalid("sql-runtime", message));
+                    return Err(EngineError::invalid(ErrorCode::SqlRuntime, message));
                 }
             }
             match chunks.recv().await {
                 Some(Some(bytes)) => reader.push(&bytes),
                 Some(None) => reader.finish(),
-                None => return Err(EngineError::invalid("sql-runtime", "the client has not sent all rows of COPY")),
+                None => {
+                    return Err(EngineError::invalid(ErrorCode::SqlRuntime, "the client has not sent all rows of COPY"));
+                }
             }
         }
     })

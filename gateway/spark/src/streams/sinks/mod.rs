@@ -12,9 +12,9 @@ use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident};
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt as _;
 use futures::future::{Either, select};
-use lake_engine_base::EngineError;
 use lake_engine_base::batches::plain_columns;
 use lake_engine_base::dialect::STREAM_BATCH;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_kafka::spark::Writer;
 use lake_engine_streaming::{BatchRows, Checkpoint, FileSink, Options, Output, OutputMode, StreamPlan};
 use lake_engine_warehouse::{Creation, SaveMode, TableWrite};
@@ -216,7 +216,7 @@ async fn call_function(
         drop(offer);
         outcome.map_err(|error| {
             let message = format!("the function has failed on batch {batch}: {error}");
-            Fault::new(ErrorClass::InvalidJob, "python-exception", message)
+            Fault::new(ErrorClass::InvalidJob, ErrorCode::PythonException, message)
         })
     });
     match select(rest, function).await {

@@ -1,6 +1,6 @@
 //! The end of an attempt: whom a failure is held against, and what follows for the query. Pure.
 
-use lake_proto::{ErrorClass, Fault, QueryId, WorkerId, codes};
+use lake_proto::{ErrorClass, ErrorCode, Fault, QueryId, WorkerId};
 
 use super::Queries;
 use crate::event::{Action, Kept, Outcome};
@@ -69,14 +69,14 @@ impl<O> Queries<O> {
                 self.health.succeeded(now, worker, tried.unwrap_or_default());
             }
             // A connection to a store that is refused or has no route fails as `io`.
-            Outcome::FailedTransiently(fault) if [codes::STORE, "io"].contains(&fault.code.as_str()) => {
+            Outcome::FailedTransiently(fault) if matches!(fault.kind(), ErrorCode::Store | ErrorCode::Io) => {
                 self.health.store_failed(worker, fault.message.clone());
             }
             Outcome::FailedTransiently(fault) if is_of_disk(fault) => {
                 self.health.record(now, Symptom::Disk(worker.clone()), fault.message.clone());
             }
             // This may come before the notice, and a worker that is stopped at once gives none.
-            Outcome::FailedTransiently(fault) if fault.code == codes::WORKER_STOPPING => {
+            Outcome::FailedTransiently(fault) if fault.kind() == ErrorCode::WorkerStopping => {
                 self.fleet.drain(worker);
                 self.health.is_stale = true;
             }
@@ -115,5 +115,5 @@ fn is_blameless<O>(fleet: &Fleet, graph: &Graph<O>, attempt: Attempt, booking: &
 }
 
 fn is_of_disk(fault: &Fault) -> bool {
-    [codes::DISK_FULL, codes::WORK_DIR].contains(&fault.code.as_str())
+    matches!(fault.kind(), ErrorCode::DiskFull | ErrorCode::WorkDir)
 }

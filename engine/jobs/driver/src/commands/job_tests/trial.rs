@@ -12,7 +12,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::{Expr, ident};
 use datafusion::physical_plan::collect;
 use datafusion::prelude::SessionContext;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_connectors::source;
 use lake_engine_delta::{
     Change, CommitRequest, DeltaTable, DeltaTableProvider, NewTable, Snapshot, WriteSpec, Written, commit,
@@ -42,8 +42,6 @@ use crate::step::query::{self, PlannedStep};
 
 /// Data files of a test are small.
 const FILE_BYTES: u64 = 128 << 20;
-/// The code of a step whose rows an expectation refuses.
-const VIOLATED: &str = "expectation";
 
 /// In what the table differs from what the test expects. `folder` does not exist yet.
 ///
@@ -362,5 +360,5 @@ fn has_named_folders(path: &str) -> bool {
 }
 
 fn is_refusal(error: &EngineError) -> bool {
-    error.class() == ErrorClass::DataQuality && error.code() == VIOLATED
+    error.class() == ErrorClass::DataQuality && error.kind() == ErrorCode::Expectation
 }

@@ -17,6 +17,7 @@ use lake_engine_kafka::Watch;
 use lake_engine_postgres::wal;
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::{KafkaSource, Pipeline, PostgresSource, Read, SourceInput, TableName, Trigger};
+use lake_proto::ErrorCode;
 use url::Url;
 
 /// Databases do not say whether they have changed: under `continuous` they begin a round this often.
@@ -151,7 +152,7 @@ impl Input {
                 let found = match fingerprint(stores, path).await {
                     Ok(found) => Some(found),
                     // Files may be moved away once they are read.
-                    Err(error) if error.code() == "source-files" => None,
+                    Err(error) if error.kind() == ErrorCode::SourceFiles => None,
                     Err(error) => return Err(error),
                 };
                 Ok(std::mem::replace(known, found) != found)

@@ -10,7 +10,7 @@ use arrow::datatypes::{DataType, FieldRef, Schema};
 use datafusion::logical_expr::{Expr, cast, ident, lit};
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::malformed::Malformed;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::columns::Mapping;
 use lake_engine_delta::{Change, CommitRequest, DeltaTableProvider, Shape, Snapshot, WriteSpec, Written, commit_while};
 use lake_engine_session::planning::physical_plan;
@@ -111,7 +111,7 @@ pub(super) async fn apply(
     let message =
         format!("table {} was written again, with double in the place of bigint for {}", table.name, names.join(", "));
     run.checks.warn(step.index, message.clone());
-    Err(EngineError::new(ErrorClass::Conflict, lake_engine_delta::CONFLICT, message))
+    Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message))
 }
 
 async fn refuse_rounding(writer: &Writer<'_>, stored: DataFrame, name: &str) -> Result<()> {
@@ -123,7 +123,7 @@ async fn refuse_rounding(writer: &Writer<'_>, stored: DataFrame, name: &str) -> 
         "column '{name}' of the query is double, and the table has numbers there that a double would round: declare its type in \
          the source's 'schema'"
     );
-    Err(EngineError::invalid("write-types", message))
+    Err(EngineError::invalid(ErrorCode::WriteTypes, message))
 }
 
 /// Whether its rows come from files without a `schema`, also by way of other tables of the job.

@@ -1,7 +1,7 @@
 //! How far the streams of an export were sent to a target, in the table `lake_export_positions` beside it. They move in the
 //! transaction that shows the rows. Edge.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_postgres::{Session, get, identifier};
 use lake_proto::ErrorClass;
 use tokio_postgres::Error;
@@ -9,7 +9,7 @@ use tokio_postgres::Error;
 use super::errors;
 use super::marks::MAKING;
 use super::target::Target;
-use crate::export::{Advance, Known, RACED, Run};
+use crate::export::{Advance, Known, Run};
 
 const TABLE: &str = "lake_export_positions";
 const OWN: &str = "job = $1 AND export = $2 AND target = $3";
@@ -67,7 +67,7 @@ impl<'a> Kept<'a> {
     /// Moves the positions. The transaction must have left the mark of the run, which keeps other runs of the export waiting.
     ///
     /// # Errors
-    /// `conflict` (code [`RACED`]) when they are not those behind which the rows were read; the server's class.
+    /// `conflict` (code `export-raced`) when they are not those behind which the rows were read; the server's class.
     pub(super) async fn advance(&self, advance: &Advance) -> Result<()> {
         let (client, target) = (self.session.client(), &self.target.shown);
         if self.read().await?.run_number != advance.after_run {
@@ -75,7 +75,7 @@ impl<'a> Kept<'a> {
                 "another run of the job has exported to table {target} while this one read the new rows: none of them is \
                  sent; run the job again"
             );
-            return Err(EngineError::new(ErrorClass::Conflict, RACED, message));
+            return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::ExportRaced, message));
         }
         let Run { job, export, number, .. } = self.run;
         self.delete().await?;

@@ -1,7 +1,7 @@
 //! `df.write.jdbc`: rows into a table in one transaction. No run repeats it, so it leaves no mark. Edge.
 
 use datafusion::physical_plan::SendableRecordBatchStream;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_postgres::{connected, identifier};
 use lake_engine_stores::Stores;
 use lake_job::PostgresTarget;
@@ -66,7 +66,7 @@ async fn fill(
         (Found::Leave, _) => return Ok(()),
         (Found::Refuse, _) => {
             let message = format!("table {} already exists: write mode('append') or mode('overwrite')", target.shown);
-            return Err(EngineError::new(ErrorClass::Conflict, "table-exists", message));
+            return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::TableExists, message));
         }
         (Found::Replace, Replacement::Truncate) => vec![format!("TRUNCATE ONLY {name}")],
         (Found::Replace, Replacement::TruncateCascade) => vec![format!("TRUNCATE ONLY {name} CASCADE")],

@@ -2,7 +2,7 @@
 //!
 //! In doubt the step fails. It only warns where the job may mean just these records.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{HttpFormat, HttpSource, Paging};
 use lake_proto::ErrorClass;
 
@@ -157,7 +157,7 @@ impl Completeness {
         if self.allow_partial {
             return Ok(());
         }
-        Err(EngineError::new(ErrorClass::DataQuality, "http-incomplete", format!("{problem}; {OPT_OUT}")))
+        Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::HttpIncomplete, format!("{problem}; {OPT_OUT}")))
     }
 }
 

@@ -21,7 +21,7 @@ use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::datasource::empty::EmptyTable;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::{Temporary, in_memory, provider_of};
 use lake_engine_stores::http::requests::{Outcome, Requests};
 use lake_engine_stores::http::trust;
@@ -103,7 +103,7 @@ async fn columns_in(source: &HttpSource, name: &str, text: Vec<u8>) -> Result<Sc
     let is_declared = source.rows.schema.is_some();
     if !is_declared && text.is_empty() {
         let message = "the answer has no records that could say what columns there are: declare them by 'schema'";
-        return Err(EngineError::invalid("source-schema", message));
+        return Err(EngineError::invalid(ErrorCode::SourceSchema, message));
     }
     // Declared columns are the same in every format, and need no record.
     let (format, text) = if is_declared { (FileFormat::Json, b"{}\n".to_vec()) } else { (source.rows.format, text) };

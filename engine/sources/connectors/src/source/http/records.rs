@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::io::Read;
 
 use flate2::read::MultiGzDecoder;
-use lake_engine_base::error::BAD_FILE;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::http::requests::{MOST_BYTES, too_large};
 use lake_job::{HttpFormat, HttpSource, Paging};
 use lake_proto::ErrorClass;
@@ -55,7 +54,7 @@ pub(super) fn page(body: Vec<u8>, is_web_page: bool, source: &HttpSource) -> Res
 }
 
 fn bad(what: &str) -> EngineError {
-    EngineError::new(ErrorClass::DataQuality, BAD_FILE, format!("the answer is {what}"))
+    EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, format!("the answer is {what}"))
 }
 
 fn unzipped(body: Vec<u8>) -> Result<Vec<u8>> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_iceberg::metadata::TableMetadata;
 use lake_engine_iceberg::unsupported;
 use lake_engine_stores::Stores;
@@ -164,7 +164,7 @@ impl RestCatalog {
             401 | 403 => {
                 Err(EngineError::new(ErrorClass::Denied, "http-denied", message("check its 'token' or 'credential'")))
             }
-            404 => Err(EngineError::not_found("table", message("check the name"))),
+            404 => Err(EngineError::not_found(ErrorCode::Table, message("check the name"))),
             429 | 500.. => Err(EngineError::unavailable("http-unavailable", message("try again later"))),
             _ => Err(EngineError::invalid("http-refused", message("check its 'uri' and 'warehouse'"))),
         }

@@ -1,6 +1,6 @@
 //! Which snapshots of a table are read. Pure.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_iceberg::metadata::{Snapshot, TableMetadata};
 use lake_engine_iceberg::schema::Schema;
 
@@ -27,7 +27,7 @@ impl Selection {
         let missing = |what: String| {
             let message =
                 format!("table '{}' has no {what}: its tables `snapshots` and `refs` list them", metadata.location);
-            EngineError::not_found("table-version", message)
+            EngineError::not_found(ErrorCode::TableVersion, message)
         };
         let by_id = |id: i64| metadata.snapshot(id).ok_or_else(|| missing(format!("snapshot {id}")));
         let current = metadata.schema(metadata.current_schema_id)?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::Wanted;
 use lake_engine_iceberg::metadata::Snapshot;
 use lake_engine_iceberg::scan::{self, LiveEntry};
@@ -72,7 +72,7 @@ impl TableLoader {
                     "there is no Iceberg table at {path}: expected a metadata file, or a folder with \
                      metadata/version-hint.text; a table of a REST catalogue takes 'connection' and 'table'"
                 );
-                EngineError::not_found("table", message)
+                EngineError::not_found(ErrorCode::Table, message)
             }),
             IcebergAddress::Catalog { connection, namespace, table } => {
                 // The token of an earlier login may have expired.

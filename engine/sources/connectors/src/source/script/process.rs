@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::host::allow_huge_pages;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::process::{Child, Command};
@@ -94,7 +94,7 @@ pub(super) async fn run(python: &Python, folder: &Path, memory_bytes: usize) -> 
     }
     let why = beginning(&folder.join("failure"));
     let why = why.unwrap_or_else(|_| format!("it ended before it had given all rows: {status}"));
-    Err(EngineError::invalid("script", why))
+    Err(EngineError::invalid(ErrorCode::Script, why))
 }
 
 /// The beginning of a file, whatever is in it.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_postgres::wal::{self, Copied, Drift, Fingerprint, Log, Usage};
 use lake_engine_stores::Stores;
 use lake_job::{PostgresSource, Start};
@@ -143,7 +143,7 @@ impl Followed<'_> {
         }
         let mut lost = stored.is_lost().then_some("the table's fingerprint below _lake/ is gone");
         if let Some(obstacle) = following.obstacle(position) {
-            if obstacle.code() != "source-gap" || !stored.is_restored(self.reader).await? {
+            if obstacle.kind() != ErrorCode::SourceGap || !stored.is_restored(self.reader).await? {
                 return Ok(Resume::Never(obstacle));
             }
             lost = Some("the table was taken back to a version whose changes the database does not keep");

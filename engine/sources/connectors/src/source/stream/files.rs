@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema};
 use chrono::Utc;
 use datafusion::datasource::empty::EmptyTable;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::Memory;
 use lake_engine_files::schema::{column_of, readable};
 use lake_engine_files::{
@@ -201,7 +201,7 @@ fn memory(reader: &Reader<'_>, name: &str) -> Memory {
 }
 
 fn is_nothing_there(error: &EngineError) -> bool {
-    error.code() == "source-files"
+    error.kind() == ErrorCode::SourceFiles
 }
 
 /// The folders of a source on this host; `None` for any other place.
@@ -353,7 +353,7 @@ fn rewritten(url: &str, source: &FilesSource) -> EngineError {
          own, or run the job with --full-refresh to read all files again; with --start-at now the file counts as read",
         source.path
     );
-    EngineError::new(ErrorClass::DataQuality, "file-rewritten", message)
+    EngineError::new(ErrorClass::DataQuality, ErrorCode::FileRewritten, message)
 }
 
 /// No file, with the columns that the last ones had.

@@ -15,7 +15,7 @@ use datafusion::common::JoinType;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::logical_expr::{Expr, LogicalPlan, Window};
 use lake_engine_base::new_rows::plain_name;
-use lake_engine_base::{EngineError, Result, places};
+use lake_engine_base::{EngineError, ErrorCode, Result, places};
 use lake_engine_unnest::is_domain;
 use lake_engine_unnest::shared_rows::as_shared;
 use lake_job::{Keyed, OnChange, Table, change};
@@ -43,7 +43,7 @@ pub fn check(table: &Table, query: &LogicalPlan, streams: &BTreeSet<String>) -> 
     };
     let place = table.streams.reads.iter().find(|stream| stream.name.to_string() == name).unwrap_or(first);
     let message = format!("only the new rows of '{name}' are read, and {message}");
-    Err(places::at(Some(&place.origin), EngineError::invalid("incremental-query", message)))
+    Err(places::at(Some(&place.origin), EngineError::invalid(ErrorCode::IncrementalQuery, message)))
 }
 
 /// The query of a step that needs other rows besides the new ones, over both; `None` for any other. `wholes` are tables by the names

@@ -2,7 +2,7 @@
 //!
 //! The step's commit remembers the id of the snapshot. Ids are random: only their parents give snapshots an order.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_iceberg::metadata::{Snapshot, TableMetadata};
 use lake_job::{OnChange, Start, TableName};
 use lake_proto::ErrorClass;
@@ -84,7 +84,7 @@ fn appends<'a>(name: &TableName, mut later: Vec<&'a Snapshot>, on_change: OnChan
             change.snapshot_id,
             change.operation()
         );
-        return Err(EngineError::new(ErrorClass::DataQuality, "rows-changed", message));
+        return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::RowsChanged, message));
     }
     later.retain(|snapshot| snapshot.is_append());
     Ok(later)
@@ -98,5 +98,5 @@ fn unreachable_snapshot(name: &TableName, metadata: &TableMetadata, after: i64) 
          expired; run the job with --full-refresh to read all of it again, or with --start-at now to go on with what arrives \
          from now on"
     );
-    EngineError::not_found("history-gone", message)
+    EngineError::not_found(ErrorCode::HistoryGone, message)
 }

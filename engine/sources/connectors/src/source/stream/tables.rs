@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::log::stats::times;
 use lake_engine_delta::{
     ChangesProvider, DeltaTableProvider, Feed, LiveFile, Obstacle, Snapshot, Wanted, as_it_was, news, with_changes,
@@ -130,7 +130,7 @@ async fn as_of(name: &TableName, table: &Snapshot, after: i64) -> Result<Arc<dyn
                 "the JOIN needs table {name} as of version {after}, up to which it was read, and the log or data files of that \
                  version were removed, as VACUUM does: run the job with --full-refresh to join all rows again"
             );
-            Err(EngineError::not_found("history-gone", message))
+            Err(EngineError::not_found(ErrorCode::HistoryGone, message))
         }
         Err(error) => Err(error),
     }
@@ -184,7 +184,7 @@ async fn news_after(
              them with `lake table undo`, or run the job with --full-refresh; on_change = \"apply\" takes them back here too, \
              if that table has a change data feed, and \"skip\" leaves them"
         );
-        return Err(EngineError::new(ErrorClass::DataQuality, "rows-changed", message));
+        return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::RowsChanged, message));
     }
     match (news.changed, reader.streams.on_change) {
         (Some(version), OnChange::Fail) => {
@@ -193,7 +193,7 @@ async fn news_after(
                  read: run the job with --full-refresh to read all of it again, pass over such versions with on_change = \
                  \"skip\", or change rows here too with \"apply\""
             );
-            Err(EngineError::new(ErrorClass::DataQuality, "rows-changed", message))
+            Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::RowsChanged, message))
         }
         (Some(_), OnChange::Skip | OnChange::Apply) | (None, _) => Ok(News::Added(news.added)),
     }
@@ -210,14 +210,14 @@ fn unknown(name: &TableName, after: i64, obstacle: Obstacle) -> EngineError {
                 "table {name} has changed or deleted rows in version {version}, when it had no change data feed: set its \
                  property delta.enableChangeDataFeed = \"true\", then {remedy}"
             );
-            EngineError::new(ErrorClass::DataQuality, "no-change-feed", message)
+            EngineError::new(ErrorClass::DataQuality, ErrorCode::NoChangeFeed, message)
         }
         Obstacle::Retyped { version, column, was } => {
             let message = format!(
                 "column {column} of table {name} was of type {was} in version {version}, and its changes since then cannot be \
                  read as those of today: {remedy}"
             );
-            EngineError::new(ErrorClass::DataQuality, "columns-changed", message)
+            EngineError::new(ErrorClass::DataQuality, ErrorCode::ColumnsChanged, message)
         }
     }
 }
@@ -227,7 +227,7 @@ fn gone(name: &TableName, after: i64) -> EngineError {
         "the log of table {name} does not say any more what has come after version {after}, up to which it was read: run the \
          job with --full-refresh to read all of it again, or with --start-at now to go on with what arrives from now on"
     );
-    EngineError::not_found("history-gone", message)
+    EngineError::not_found(ErrorCode::HistoryGone, message)
 }
 
 pub(super) fn replaced(name: &TableName) -> EngineError {

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_kafka::{self as kafka, Gap, KafkaProvider, Missing, Opened, Topic, behind};
 use lake_engine_stores::Stores;
 use lake_job::{ColumnType, KafkaFormat, KafkaSource, OnChange, Start};
@@ -276,7 +276,7 @@ fn gone(topic: &str, gap: Gap) -> EngineError {
              before that to other records: keep unclean.leader.election.enable = false, and now {REMEDY}"
         ),
     };
-    EngineError::not_found("source-gap", message)
+    EngineError::not_found(ErrorCode::SourceGap, message)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch, StringViewArray};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 
 use crate::input::OpenFile;
@@ -40,7 +40,7 @@ impl RecordDecoder for DocumentDecoder {
         let (records, consumed) = match &mut self.elements {
             Some(framing) => {
                 let found = framing.records(&window, start, BATCH_ROWS).map_err(|why| {
-                    EngineError::new(ErrorClass::DataQuality, "bad-file", format!("'{}': {why}", place.file))
+                    EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, format!("'{}': {why}", place.file))
                 })?;
                 (found.spans.into_iter().filter_map(|span| window.bytes.get(span)).collect(), found.consumed)
             }

@@ -16,7 +16,7 @@ use arrow::array::{
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::text::{Fault, TextPlan, shown};
 use lake_engine_files::union::union;
 use lake_job::{BinariesIn, change};
@@ -78,7 +78,10 @@ pub(super) fn columns(samples: &[Record]) -> Result<Option<Schema>> {
 pub(super) fn columns_of_avro(id: i32, json: &str) -> Result<Schema> {
     let fields: Vec<Field> = schema::columns(Origin::Avro(json)).into_iter().map(|column| column.field).collect();
     if fields.is_empty() {
-        return Err(EngineError::invalid("source-schema", format!("schema {id} is none of a row, or of its change")));
+        return Err(EngineError::invalid(
+            ErrorCode::SourceSchema,
+            format!("schema {id} is none of a row, or of its change"),
+        ));
     }
     Ok(Schema::new(fields))
 }

@@ -12,13 +12,13 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::COLLATION;
 use lake_engine_base::moment::Moment;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::char_type::CHAR_TYPE;
 use lake_engine_delta::schema::columns::Mapping;
 use lake_engine_delta::schema::constraints::{self, CONSTRAINT, DEFAULT};
 use lake_engine_delta::schema::definition::{CLUSTER_BY, COMMENT, ColumnPosition, MAPPING_MODE, TableDefinition};
 use lake_engine_delta::write::clustered;
-use lake_engine_delta::{CONFLICT, Change, Reads, Snapshot, Written, table_schema};
+use lake_engine_delta::{Change, Reads, Snapshot, Written, table_schema};
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{Edit, Outside};
 use lake_engine_tables::properties;
@@ -66,11 +66,11 @@ pub(crate) async fn alter_table(
     for attempt in 1.. {
         let sight = session.sight().await?;
         let table = match target::open(&session.warehouse, &sight, name).await {
-            Err(error) if error.code() == "table" && if_exists => break,
+            Err(error) if error.kind() == ErrorCode::Table && if_exists => break,
             table => table?,
         };
         match Box::pin(commit_alteration(session, &sight, name, &table, alteration, added)).await {
-            Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+            Err(error) if error.kind() == ErrorCode::DeltaConflict && attempt < writes::ATTEMPTS => {}
             Err(error) => return Err(error),
             Ok(()) => break,
         }
@@ -230,7 +230,7 @@ async fn check_rows(session: &Session, sight: &Sight, table: &Snapshot, text: &s
         return Ok(());
     }
     let message = format!("{} violate it: change them first", counted(violating, "row"));
-    Err(EngineError::new(ErrorClass::DataQuality, "constraint", message))
+    Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::Constraint, message))
 }
 
 /// Sets properties as a statement writes them. Spark takes the key `comment` for the comment of the table.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::{FieldRef, Schema};
 use datafusion::common::DFSchema;
 use lake_engine_base::sql_type::{self, sql_type};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::definition::{CLUSTER_BY, TableDefinition, is_protocol_property};
 use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
@@ -176,7 +176,7 @@ async fn claim_name(
         _ if clauses.must_exist && placement.is_new => {
             let message =
                 format!("{name} cannot be found, so there is no table to replace: write CREATE OR REPLACE TABLE");
-            session.tolerate(EngineError::not_found("table", message), "creates the table")?;
+            session.tolerate(EngineError::not_found(ErrorCode::Table, message), "creates the table")?;
             Ok(Some((placement, found)))
         }
         _ => Ok(Some((placement, found))),

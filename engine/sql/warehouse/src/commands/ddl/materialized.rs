@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use datafusion::datasource::provider_as_source;
 use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder};
 use lake_engine_base::Result;
-use lake_engine_delta::CONFLICT;
 use lake_engine_tables::catalog::{CreateMode, Edit};
 use lake_job::TableName;
+use lake_proto::ErrorCode;
 
 use crate::Answer;
 use crate::commands::ddl::create_table::create_table;
@@ -59,7 +59,7 @@ pub(crate) async fn create_materialized(
 pub(crate) async fn refresh_materialized(session: &Session, name: &TableName, has_data: bool) -> Result<Answer> {
     for attempt in 1.. {
         match Box::pin(replace_rows(session, name, has_data)).await {
-            Err(error) if error.code() == CONFLICT && attempt < writes::ATTEMPTS => {}
+            Err(error) if error.kind() == ErrorCode::DeltaConflict && attempt < writes::ATTEMPTS => {}
             Err(error) => return Err(error),
             Ok(()) => break,
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::Schema;
 use datafusion::logical_expr::LogicalPlan;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::definition::COMMENT;
 use lake_engine_session::planning;
 use lake_engine_tables::catalog::{CreateMode, Edit, View, name_taken};
@@ -64,7 +64,7 @@ pub(crate) async fn check_replacement(session: &Session, statement: &BoundStatem
     };
     if reads_view(plan, &is_replaced)? {
         let message = format!("view {name} would read itself: give it another name [RECURSIVE_VIEW]");
-        return Err(EngineError::invalid("sql-plan", message));
+        return Err(EngineError::invalid(ErrorCode::SqlPlan, message));
     }
     Ok(())
 }
@@ -78,7 +78,7 @@ pub(crate) fn create_temporary_view(
     let mut views = session.views.lock();
     if mode == CreateMode::Create && views.contains_key(name) {
         let message = format!("there is a temporary view {name} already: CREATE OR REPLACE takes its place");
-        return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
+        return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::ViewExists, message));
     }
     if mode != CreateMode::IfNotExists || !views.contains_key(name) {
         views.insert(name.clone(), view);
@@ -125,7 +125,7 @@ pub(crate) async fn create_view(
     if sight.open(&session.warehouse.tables, name).await?.is_some() || FileStorage::find(&sight.objects, name).is_some()
     {
         let message = format!("there is a table {name}: give the view another name");
-        return Err(EngineError::new(ErrorClass::Conflict, "view-exists", message));
+        return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::ViewExists, message));
     }
     let older = sight.objects.views.get(name);
     if clauses.must_exist {
@@ -189,7 +189,7 @@ pub(super) fn check_view_name(name: &TableName) -> Result<()> {
     // Rights are stored as comments on the columns of such a name, so a view would let its owner grant anything.
     if name.schema.starts_with('.') {
         let message = format!("'{name}' is no name for a view: expected a schema that begins with a letter or '_'");
-        return Err(EngineError::invalid("sql-plan", message));
+        return Err(EngineError::invalid(ErrorCode::SqlPlan, message));
     }
     Ok(())
 }

@@ -8,7 +8,7 @@ use chrono::Utc;
 use datafusion::prelude::SessionContext;
 use lake_engine_activity::identity;
 use lake_engine_base::dialect::EvalMode;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_sql::resolver::{builtin_functions, is_internal_function};
 use lake_engine_tables::catalog::{Edit, FunctionEdit, SqlFunction, function_exists, no_function};
 use lake_job::{Language, TableName};
@@ -94,8 +94,8 @@ impl Session {
         let own = Own { routines: Arc::default(), locals: LocalVariables::default(), ..self.own() };
         let names = Names::new(self.warehouse.clone(), self.sight().await?, self.caller(), own, Utc::now());
         let planned = Box::pin(view::plan(self.query_context(), &names, query)).await;
-        planned.map(drop).map_err(|error| match error.code() {
-            "sql-plan" => {
+        planned.map(drop).map_err(|error| match error.kind() {
+            ErrorCode::SqlPlan => {
                 invalid("INVALID_TEMP_OBJ_REFERENCE", "a stored view cannot use variables or temporary functions")
             }
             _ => error,
@@ -115,7 +115,7 @@ impl Session {
             return Box::pin(self.create_temporary_function(create, function, sight)).await;
         }
         if !name.schema.is_empty() && !Box::pin(has_schema(self, &sight, &name.schema)).await? {
-            return Err(EngineError::not_found("schema", format!("there is no schema {}", name.schema)));
+            return Err(EngineError::not_found(ErrorCode::Schema, format!("there is no schema {}", name.schema)));
         }
         let (replaces, is_optional) = (create.replaces, create.if_not_exists);
         if is_optional && sight.objects.functions.contains_key(&name) {

@@ -12,10 +12,10 @@ use datafusion::common::metadata::FieldMetadata;
 use datafusion::physical_plan::memory::MemoryStream;
 use futures::TryStreamExt as _;
 use futures::future::BoxFuture;
-use lake_engine_base::EngineError;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_sql::resolver::Variable;
 use lake_job::Language;
-use lake_proto::{ErrorClass, Fault, codes};
+use lake_proto::{ErrorClass, Fault};
 use lake_syntax::Parser;
 use tokio::sync::{mpsc, oneshot};
 
@@ -154,7 +154,7 @@ impl ResultSet {
                 let message = format!(
                     "a query in a script or in EXECUTE IMMEDIATE gives more than {limit} MiB: write its rows into a table"
                 );
-                return Err(Fault::new(ErrorClass::Resource, codes::MEMORY, message));
+                return Err(Fault::new(ErrorClass::Resource, ErrorCode::Memory, message));
             }
             batches.push(batch);
         }
@@ -216,7 +216,7 @@ impl Interpreter<'_> {
         let positions = rows.positions();
         if positions.len() > 1 {
             let message = "the query for variables gives more than one row [ROW_SUBQUERY_TOO_MANY_ROWS]";
-            return Err(EngineError::invalid("sql-runtime", message).into());
+            return Err(EngineError::invalid(ErrorCode::SqlRuntime, message).into());
         }
         rows.row(positions.first().copied())
     }

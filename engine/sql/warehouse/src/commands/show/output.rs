@@ -5,9 +5,9 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, Int64Array, RecordBatch, StringArray, TimestampMicrosecondArray};
 use arrow::datatypes::FieldRef;
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
-use lake_engine_base::EngineError;
 use lake_engine_base::Result;
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_delta::Snapshot;
 use lake_engine_tables::maintain::Commit;
 use lake_job::Language;
@@ -156,7 +156,7 @@ pub fn find_column(table: &Schema, path: &[String]) -> Result<FieldRef> {
     let [name] = path else { return Err(refused("DESCRIBE takes a whole column, and no field or qualifier")) };
     let missing = || {
         EngineError::invalid(
-            "sql-plan",
+            ErrorCode::SqlPlan,
             format!("there is no column '{name}': DESCRIBE lists all [UNRESOLVED_COLUMN.WITH_SUGGESTION]"),
         )
     };

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use chrono::Utc;
 use lake_engine_base::Result;
-use lake_engine_delta::transaction::publication::{PENDING, Publication};
-use lake_engine_delta::{CONFLICT, CommitRequest, DeltaTable, Snapshot, commit};
+use lake_engine_delta::transaction::publication::Publication;
+use lake_engine_delta::{CommitRequest, DeltaTable, Snapshot, commit};
 use lake_engine_stores::Stores;
 use lake_engine_tables::unique_keys::has_keys;
 use lake_engine_tables::write::Uncommitted;
+use lake_proto::ErrorCode;
 
 use super::{ATTEMPTS, TRANSACTION, history, is_applied};
 use crate::session::{Session, write_settings};
@@ -43,9 +44,9 @@ pub(crate) async fn commit_tables(session: &Session, tables: &[(Snapshot, Uncomm
         let publishing = async { Publication::check(&staging).await?.publish(&|| Ok(())).await };
         match Box::pin(publishing).await {
             // Staging knows what the statements have read, and says whether the conflict is a real one.
-            Err(error) if error.code() == CONFLICT && attempt < ATTEMPTS => attempt += 1,
+            Err(error) if error.kind() == ErrorCode::DeltaConflict && attempt < ATTEMPTS => attempt += 1,
             // The client must not repeat it.
-            Err(error) if error.code() == PENDING => {
+            Err(error) if error.kind() == ErrorCode::PublishPending => {
                 *session.warning.lock() = Some(error.0.message);
                 return Ok(());
             }
@@ -78,7 +79,7 @@ async fn put_rows(
     loop {
         let last = base.txn_version(TRANSACTION).await?.unwrap_or(0);
         match Box::pin(commit(stores, &base, commit_request(session, rows, last))).await {
-            Err(error) if error.code() == CONFLICT && is_added && attempt < ATTEMPTS => {
+            Err(error) if error.kind() == ErrorCode::DeltaConflict && is_added && attempt < ATTEMPTS => {
                 base = match DeltaTable::open(stores, base.location()).await? {
                     Some(newer) if takes_same_files(&newer, &base) => newer,
                     _ => return Err(error),

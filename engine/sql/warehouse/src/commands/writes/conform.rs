@@ -6,7 +6,7 @@ use arrow::datatypes::{DataType, FieldRef, Fields, Schema};
 use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, binary_expr, cast, lit, when};
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::constraints::{DEFAULT, GENERATED};
 use lake_engine_delta::schema::definition::{CLUSTER_BY, TableDefinition};
 use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot};
@@ -86,27 +86,27 @@ impl Writing<'_> {
             let message = format!(
                 "the partition columns [{wanted}] do not match those of the table, [{stored}]: leave out partitionBy{or_replace}"
             );
-            found.push(EngineError::invalid("partition-mismatch", message));
+            found.push(EngineError::invalid(ErrorCode::PartitionMismatch, message));
         }
         let clustering = spelled(&write.cluster_by, table.schema().fields()).join(",");
         let is_clustered_so =
             table.properties().get(CLUSTER_BY).is_some_and(|stored| stored.eq_ignore_ascii_case(&clustering));
         if !clustering.is_empty() && !is_clustered_so {
             let message = format!("the table is not clustered by [{clustering}]: leave out clusterBy{or_replace}");
-            found.push(EngineError::invalid("partition-mismatch", message));
+            found.push(EngineError::invalid(ErrorCode::PartitionMismatch, message));
         }
         let is_missing =
             |name: &&String| find(&input.columns, name).is_none() && table.generation_expression(name).is_none();
         if let Some(name) = stored.iter().find(is_missing) {
             let message = format!("the rows lack the partition column '{name}': select it{or_replace}");
-            found.push(EngineError::invalid("partition-mismatch", message));
+            found.push(EngineError::invalid(ErrorCode::PartitionMismatch, message));
         }
         if let Some(Mismatch { path, stored, given }) = merged.mismatches.first() {
             let (stored, given) = (sql_type(stored), sql_type(given));
             let message = format!(
                 "failed to merge fields: '{path}' is {stored} in the table and {given} in the rows; cast it{or_replace}"
             );
-            found.push(EngineError::invalid("write-types", message));
+            found.push(EngineError::invalid(ErrorCode::WriteTypes, message));
         }
         Ok(found)
     }
@@ -114,10 +114,13 @@ impl Writing<'_> {
     /// The table with the new columns of the rows, and the rows in its columns.
     pub(super) fn match_by_name(&self, table: Snapshot, input: Input, write: &TableWrite) -> Result<(Snapshot, Input)> {
         for objection in self.objections(&table, &input, write)? {
-            match objection.code() {
-                "write-types" if write.matching == Matching::LikeParquet || has_metadata(table.properties()) => {}
-                "write-types" => self.session.tolerate(objection, "casts the values unless that changes one")?,
-                "partition-mismatch" => self.session.tolerate(objection, "the table keeps its partitioning")?,
+            match objection.kind() {
+                ErrorCode::WriteTypes
+                    if write.matching == Matching::LikeParquet || has_metadata(table.properties()) => {}
+                ErrorCode::WriteTypes => {
+                    self.session.tolerate(objection, "casts the values unless that changes one")?
+                }
+                ErrorCode::PartitionMismatch => self.session.tolerate(objection, "the table keeps its partitioning")?,
                 _ => return Err(objection),
             }
         }

@@ -2,11 +2,11 @@
 
 use arrow::datatypes::Schema;
 use datafusion::logical_expr::LogicalPlan;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::log::partition_zone::with_offsets;
 use lake_engine_delta::schema::definition::{TableDefinition, is_protocol_property};
 use lake_engine_delta::transaction::iceberg::check_folder;
-use lake_engine_delta::{CONFLICT, Change, Removes, Snapshot};
+use lake_engine_delta::{Change, Removes, Snapshot};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_session::sensitive;
 use lake_engine_tables::catalog::{CreateMode, Edit, Outside, Right, Scope, name_taken};
@@ -87,9 +87,9 @@ pub(crate) async fn save_rows(
             None => Box::pin(writing.save_new(planned.plan, write)).await,
         };
         match written {
-            Err(error) if error.code() == CONFLICT && attempt < ATTEMPTS => {}
-            Err(error) if error.code() == "sql-runtime" && error.to_string().contains(LOSSY_CAST) => {
-                return Err(EngineError::invalid("write-cast", error.to_string()));
+            Err(error) if error.kind() == ErrorCode::DeltaConflict && attempt < ATTEMPTS => {}
+            Err(error) if error.kind() == ErrorCode::SqlRuntime && error.to_string().contains(LOSSY_CAST) => {
+                return Err(EngineError::invalid(ErrorCode::WriteCast, error.to_string()));
             }
             Err(error) => return Err(error),
             Ok(rows) => return Box::pin(name_table(session, name, placement)).await.map(|()| inserted(rows)),
@@ -133,8 +133,10 @@ impl Writing<'_> {
         Box::pin(self.publish(target, &location, Some(&definition), &rows)).await?;
         if let Some(path) = path {
             let placed = Box::pin(self.session.edit(Edit::PlaceTable { name: self.name.clone(), path })).await;
-            placed.map_err(|error| match error.code() {
-                "table-exists" => EngineError::new(ErrorClass::Conflict, CONFLICT, error.to_string()),
+            placed.map_err(|error| match error.kind() {
+                ErrorCode::TableExists => {
+                    EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, error.to_string())
+                }
                 _ => error,
             })?;
         }
@@ -159,7 +161,7 @@ impl Writing<'_> {
         }
         if write.mode == SaveMode::ErrorIfExists {
             let message = format!("table {} already exists: write it with the mode append or overwrite", self.name);
-            return Err(EngineError::new(ErrorClass::Conflict, "table-exists", message));
+            return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::TableExists, message));
         }
         let overwritten = self.overwritten(&table, write, partition)?;
         let was_reshaped = table.is_reshaped();
@@ -179,9 +181,11 @@ impl Writing<'_> {
         let table = sensitive::with_marks(table, &input.plan, view_plan)?;
         let written = Box::pin(self.write_over(&table, input, &overwritten)).await;
         let (target, mut rows) = written.map_err(|error| match &write.replace_where {
-            Some(condition) if error.code() == "constraint" && error.to_string().contains("replace_where (") => {
+            Some(condition)
+                if error.kind() == ErrorCode::Constraint && error.to_string().contains("replace_where (") =>
+            {
                 let remedy = "leave it out, or replace more rows; nothing was written";
-                EngineError::invalid("sql-runtime", format!("{MISMATCH}, {condition}: {remedy}"))
+                EngineError::invalid(ErrorCode::SqlRuntime, format!("{MISMATCH}, {condition}: {remedy}"))
             }
             _ => error,
         })?;

@@ -1,6 +1,6 @@
 //! CREATE TABLE. Its columns become a query without rows, because the planner of the dialect knows the types. Pure.
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::constraints::{CONSTRAINT, DEFAULT, GENERATED};
 use lake_engine_delta::schema::definition::COMMENT;
 use lake_engine_iceberg::partition::HiddenField;
@@ -132,7 +132,7 @@ impl TableClauses {
             ConstraintKind::Key { columns, is_primary } => {
                 if columns.is_empty() || (is_primary && self.keys.iter().any(|key| key.is_primary)) {
                     return Err(EngineError::invalid(
-                        "sql-plan",
+                        ErrorCode::SqlPlan,
                         "a key has columns, and a table at most one primary key",
                     ));
                 }
@@ -157,7 +157,7 @@ impl TableClauses {
                 std::iter::once(usual.clone()).chain((1_usize..).map(|number| format!("{usual}{number}"))).find(is_free)
             }
         };
-        free.ok_or_else(|| EngineError::invalid("sql-plan", "two constraints have one name: rename one"))
+        free.ok_or_else(|| EngineError::invalid(ErrorCode::SqlPlan, "two constraints have one name: rename one"))
     }
 
     /// Spells the columns of keys as they are declared, and makes those of the primary key NOT NULL.
@@ -169,7 +169,7 @@ impl TableClauses {
             for name in &mut key.columns {
                 let Some(column) = self.columns.iter_mut().find(|column| column.name.eq_ignore_ascii_case(name)) else {
                     let message = format!("column \"{name}\" named in key does not exist [42703]");
-                    return Err(EngineError::invalid("sql-plan", message));
+                    return Err(EngineError::invalid(ErrorCode::SqlPlan, message));
                 };
                 column.is_required |= key.is_primary;
                 name.clone_from(&column.name);
@@ -194,7 +194,7 @@ impl TableClauses {
     fn set_location(&mut self, location: String) -> Result<()> {
         match self.location.replace(location) {
             Some(_) => Err(EngineError::invalid(
-                "sql-syntax",
+                ErrorCode::SqlSyntax,
                 "LOCATION and the option 'path' say the same: write one of them",
             )),
             None => Ok(()),

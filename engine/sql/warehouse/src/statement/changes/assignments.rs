@@ -1,7 +1,7 @@
 //! Assignments that depend on the types of columns: to fields of structs, and in a MERGE with schema evolution. Pure.
 
 use arrow::datatypes::{DataType, FieldRef, Fields};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_tables::schema_merge::find;
 use lake_syntax::Position;
 use lake_syntax::{BinaryOp, Call, Expr, ExprId, Literal, Tree, UnaryOp};
@@ -38,7 +38,7 @@ impl RowChange {
             "there is no column '{name}' in the source, from which * takes all columns: select it, or assign columns by name \
              [UNRESOLVED_COLUMN.WITH_SUGGESTION]"
         );
-        Err(EngineError::invalid("sql-plan", message))
+        Err(EngineError::invalid(ErrorCode::SqlPlan, message))
     }
 
     /// The statement with the columns of the source in place of each star. What only the table has keeps its value.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use delta_kernel::actions::Metadata;
 use deltalake_core::kernel::{DeletionVectorDescriptor, StorageType};
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_iceberg::partition::PARTITION_TAG;
 use object_store::ObjectStoreExt;
 use object_store::buffered::BufWriter;
@@ -100,7 +100,7 @@ impl TableClone {
         // Branches and production make their tables in the same folder.
         if has_files && lake_engine_stores::branch::forks_at(stores, location).await?.is_empty() {
             let message = format!("'{location}' has files and is no Delta table: name an empty folder for the clone");
-            return Err(EngineError::invalid("delta-create", message));
+            return Err(EngineError::invalid(ErrorCode::DeltaCreate, message));
         }
         let (files, metrics) = Box::pin(self.files(location)).await?;
         let draft = Draft {
@@ -133,7 +133,7 @@ impl TableClone {
         }
         if target.location() == self.source.location() {
             let message = format!("table '{}' cannot be a clone of itself: use RESTORE", target.location());
-            return Err(EngineError::invalid("delta-create", message));
+            return Err(EngineError::invalid(ErrorCode::DeltaCreate, message));
         }
         let protocol = self.protocol(target.next_protocol().all_features())?;
         let base = target.with_actions(self.metadata(target.id())?, protocol)?;

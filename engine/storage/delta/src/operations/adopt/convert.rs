@@ -11,7 +11,7 @@ use deltalake_core::kernel::Add;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use parquet::arrow::parquet_to_arrow_schema;
@@ -112,7 +112,7 @@ async fn data_files(root: &dyn ObjectStore, location: &Url) -> Result<Vec<Object
     }
     if files.is_empty() {
         let message = format!("'{location}' has no files to convert: name a folder of Parquet files");
-        return Err(EngineError::not_found("source-files", message));
+        return Err(EngineError::not_found(ErrorCode::SourceFiles, message));
     }
     files.sort_by(|one, other| one.location.cmp(&other.location));
     Ok(files)

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use deltalake_core::kernel::CommitInfo;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
 use serde_json::json;
@@ -54,7 +54,7 @@ async fn put_first(stores: &Arc<Stores>, location: &Url, mut draft: Draft) -> Re
         Put::Exists => {
             let message =
                 format!("another program has created table '{location}' meanwhile: look at it, or name another place");
-            EngineError::new(ErrorClass::Conflict, "table-exists", message)
+            EngineError::new(ErrorClass::Conflict, ErrorCode::TableExists, message)
         }
     };
     let is_ours = read(root.as_ref(), 0).await?.is_some_and(|entry| entry.commit_id == Some(id));

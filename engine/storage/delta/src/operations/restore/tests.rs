@@ -84,5 +84,5 @@ async fn what_steps_remember_goes_back_and_numbers_of_runs_stay() {
 
     std::fs::remove_file(lake.path("t").join(format!("_lake/files.landing/{}.json", numbers[1]))).unwrap();
     let error = Back { to: 2, from: 3 }.way(&after).await.unwrap_err();
-    assert_eq!((error.class(), error.code()), (ErrorClass::NotFound, NO_FILES), "{error}");
+    assert_eq!((error.class(), error.code()), (ErrorClass::NotFound, "files-gone"), "{error}");
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use deltalake_core::kernel::{DeletionVectorDescriptor, StorageType};
 use futures::TryStreamExt;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use roaring::RoaringTreemap;
 use serde_json::json;
 
@@ -22,7 +22,7 @@ use crate::schema::columns::{Columns, Mapping};
 use crate::snapshot::entries::entries;
 use crate::snapshot::ledger::log_of;
 use crate::snapshot::table::Snapshot;
-use crate::snapshot::versions::{NO_FILES, NO_VERSION, Wanted, oldest, opened, version_of};
+use crate::snapshot::versions::{Wanted, oldest, opened, version_of};
 
 /// The metrics of a merge. When all are zero, it has only copied rows.
 const MERGE_METRICS: [&str; 3] = ["numTargetRowsInserted", "numTargetRowsUpdated", "numTargetRowsDeleted"];
@@ -149,7 +149,7 @@ async fn versions(table: &Snapshot, log: &Log, start: Wanted, end: Option<Wanted
         Wanted::Version(version) => version,
         Wanted::At(moment_ms) if moment_ms > now_ms => newest + 1,
         Wanted::At(moment_ms) => match version_of(table, Wanted::At(moment_ms.saturating_sub(1))).await {
-            Err(error) if error.code() == NO_VERSION => oldest(table, log),
+            Err(error) if error.kind() == ErrorCode::TableVersion => oldest(table, log),
             before => before? + 1,
         },
         Wanted::Pin(_) => version_of(table, start).await?,
@@ -229,5 +229,5 @@ pub(super) fn cleaned_up(table: &Snapshot, first: i64) -> EngineError {
         "changes of table '{}' since version {first} were cleaned up, as VACUUM does: start at a later version",
         table.location()
     );
-    EngineError::not_found(NO_FILES, message)
+    EngineError::not_found(ErrorCode::FilesGone, message)
 }

@@ -63,7 +63,7 @@ async fn a_table_is_read_as_it_was_at_a_version_and_at_a_time() {
         (Wanted::At(tomorrow), "expected a time that has passed"),
     ] {
         let error = as_it_was(&table, wanted).await.unwrap_err();
-        assert_eq!((error.class(), error.code()), (ErrorClass::NotFound, NO_VERSION), "{error}");
+        assert_eq!((error.class(), error.code()), (ErrorClass::NotFound, "table-version"), "{error}");
         assert!(error.to_string().contains(words), "{error}");
     }
 }
@@ -75,7 +75,7 @@ async fn versions_that_were_cleaned_up_are_refused_with_those_that_are_there() {
     let files = as_it_was(&table, Wanted::Version(1)).await.unwrap().live_files().await.unwrap();
     std::fs::remove_file(lake.path("t").join(&files[0].path)).unwrap();
     let error = as_it_was(&table, Wanted::Version(1)).await.unwrap_err();
-    assert_eq!((error.class(), error.code()), (ErrorClass::NotFound, NO_FILES), "{error}");
+    assert_eq!((error.class(), error.code()), (ErrorClass::NotFound, "files-gone"), "{error}");
     assert!(error.to_string().contains("was cleaned up"), "{error}");
     assert_eq!(count(&lake, &as_it_was(&table, Wanted::Version(2)).await.unwrap()).await, ["2"]);
 

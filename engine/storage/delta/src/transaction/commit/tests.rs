@@ -236,13 +236,13 @@ async fn nothing_is_committed_to_a_table_that_was_removed_or_made_anew() {
     let old = lake.append("t", 1, &rows("a", 1, 10)).await;
     std::fs::remove_dir_all(lake.path("t")).unwrap();
     let error = commit(&lake.stores, &old, of_other(Change::append(), Vec::new(), "late")).await.unwrap_err();
-    assert!(error.code() == CONFLICT && error.to_string().contains("was removed"), "{error}");
+    assert!(error.code() == "delta-conflict" && error.to_string().contains("was removed"), "{error}");
     assert!(!lake.path("t").exists());
 
     lake.create("t", &COLUMNS, &[]).await;
     lake.append("t", 1, &rows("another", 1, 3)).await;
     let error = commit(&lake.stores, &old, of_other(Change::append(), Vec::new(), "late")).await.unwrap_err();
-    assert!(error.code() == CONFLICT && error.to_string().contains("was made anew"), "{error}");
+    assert!(error.code() == "delta-conflict" && error.to_string().contains("was made anew"), "{error}");
     assert_eq!(lake.open("t").await.version(), 1);
 }
 
@@ -259,7 +259,7 @@ async fn no_commit_takes_the_number_of_an_entry_that_was_cleaned_up() {
         std::fs::remove_file(entry(version)).unwrap();
     }
     let error = commit(&lake.stores, &old, of_other(Change::append(), Vec::new(), "late")).await.unwrap_err();
-    assert!(error.code() == CONFLICT && error.to_string().contains("cleaned up"), "{error}");
+    assert!(error.code() == "delta-conflict" && error.to_string().contains("cleaned up"), "{error}");
     assert!(!entry(1).exists());
 }
 

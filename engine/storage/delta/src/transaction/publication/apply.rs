@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use lake_engine_base::commit_gate::CommitGate;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
-use lake_proto::{ErrorClass, codes, point};
+use lake_proto::{ErrorClass, point};
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore};
 use url::Url;
@@ -23,8 +23,6 @@ use crate::log::mentions::Mention;
 use crate::snapshot::table::Snapshot;
 use crate::snapshot::versions::gone_at;
 
-/// The code of a publication that another program has kept from reaching all of its tables.
-pub const INCOMPLETE: &str = "publish-incomplete";
 /// Missing files that a message names.
 const MAX_NAMED_FILES: usize = 5;
 
@@ -69,7 +67,9 @@ pub(super) async fn finish(
         }
     }
     match Box::pin(apply(stores, publication, &tables, Applier::Other)).await {
-        Err(error) if error.code() == INCOMPLETE => tracing::error!(error.code = INCOMPLETE, "{error}"),
+        Err(error) if error.kind() == ErrorCode::PublishIncomplete => {
+            tracing::error!(error.code = ErrorCode::PublishIncomplete.name(), "{error}")
+        }
         outcome => drop(outcome?),
     }
     for table in &tables {
@@ -82,7 +82,7 @@ pub(super) async fn finish(
 /// run that has committed them in this order and failed there, from which the next run goes on without a lost or doubled row.
 ///
 /// # Errors
-/// `data-quality` (code [`INCOMPLETE`]); else the store's class, and the next reader of a table that is left goes on.
+/// `data-quality` (code `publish-incomplete`); else the store's class, and the next reader of a table that is left goes on.
 pub(super) async fn apply(
     stores: &Arc<Stores>,
     publication: &PublicationId,
@@ -111,7 +111,7 @@ pub(super) async fn apply(
 }
 
 pub(super) fn incomplete(message: String) -> EngineError {
-    EngineError::new(ErrorClass::DataQuality, INCOMPLETE, message)
+    EngineError::new(ErrorClass::DataQuality, ErrorCode::PublishIncomplete, message)
 }
 
 /// The inner error says why the table cannot follow.
@@ -188,7 +188,7 @@ pub(super) async fn put_or_read(root: &dyn ObjectStore, version: i64, body: Byte
     loop {
         let error = match put(root, version, body.clone()).await {
             Put::Written => return Ok(None),
-            Put::Exists => EngineError::unavailable(codes::STORE, "the store neither takes an entry nor has one"),
+            Put::Exists => EngineError::unavailable(ErrorCode::Store, "the store neither takes an entry nor has one"),
             Put::Doubtful(error) => error,
         };
         if let Some(entry) = read(root, version).await? {

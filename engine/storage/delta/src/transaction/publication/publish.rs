@@ -5,24 +5,21 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::commit_gate::CommitGate;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_proto::{ErrorClass, point};
 use parking_lot::Mutex;
 
 use super::abort::AbortGuard;
-use super::apply::{Applier, INCOMPLETE, apply, incomplete};
+use super::apply::{Applier, apply, incomplete};
 use super::decision::Decision;
 use super::entries::{digest, prepare, restamped};
 use super::relocation::relative_path;
 use super::staged_table::{PublishedTable, StagedTable, conflict};
-use crate::log::entry::CONFLICT;
 use crate::log::marker::{Marker, PublicationId};
 use crate::snapshot::branching;
 use crate::transaction::commit::MayWrite;
 
-/// The code of a publication that is committed, and whose publisher could not write all entries.
-pub const PENDING: &str = "publish-pending";
 const TABLES_AT_ONCE: usize = 16;
 
 /// Staged commits that were found to fit their tables.
@@ -44,12 +41,12 @@ impl Publication {
         for outcome in stream::iter(checks).buffered(TABLES_AT_ONCE).collect::<Vec<_>>().await {
             match outcome {
                 Ok(table) => tables.push(table),
-                Err(error) if error.code() == CONFLICT => conflicts.push(error.0.message),
+                Err(error) if error.kind() == ErrorCode::DeltaConflict => conflicts.push(error.0.message),
                 Err(error) => return Err(error),
             }
         }
         if !conflicts.is_empty() {
-            return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, conflicts.join("; ")));
+            return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, conflicts.join("; ")));
         }
         let publication = Self { stores, tables };
         publication.check_cursors()?;
@@ -68,7 +65,7 @@ impl Publication {
     /// Makes all commits visible, or none. New tables are made first, and stay when it fails.
     ///
     /// # Errors
-    /// As [`Self::check`], and that of `may_write`: nothing is published. `unavailable` (code [`PENDING`]): all of it is.
+    /// As [`Self::check`], and that of `may_write`: nothing is published. `unavailable` (code `publish-pending`): all of it is.
     /// `data-quality` (code `publish-incomplete`). After the store's class all of it may be published, or none.
     pub async fn publish(mut self, may_write: MayWrite<'_>) -> Result<Vec<PublishedTable>> {
         let published = Box::pin(self.publish_entries(may_write)).await?;
@@ -116,7 +113,8 @@ impl Publication {
         };
         point::reached("publish-after-decision");
         let applied = Box::pin(apply(&self.stores, &publication, &tables, Applier::Publisher)).await;
-        let placements = applied.map_err(|error| if error.code() == INCOMPLETE { error } else { pending(&error) })?;
+        let placements = applied
+            .map_err(|error| if error.kind() == ErrorCode::PublishIncomplete { error } else { pending(&error) })?;
         guard.disarm();
         let stores = self.stores.clone();
         self.stores.beside(async move {
@@ -191,5 +189,5 @@ fn pending(cause: &EngineError) -> EngineError {
         "all tables are committed, so do not write their rows again; other programs see some of them only after Lake has read these, \
          because their logs cannot be written now: {cause}"
     );
-    EngineError::unavailable(PENDING, message)
+    EngineError::unavailable(ErrorCode::PublishPending, message)
 }

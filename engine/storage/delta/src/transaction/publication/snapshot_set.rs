@@ -4,15 +4,13 @@
 //! as in RAMP (Bailis et al., 2014), and needs no lock.
 
 use chrono::{DateTime, Utc};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use tokio::sync::Mutex;
 
 use super::entries::published_key;
 use crate::snapshot::table::{DeltaTable, Snapshot};
 
-/// The code of a reader whose tables no longer have one version each that fits the others. Opening them again helps.
-pub const RACE: &str = "publish-race";
 /// How far the clock of a store may be behind ours. A table whose checkpoint is younger costs a replay of its transactions.
 const CLOCK_MARGIN_MS: i64 = 5_000;
 
@@ -39,7 +37,7 @@ impl SnapshotSet {
     /// Adds a table, at the nearest version that has the same publications as the tables before it.
     ///
     /// # Errors
-    /// `conflict` (code [`RACE`]) when there is no such version; the store's class.
+    /// `conflict` (code `publish-race`) when there is no such version; the store's class.
     pub async fn admit(&self, mut table: Snapshot) -> Result<Snapshot> {
         let mut tables = self.tables.lock().await;
         let others: Vec<&Snapshot> = tables.iter().filter(|other| other.location() != table.location()).collect();
@@ -104,5 +102,5 @@ fn torn(table: &Snapshot) -> EngineError {
         "could not serialize access, because table '{}' was published with different tables while they were opened: run it again",
         table.location()
     );
-    EngineError::new(ErrorClass::Conflict, RACE, message)
+    EngineError::new(ErrorClass::Conflict, ErrorCode::PublishRace, message)
 }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::{StagedLog, Stores};
 use lake_proto::ErrorClass;
 use serde_json::Value;
@@ -16,11 +16,10 @@ use super::decision::{PreparedTable, damaged};
 use super::entries::TABLE_ID;
 use super::lock::Lock;
 use super::rebase::{Placement, ReadCondition, obstacle};
-use crate::log::entry::{CONFLICT, Entry, parse, read};
+use crate::log::entry::{Entry, parse, read};
 use crate::log::position::Position;
 use crate::snapshot::branching::{self, BranchWrite};
 use crate::snapshot::table::{DeltaTable, Snapshot};
-use crate::snapshot::versions::NO_FILES;
 use crate::transaction::checkpoint::{checkpoint_if_due, wants_checkpoint};
 use crate::transaction::commit::MayWrite;
 use crate::transaction::{iceberg, receipts};
@@ -122,7 +121,7 @@ impl StagedTable {
             self.location(),
             missing.join(", ")
         );
-        Err(EngineError::not_found(NO_FILES, message))
+        Err(EngineError::not_found(ErrorCode::FilesGone, message))
     }
 
     /// Whether the table is there.
@@ -228,5 +227,9 @@ impl StagedTable {
 }
 
 pub(super) fn conflict(location: &Url, why: &str) -> EngineError {
-    EngineError::new(ErrorClass::Conflict, CONFLICT, format!("table '{location}' cannot be published, because {why}"))
+    EngineError::new(
+        ErrorClass::Conflict,
+        ErrorCode::DeltaConflict,
+        format!("table '{location}' cannot be published, because {why}"),
+    )
 }

@@ -19,7 +19,7 @@ use self::hooks::{Fault, interrupted};
 use super::*;
 use crate::tests::{Lake, lake};
 use crate::transaction::newest;
-use crate::{CONFLICT, Change, CommitRequest, DeltaTable, NewTable, Snapshot, checkpoint_if_due, commit};
+use crate::{Change, CommitRequest, DeltaTable, NewTable, Snapshot, checkpoint_if_due, commit};
 
 async fn open_or_create(lake: &Lake, stores: &Arc<Stores>, table: &str) -> Snapshot {
     let schema = Arc::new(Schema::new(vec![Field::new("n", DataType::Int64, true)]));
@@ -142,7 +142,7 @@ async fn a_conflict_names_each_of_its_tables_and_writes_nothing() {
     write_foreign(&lake.path("a"), &[add("theirs")]);
     write_foreign(&lake.path("b"), &[remove("old")]);
     let error = publish(&staging).await.unwrap_err();
-    assert_eq!(error.code(), CONFLICT);
+    assert_eq!(error.code(), "delta-conflict");
     assert!(error.to_string().contains("/a'") && error.to_string().contains("/b'"), "{error}");
     assert_eq!((lake.open("a").await.version(), lake.open("b").await.version()), (2, 2));
 }
@@ -159,7 +159,7 @@ async fn a_staged_file_that_another_program_has_cleaned_up_refuses_the_publicati
 #[tokio::test]
 async fn a_cursor_follows_its_table_past_commits_without_rows_and_is_refused_past_others() {
     for (theirs, expected) in
-        [(json!({"txn": {"appId": "other", "version": 1}}), Ok(4)), (add("theirs"), Err(CONFLICT))]
+        [(json!({"txn": {"appId": "other", "version": 1}}), Ok(4)), (add("theirs"), Err("delta-conflict"))]
     {
         let (lake, staging) = (lake(1), Arc::new(Stores::default()).staging());
         write(&lake, &lake.stores, "a", Change::append(), "old").await.unwrap();
@@ -201,7 +201,7 @@ async fn a_writer_aborts_a_publisher_that_stands_still_and_that_publishes_nothin
     };
     let faults = vec![(RECORD, Fault::Meanwhile(Box::pin(plain)))];
     let error = interrupted(&staging, &lake.location("a"), faults, publish(&staging)).await.unwrap().unwrap_err();
-    assert_eq!(error.code(), CONFLICT);
+    assert_eq!(error.code(), "delta-conflict");
     assert_eq!(
         (files(&lake, &lake.stores, "a").await, files(&lake, &lake.stores, "b").await.len()),
         (vec!["old".into()], 2)
@@ -214,7 +214,7 @@ async fn a_foreign_delete_after_the_decision_is_an_error_that_names_the_table() 
     let path = lake.path("b");
     let faults = vec![(RECORD + 1, Fault::Meanwhile(Box::pin(async move { write_foreign(&path, &[remove("old")]) })))];
     let error = interrupted(&staging, &lake.location("a"), faults, publish(&staging)).await.unwrap().unwrap_err();
-    assert_eq!((error.class(), error.code()), (ErrorClass::DataQuality, INCOMPLETE));
+    assert_eq!((error.class(), error.code()), (ErrorClass::DataQuality, "publish-incomplete"));
     assert!(error.to_string().contains("/b were not"), "{error}");
     write(&lake, &lake.stores, "b", Change::append(), "later").await.unwrap();
     let set = SnapshotSet::default();

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::snapshot::branching;
 use lake_engine_delta::{DeltaTable, Snapshot, Wanted, as_it_was};
 use lake_engine_stores::branch::Branch;
@@ -240,7 +240,7 @@ async fn open(warehouse: &Warehouse, table: &str, location: Option<&Url>) -> Res
 }
 
 fn no_table(table: &str) -> EngineError {
-    EngineError::not_found("table", format!("neither production nor the branch has a table '{table}'"))
+    EngineError::not_found(ErrorCode::Table, format!("neither production nor the branch has a table '{table}'"))
 }
 
 impl fmt::Display for BranchDiff {

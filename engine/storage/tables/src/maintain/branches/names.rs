@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{CONFLICT, DeltaTable, written_since};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_delta::{DeltaTable, written_since};
 use lake_engine_stores::branch::Branch;
 use lake_proto::ErrorClass;
 use url::Url;
@@ -64,6 +64,6 @@ pub(super) async fn check_no_table_is_lost(
     if conflicts.is_empty() {
         Ok(())
     } else {
-        Err(EngineError::new(ErrorClass::Conflict, CONFLICT, conflicts.join("; ")))
+        Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, conflicts.join("; ")))
     }
 }

@@ -3,11 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::CONFLICT;
-use lake_engine_delta::transaction::publication::{
-    INCOMPLETE, PENDING, Publication, has_reached_production, is_published, stage_branch,
-};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_delta::transaction::publication::{Publication, has_reached_production, is_published, stage_branch};
 use lake_engine_stores::branch::{Branch, Seal};
 use lake_job::BranchName;
 use lake_proto::visible::one_line;
@@ -131,11 +128,11 @@ async fn finish_notes(branch: &Arc<Branch>) -> Result<()> {
 
 fn may_have_published(error: &EngineError) -> bool {
     matches!(error.class(), ErrorClass::Unavailable | ErrorClass::Internal)
-        || [INCOMPLETE, PENDING].contains(&error.code())
+        || matches!(error.kind(), ErrorCode::PublishIncomplete | ErrorCode::PublishPending)
 }
 
 fn refusal(error: EngineError) -> EngineError {
-    if error.code() != CONFLICT {
+    if error.kind() != ErrorCode::DeltaConflict {
         return error;
     }
     let message = format!("nothing was published: {error}; repeat the work on a new branch, or in production");

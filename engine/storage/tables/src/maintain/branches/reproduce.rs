@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use chrono::NaiveDateTime;
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::snapshot::ledger::{describe_in_full, log_of};
 use lake_engine_delta::{DeltaTable, Snapshot, Wanted, as_it_was, reads_of, written_since};
 use lake_engine_stores::branch::{Base, Branch};
@@ -126,8 +126,8 @@ pub async fn fork_at_run(
     for (location, version) in &base.versions {
         let opened = async {
             let table = DeltaTable::open(&tables.stores, location).await?;
-            let table =
-                table.ok_or_else(|| EngineError::not_found("table", format!("table '{location}' was removed")))?;
+            let table = table
+                .ok_or_else(|| EngineError::not_found(ErrorCode::Table, format!("table '{location}' was removed")))?;
             as_it_was(&table, Wanted::Version(*version)).await
         };
         match Box::pin(opened).await {

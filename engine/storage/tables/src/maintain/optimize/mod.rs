@@ -26,7 +26,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::union::UnionExec;
 use datafusion::prelude::SessionContext;
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::log::files::FileKey;
 use lake_engine_delta::log::partition_zone::has_local_value;
 use lake_engine_delta::log::stats;
@@ -35,8 +35,8 @@ use lake_engine_delta::transaction::commit::MayWrite;
 use lake_engine_delta::transaction::replace::parse_predicate;
 use lake_engine_delta::write::clustered::positions;
 use lake_engine_delta::{
-    CONFLICT, Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, LiveFile, Removes, Size, Snapshot,
-    WriteSpec, Written, checkpoint_if_due, commit_while, plan_write,
+    Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, LiveFile, Removes, Size, Snapshot, WriteSpec,
+    Written, checkpoint_if_due, commit_while, plan_write,
 };
 use lake_engine_session::planning::estimated_scan_bytes;
 use lake_engine_session::runner::local::LocalRunner;
@@ -124,7 +124,7 @@ async fn optimize_by(
             "rows of a job are on their way into table '{}', and refer to its files: run the job again first",
             table.location()
         );
-        return Err(EngineError::new(ErrorClass::Conflict, CONFLICT, message).into());
+        return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message).into());
     }
     let stores = table.stores().clone();
     let mut condition_text = None;
@@ -243,7 +243,7 @@ pub async fn compact(table: Snapshot, wanted: &Wanted, place: &Place<'_>) -> Res
             break;
         }
         let newest = DeltaTable::open(table.stores(), table.location()).await?;
-        table = newest.ok_or_else(|| EngineError::not_found("table", "the table was removed"))?;
+        table = newest.ok_or_else(|| EngineError::not_found(ErrorCode::Table, "the table was removed"))?;
         done.files_left += keep_live(&table, &mut open).await?;
         if let Some(report) = wanted.report {
             report(files - count(&open), files);

@@ -78,7 +78,7 @@ async fn a_merge_of_files_yields_to_whatever_changed_them_and_no_row_comes_back(
     assert_eq!(summary(&lake, &lake.open("t").await).await, ["a|10|55", "b|10|55", "c|10|55"]);
     // Another one that began at the same time, and one that began before all rows were replaced.
     let error = late(&lake, &base).await.unwrap_err();
-    assert_eq!((error.class(), error.code()), (ErrorClass::Conflict, CONFLICT));
+    assert_eq!((error.class(), error.code()), (ErrorClass::Conflict, "delta-conflict"));
     let base = lake.open("t").await;
     lake.put("t", Change::overwrite(), 4, &rows("d", 1, 2)).await;
     assert_eq!(late(&lake, &base).await.unwrap_err().class(), ErrorClass::Conflict);

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use chrono::Utc;
 use futures::{StreamExt, TryStreamExt};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::log::listing::Log;
 use lake_engine_delta::snapshot::ledger::log_of;
 use lake_engine_delta::snapshot::{branching, pins};
@@ -119,7 +119,7 @@ async fn clean(table: &Snapshot, others: &Others, options: VacuumOptions) -> Res
     let log = log_of(table).await?;
     // Opened after the log was listed, so that it knows all commits there.
     let table = DeltaTable::open(table.stores(), table.location()).await?;
-    let table = &table.ok_or_else(|| EngineError::not_found("table", "the table was removed"))?;
+    let table = &table.ok_or_else(|| EngineError::not_found(ErrorCode::Table, "the table was removed"))?;
     if retention < safe && !options.allow_loss {
         let trial = VacuumOptions { dry_run: true, ..options };
         let kept = sweep(table, &log, others, ages(safe), trial).await?;

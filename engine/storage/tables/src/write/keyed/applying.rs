@@ -9,7 +9,7 @@ use datafusion::logical_expr::{Expr, ident, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::filter::FilterExecBuilder;
 use datafusion::prelude::{DataFrame, JoinType};
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::log::partition_zone::with_offsets;
 use lake_engine_delta::log::stats;
 use lake_engine_delta::{
@@ -73,7 +73,11 @@ impl<R: Rule> Applying<'_, R> {
             let message = format!(
                 "{found}, and missing = \"{missing}\" would {effect} table {name}; this step committed nothing; {remedy}"
             );
-            return Err(self.mode.located(EngineError::new(ErrorClass::DataQuality, "empty-snapshot", message)));
+            return Err(self.mode.located(EngineError::new(
+                ErrorClass::DataQuality,
+                ErrorCode::EmptySnapshot,
+                message,
+            )));
         }
         let deletions = self.deletions().await?;
         let remembered: Vec<String> = deletions.iter().map(|_| deleted::id()).collect();

@@ -26,7 +26,7 @@ use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, ident, lit};
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result, places};
+use lake_engine_base::{EngineError, ErrorCode, Result, places};
 use lake_engine_delta::{Change, Check, CheckKind, Snapshot, WriteSpec, Written, as_in_table};
 use lake_engine_keyed::decision::{ABSENT, Outcome, Plan};
 use lake_engine_keyed::exec::Decisions;
@@ -286,7 +286,7 @@ impl<R: Rule> ByKeys<'_, R> {
              with a condition in the query, because no expectation checks them{matching}",
             counted(found, "row")
         );
-        Err(self.located(EngineError::new(ErrorClass::DataQuality, "merge-null", message)))
+        Err(self.located(EngineError::new(ErrorClass::DataQuality, ErrorCode::MergeNull, message)))
     }
 }
 

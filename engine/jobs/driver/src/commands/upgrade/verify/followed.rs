@@ -11,7 +11,7 @@ use arrow::datatypes::FieldRef;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ident, lit, try_cast};
 use datafusion::prelude::DataFrame;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_connectors::source::stream::position_id;
 use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_postgres::wal;
@@ -108,7 +108,7 @@ impl Follower<'_> {
         let session = planning.session(local_config(1))?;
         let inputs = match Box::pin(register(planning, table, &session, target, Needed::Rows)).await {
             Ok(inputs) if inputs.recopied.is_none() => inputs,
-            Err(error) if error.code() != "source-drift" && !wal::NOT_APPLIED.contains(&error.code()) => {
+            Err(error) if error.kind() != ErrorCode::SourceDrift && !wal::NOT_APPLIED.contains(&error.kind()) => {
                 return Err(error);
             }
             Ok(_) | Err(_) => return Ok(None),

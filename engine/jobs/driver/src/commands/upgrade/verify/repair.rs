@@ -6,7 +6,7 @@ use std::sync::Arc;
 use datafusion::logical_expr::lit;
 use datafusion::prelude::{DataFrame, SessionContext};
 use lake_engine_base::malformed::Malformed;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{CommitRequest, Written, commit_while};
 use lake_engine_session::planning::{self, physical_plan};
 use lake_engine_tables::write::target::{self, Destination};
@@ -33,7 +33,7 @@ impl Follower<'_> {
             Some(found) => Box::pin(self.merge(&run, found)).await.map(|()| "the rows that differ were written"),
             None => Box::pin(self.copy(&run)).await.map(|()| "the table was copied again"),
         };
-        if !outcome.as_ref().is_err_and(|error| error.code() == "merge-duplicate-target") {
+        if !outcome.as_ref().is_err_and(|error| error.kind() == ErrorCode::MergeDuplicateTarget) {
             return outcome;
         }
         run.pipeline.runs_unchanged = true;

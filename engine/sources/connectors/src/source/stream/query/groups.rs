@@ -17,7 +17,7 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{
     Aggregate, Expr, ExprSchemable, LogicalPlan, LogicalPlanBuilder, Projection, TableScan, lit,
 };
-use lake_engine_base::{EngineError, Result, places};
+use lake_engine_base::{EngineError, ErrorCode, Result, places};
 use lake_engine_sql::spark;
 use lake_job::{Merge, NullKeys, OnChange, Table, WriteMode, change};
 
@@ -59,11 +59,11 @@ pub(super) fn by_groups(
     };
     let Some(keys) = groups_of(query, aggregate, &keyed.keys) else {
         let message = "the query groups rows, so 'keys' must name the columns of GROUP BY, all of them and no others";
-        return Err(places::at(Some(&keyed.origin), EngineError::invalid("incremental-query", message)));
+        return Err(places::at(Some(&keyed.origin), EngineError::invalid(ErrorCode::IncrementalQuery, message)));
     };
     if keyed.sequence_by.iter().any(|by| by != change::SEQUENCE) {
         let message = "the query groups changed rows, whose groups are made anew as a whole: leave out 'sequence_by'";
-        return Err(places::at(Some(&keyed.origin), EngineError::invalid("incremental-query", message)));
+        return Err(places::at(Some(&keyed.origin), EngineError::invalid(ErrorCode::IncrementalQuery, message)));
     }
     let grouping = Grouping { query, aggregate, whole, keys, null_keys: keyed.null_keys };
     let anew = grouping.anew()?;

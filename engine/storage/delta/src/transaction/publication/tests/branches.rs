@@ -85,7 +85,7 @@ async fn history(below: &mut dyn FnMut(usize) -> usize) -> &'static str {
     drop(interrupted(&stores, &lake.location("a"), faults, publish_branch(&lake, &stores)).await);
     let outcome = Box::pin(publish_branch(&lake, &Arc::default())).await;
     let conflicts = model.values().any(|table| !table.theirs.is_empty() && (table.is_new || table.is_overwritten));
-    assert_eq!(outcome.as_ref().err().map(|error| error.code()), conflicts.then_some(CONFLICT), "{outcome:?}");
+    assert_eq!(outcome.as_ref().err().map(|error| error.code()), conflicts.then_some("delta-conflict"), "{outcome:?}");
     for (name, table) in &model {
         let published = table.on_branch.as_ref().filter(|_| !conflicts).map(|own| own | &table.theirs);
         let seen = files(&lake, &lake.stores, name).await;
@@ -144,9 +144,9 @@ async fn a_writer_that_has_seen_production_behind_the_fork_conflicts() {
     // Another writer had read the log before `later`, and forks now.
     let other = branch(&lake, &Arc::default()).await;
     other.ensure_fork(&lake.location("a"), 2, Some(seen.id())).await.unwrap();
-    assert_eq!(commit(&stores, &seen, request(1)).await.unwrap_err().code(), CONFLICT);
+    assert_eq!(commit(&stores, &seen, request(1)).await.unwrap_err().code(), "delta-conflict");
     write(&lake, &other.stores(), "a", Change::append(), "ours").await.unwrap();
-    assert_eq!(commit(&stores, &seen, request(2)).await.unwrap_err().code(), CONFLICT);
+    assert_eq!(commit(&stores, &seen, request(2)).await.unwrap_err().code(), "delta-conflict");
 }
 
 #[tokio::test]

@@ -71,7 +71,7 @@ impl Simulation {
         assert!(is_published || !in_logs.values().flatten().any(is_ours), "other programs have seen staged files");
         self.outcomes.insert(match outcome {
             Some(Ok(_)) if is_published => "published",
-            Some(Err(error)) if error.code() == CONFLICT && !is_published => "refused",
+            Some(Err(error)) if error.code() == "delta-conflict" && !is_published => "refused",
             None if is_published => "crashed and published",
             None => "crashed without effect",
             Some(outcome) => panic!("publication {number} has given {outcome:?}, and the tables have {seen:?}"),
