@@ -6,7 +6,7 @@
 
 macro_rules! error_codes {
     ($($(#[$about:meta])* $code:ident = $name:literal,)+) => {
-        /// The code of a fault, to match on. `docs/errors.md` has the cause and remedy of each.
+        /// A fault, to match on. `docs/errors.md` has the cause and remedy of each.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub enum ErrorCode {
             $(#[doc = concat!("`", $name, "`.")] $(#[$about])* $code,)+
@@ -35,7 +35,7 @@ macro_rules! error_codes {
 
 error_codes! {
     AnswerRows = "answer-rows",
-    /// Code of a data file whose bytes are not what its format says.
+    /// A data file whose bytes are not what its format says.
     BadFile = "bad-file",
     BadRecord = "bad-record",
     Ballista = "ballista",
@@ -46,22 +46,23 @@ error_codes! {
     CommitLost = "commit-lost",
     Constraint = "constraint",
     Contract = "contract",
-    /// The code of a commit that does not stand after others have written the table.
+    /// A commit that does not stand after others have written the table.
     DeltaConflict = "delta-conflict",
-    /// The code of a table that cannot be created; with class `conflict`, because others have created another one there.
+    /// A table that cannot be created; with class `conflict`, because others have created another one there.
     DeltaCreate = "delta-create",
-    /// The code of a run whose job has written the table with a later number.
+    /// A run whose job has written the table with a later number.
     DeltaOvertaken = "delta-overtaken",
     /// `resource`: a disk has no room. The scheduler excludes the worker for a while.
     DiskFull = "disk-full",
     EmptySnapshot = "empty-snapshot",
     Engine = "engine",
-    /// The code of a step whose rows an expectation refuses.
+    /// A step whose rows an expectation refuses.
     Expectation = "expectation",
-    /// Code of new rows of which another run has sent some meanwhile. None of them is sent.
+    /// New rows of which another run has sent some meanwhile. None of them is sent.
     ExportRaced = "export-raced",
     FileRewritten = "file-rewritten",
-    /// The code of a version whose files are gone.
+    FileType = "file-type",
+    /// A version whose files are gone.
     FilesGone = "files-gone",
     HistoryGone = "history-gone",
     HttpIncomplete = "http-incomplete",
@@ -83,11 +84,11 @@ error_codes! {
     OutputFile = "output-file",
     PartitionMismatch = "partition-mismatch",
     PlainCall = "plain-call",
-    /// The code of a publication that another program has kept from reaching all of its tables.
+    /// A publication that another program has kept from reaching all of its tables.
     PublishIncomplete = "publish-incomplete",
-    /// The code of a publication that is committed, and whose publisher could not write all entries.
+    /// A publication that is committed, and whose publisher could not write all entries.
     PublishPending = "publish-pending",
-    /// The code of a reader whose tables no longer have one version each that fits the others. Opening them again helps.
+    /// A reader whose tables no longer have one version each that fits the others. Opening them again helps.
     PublishRace = "publish-race",
     PythonException = "python-exception",
     PythonWorker = "python-worker",
@@ -113,7 +114,7 @@ error_codes! {
     SourceDrift = "source-drift",
     SourceFiles = "source-files",
     SourceGap = "source-gap",
-    /// Code of a lock that another session does not give back.
+    /// A lock that another session does not give back.
     SourceLocked = "source-locked",
     SourceQuery = "source-query",
     SourceSchema = "source-schema",
@@ -121,15 +122,15 @@ error_codes! {
     SourceSlotMissing = "source-slot-missing",
     SourceTopic = "source-topic",
     SourceTruncated = "source-truncated",
-    /// The code of a database or of brokers that do not answer.
+    /// A database or of brokers that do not answer.
     SourceUnavailable = "source-unavailable",
-    /// The code of errors about values without counterpart.
+    /// Errors about values without counterpart.
     SourceValue = "source-value",
     SparkUnsupported = "spark-unsupported",
     SqlPlan = "sql-plan",
     SqlRuntime = "sql-runtime",
     SqlSyntax = "sql-syntax",
-    /// The code of a query that is beyond a limit.
+    /// A query that is beyond a limit.
     SqlTooLarge = "sql-too-large",
     SqlUnsupported = "sql-unsupported",
     Stale = "stale",
@@ -140,15 +141,15 @@ error_codes! {
     StoreUnsafe = "store-unsafe",
     Table = "table",
     TableExists = "table-exists",
-    /// The code of a table that was restored to a version that the log does not have.
+    /// A table that was restored to a version that the log does not have.
     TableRestored = "table-restored",
-    /// The code of a version that a table does not have, or not any more.
+    /// A version that a table does not have, or not any more.
     TableVersion = "table-version",
     TaskPanic = "task-panic",
     TimeZone = "time-zone",
     /// `resource`: a run passed `job.timeout`. Another launch of its driver has no time left, so there is none.
     Timeout = "timeout",
-    /// The code of a server that answers a handshake with something else.
+    /// A server that answers a handshake with something else.
     Tls = "tls",
     TokenExpired = "token-expired",
     TokenFile = "token-file",
@@ -164,7 +165,7 @@ error_codes! {
     /// `resource`: a task lost as many workers as it may. Another launch of its driver would take down more, so there is
     /// none.
     WorkerLosses = "worker-losses",
-    /// The code of a launch whose worker was lost without notice.
+    /// A launch whose worker was lost without notice.
     WorkerLost = "worker-lost",
     /// `unavailable`: the worker ends. It gets no more tasks, and the failure does not count against the task.
     WorkerStopping = "worker-stopping",

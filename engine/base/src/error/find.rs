@@ -203,7 +203,8 @@ pub(super) fn classify_store(error: &object_store::Error) -> EngineError {
         }
         Store::InvalidPath { .. } | Store::UnknownConfigurationKey { .. } => (ErrorClass::InvalidJob, "object-path"),
         _ => {
-            return find_refusal(error).unwrap_or_else(|| EngineError::unavailable(ErrorCode::Store, error.to_string()));
+            return find_refusal(error)
+                .unwrap_or_else(|| EngineError::unavailable(ErrorCode::Store, error.to_string()));
         }
     };
     EngineError::new(class, code, error.to_string())

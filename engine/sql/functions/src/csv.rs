@@ -12,7 +12,7 @@ use lake_engine_base::sql_type::sql_type;
 use super::arguments::{Kind, takes};
 use super::call::{Call, range};
 use super::ddl;
-use super::formats::{call_options, report_malformed};
+use super::formats::{call_error, call_options, report_malformed};
 use super::function::{function, gives};
 use super::json::{gives_schema, takes_schema};
 use super::records::scalars::ScalarParser;
@@ -57,7 +57,7 @@ fn from_csv(call: &Call<'_>) -> Result<ArrayRef> {
             continue;
         }
         let cells = records.iter().map(|record| values.value(buffer.get(record.clone().nth(width)?)?.into()));
-        columns.push(scalars.column(field.data_type(), cells, &mut malformed)?);
+        columns.push(scalars.column(field.data_type(), cells, &mut malformed).map_err(call_error)?);
         width += 1;
     }
     malformed.extend(records.iter().enumerate().filter(|(_, record)| record.len() != width).map(|(row, _)| row));
@@ -103,10 +103,14 @@ fn to_csv(call: &Call<'_>) -> Result<ArrayRef> {
     })
 }
 
-/// Readers refuse a separator with an unknown escape. Calls take it as it is written, as release 0.2.0 promises.
+/// Readers refuse a separator with an unknown escape. Calls take it as it is written, because docs/compatibility.md
+/// keeps it accepted.
 fn csv_options(call: &Call<'_>, index: usize) -> Result<Options> {
     let mut options = call_options(call, index, OPTIONS)?;
     if let (Err(_), Some(separator)) = (options.delimiter(), options.get("sep").or(options.get("delimiter"))) {
+        if separator.is_empty() {
+            return exec_err!("the separator of CSV is empty");
+        }
         let escaped = separator.replace('\\', "\\\\");
         options.set("sep", &escaped);
     }

@@ -6,13 +6,15 @@ use arrow::array::{Array, ArrayRef, AsArray, StructArray};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use datafusion::common::exec_err;
-use datafusion::error::Result;
+use datafusion::error::{DataFusionError, Result};
 use lake_engine_base::zone::Zone;
+use lake_engine_base::{EngineError, ErrorCode};
 
 use super::call::{Call, range};
 use crate::records::Options;
 
-/// Readers refuse a flag that is neither true nor false. Calls take these as false, as release 0.2.0 promises.
+/// Readers refuse a flag that is neither true nor false. Calls take these as false, because docs/compatibility.md
+/// keeps them accepted.
 const LENIENT_FLAGS: &str = "allowNumericLeadingZeros allowUnquotedFieldNames ignoreLeadingWhiteSpace ignoreTrailingWhiteSpace \
                              prefersDecimal primitivesAsString";
 
@@ -57,6 +59,11 @@ pub(super) fn report_malformed(
         *column = cast(&call.cut_texts(malformed), column.data_type())?;
     }
     Ok(Arc::new(StructArray::try_new_with_length(fields, columns, nulls, call.rows)?))
+}
+
+/// An error of the record parsers, with the code that a call has for it.
+pub(super) fn call_error(error: EngineError) -> DataFusionError {
+    if error.kind() == ErrorCode::FileType { DataFusionError::NotImplemented(error.to_string()) } else { error.into() }
 }
 
 fn parse_options(maps: &ArrayRef, known: &str) -> Result<Options> {

@@ -3,7 +3,7 @@
 use arrow::datatypes::{DataType, Schema};
 use encoding_rs::Encoding;
 use lake_engine_base::sql_type::sql_type;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use serde::{Deserialize, Serialize};
 
 use super::Options;
@@ -54,7 +54,7 @@ impl Format {
         let remedy = if self == Self::Text { "use a single string column" } else { "use JSON or Parquet" };
         let (name, kind) = (field.name(), sql_type(field.data_type()));
         let message = format!("{} files cannot hold column '{name}' of type {kind}: {remedy}", self.name());
-        Err(EngineError::invalid("file-type", message))
+        Err(EngineError::invalid(ErrorCode::FileType, message))
     }
 }
 

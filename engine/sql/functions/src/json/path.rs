@@ -90,7 +90,7 @@ pub(super) fn field_name(index: usize) -> String {
 }
 
 /// JSON as Spark writes it again: without blanks between its parts, and with numbers as Java has them.
-pub(super) fn write_compact(value: &str, text: &mut String) {
+pub(crate) fn write_compact(value: &str, text: &mut String) {
     json::write_compact(value, text, |number, text| {
         let _ = write_number(number, text);
     });

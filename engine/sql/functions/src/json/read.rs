@@ -8,7 +8,7 @@ use datafusion::error::Result;
 use serde_json::Value;
 
 use crate::call::Call;
-use crate::formats::{call_options, report_malformed};
+use crate::formats::{call_error, call_options, report_malformed};
 use crate::records::{DecodedJson, JsonDecoder, JsonInference, JsonOrigin, Options};
 use crate::{ddl, variant_type};
 
@@ -24,7 +24,7 @@ pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
     let strings = call.texts(0)?;
     let records: Vec<_> =
         (0..call.rows).map(|row| strings.get(row).filter(|json| !decoder.syntax.is_blank(json))).collect();
-    let DecodedJson { mut values, mut malformed } = decoder.decode(&records, call.gives())?;
+    let DecodedJson { mut values, mut malformed } = decoder.decode(&records, call.gives()).map_err(call_error)?;
     if let Some(rows) =
         values.as_struct_opt().filter(|rows| rows.null_count() > 0 && *rows.data_type() != variant_type())
     {
@@ -51,5 +51,5 @@ pub(super) fn schema_of_json(call: &Call<'_>) -> Result<ArrayRef> {
 pub(crate) fn from_values(values: &[Option<Value>], data_type: &DataType, options: &Options) -> Result<ArrayRef> {
     let written: Vec<Option<String>> = values.iter().map(|value| value.as_ref().map(Value::to_string)).collect();
     let records: Vec<Option<&str>> = written.iter().map(Option::as_deref).collect();
-    Ok(JsonDecoder::new(options, JsonOrigin::Conversion)?.decode(&records, data_type)?.values)
+    Ok(JsonDecoder::new(options, JsonOrigin::Conversion)?.decode(&records, data_type).map_err(call_error)?.values)
 }

@@ -11,7 +11,7 @@ use datafusion::error::Result;
 
 use crate::call::{Call, range};
 use crate::formats::call_options;
-use crate::records::TimeWriter;
+use crate::records::{Options, TimeWriter};
 use crate::variant::{Variants, variant_type};
 
 struct Formats {
@@ -25,7 +25,7 @@ type Write<'a> = Box<dyn Fn(usize, &mut String) -> Result<()> + 'a>;
 
 /// Values as JSON with all of their fields.
 pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> {
-    let formats = Formats { times: TimeWriter::new(&Options::default())?, keeps_nulls: true };
+    let formats = Formats { times: TimeWriter::new(&call_options(call, call.len(), "")?)?, keeps_nulls: true };
     let write = writer(values, &formats)?;
     let texts =
         call.write_texts(|row, text| if values.is_null(row) { Ok(None) } else { write(row, text).map(Some) })?;

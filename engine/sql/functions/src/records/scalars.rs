@@ -12,7 +12,7 @@ use arrow::datatypes::{
 };
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::time_of;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_kernels::numerals::rounded_decimal;
 
 use super::{Options, TimeParser, types};
@@ -28,6 +28,8 @@ pub struct ScalarParser {
 }
 
 impl ScalarParser {
+    /// # Errors
+    /// `invalid-job` for an option with an invalid value.
     pub fn new(options: &Options) -> Result<Self> {
         let non_numbers = [("nanValue", "NaN"), ("positiveInf", "Inf"), ("negativeInf", "-Inf")]
             .map(|(name, default)| (options.get(name).unwrap_or(default).to_owned(), default));
@@ -80,7 +82,7 @@ impl ScalarParser {
             }
             other => {
                 let message = format!("{} is not read from text: declare a string, and cast it", sql_type(other));
-                return Err(EngineError::invalid("file-type", message));
+                return Err(EngineError::invalid(ErrorCode::FileType, message));
             }
         })
     }

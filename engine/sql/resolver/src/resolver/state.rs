@@ -9,10 +9,10 @@ use datafusion::common::{Diagnostic, Location, Span, TableReference};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::session_state::SessionState;
 use datafusion::logical_expr::{Expr, ExprSchemable, Subquery, TableSource};
-use lake_engine_base::EngineError;
 use lake_engine_base::cancellation::checkpoint;
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::plan_limits::{MAX_EXPRESSIONS, PlanSize, check_count, oversized_type};
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_unnest::shared_rows::SharedId;
 use lake_syntax::{NodeId, Origin, PlanId, Position, Tree};
 
@@ -139,7 +139,7 @@ impl<'a> Resolver<'a> {
 
     /// The refusal of a query that passes a limit at this node.
     pub(super) fn too_large(&self, at: impl Into<NodeId>, message: String) -> DataFusionError {
-        self.locate(at.into(), "sql-too-large", message)
+        self.locate(at.into(), ErrorCode::SqlTooLarge.name(), message)
     }
 
     /// Counts new expressions, and ends a query that is too large or was cancelled.

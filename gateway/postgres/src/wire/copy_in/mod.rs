@@ -136,7 +136,10 @@ fn batches(
                 Some(Some(bytes)) => reader.push(&bytes),
                 Some(None) => reader.finish(),
                 None => {
-                    return Err(EngineError::invalid(ErrorCode::SqlRuntime, "the client has not sent all rows of COPY"));
+                    return Err(EngineError::invalid(
+                        ErrorCode::SqlRuntime,
+                        "the client has not sent all rows of COPY",
+                    ));
                 }
             }
         }

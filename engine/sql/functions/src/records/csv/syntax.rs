@@ -38,6 +38,8 @@ impl FieldBuffer {
 }
 
 impl CsvSyntax {
+    /// # Errors
+    /// `invalid-job` for an option with an invalid value.
     pub fn new(options: &Options) -> Result<Self> {
         let (quote, escape) = (options.character("quote", Some(b'"'))?, options.character("escape", Some(b'\\'))?);
         Ok(Self {

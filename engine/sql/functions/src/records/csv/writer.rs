@@ -21,6 +21,8 @@ pub struct CsvWriter {
 }
 
 impl CsvWriter {
+    /// # Errors
+    /// `invalid-job` for an option with an invalid value.
     pub fn new(options: &Options) -> Result<Self> {
         let character =
             |name: &str, default: u8| options.character(name, Some(default)).map(|byte| byte.map_or('\0', char::from));
