@@ -47,6 +47,7 @@ use super::record::View;
 use super::records::Stored;
 use super::settings::{ANSI, MAP_KEYS, Settings, TIME_ZONE};
 use super::streams::Queries;
+use crate::catalog_aliases::CatalogAliases;
 
 /// What a client may keep here for its data frames.
 const MOST_KEPT_BYTES: usize = 1 << 30;
@@ -100,6 +101,7 @@ pub(super) struct Client {
     pub(super) stream_views: Mutex<BTreeMap<String, Bytes>>,
     operations: Mutex<BTreeMap<String, Arc<Operation>>>,
     warnings: Mutex<Warnings>,
+    catalog_aliases: Mutex<CatalogAliases>,
     used: Mutex<Instant>,
     /// Whether its last plan came from Spark's client for Python.
     is_python: AtomicBool,
@@ -154,6 +156,7 @@ impl Client {
             stream_views: Mutex::default(),
             operations: Mutex::default(),
             warnings: Mutex::default(),
+            catalog_aliases: Mutex::default(),
             used: Mutex::new(Instant::now()),
             is_python: AtomicBool::new(false),
             ending: stopping.child_token(),

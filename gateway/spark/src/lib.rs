@@ -25,6 +25,7 @@ mod answers;
 mod buckets;
 mod caching;
 mod catalog;
+mod catalog_aliases;
 mod check;
 mod client;
 mod columns;

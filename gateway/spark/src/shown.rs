@@ -12,7 +12,7 @@ use lake_engine_delta::Snapshot;
 use lake_engine_iceberg::partition::HiddenField;
 use lake_engine_iceberg::properties::{COMPATIBILITY, has_metadata};
 use lake_engine_tables::catalog::{Objects, Outside};
-use lake_engine_warehouse::{Entry, EntryKind, string_type};
+use lake_engine_warehouse::{Entry, EntryKind, string_type, write_type};
 use lake_gateway_base::apart;
 use lake_gateway_base::schemas::{self, PUBLIC};
 use lake_job::TableName;
@@ -360,7 +360,7 @@ pub(super) async fn definition(client: &Client, parts: &[String]) -> Result<Rows
         format!(
             "\n  {} {}{required}{comment}",
             quote_name(field.name()),
-            column_type(field, Some(&table)).to_uppercase()
+            string_type(field, Some(&table)).map_or_else(|| write_type(field.data_type()), |name| name.to_uppercase())
         )
     };
     let columns: Vec<String> = columns.fields().iter().map(of_column).collect();

@@ -24,7 +24,22 @@ pub(super) fn type_name(data_type: &Bytes) -> Result<String, Fault> {
 /// A column of such a type.
 pub(super) fn column_definition(name: String, data_type: &Bytes) -> Result<ColumnDefinition, Fault> {
     let written = type_name(data_type)?;
-    Ok(ColumnDefinition::new(name, ColumnType::Tree(parse_data_type(&written).map_err(syntax_error)?, written)))
+    let mut parsed = parse_data_type(&written).map_err(syntax_error)?;
+    copy_field_options(data_type, &mut parsed)?;
+    Ok(ColumnDefinition::new(name, ColumnType::Tree(parsed, written)))
+}
+
+/// The name of a type lacks what its structs say about NULL, and their comments.
+fn copy_field_options(message: &Bytes, parsed: &mut lake_syntax::DataType) -> Result<(), Fault> {
+    let message: DataType = decode(message)?;
+    if let (Some(Kind::Struct(row)), lake_syntax::DataType::Struct(fields)) = (message.kind, parsed) {
+        for (sent, field) in row.fields.into_iter().zip(fields) {
+            field.is_nullable = sent.nullable;
+            field.metadata = sent.metadata;
+            copy_field_options(&sent.data_type.unwrap_or_default(), &mut field.data_type)?;
+        }
+    }
+    Ok(())
 }
 
 /// Its description has the types, formulas and format, because settings are held against these.

@@ -20,6 +20,10 @@ def test_materialized_and_the_limit_of_levels_on_the_postgresql_port(gateway, ta
         assert client.rows(query.format("NOT MATERIALIZED")) == [(3,)]
         with pytest.raises(psycopg.errors.DivisionByZero):
             client.rows(query.format("MATERIALIZED"))
+        correlated = "SELECT (WITH d AS MATERIALIZED (SELECT {} + g AS z) SELECT count(*) FROM d a JOIN d b USING (z)) FROM (VALUES (1)) v(g)"
+        assert client.rows(correlated.format("1")) == [(1,)]
+        with pytest.raises(psycopg.errors.FeatureNotSupported, match="MATERIALIZED, random"):
+            client.rows(correlated.format("random()"))
         endless = "WITH RECURSIVE r (n) AS MATERIALIZED (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT n FROM r"
         client.rows("SET lake.max_recursion_levels = 200")
         assert client.rows(f"{endless} LIMIT 2") == [(1,), (2,)]

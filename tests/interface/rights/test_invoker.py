@@ -24,3 +24,5 @@ def test_the_reader_needs_the_right_and_gets_the_policy_also_through_another_vie
         doors.flight(gateway, "root")("CREATE VIEW hr.older WITH (security_invoker = true) AS SELECT * FROM raw.pay")
         root.execute("ALTER VIEW hr.invoker AS SELECT id FROM raw.pay")
         assert [ann.execute(f"SELECT id FROM hr.{view}").fetchall() for view in ("older", "invoker")] == [[(1,)]] * 2
+        with pytest.raises(psycopg.Error, match='unrecognized parameter "security_invokr"'):
+            root.execute("CREATE VIEW hr.typo WITH (security_invokr = true) AS SELECT * FROM raw.pay")

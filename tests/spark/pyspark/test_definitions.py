@@ -7,8 +7,10 @@ from typing import Any
 import deltalake
 import pyarrow
 import pytest
+from delta.tables import DeltaTable
 from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import SparkSession
+from pyspark.sql.types import StructType
 
 
 def read_by_others(path: Path) -> Any:
@@ -163,3 +165,24 @@ def test_the_catalog_has_the_functions_that_sql_shows(spark: SparkSession) -> No
     with pytest.raises(PySparkException, match="give it another"):
         spark.udf.register("upper", str.upper)
     spark.sql("DROP SCHEMA tariffs CASCADE")
+
+
+def test_two_catalogues_cannot_name_one_table(spark):
+    spark.sql("CREATE SCHEMA prod.aliased")
+    spark.range(1).write.format("delta").saveAsTable("prod.aliased.t")
+    for change in (lambda: spark.sql("CREATE OR REPLACE TABLE dev.aliased.t AS SELECT 2 AS id"),
+                   lambda: spark.range(5).write.format("delta").mode("overwrite").saveAsTable("DEV.aliased.t"),
+                   lambda: spark.sql("DROP SCHEMA dev.aliased CASCADE")):
+        with pytest.raises(PySparkException, match="dev.aliased.t beside prod.aliased.t"):
+            change()
+    spark.sql("CREATE TABLE dev.aliased.other USING delta AS SELECT * FROM spark_catalog.aliased.t")
+    assert spark.table("dev.aliased.other").collect() == spark.table("prod.aliased.t").collect() == [(0,)]
+
+
+def test_fields_of_structs_keep_their_names_and_constraints(spark):
+    inner = StructType().add("myField", "integer", False).add("a-b", "string")
+    DeltaTable.create(spark).tableName("with_fields").addColumn("s", inner).execute()
+    with pytest.raises(PySparkException, match="s.myField NOT NULL"):
+        spark.sql("INSERT INTO with_fields VALUES (struct(NULL, 'x'))")
+    spark.sql(spark.sql("SHOW CREATE TABLE with_fields").first()[0].replace("with_fields", "same_fields"))
+    assert spark.table("same_fields").select("s.*").columns == ["myField", "a-b"]

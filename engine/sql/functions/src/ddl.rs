@@ -114,7 +114,7 @@ pub fn write(kind: &DataType) -> String {
 fn quoted(name: &str) -> String {
     let has_only = |is_known: fn(&u8) -> bool| name.as_bytes().iter().all(is_known);
     let is_plain = has_only(|byte| byte.is_ascii_alphanumeric() || *byte == b'_') && !has_only(u8::is_ascii_digit);
-    if is_plain { name.to_owned() } else { format!("`{name}`") }
+    if is_plain { name.to_owned() } else { lake_syntax::quote_name(name) }
 }
 
 #[cfg(test)]

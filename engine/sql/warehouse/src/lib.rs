@@ -28,7 +28,7 @@ use std::time::Duration;
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 pub use lake_engine_activity::journal::{Journal, Recorded};
 pub use lake_engine_activity::{Answer, Caller, audit};
-pub use lake_engine_functions::{show_intervals, with_calendar_intervals};
+pub use lake_engine_functions::{show_intervals, with_calendar_intervals, write_type};
 pub use lake_engine_session::program_lineage::ProgramLineage;
 pub use lake_engine_session::runner::offload::ClusterOptions;
 pub use lake_engine_session::runner::{Masters, ProgramOptions};

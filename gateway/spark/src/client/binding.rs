@@ -75,6 +75,11 @@ impl Client {
                     *name = path_name(path);
                 }
             }
+            StatementKind::DropSchema(drop) => {
+                if let [catalog, schema] = drop.name.as_slice() {
+                    self.check_catalog(catalog, schema, None)?;
+                }
+            }
             StatementKind::Change(change) => {
                 let written = change.table.clone();
                 change.table = self.bind_in(catalogs, &written).await?;
@@ -108,8 +113,25 @@ impl Client {
     async fn bind_in(&self, catalogs: &Catalogs, name: &[String]) -> Result<Name, Fault> {
         match catalogs.table_folder(name)?.as_deref().or(delta_path(name)) {
             Some(path) => Box::pin(self.bind_path(path)).await,
-            None => Ok(in_public(name)),
+            None => {
+                if let [catalog, schema, table] = name {
+                    self.check_catalog(catalog, schema, Some(table))?;
+                }
+                Ok(in_public(name))
+            }
         }
+    }
+
+    fn check_catalog(&self, catalog: &str, schema: &str, table: Option<&str>) -> Result<(), Fault> {
+        if [CATALOG, "lake"].iter().any(|own| catalog.eq_ignore_ascii_case(own))
+            || self.catalogs().get(catalog).is_some()
+        {
+            return Ok(());
+        }
+        self.warn(format!(
+            "there is no catalogue {catalog}: its tables are those of the warehouse, as under any other such name"
+        ));
+        self.catalog_aliases.lock().record(catalog, schema, table)
     }
 
     async fn bind_path(&self, path: &str) -> Result<Name, Fault> {

@@ -3,8 +3,6 @@
 pub(super) mod infer;
 mod records;
 
-use std::borrow::Cow;
-
 use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringViewArray};
 use arrow::compute::kernels::cmp::eq;
 use arrow::compute::nullif;

@@ -11,7 +11,6 @@ use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, ErrorCode, Result, worklist};
 use lake_engine_functions::records::scalars::ScalarParser;
-use lake_engine_functions::records::types;
 use lake_engine_functions::timestamp;
 use lake_proto::ErrorClass;
 use object_store::ObjectStoreExt;

@@ -11,7 +11,7 @@ use datafusion::error::Result;
 
 use crate::call::{Call, range};
 use crate::formats::call_options;
-use crate::records::{Options, TimeWriter};
+use crate::records::TimeWriter;
 use crate::variant::{Variants, variant_type};
 
 struct Formats {

@@ -25,6 +25,10 @@ impl Parser<'_> {
     pub(super) fn select(&mut self, source: Option<PlanId>) -> Result<QueryTerm> {
         let (start, references) = (self.position(), self.window_references.len());
         self.expect("SELECT")?;
+        if self.is_at("TRANSFORM (") && self.after_brackets(1).is("USING") {
+            let message = "SELECT TRANSFORM … USING is not supported: call a Python UDF or mapInPandas";
+            return Err(ParseError::new(self.position(), ParseError::REFUSED, message));
+        }
         let hints = self.hints();
         let distinct = match self.clause("DISTINCT ON", |parser| parser.tuple(Self::expression))? {
             None => self.accept_distinct().then(Vec::new),

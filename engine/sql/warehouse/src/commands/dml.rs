@@ -2,9 +2,12 @@
 
 pub(crate) mod row_changes;
 
+use std::collections::BTreeSet;
+
 use datafusion::common::ScalarValue;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
+use lake_engine_unnest::determinism::is_deterministic;
 use lake_job::TableName;
 use lake_proto::ErrorCode;
 
@@ -14,6 +17,7 @@ use super::writes::{self, Writing};
 use crate::Answer;
 use crate::commands::ddl::check_exists;
 use crate::commands::done;
+use crate::planner::own_reads::reads_target;
 use crate::planner::target;
 use crate::planner::transaction::Sight;
 use crate::planner::view::Planned;
@@ -48,11 +52,28 @@ pub(crate) async fn insert_into(session: &Session, insert: &Insert, planned: Pla
 /// All queries are planned before the first table is written, so that none reads what another has added.
 pub(crate) async fn insert_all(session: &Session, inserts: &[BoundStatement]) -> Result<Answer> {
     let (mut plans, mut total) = (Vec::with_capacity(inserts.len()), 0);
+    let mut targets = BTreeSet::new();
     for statement in inserts {
         let BoundStatement::Insert { insert, query } = statement else { continue };
         Box::pin(session.permit(statement)).await?;
         check_exists(session, &session.sight().await?, &insert.table).await?;
-        plans.push((statement, insert, Box::pin(session.plan_statement(statement, query)).await?));
+        let planned = Box::pin(session.plan_statement(statement, query)).await?;
+        // It would conflict with the earlier INSERT, after that has committed.
+        if !targets.insert(&insert.table)
+            && let Some(table) = session.sight().await?.open(&session.warehouse.tables, &insert.table).await?
+            && reads_target(&planned.plan, &table)?
+        {
+            return Err(refused(&format!(
+                "the statement reads {} and inserts into it twice: write one INSERT with UNION ALL",
+                insert.table
+            )));
+        }
+        plans.push((statement, insert, planned));
+    }
+    if plans.iter().all(|(_, _, planned)| !is_deterministic(&planned.plan)) {
+        let warning =
+            "each INSERT computes the source anew, and may get other rows: to split them, store them in a table first";
+        *session.warning.lock() = Some(warning.to_owned());
     }
     for (statement, insert, planned) in plans {
         let _held = Box::pin(session.hold(statement)).await?;

@@ -16,3 +16,10 @@ pub fn is_security_invoker(key: &str, value: &str) -> bool {
     let is_false = matches!(value.to_lowercase().as_str(), "false" | "f" | "off" | "no" | "n" | "0");
     key.eq_ignore_ascii_case("security_invoker") && !is_false
 }
+
+/// Whether an unknown key was probably meant to be `security_invoker`. Ignoring it would show the view's rows to all its readers.
+pub fn is_misspelt_invoker(key: &str) -> bool {
+    let key = key.to_lowercase();
+    (key.starts_with("secur") || key.contains("invo"))
+        && !matches!(key.as_str(), "security_invoker" | "security_barrier")
+}

@@ -18,7 +18,6 @@ use lake_engine_stores::{Stores, parse_url};
 use lake_job::{Evolution, Pipeline, Replaced, SENSITIVE, Table};
 use url::Url;
 
-use super::evolve;
 use super::target::Target;
 use crate::schema_merge::MergedSchema;
 

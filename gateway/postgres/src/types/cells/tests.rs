@@ -164,6 +164,6 @@ fn nested_lists_are_sent_with_their_dimensions() {
 #[test]
 fn a_numeric_with_very_many_digits_is_sent_in_binary() {
     let mut out = BytesMut::new();
-    numeric::binary(&format!("1{}", "0".repeat(70_000)), &mut out).unwrap();
+    numeric::write(&format!("1{}", "0".repeat(70_000)), &mut out).unwrap();
     assert_eq!(out[..], [0, 1, 0x44, 0x5c, 0, 0, 0, 0, 0, 1]);
 }

@@ -7,7 +7,7 @@ use arrow::datatypes::{DataType, Field, Schema};
 use futures::TryStreamExt;
 use lake_engine_base::Result;
 use lake_engine_functions::records::scalars::ScalarParser;
-use lake_engine_functions::records::{CsvSyntax, FieldBuffer, scalars, types};
+use lake_engine_functions::records::{CsvSyntax, FieldBuffer, types};
 
 use super::CsvDecoder;
 use crate::input::{self, OpenFile};
@@ -17,7 +17,6 @@ use crate::spark::open::each_piece;
 use crate::spark::rows::RowPlan;
 use crate::spark::{Options, declared_encoding, text};
 use crate::text::mark_length;
-use crate::values;
 
 /// The columns of the first record of the largest file, which Spark reads first. `inferSchema` reads all records for their types.
 pub(in crate::spark) async fn schema(files: &[ListedFile], options: &Options) -> Result<Schema> {

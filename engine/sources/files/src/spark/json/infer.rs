@@ -1,9 +1,6 @@
 //! The schema of JSON files that declare none: the fields of all records, in alphabetical order. Edge.
 
-use std::collections::BTreeMap;
-
-use arrow::array::StringViewArray;
-use arrow::datatypes::{DataType, Field, Fields, Schema};
+use arrow::datatypes::{DataType, Fields, Schema};
 use futures::TryStreamExt;
 use lake_engine_base::Result;
 use lake_engine_functions::records::{InferredType, JsonInference};

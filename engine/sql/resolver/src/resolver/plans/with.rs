@@ -6,14 +6,15 @@ use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema};
 use datafusion::common::tree_node::TreeNode;
-use datafusion::common::{JoinType, TableReference};
+use datafusion::common::{JoinType, TableReference, not_impl_err};
 use datafusion::datasource::cte_worktable::CteWorkTable;
 use datafusion::datasource::provider_as_source;
 use datafusion::error::{DataFusionError, Result};
-use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, RecursiveQuery};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, RecursiveQuery};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_unnest::determinism::is_deterministic;
 use lake_engine_unnest::shared_rows::{SharedId, SharedRows};
+use lake_engine_unnest::{node_contains, outer_references, plan_contains};
 use lake_syntax::{self as ast, PlanId};
 
 use crate::recursion::{reads_work_table, work_table_name};
@@ -80,6 +81,13 @@ impl Resolver<'_> {
         let is_work_table = matches!(binding.kind, CteKind::SelfReference(_));
         let is_read_by_levels = recursion_depth(&self.ctes) > recursion_depth(&binding.parent);
         let is_repeated = || is_read_by_levels || is_named_twice(self.tree, binding);
+        let is_volatile = || plan_contains(&rows.plan, &mut |node| node_contains(node, &mut Expr::is_volatile_node));
+        if cte.is_materialized && is_repeated() && is_volatile() && !outer_references(&rows.plan).is_empty() {
+            return not_impl_err!(
+                "the CTE {} is MATERIALIZED, random, and reads the outer query: compute its random values outside the subquery",
+                cte.name
+            );
+        }
         if !is_work_table && (cte.is_materialized || (!is_deterministic(&rows.plan) && is_repeated())) {
             let id = *binding.shared.get_or_init(SharedId::allocate);
             rows.plan = share(SharedRows { id, input: rows.plan, is_materialized: cte.is_materialized })?;

@@ -51,7 +51,12 @@ impl Parser<'_> {
         if !self.accept("TABLE") {
             return Ok(None);
         }
-        if self.accept("IF NOT EXISTS") && mode == CreateMode::Create {
+        if self.accept("IF NOT EXISTS") {
+            if mode != CreateMode::Create {
+                return Err(
+                    self.refusal("REPLACE removes the rows of a table, and IF NOT EXISTS keeps them: leave one out")
+                );
+            }
             mode = CreateMode::IfNotExists;
         }
         let name = self.table_name()?;

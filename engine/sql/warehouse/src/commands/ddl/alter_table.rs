@@ -29,7 +29,7 @@ use lake_job::SENSITIVE;
 use lake_job::{Language, TableName, property_spelling};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
-use lake_syntax::{Alteration, ColumnDefinition};
+use lake_syntax::{Alteration, ColumnDefinition, ColumnType, StructField};
 use serde_json::json;
 
 use self::rewrite::{apply_anew, needs_rewrite};
@@ -264,7 +264,24 @@ pub(crate) fn describe_column(column: &ColumnDefinition, definition: &mut TableD
     for (key, value) in column_metadata(column) {
         definition.set_column_metadata(&path, key, Some(value))?;
     }
-    definition.set_nullable(&path, !column.is_required)
+    definition.set_nullable(&path, !column.is_required)?;
+    let ColumnType::Tree(data_type, _) = &column.data_type else { return Ok(()) };
+    let mut pending = vec![(path, data_type)];
+    while let Some((parent, data_type)) = pending.pop() {
+        let lake_syntax::DataType::Struct(fields) = data_type else { continue };
+        for StructField { name, data_type, is_nullable, metadata } in fields {
+            let path: Vec<String> = parent.iter().chain([name]).cloned().collect();
+            if !is_nullable {
+                definition.set_nullable(&path, false)?;
+            }
+            let metadata = metadata.as_deref().and_then(|json| serde_json::from_str::<serde_json::Value>(json).ok());
+            if let Some(comment) = metadata.as_ref().and_then(|metadata| metadata.get(COMMENT)) {
+                definition.set_column_metadata(&path, COMMENT, comment.as_str())?;
+            }
+            pending.push((path, data_type));
+        }
+    }
+    Ok(())
 }
 
 /// Notes the columns by which OPTIMIZE clusters the files of a table.

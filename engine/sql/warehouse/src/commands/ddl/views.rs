@@ -7,6 +7,7 @@ use datafusion::logical_expr::LogicalPlan;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::definition::COMMENT;
 use lake_engine_session::planning;
+use lake_engine_tables::catalog::view_options::is_misspelt_invoker;
 use lake_engine_tables::catalog::{CreateMode, Edit, View, name_taken};
 use lake_job::{Language, SENSITIVE, TableName};
 use lake_proto::ErrorClass;
@@ -120,6 +121,11 @@ pub(crate) async fn create_view(
     mode: CreateMode,
 ) -> Result<Answer> {
     check_view_name(name)?;
+    if let Some(key) =
+        clauses.properties.keys().find(|key| session.language != Language::Spark && is_misspelt_invoker(key))
+    {
+        return Err(refused(&format!("unrecognized parameter \"{key}\": write security_invoker or security_barrier")));
+    }
     session.move_temporary_aside(name);
     let sight = session.sight().await?;
     if sight.open(&session.warehouse.tables, name).await?.is_some() || FileStorage::find(&sight.objects, name).is_some()
