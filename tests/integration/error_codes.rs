@@ -9,7 +9,7 @@ use lake_tests::fixture::project;
 
 const CRATES: [&str; 9] = ["cli", "console", "proto", "shared", "master", "engine", "worker", "client", "gateway"];
 /// Files and folders of tests: what they make up is not documented.
-const TESTS: [&str; 5] = ["testing", "tests", "tests.rs", "simulation.rs", "bench"];
+const TESTS: [&str; 6] = ["testing", "tests", "tests.rs", "simulation", "simulation.rs", "bench"];
 const DOCUMENTS: [&str; 2] = ["docs/errors.md", "docs/job-toml.md"];
 /// Where codes are the names of an enum's variants.
 const JOB_CODES: &str = "engine/jobs/job/src/code.rs";

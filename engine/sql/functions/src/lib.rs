@@ -99,6 +99,7 @@ pub use self::conditions::common_type;
 pub use self::converted::{convert_constant, is_converted, with_field_names};
 pub use self::ddl::{arrow_type, read as read_type, write as write_type};
 pub use self::json::shared_paths::SharedJsonPaths;
+pub use self::json::write::json_lines;
 pub use self::lambdas::with_map_sides;
 pub use self::padding::fit_blanks;
 pub use self::pattern::legacy::legacy_pattern_prefix;

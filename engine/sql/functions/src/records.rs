@@ -11,9 +11,7 @@ pub mod scalars;
 mod times;
 pub mod types;
 
-use std::sync::Arc;
-
-use arrow::array::{ArrayRef, AsArray, RecordBatch, StringArray, StructArray};
+use arrow::array::{ArrayRef, AsArray, StringArray};
 use datafusion::error::Result;
 use lake_engine_base::zone::Zone;
 
@@ -23,7 +21,6 @@ pub use self::line_end::LineEnd;
 pub use self::options::{Options, Strictness};
 pub use self::times::TimeParser;
 pub(crate) use self::times::TimeWriter;
-use crate::json::write::write_lines;
 use crate::string_casts;
 
 /// The values of a column as CSV has them, without quotes.
@@ -40,13 +37,4 @@ pub fn csv_strings(column: &ArrayRef, options: &Options) -> Result<StringArray> 
 /// For a type without such a cast.
 pub fn cast_strings(column: &ArrayRef, zone: Zone) -> Result<StringArray> {
     Ok(string_casts::written(column, &zone.to_string())?.as_string::<i32>().clone())
-}
-
-/// One JSON object for each row, followed by `line_end`. With `keeps_nulls`, fields that are NULL are written, too.
-///
-/// # Errors
-/// As [`csv_strings`].
-pub fn json_lines(rows: &RecordBatch, options: &Options, keeps_nulls: bool, line_end: &str) -> Result<String> {
-    let objects: ArrayRef = Arc::new(StructArray::from(rows.clone()));
-    write_lines(&objects, TimeWriter::new(options)?, keeps_nulls, line_end)
 }

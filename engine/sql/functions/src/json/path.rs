@@ -7,13 +7,13 @@ use arrow::datatypes::{DataType, Field};
 use datafusion::common::{internal_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
-use lake_kernels::java_numbers::write_number;
 use lake_kernels::json::{self, Step};
 use serde_json::Value;
 
 use crate::arguments::{Kind, takes_many};
 use crate::call::Call;
 use crate::function::function;
+use crate::records::json::standard::write_compact;
 
 /// Spark reads no JSON that nests more deeply, and the scanner recurses once for each step.
 const MAX_STEPS: usize = 1_000;
@@ -87,13 +87,6 @@ pub(super) fn get_json_objects() -> Arc<ScalarUDF> {
 /// The field of [`get_json_objects`] for a path, counted from 0.
 pub(super) fn field_name(index: usize) -> String {
     format!("c{index}")
-}
-
-/// JSON as Spark writes it again: without blanks between its parts, and with numbers as Java has them.
-pub(crate) fn write_compact(value: &str, text: &mut String) {
-    json::write_compact(value, text, |number, text| {
-        let _ = write_number(number, text);
-    });
 }
 
 fn gives_fields(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {

@@ -1,6 +1,8 @@
 //! Structs, arrays and maps as JSON. Pure.
 
-use arrow::array::{Array, ArrayRef, AsArray, StringArray};
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray, StructArray};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use base64::Engine as _;
@@ -11,7 +13,7 @@ use datafusion::error::Result;
 
 use crate::call::{Call, range};
 use crate::formats::call_options;
-use crate::records::TimeWriter;
+use crate::records::{Options, TimeWriter};
 use crate::variant::{Variants, variant_type};
 
 struct Formats {
@@ -32,10 +34,14 @@ pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> 
     Ok(texts.as_string::<i32>().clone())
 }
 
-/// Structs, none of which is NULL, as the lines of a file.
-pub(crate) fn write_lines(rows: &ArrayRef, times: TimeWriter, keeps_nulls: bool, line_end: &str) -> Result<String> {
-    let formats = Formats { times, keeps_nulls };
-    let (write, mut text) = (writer(rows, &formats)?, String::new());
+/// One JSON object for each row, followed by `line_end`. With `keeps_nulls`, fields that are NULL are written, too.
+///
+/// # Errors
+/// For an invalid pattern, or a timestamp out of range.
+pub fn json_lines(rows: &RecordBatch, options: &Options, keeps_nulls: bool, line_end: &str) -> Result<String> {
+    let rows: ArrayRef = Arc::new(StructArray::from(rows.clone()));
+    let formats = Formats { times: TimeWriter::new(options)?, keeps_nulls };
+    let (write, mut text) = (writer(&rows, &formats)?, String::new());
     for row in 0..rows.len() {
         write(row, &mut text)?;
         text.push_str(line_end);

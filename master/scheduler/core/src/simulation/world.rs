@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lake_proto::pools::Pool;
-use lake_proto::{AppId, ErrorClass, Fault, QueryId, WorkerId};
+use lake_proto::{AppId, ErrorClass, ErrorCode, Fault, QueryId, WorkerId};
 
 use crate::{
     Action, Attempt, AttemptRef, Event, Handover, Kept, Launch, Outcome, Queries, QueryDefinition, QueryEnd, Sizing,
@@ -345,7 +345,7 @@ impl World {
         }
         for (producer, holder, input) in &attempt.inputs {
             let Some((_, file)) = self.files.get(&(query.clone(), *input)) else {
-                let fault = Fault::new(ErrorClass::NotFound, "shuffle-fetch", "the file is gone");
+                let fault = Fault::new(ErrorClass::NotFound, ErrorCode::ShuffleFetch, "the file is gone");
                 let outcome = Outcome::FetchFailed { producer: *producer, holder: holder.clone(), fault };
                 self.report(&attempt.launch, outcome);
                 return;

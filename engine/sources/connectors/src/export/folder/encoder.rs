@@ -10,7 +10,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::Result;
 use lake_engine_base::parquet_file::ParquetWriter;
 use lake_engine_files::spark::{Format, Options, declared_encoding};
-use lake_engine_functions::records::{CsvWriter, csv_strings, json_lines};
+use lake_engine_functions::json_lines;
+use lake_engine_functions::records::{CsvWriter, csv_strings};
 use parquet::basic::{Compression, GzipLevel, ZstdLevel};
 use parquet::file::properties::WriterProperties;
 

@@ -20,9 +20,8 @@ use lake_engine_base::{EngineError, Result};
 use lake_kernels::json::{self, Duplicates, Part, SelectedValues, Selection};
 
 use super::JsonSyntax;
-use super::standard::{has_lone_surrogate, to_standard};
+use super::standard::{has_lone_surrogate, to_standard, write_compact};
 use crate::call::range;
-use crate::json::path::write_compact;
 use crate::records::Options;
 use crate::records::scalars::ScalarParser;
 use crate::variant_type;

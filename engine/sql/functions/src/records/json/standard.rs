@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use arrow::datatypes::DataType;
+use lake_kernels::java_numbers::write_number;
 
 use super::tape::{JsonSyntax, Kind, Value};
 
@@ -66,6 +67,13 @@ fn child_type<'a>(parent: &'a DataType, name: Option<&str>) -> Option<&'a DataTy
 
 fn write_string(text: &str, json: &mut String) {
     let _ = write!(json, "{}", serde_json::Value::from(text));
+}
+
+/// JSON as Spark writes it again: without blanks between its parts, and with numbers as Java has them.
+pub(crate) fn write_compact(value: &str, text: &mut String) {
+    lake_kernels::json::write_compact(value, text, |number, text| {
+        let _ = write_number(number, text);
+    });
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use lake_proto::{ErrorClass, Fault, QueryId, WorkerId};
+use lake_proto::{ErrorClass, ErrorCode, Fault, QueryId, WorkerId};
 
 use super::{Output, Running, World};
 use crate::{Event, LossCause, Outcome, StageId, TaskIndex};
@@ -93,13 +93,13 @@ impl World {
     pub(super) fn host_failure(&self, attempt: &Running) -> Option<Outcome<Output>> {
         let (reader, Hosts { paused, cuts, full, .. }) = (&attempt.launch.worker, &self.hosts);
         if full.contains(reader) {
-            return Some(Outcome::FailedTransiently(Fault::new(ErrorClass::Resource, "disk-full", "no space")));
+            return Some(Outcome::FailedTransiently(Fault::new(ErrorClass::Resource, ErrorCode::DiskFull, "no space")));
         }
         let (producer, holder, _) = attempt.inputs.iter().find(|(_, holder, _)| {
             let is_away = paused.contains(reader) || paused.contains(holder) || !self.workers.contains_key(holder);
             holder != reader && (is_away || cuts.contains(&(reader.clone(), holder.clone())))
         })?;
-        let fault = Fault::new(ErrorClass::Unavailable, "shuffle-fetch", "no connection");
+        let fault = Fault::new(ErrorClass::Unavailable, ErrorCode::ShuffleFetch, "no connection");
         Some(Outcome::FetchFailed { producer: *producer, holder: holder.clone(), fault })
     }
 
