@@ -4,24 +4,33 @@ import contextlib
 import json
 import os
 import pathlib
+import shutil
 import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterator
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/harness/python"))
 
+import duckdb
+from deltalake import convert_to_deltalake
+
 from hosts import FLIGHT_PORT, HostCluster, host_cluster
-from processes import run
+from processes import Gateway, peak_mb, run, tree_cpu_seconds
 from query_run import JOIN, SELF_JOIN, WINDOW, QueryRun, verify_files
 
 HERE = pathlib.Path(__file__).parent
 # Eight hosts fit on two cores.
 SHARE = 0.2
+# Below the default, so that the same statements run on workers at each size.
+CLUSTER_ABOVE = "8m"
 QUERIES = {"join": JOIN, "self_join": SELF_JOIN, "window": WINDOW}
-RATIOS = {**{f"{name}_speedup": (f"{name}_on_1_s", f"{name}_on_4_s") for name in ["csv", *QUERIES]},
-          **{f"{name}_ratio_to_spark": (f"warm_{name}_s", f"spark_warm_{name}_s") for name in QUERIES},
+RATIOS = {**{f"{name}_speedup": (f"{name}_on_1_s", f"{name}_on_4_s") for name in ["csv", "program", "dbt", *QUERIES]},
+          **{f"{name}_ratio_to_spark": (f"warm_{name}_s", f"spark_warm_{name}_s") for name in [*QUERIES, "program"]},
+          **{f"{name}_memory_growth": (f"{name}_tenfold_peak_mb", f"{name}_onefold_peak_mb") for name in ("program", "dbt")},
+          **{f"{name}_state_ratio": (f"{name}_against_10000000_s", f"{name}_against_100000_s") for name in ("deduplicate", "count")},
           "slow_host_ratio": ("slow_host_s", "calm_s"), "growth_ratio": ("grown_s", "begun_on_8_s")}
 
 Samples = Iterator[tuple[str, float]]
@@ -93,10 +102,85 @@ def spark(options: argparse.Namespace) -> Samples:
         yield from ((f"spark_warm_{name}_s", value) for value in seconds[1:])
 
 
+def programs(options: argparse.Namespace) -> Samples:
+    for count in (1, 4):
+        with hosts(options, count) as cluster:
+            yield from pipeline(options, cluster, options.parquet, f"program_on_{count}", options.runs)
+            yield from dbt(options, cluster, options.parquet, f"dbt_on_{count}", options.runs)
+
+
+def tenfold(options: argparse.Namespace) -> Samples:
+    """The memory of program and gateway over the first 15 % of the orders, and over ten copies of these."""
+    for name, copies in (("onefold", 1), ("tenfold", 10)):
+        with hosts(options, 2, share=1) as cluster:
+            parquet = shutil.copytree(options.parquet / "supplier", cluster.folder / "parquet/supplier").parent
+            for table, key in (("lineitem", "l_orderkey"), ("orders", "o_orderkey")):
+                (parquet / table).mkdir()
+                files = f"'{options.parquet / table}/*.parquet'"
+                for copy in range(copies):
+                    rows = f"SELECT * REPLACE ({key} + {copy * 10**10} AS {key}) FROM {files} WHERE {key} < (SELECT 0.15 * max({key}) FROM {files})"
+                    duckdb.sql(rows).write_parquet(str(parquet / table / f"{copy}.parquet"))
+            yield from pipeline(options, cluster, parquet, f"program_{name}", 1)
+            yield from dbt(options, cluster, parquet, f"dbt_{name}", 1)
+
+
+def spark_program(options: argparse.Namespace) -> Samples:
+    if not options.spark_delta:
+        return
+    checksum, folder = "SELECT count(*), sum(hash(t)) FROM '{}/1/export/*.parquet' t", options.scratch / "spark-program"
+    with hosts(options, 2, share=1) as cluster:
+        yield from pipeline(options, cluster, options.parquet, "warm_program", options.runs)
+        ours = duckdb.sql(checksum.format(cluster.folder)).fetchall()
+    done = run([options.spark_delta, "-B", HERE / "spark_hosts.py", folder, options.parquet, options.runs + 1], input="{}", stdout=subprocess.PIPE)
+    if ours != duckdb.sql(checksum.format(folder)).fetchall():
+        sys.exit("the program has made other rows on Spark")
+    yield from (("spark_warm_program_s", value) for value in json.loads(done.stdout.splitlines()[-1])["program"][1:])
+
+
+def state(options: argparse.Namespace) -> Samples:
+    with hosts(options, 2, share=1) as cluster:
+        for name, seconds in json.loads(run_program(options, cluster, "hosts_state.py", cluster.folder)).items():
+            yield from ((name, value) for value in seconds)
+
+
+def pipeline(options: argparse.Namespace, cluster: HostCluster, parquet: pathlib.Path, name: str, runs: int) -> Samples:
+    """The first run warms up."""
+    printed = run_program(options, cluster, "hosts_pipeline.py", parquet, cluster.folder, runs + 1, *daemon_ids(cluster))
+    yield from ((f"{name}_{key}", value) for figures in json.loads(printed)[1:] for key, value in figures.items())
+
+
+def dbt(options: argparse.Namespace, cluster: HostCluster, parquet: pathlib.Path, name: str, runs: int) -> Samples:
+    """The first run makes the incremental model. The time is that of the whole command."""
+    project, warehouse = shutil.copytree(HERE / "hosts_dbt", cluster.folder / "dbt"), cluster.folder / "warehouse"
+    for table in ("lineitem", "orders"):
+        convert_to_deltalake(shutil.copytree(parquet / table, warehouse / "raw" / table, copy_function=os.link))
+    with Gateway(cluster.folder / "gateway", warehouse, "--master", cluster.url, "--cluster-above", CLUSTER_ABOVE, programs=cluster.programs) as gateway:
+        def clocks() -> list[float]:
+            return [time.monotonic(), tree_cpu_seconds(gateway.process.pid), sum(map(tree_cpu_seconds, daemon_ids(cluster)))]
+
+        environment = {**os.environ, "LAKE_PORT": gateway.ports["postgres"].rpartition(":")[2]}
+        for number in range(runs + 1):
+            before = clocks()
+            run([options.dbt, "run", "--quiet"], cwd=project, env=environment, stdout=sys.stderr)
+            seconds, own, others = (now - then for now, then in zip(clocks(), before))
+            if number:
+                yield from {f"{name}_s": seconds, f"{name}_cpu_share": own / (own + others), f"{name}_peak_mb": peak_mb(gateway.process.pid)}.items()
+
+
+def run_program(options: argparse.Namespace, cluster: HostCluster, file: str, *arguments: object) -> str:
+    command = [cluster.programs / "lake", "submit", "--master", cluster.url, "--conf", f"spark.lake.clusterAbove={CLUSTER_ABOVE}", HERE / file]
+    return run([*command, *arguments], cwd=cluster.folder, env={**os.environ, "PYSPARK_PYTHON": options.python}, stdout=subprocess.PIPE).stdout
+
+
+def daemon_ids(cluster: HostCluster) -> list[int]:
+    return [daemon.process.pid for daemon in [*cluster.daemons, *cluster.hosts]]
+
+
 @contextlib.contextmanager
 def hosts(options: argparse.Namespace, count: int, share: float = SHARE) -> Iterator[HostCluster]:
     with tempfile.TemporaryDirectory(dir=options.scratch) as folder:
-        with host_cluster(pathlib.Path(folder), count, share, memory="2g", programs=pathlib.Path(os.environ["LAKE_BIN"])) as cluster:
+        with host_cluster(pathlib.Path(folder), count, share, memory="2g", worker_options=["--python", options.python],
+                          programs=pathlib.Path(os.environ["LAKE_BIN"])) as cluster:
             yield cluster
 
 
@@ -105,12 +189,15 @@ def submit(options: argparse.Namespace, cluster: HostCluster, sql: str) -> Query
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (speedup, faults, growth, spark)}
+    parts = {part.__name__: part for part in (speedup, faults, growth, spark, programs, tenfold, spark_program, state)}
     parser = argparse.ArgumentParser(description=__doc__)
     for folder in ("scratch", "parquet", "csv"):
         parser.add_argument(folder, type=pathlib.Path)
     parser.add_argument("--runs", type=int, default=3)
     parser.add_argument("--spark", help="a Python that has pyspark")
+    parser.add_argument("--spark-delta", help="a Python whose pyspark has the jars of Delta Lake")
+    parser.add_argument("--python", required=True, help="a Python that has pyspark-client and pandas")
+    parser.add_argument("--dbt", required=True, help="the dbt of dbt-postgres")
     parser.add_argument("--parts", nargs="+", choices=parts, default=parts)
     options = parser.parse_args()
     runs: dict[str, list[float]] = {}

@@ -1,4 +1,5 @@
 """Spark Standalone on two hosts with a core each. Reads queries by name as JSON, and prints the seconds of each run.
+Without queries it runs hosts_pipeline.py.
 
     python spark_hosts.py FOLDER PARQUET_FOLDER RUNS
 """
@@ -19,6 +20,8 @@ from processes import Network, wait_for
 
 HOME = pathlib.Path(pyspark.__file__).parent
 START_SECONDS = 300
+DELTA = {"spark.sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
+         "spark.sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog"}
 
 
 def start_cluster(stack: contextlib.ExitStack, network: Network, folder: pathlib.Path) -> str:
@@ -42,7 +45,11 @@ def main() -> None:
         url = start_cluster(stack, network, folder)
         os.environ["SPARK_LOCAL_IP"] = os.environ["SPARK_LOCAL_HOSTNAME"] = f"{network.prefix}.1"
         builder = SparkSession.builder.master(url).config("spark.executor.memory", "2g").config("spark.ui.enabled", "false")
-        spark = stack.enter_context(builder.getOrCreate())
+        os.environ["PYSPARK_PYTHON"] = sys.executable
+        spark = stack.enter_context(builder.config(map={} if queries else DELTA).getOrCreate())
+        if not queries:
+            from hosts_pipeline import measure
+            seconds["program"] = [figures["s"] for figures in measure(spark, str(parquet), str(folder), runs, [])]
         for table in ("lineitem", "orders"):
             spark.read.parquet(str(parquet / table)).createTempView(table)
         for _ in range(runs):

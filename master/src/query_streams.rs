@@ -119,7 +119,7 @@ impl Relay {
         }
         let fault =
             Fault::new(ErrorClass::Cancelled, "query-cancelled", "the query was cancelled: its driver has ended");
-        let finished = Event::Finished(QueryFinished { tasks: 0, failure: Some(fault.into()) });
+        let finished = Event::Finished(QueryFinished { tasks: 0, failure: Some(fault.into()), ..Default::default() });
         // A driver that does not read sees the end of its stream.
         let _ = self.subscriber.events.try_send(QueryEvent { event: Some(finished) });
     }

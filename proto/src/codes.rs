@@ -80,6 +80,7 @@ error_codes! {
     /// would fail again, at any master, so callers give up at once.
     NoAnswer = "no-answer",
     NoChangeFeed = "no-change-feed",
+    NotShared = "not-shared",
     NotSupported = "not-supported",
     OutputFile = "output-file",
     PartitionMismatch = "partition-mismatch",

@@ -7,6 +7,8 @@ use crate::{ErrorClass, Fault, quantity, v1};
 
 /// Its kind in [`v1::SubmitOptions`].
 pub const KIND: &str = "program";
+/// The setting that the leader adds to a query whose submitter may run no Python on workers.
+pub const DENIES_FUNCTIONS: &str = "lake_denies_functions";
 /// Of a program with all its files.
 pub const MAX_PROGRAM_BYTES: u64 = 128 << 20;
 /// The settings that list files, between commas.

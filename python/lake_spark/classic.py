@@ -18,7 +18,7 @@ from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import LogicalPlan
 from pyspark.sql.connect.udf import UserDefinedFunction
 
-from lake_spark import context, frames, spark_files, streaming
+from lake_spark import context, frames, seeds, spark_files, streaming
 from lake_spark.jvm import JavaDataFrame
 from lake_spark.py4j_names import publish
 from lake_spark.rdd import RDD, DataFrameRDD
@@ -35,6 +35,7 @@ def install() -> None:
     publish_classes()
     extend_data_frames()
     streaming.install()
+    seeds.install()
     check_column_names(DataFrame)
     copy_arguments(LogicalPlan)
     frames.send_call_sites(LogicalPlan)

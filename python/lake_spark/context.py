@@ -16,13 +16,13 @@ import pyspark
 from pyspark.errors import IllegalArgumentException, PySparkRuntimeError
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 
-from lake_spark import hadoop, jvm, log4j, settings
+from lake_spark import file_archive, hadoop, jvm, log4j, settings
 from lake_spark.client import Client
 from lake_spark.errors import Substitute, unsupported
 from lake_spark.gateway import Gateway, exit_code_for
 from lake_spark.rdd import RDD, split_evenly
 from lake_spark.spark_files import SparkFiles
-from lake_spark.variables import Accumulator, Broadcast
+from lake_spark.variables import Accumulator, AccumulatorUpdates, Broadcast
 
 
 class SparkContext(Substitute):
@@ -84,6 +84,9 @@ class SparkContext(Substitute):
         hadoop.FileSystem.branch = self._settings.get(settings.BRANCH)
         self.applicationId = self._settings["spark.app.id"] = self._private_gateway.application_id
         SparkFiles._root = os.path.join(self._private_gateway.folder, "files")
+        self._has_cluster = self.master.startswith(("spark://", "lake://"))
+        self._modules: list[str] = []
+        self._updates = AccumulatorUpdates(self._private_gateway.folder)
         self.uiWebUrl = self._private_gateway.ui_url
         self.defaultParallelism = int(self._settings.get("spark.default.parallelism", self._private_gateway.cores))
         self.defaultMinPartitions = min(self.defaultParallelism, 2)
@@ -111,6 +114,7 @@ class SparkContext(Substitute):
             try:
                 for client in self._clients:
                     client.close()
+                self._updates.apply()
             finally:
                 self._private_gateway.stop(exit_code)
                 SparkFiles._clear()
@@ -171,13 +175,20 @@ class SparkContext(Substitute):
         return Broadcast(value)
 
     def accumulator(self, value: Any, accum_param: Any = None) -> Accumulator[Any]:
-        return Accumulator(value, accum_param)
+        return Accumulator(value, accum_param, self._updates)
 
     def addFile(self, path: str, recursive: bool = False) -> None:
         self._add_file(path)
+        self._pack_files()
 
     def addPyFile(self, path: str) -> None:
-        settings.add_to_module_path(self._add_file(path))
+        self._modules.append(name := self._add_file(path))
+        settings.add_to_module_path(SparkFiles._paths[name])
+        self._pack_files()
+
+    def _pack_files(self) -> None:
+        if self._has_cluster:
+            file_archive.write(self._private_gateway.folder, SparkFiles._paths, self._modules)
 
     def _add_file(self, location: str) -> str:
         location, _, alias = location.partition("#")
@@ -190,7 +201,7 @@ class SparkContext(Substitute):
         elif not os.path.exists(path):
             raise hadoop.not_found(path)
         SparkFiles._add(name, path)
-        return path
+        return name
 
     def parallelize(self, c: Iterable[Any], numSlices: int | None = None) -> RDD[Any]:
         return RDD.from_items(self, c, self.defaultParallelism if numSlices is None else numSlices)

@@ -1,4 +1,4 @@
-"""The calls of RDDs that programs with data frames still have. They are lazy, and run in the program's own process."""
+"""The calls of RDDs that programs with data frames still have. They are lazy. Those of a large data frame run on its workers."""
 from __future__ import annotations
 
 import builtins
@@ -7,6 +7,7 @@ import copy
 import functools
 import heapq
 import itertools
+import operator
 import pickle
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar
@@ -17,6 +18,8 @@ from pyspark.statcounter import StatCounter
 from pyspark.util import fail_on_stopiteration
 
 from lake_spark.errors import Substitute, unsupported
+from lake_spark.rdd_stage import Stage, partitions_on_workers, upload, warn_of_one_host
+from lake_spark.rdd_tasks import group_by_key, join_sides
 
 if TYPE_CHECKING:
     from lake_spark.context import SparkContext
@@ -24,10 +27,13 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Function = Callable[..., Any]
 Partitions = Iterable[Iterable[Any]]
+KEY = operator.itemgetter(0)
 
 
 class RDD(Substitute, Generic[T]):
-    """`compute` gives `partition_count` partitions, anew for each action. Methods have the names and meanings of PySpark's."""
+    """`compute` gives `partition_count` partitions, anew for each action, unless `plan` gives the same as work for workers.
+
+    Methods have the names and meanings of PySpark's. Their functions travel, so they must not refer to `self`."""
 
     _remedy = "make a data frame with toDF(), and use its calls"
     _alternatives = {
@@ -39,11 +45,14 @@ class RDD(Substitute, Generic[T]):
         "intersection": "use df.intersect()", "toDebugString": "use df.explain()", "checkpoint": "use df.localCheckpoint()",
     }
 
-    def __init__(self, context: SparkContext, compute: Callable[[], Partitions], partition_count: int) -> None:
+    def __init__(self, context: SparkContext, compute: Callable[[], Partitions], partition_count: int,
+                 plan: Callable[[], Stage | None] = lambda: None) -> None:
         self.context = self.ctx = context
         self.is_cached = False
         self._compute, self._partition_count = compute, partition_count
         self._cache: bytes | None = None
+        self._plan = plan
+        self._cached_stage: Stage | None = None
 
     @staticmethod
     def from_items(context: SparkContext, items: Iterable[Any], partition_count: int) -> RDD[Any]:
@@ -51,15 +60,39 @@ class RDD(Substitute, Generic[T]):
         partitions = cloudpickle.dumps(split_evenly(list(items), partition_count))
         return RDD(context, lambda: pickle.loads(partitions), partition_count)
 
+    def _stage(self) -> Stage | None:
+        # Remembered, because the lineage of a loop doubles with each round.
+        if "_planned" not in vars(self):
+            self._planned = self._plan()
+        if not self._planned or not self.is_cached:
+            return self._planned
+        # The engine would divide the only partition of a cache.
+        if not self._cached_stage and self._partition_count > 1:
+            self._cached_stage = Stage(self._planned.chunks().cache())
+        return self._cached_stage
+
+    def _partials(self, f: Function) -> Iterable[Any]:
+        """What `f` gives for the items of each task. In this process all items are one task."""
+        return self.mapPartitions(f).toLocalIterator() if self._stage() else f(self.toLocalIterator())
+
+    def _in_program(self, call: str) -> RDD[T]:
+        """The same items for a call that workers do not run."""
+        if self._stage():
+            warn_of_one_host(f"{call}() of an RDD runs in the program: use a data frame")
+        return RDD(self.context, self._partitions, self._partition_count)
+
     def _partitions(self) -> Partitions:
+        if stage := self._stage():
+            return stage.partitions(self._partition_count)
         if not self.is_cached:
             return self._compute()
         self._cache = self._cache or cloudpickle.dumps([list(partition) for partition in self._compute()])
         return pickle.loads(self._cache)
 
-    def _shuffle(self, rearrange: Function, partition_count: int | None) -> RDD[Any]:
+    def _shuffle(self, rearrange: Function, partition_count: int | None, key: Function | None = KEY) -> RDD[Any]:
         count = partition_count or max(self._partition_count, 1)
-        return RDD(self.context, lambda: split_evenly(list(rearrange(self.toLocalIterator())), count), count)
+        return RDD(self.context, lambda: split_evenly(list(rearrange(self.toLocalIterator())), count), count,
+                   lambda: stage.shuffle(key, count).then(lambda _, items: rearrange(items)) if (stage := self._stage()) else None)
 
     def getNumPartitions(self) -> int:
         return self._partition_count
@@ -71,11 +104,14 @@ class RDD(Substitute, Generic[T]):
     cache = persist
 
     def unpersist(self, blocking: bool = False) -> RDD[T]:
-        self.is_cached, self._cache = False, None
+        if self._cached_stage:
+            self._cached_stage.frame.unpersist()
+        self.is_cached, self._cache, self._cached_stage = False, None, None
         return self
 
     def mapPartitionsWithIndex(self, f: Function, preservesPartitioning: bool = False) -> RDD[Any]:
-        return RDD(self.context, lambda: (f(index, iter(items)) for index, items in enumerate(self._partitions())), self._partition_count)
+        return RDD(self.context, lambda: (f(index, iter(items)) for index, items in enumerate(self._partitions())), self._partition_count,
+                   lambda: stage.then(f) if (stage := self._stage()) else None)
 
     def mapPartitions(self, f: Function, preservesPartitioning: bool = False) -> RDD[Any]:
         return self.mapPartitionsWithIndex(lambda _, items: f(items))
@@ -93,35 +129,44 @@ class RDD(Substitute, Generic[T]):
         return self.mapPartitions(lambda items: [list(items)])
 
     def union(self, other: RDD[Any]) -> RDD[Any]:
+        def plan() -> Stage | None:
+            stages = self._stage(), other._stage()
+            if not any(stages):
+                return None
+            session = next(filter(None, stages)).frame.sparkSession
+            left, right = (stage.chunks() if stage else upload(session, side.toLocalIterator()) for stage, side in zip(stages, (self, other)))
+            return Stage(left.union(right))
+
         count = self._partition_count + other._partition_count
-        return RDD(self.context, lambda: (partition for side in (self, other) for partition in side._partitions()), count)
+        return RDD(self.context, lambda: (partition for side in (self, other) for partition in side._partitions()), count, plan)
 
     __add__ = union
 
     def repartition(self, numPartitions: int) -> RDD[T]:
-        return self._shuffle(list, numPartitions)
+        return self._shuffle(list, numPartitions, key=None)
 
     def coalesce(self, numPartitions: int, shuffle: bool = False) -> RDD[T]:
         if shuffle:
             return self.repartition(numPartitions)
         count = min(numPartitions, max(self._partition_count, 1))
-        return RDD(self.context, lambda: map(itertools.chain.from_iterable, split_evenly(self.glom().collect(), count)), count)
+        return RDD(self.context, lambda: map(itertools.chain.from_iterable, split_evenly(self._in_program("coalesce").glom().collect(), count)), count)
 
     def distinct(self, numPartitions: int | None = None) -> RDD[T]:
-        return self._shuffle(dict.fromkeys, numPartitions)
+        return self._shuffle(dict.fromkeys, numPartitions, key=lambda item: item)
 
     def sortBy(self, keyfunc: Function, ascending: bool = True, numPartitions: int | None = None) -> RDD[T]:
-        return self._shuffle(lambda items: sorted(items, key=keyfunc, reverse=not ascending), numPartitions)
+        return self._in_program("sortBy")._shuffle(lambda items: sorted(items, key=keyfunc, reverse=not ascending), numPartitions)
 
     def zipWithIndex(self) -> RDD[tuple[T, int]]:
         def compute() -> Partitions:
             numbers = itertools.count()
-            return (list(zip(partition, numbers)) for partition in self._partitions())
+            return (list(zip(partition, numbers)) for partition in self._in_program("zipWithIndex")._partitions())
 
         return RDD(self.context, compute, self._partition_count)
 
     def zipWithUniqueId(self) -> RDD[tuple[T, int]]:
-        return self.mapPartitionsWithIndex(lambda index, items: zip(items, itertools.count(index, self._partition_count)))
+        local = self._in_program("zipWithUniqueId")
+        return local.mapPartitionsWithIndex(lambda index, items: zip(items, itertools.count(index, self._partition_count)))
 
     def keyBy(self, f: Function) -> RDD[Any]:
         return self.map(lambda item: (f(item), item))
@@ -151,24 +196,20 @@ class RDD(Substitute, Generic[T]):
                 totals[key] = func(totals[key], value) if key in totals else value
             return totals.items()
 
-        return self._shuffle(combine, numPartitions)
+        return (self.mapPartitions(combine) if self._stage() else self)._shuffle(combine, numPartitions)
 
     def sortByKey(self, ascending: bool = True, numPartitions: int | None = None, keyfunc: Function = lambda key: key) -> RDD[T]:
         return self.sortBy(lambda pair: keyfunc(pair[0]), ascending, numPartitions)
 
     def join(self, other: RDD[Any], numPartitions: int | None = None) -> RDD[Any]:
-        def match(pairs: Iterable[Any]) -> Iterable[Any]:
-            matches = group_by_key(other.toLocalIterator())
-            return ((key, (left, right)) for key, left in pairs for right in matches.get(key, ()))
-
-        return self._shuffle(match, numPartitions)
+        return self._join(other, [], numPartitions)
 
     def leftOuterJoin(self, other: RDD[Any], numPartitions: int | None = None) -> RDD[Any]:
-        def match(pairs: Iterable[Any]) -> Iterable[Any]:
-            matches = group_by_key(other.toLocalIterator())
-            return ((key, (left, right)) for key, left in pairs for right in matches.get(key, [None]))
+        return self._join(other, [None], numPartitions)
 
-        return self._shuffle(match, numPartitions)
+    def _join(self, other: RDD[Any], missing: list[None], partition_count: int | None) -> RDD[Any]:
+        tagged = self.map(lambda pair: (pair[0], True, pair[1])) + other.map(lambda pair: (pair[0], False, pair[1]))
+        return tagged._shuffle(functools.partial(join_sides, missing), partition_count or max(self._partition_count, 1))
 
     def aggregateByKey(self, zeroValue: Any, seqFunc: Function, combFunc: Function, numPartitions: int | None = None) -> RDD[Any]:
         def fold(pairs: Iterable[Any]) -> Iterable[Any]:
@@ -193,7 +234,7 @@ class RDD(Substitute, Generic[T]):
         return self.context._session().createDataFrame(self, schema)
 
     def take(self, num: int) -> list[T]:
-        return list(itertools.islice(self.toLocalIterator(), num))
+        return list(itertools.islice(self._partials(lambda items: itertools.islice(items, num)), num))
 
     def first(self) -> T:
         for item in self.take(1):
@@ -204,13 +245,13 @@ class RDD(Substitute, Generic[T]):
         return not self.take(1)
 
     def count(self) -> int:
-        return sum(1 for _ in self.toLocalIterator())
+        return sum(self._partials(lambda items: [sum(1 for _ in items)]))
 
     def countApprox(self, timeout: int, confidence: float = 0.95) -> int:
         return self.count()
 
     def countByValue(self) -> dict[T, int]:
-        return collections.defaultdict(int, collections.Counter(self.toLocalIterator()))
+        return collections.defaultdict(int, sum(self._partials(lambda items: [collections.Counter(items)]), collections.Counter()))
 
     def countByKey(self) -> dict[Any, int]:
         return self.keys().countByValue()
@@ -219,55 +260,60 @@ class RDD(Substitute, Generic[T]):
         self.map(f).count()
 
     def foreachPartition(self, f: Function) -> None:
-        for partition in self._partitions():
+        def run(items: Iterator[Any]) -> Iterable[Any]:
             # A generator does its work only when it is read.
-            if isinstance(result := f(iter(partition)), Iterator):
+            if isinstance(result := f(items), Iterator):
                 collections.deque(result, maxlen=0)
+            return ()
+
+        self.mapPartitions(run).collect()
 
     def reduce(self, f: Function) -> Any:
-        items = self.toLocalIterator()
+        items = iter(self._partials(lambda items: [functools.reduce(f, items, first) for first in itertools.islice(items, 1)]))
         for first in items:
             return functools.reduce(f, items, first)
         raise ValueError("Can not reduce() empty RDD")
 
     def aggregate(self, zeroValue: Any, seqOp: Function, combOp: Function) -> Any:
-        totals = [functools.reduce(seqOp, partition, copy.deepcopy(zeroValue)) for partition in self._partitions()]
+        totals = self.mapPartitions(lambda items: [functools.reduce(seqOp, items, copy.deepcopy(zeroValue))]).collect()
         return functools.reduce(combOp, totals, zeroValue)
 
     def fold(self, zeroValue: Any, op: Function) -> Any:
         return self.aggregate(zeroValue, op, op)
 
     def sum(self) -> Any:
-        return builtins.sum(self.toLocalIterator())
+        return builtins.sum(self._partials(lambda items: [builtins.sum(items)]))
 
     def min(self, key: Function | None = None) -> Any:
-        return builtins.min(self.toLocalIterator(), key=key)
+        return builtins.min(self.takeOrdered(1, key), key=key)
 
     def max(self, key: Function | None = None) -> Any:
-        return builtins.max(self.toLocalIterator(), key=key)
+        return builtins.max(self.top(1, key), key=key)
 
     def stats(self) -> StatCounter:
-        return StatCounter(self.toLocalIterator())
+        return functools.reduce(StatCounter.mergeStats, self._partials(lambda items: [StatCounter(items)]))
 
     def mean(self) -> float:
         return self.stats().mean()
 
     def top(self, num: int, key: Function | None = None) -> list[T]:
-        return heapq.nlargest(num, self.toLocalIterator(), key=key)
+        return heapq.nlargest(num, self._partials(lambda items: heapq.nlargest(num, items, key=key)), key=key)
 
     def takeOrdered(self, num: int, key: Function | None = None) -> list[T]:
-        return heapq.nsmallest(num, self.toLocalIterator(), key=key)
+        return heapq.nsmallest(num, self._partials(lambda items: heapq.nsmallest(num, items, key=key)), key=key)
 
     def __reduce__(self) -> NoReturn:
         raise unsupported("an RDD inside a UDF", "collect() it first")
 
 
 class DataFrameRDD(RDD[Any]):
-    """`df.rdd`. The first partition has all rows, so rows that a `repartition` by key brings together are together."""
+    """`df.rdd`. In this process the first partition has all rows, so those that a `repartition` brings together are together."""
 
     def __init__(self, frame: Any) -> None:
-        count = requested_partitions(frame._plan)
-        super().__init__(frame.sparkSession.sparkContext, lambda: [frame.toLocalIterator(), *[()] * (count - 1)], count)
+        tasks = partitions_on_workers(frame)
+        count = tasks or requested_partitions(frame._plan)
+        super().__init__(frame.sparkSession.sparkContext, lambda: [frame.toLocalIterator(), *[()] * (count - 1)], count,
+                         lambda: Stage.from_rows(frame) if tasks else None)
         self._frame = frame
 
     def count(self) -> int:
@@ -291,10 +337,3 @@ def split_evenly(items: Sequence[Any], count: int) -> list[Sequence[Any]]:
     if count < 1:
         raise ValueError(f"the number of partitions must be positive, and is {count}")
     return [items[index * len(items) // count:(index + 1) * len(items) // count] for index in range(count)]
-
-
-def group_by_key(pairs: Iterable[Any]) -> dict[Any, list[Any]]:
-    groups: dict[Any, list[Any]] = {}
-    for key, value in pairs:
-        groups.setdefault(key, []).append(value)
-    return groups

@@ -1,6 +1,7 @@
 """`SparkSession`, its builder and `SQLContext`: a Connect session with the life cycle and attributes of a classic one."""
 from __future__ import annotations
 
+import contextlib
 import inspect
 import os
 from collections.abc import Iterator
@@ -22,10 +23,12 @@ from lake_spark.jvm import JavaSparkSession
 from lake_spark.listeners import StreamingQueryManager
 from lake_spark.names import Names
 from lake_spark.rdd import RDD
+from lake_spark.rdd_stage import warn_of_one_host
 from lake_spark.reader import DataFrameReader
 from lake_spark.settings import BRANCH, launch_settings
 from lake_spark.views import Views
 
+SAMPLED_ITEMS = 100
 ARROW_SETTINGS = ("spark.sql.execution.arrow.pyspark.enabled", "spark.sql.execution.arrow.enabled")
 # A later builder cannot change these, as in Spark.
 STATIC_SETTINGS = ("spark.master", "spark.sql.warehouse.dir", "spark.sql.extensions", "spark.sql.catalogImplementation")
@@ -162,8 +165,12 @@ class SparkSession(ConnectSession):
         return self._open(self._sc)
 
     def createDataFrame(self, data: Any, schema: Any = None, samplingRatio: float | None = None, verifySchema: bool | None = True) -> Any:
-        """Also takes an RDD. Types are inferred from all rows, whatever `samplingRatio` says."""
+        """Also takes an RDD. Types are inferred from all rows, or on workers from the first ones, whatever `samplingRatio` says."""
         if isinstance(data, RDD):
+            if stage := data._stage():
+                if verifySchema and (columns := self._rdd_schema(data, schema)):
+                    return stage.to_frame(columns)
+                warn_of_one_host("the types of an RDD are not known: give createDataFrame() a StructType, and leave verifySchema on")
             data = data.collect()
         elif isinstance(data, (Iterator, tuple)):
             data = list(data)
@@ -178,6 +185,18 @@ class SparkSession(ConnectSession):
             for row in data:
                 verify(row)
         return super().createDataFrame(data, schema)
+
+    def _rdd_schema(self, rdd: RDD[Any], schema: Any) -> StructType | None:
+        if isinstance(schema, str):
+            schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
+        if isinstance(schema, StructType):
+            return schema
+        # Later dicts may have further keys.
+        first = rdd.take(SAMPLED_ITEMS)
+        if all(isinstance(item, (tuple, list)) for item in first):
+            with contextlib.suppress(ValueError):
+                return StructType(self.createDataFrame(first, schema).schema.fields)
+        return None
 
     def _sends_pandas_by_arrow(self) -> bool:
         """Connect always does, which turns NaN into NULL. Classic Spark does so on request, and by default since 4.2."""

@@ -15,10 +15,14 @@ class SparkFiles:
     @classmethod
     def get(cls, filename: str) -> str:
         name, *below = filename.split("/")
+        if unpacked := os.environ.get("LAKE_SPARK_FILES"):
+            return os.path.join(unpacked, filename)
         return os.path.join(cls._paths[name], *below) if name in cls._paths else os.path.join(cls.getRootDirectory(), filename)
 
     @classmethod
     def getRootDirectory(cls) -> str:
+        if unpacked := os.environ.get("LAKE_SPARK_FILES"):
+            return unpacked
         if cls._root is None:
             raise RuntimeError("SparkFiles needs a running SparkContext: call getOrCreate() first")
         with contextlib.suppress(FileExistsError):

@@ -74,20 +74,20 @@ fn run(cluster: &Cluster) -> Result<(Value, u32)> {
     Ok((serde_json::from_slice(&output.stdout)?, gateway.pid()))
 }
 
-/// All rows have gone through children of `parent`, and the function of another Python was refused in the name of `host`.
-fn check(found: &Value, parent: u32, host: &str) {
+/// All rows have gone through children of `parent`, and the function of another Python was refused there and in the gateway.
+fn check(found: &Value, parent: u32) {
     assert_eq!(found["values"], json!([[parent, 1000]]));
     assert_eq!(found["parts"], json!([[parent, 1000]]));
     assert_eq!(found["groups"], json!([[parent, 333], [parent, 333], [parent, 334]]));
     let message = found["version"].as_str().unwrap_or_default();
-    assert!(message.contains(&format!("was made by Python 2.7, and {host} has Python 3.")), "{found}");
+    assert!(message.contains("was made by Python 2.7, and the gateway has Python 3."), "{found}");
 }
 
 #[test]
 fn functions_of_a_large_query_run_in_children_of_a_worker() -> Result<()> {
     let mut cluster = Cluster::builder().worker_argument(&format!("--python={}", python()?.display())).start(1)?;
     let (found, _) = run(&cluster)?;
-    check(&found, cluster.worker(0)?.pid(), "a worker");
+    check(&found, cluster.worker(0)?.pid());
     Ok(())
 }
 
@@ -95,7 +95,7 @@ fn functions_of_a_large_query_run_in_children_of_a_worker() -> Result<()> {
 fn functions_run_in_children_of_the_gateway_where_workers_have_no_python_that_starts() -> Result<()> {
     for builder in [Cluster::builder(), Cluster::builder().worker_argument("--python=/bin/false")] {
         let (found, gateway) = run(&builder.start(1)?)?;
-        check(&found, gateway, "the gateway");
+        check(&found, gateway);
     }
     Ok(())
 }

@@ -94,6 +94,8 @@ pub fn runtime(memory_bytes: usize, spill_directory: &Path) -> Result<Arc<Runtim
     std::fs::create_dir_all(spill_directory)?;
     let disk = DiskManagerBuilder::default()
         .with_mode(DiskManagerMode::Directories(vec![spill_directory.to_owned()]))
+        // Only the disk limits what a process spills.
+        .with_max_temp_directory_size(u64::MAX)
         .with_max_spill_merge_fan_in(SPILL_MERGE_FAN_IN);
     let runtime = RuntimeEnvBuilder::new()
         .with_memory_pool(Arc::new(ColumnCache::new(memory_bytes)))

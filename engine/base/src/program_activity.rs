@@ -147,6 +147,12 @@ impl Action {
         CURRENT.scope(action, work)
     }
 
+    /// Notes why large work of it runs on the program's host.
+    pub fn set_local_reason(&self, reason: &str) {
+        // The line was left out because it may have a secret, and the reason may quote it.
+        self.update(|action| action.local_reason = cut(if action.code.is_empty() { "see its log" } else { reason }));
+    }
+
     /// Notes a query that workers run for it.
     pub fn add_query(&self, id: &str) {
         self.update(|action| {

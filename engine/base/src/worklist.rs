@@ -5,7 +5,7 @@
 //! rows describe pieces of work, and that table is what gets sliced.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, StringArray, UInt64Array};
@@ -116,6 +116,26 @@ pub fn pack<P>(pieces: Vec<P>, partitions: usize, weight: impl Fn(&P) -> u64) ->
         .collect()
 }
 
+/// Cuts pieces into at most `partitions` runs of nearly equal weight, which keep their order.
+pub fn split_in_order<P>(pieces: Vec<P>, partitions: usize, weight: impl Fn(&P) -> u64) -> Vec<Vec<P>> {
+    let share = pieces.iter().map(|piece| weight(piece).max(1)).sum::<u64>().div_ceil(partitions.max(1) as u64);
+    let (mut runs, mut before) = (BTreeMap::<u64, Vec<P>>::new(), 0);
+    for piece in pieces {
+        let own = weight(&piece).max(1);
+        runs.entry((before + own / 2) / share).or_default().push(piece);
+        before += own;
+    }
+    runs.into_values().collect()
+}
+
+/// A leaf with these [`sized_pieces`] in one partition, where they stay.
+///
+/// # Errors
+/// `internal` when the leaf cannot be built.
+pub fn ordered_leaf(pieces: Vec<(&str, u64)>) -> Result<Arc<dyn ExecutionPlan>> {
+    build(&[pieces], |piece| Ok(piece.0.to_owned()), |_| None)
+}
+
 fn build<P>(
     partitions: &[Vec<P>],
     text: impl Fn(&P) -> Result<String>,
@@ -141,13 +161,21 @@ fn to_json<P: Serialize>(piece: &P) -> Result<String> {
     serde_json::to_string(piece).map_err(|error| EngineError::internal(error.to_string()))
 }
 
-fn is_list(node: &Arc<dyn ExecutionPlan>) -> bool {
+/// Whether the node gives the rows of a work list.
+pub fn is_list(node: &Arc<dyn ExecutionPlan>) -> bool {
     node.schema().fields().iter().map(|field| field.name().as_str()).eq([PIECE, BYTES])
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn runs_keep_the_order_and_balance_the_weights() {
+        assert_eq!(split_in_order(vec![9, 1, 4, 5, 1], 2, |weight| *weight), [vec![9, 1], vec![4, 5, 1]]);
+        assert_eq!(split_in_order(vec![0, 0], 5, |weight| *weight), [vec![0], vec![0]]);
+        assert!(split_in_order(Vec::<u64>::new(), 2, |weight| *weight).is_empty());
+    }
 
     #[test]
     fn packing_keeps_every_piece_once_and_balances_weights() {

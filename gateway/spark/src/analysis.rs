@@ -144,7 +144,7 @@ fn sections(plans: &[(String, String)], mode: ExplainMode) -> String {
         _ => vec![physical],
     };
     let mut text = String::new();
-    for (kind, title) in titles {
+    for (kind, title) in titles.into_iter().chain([("placement", "Placement")]) {
         if let Some((_, plan)) = plans.iter().rev().find(|(other, _)| other == kind) {
             text.push_str(&format!("== {title} ==\n{}\n\n", with_branches(plan)));
         }

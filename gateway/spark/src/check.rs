@@ -107,10 +107,9 @@ impl<'a> Fact<'a> {
 }
 
 /// The calls that the gateway refuses whatever their arguments, each with its class in PySpark and its name.
-pub fn refused_calls() -> [(&'static str, &'static str, Fault); 6] {
+pub fn refused_calls() -> [(&'static str, &'static str, Fault); 5] {
     let refusal = |sent: fn(Bytes) -> RelType| refused::refusal(&sent(Bytes::new()));
     [
-        ("GroupedData", "cogroup", refusal(RelType::CoGroupMap)),
         ("GroupedData", "applyInPandasWithState", refusal(RelType::ApplyInPandasWithState)),
         ("DataFrame", "zip", refusal(RelType::Zip)),
         ("DataFrameReader", "changes", refusal(RelType::RelationChanges)),

@@ -1,10 +1,12 @@
 //! Where the rows of a data frame are written. Edge: translates it.
 
 use bytes::Bytes;
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_connectors::export::Found;
 use lake_engine_iceberg::partition::HiddenField;
 use lake_engine_streaming::Options;
-use lake_engine_warehouse::{self as warehouse, Creation, Matching, TableWrite};
+use lake_engine_warehouse as warehouse;
+use lake_engine_warehouse::{Creation, ExportRows, Matching, TableWrite};
 use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_spark_proto::write_operation::save_table::TableSaveMethod;
 use lake_spark_proto::write_operation::{SaveMode, SaveTable, SaveType};
@@ -24,6 +26,7 @@ use super::tables::{by_path, dotted};
 use super::topics;
 use super::translator::Translator;
 use super::write_options;
+use crate::translator::ONE_TASK;
 
 const INSTEAD: &str = "make a view of it, and write INSERT or CREATE TABLE … AS SELECT * FROM the_view";
 
@@ -34,6 +37,8 @@ pub(super) struct Save {
     pub(super) table: String,
     pub(super) target: Target,
     pub(super) buckets: Option<Box<BucketSpec>>,
+    /// The same rows for tasks that write files or a database side by side.
+    pub(super) for_workers: Option<Box<ExportRows>>,
 }
 
 /// What becomes of the table.
@@ -225,6 +230,7 @@ async fn save(
 ) -> Result<Save, Fault> {
     let Some(input) = input else { return Err(unsupported("writing nothing", INSTEAD)) };
     let mut rows = translator.relation(Some(input)).await?;
+    let (unsorted, mut partitioning) = (rows.plan, translator.requested_partitioning(rows.plan));
     match &mut target {
         Target::Table(write) => {
             if let Some((count, keys)) = translator.file_layout(rows.plan) {
@@ -237,7 +243,18 @@ async fn save(
         Target::Files(files, _) => rows.plan = translator.sort_stably(rows.plan, &files.partition_by),
         Target::Database(..) | Target::Topic(_) => {}
     }
-    Ok(Save { query: translator.finish(rows).await?, table, target, buckets: None })
+    let keeps_order =
+        matches!(&target, Target::Files(files, _) if !files.partition_by.is_empty()) && translator.is_sorted(unsorted);
+    if keeps_order {
+        partitioning = RequestedPartitioning::SortedGroups;
+    }
+    let mut for_workers = None;
+    if matches!(target, Target::Files(..) | Target::Database(..)) {
+        let query =
+            translator.subtree(if keeps_order || partitioning == ONE_TASK { rows.plan } else { unsorted }).await?;
+        for_workers = Some(Box::new(ExportRows { query, partitioning, text: rows.description.clone() }));
+    }
+    Ok(Save { query: translator.finish(rows).await?, table, target, buckets: None, for_workers })
 }
 
 fn found(write: &WriteOperation) -> Found {

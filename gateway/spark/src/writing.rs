@@ -1,7 +1,8 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
 use datafusion::physical_plan::SendableRecordBatchStream;
-use lake_engine_warehouse::{Answer, Matching, TableWrite};
+use lake_engine_warehouse::{Answer, ExportRows, Matching, TableWrite};
+use lake_gateway_base::apart::apart;
 use lake_proto::Fault;
 
 use super::buckets::MAX_BUCKETS_KEY;
@@ -20,11 +21,16 @@ const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
 /// # Errors
 /// What is wrong with the rows or the table; those of the store.
 pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
-    let Save { query, table, target, buckets } = save;
+    let Save { query, table, target, buckets, for_workers } = save;
     if !matches!(target, Target::Table(_)) {
         client.warehouse.stores().refuse_on_branch("a write to plain files, a database or a topic")?;
     }
     let _lent = lend(client, &query.lent).await?;
+    if let Some(rows) = for_workers.filter(|_| client.session.has_own_workers())
+        && Box::pin(write_on_workers(client, &target, *rows)).await?
+    {
+        return Ok(());
+    }
     match target {
         Target::Files(files, found) => {
             let rows = query_rows(client, &query).await?;
@@ -42,6 +48,27 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
             }
             Box::pin(write_table(client, &table, &query, *write)).await
         }
+    }
+}
+
+/// Returns whether they have written the rows.
+async fn write_on_workers(client: &Client, target: &Target, rows: ExportRows) -> Result<bool, Fault> {
+    client.check_statement(&rows.text)?;
+    let session = client.session.clone();
+    match *target {
+        Target::Files(ref files, found) => {
+            let target = files.target(client)?;
+            Ok(apart(move || async move { session.export_files(rows, &target, found).await }).await?)
+        }
+        Target::Database(ref database, found) => {
+            let (stores, table, max_connections) =
+                (database.stores()?, database.table.clone(), database.max_connections);
+            Ok(apart(
+                move || async move { session.export_table(rows, (&stores, max_connections), &table, found).await },
+            )
+            .await?)
+        }
+        Target::Table(_) | Target::Topic(_) => Ok(false),
     }
 }
 

@@ -45,6 +45,8 @@ pub(crate) struct Entry {
     pub(crate) moved: BTreeMap<Attempt, v1::MovedOutput>,
     /// Attempts whose message is being made.
     pub(crate) encoding: BTreeSet<Attempt>,
+    /// How often each task was sent to a worker.
+    pub(crate) launches: BTreeMap<(StageId, TaskIndex), u32>,
     pub(crate) progress: Progress,
     pub(crate) policy: TaskPolicy,
     pub(crate) pace: Pace,
@@ -81,6 +83,7 @@ impl Entry {
             doubtful: BTreeSet::new(),
             moved: BTreeMap::new(),
             encoding: BTreeSet::new(),
+            launches: BTreeMap::new(),
             progress: Progress::default(),
             policy: submission.policy,
             pace: Pace::default(),
@@ -175,18 +178,18 @@ pub(crate) struct Answer {
 
 impl Answer {
     pub(crate) fn failed(fault: Fault) -> Self {
-        let finished = v1::QueryFinished { tasks: 0, failure: Some(fault.into()) };
+        let finished = v1::QueryFinished { tasks: 0, failure: Some(fault.into()), ..Default::default() };
         Self { events: vec![event(v1::query_event::Event::Finished(finished))], holders: BTreeSet::new() }
     }
 
     pub(crate) fn finished(
         query: &QueryId,
-        stages: Vec<v1::StageProgress>,
+        entry: &Entry,
         pieces: Vec<ResultPiece<TaskOutput>>,
         links: &BTreeMap<WorkerId, Link>,
     ) -> Self {
         let mut answer = Self { events: Vec::with_capacity(pieces.len() + 2), holders: BTreeSet::new() };
-        answer.events.push(progress(stages, None));
+        answer.events.push(progress(entry.finished_stages(), None));
         let tasks = u32::try_from(pieces.len()).unwrap_or(u32::MAX);
         for piece in pieces {
             let mut result = v1::TaskResult { task_index: piece.task.0, ..v1::TaskResult::default() };
@@ -205,7 +208,8 @@ impl Answer {
             }
             answer.events.push(event(v1::query_event::Event::Result(result)));
         }
-        let finished = v1::QueryFinished { tasks, failure: None };
+        let accumulator_updates = entry.progress.accumulator_updates.values().flatten().copied().collect();
+        let finished = v1::QueryFinished { tasks, failure: None, accumulator_updates };
         answer.events.push(event(v1::query_event::Event::Finished(finished)));
         answer
     }

@@ -242,6 +242,7 @@ impl LaunchBatch {
             lineage: self.lineage,
             compresses: false,
             memory_failures: 0,
+            earlier_attempts: 0,
             traceparent: String::new(),
         })
     }

@@ -16,7 +16,7 @@ use datafusion_proto::physical_plan::PhysicalExtensionCodec;
 use lake_engine_base::EngineError;
 use lake_engine_base::switches::Switches;
 use lake_engine_session::codec;
-use lake_engine_session::effects::calls_python;
+use lake_engine_session::effects::{calls_python, has_visible_partitions};
 use lake_engine_session::functions::functions;
 use lake_engine_session::partition_settings::PartitionSettings;
 use lake_engine_session::planning::has_costly_rows;
@@ -73,6 +73,9 @@ impl Planner {
         let extra_bytes = join_bytes.max(if calls_python(&plan) { python_bytes(scan_bytes) } else { 0 });
         let extra_bytes = extra_bytes.max(if has_costly_rows(&plan) { costly_bytes(scan_bytes) } else { 0 });
         let mut choice = choose(work_bytes(scan_bytes, extra_bytes, cluster, settings), cores_cap, cluster, settings);
+        if has_visible_partitions(&plan) {
+            choice = Choice::Cut;
+        }
         let most_cores = cluster.largest.min(cap(cores_cap)).max(1);
         let mut switches = Switches::of(context.session_config().options());
         if join_bytes > scan_bytes && scan_bytes < settings.small_query_bytes {

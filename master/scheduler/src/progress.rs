@@ -13,6 +13,8 @@ pub(crate) struct Progress {
     sums: BTreeMap<StageId, (u64, u64)>,
     running: BTreeMap<Attempt, (StageId, TaskIndex, Figures)>,
     shown: Vec<StageProgress>,
+    /// A task that runs again replaces its entry, so nothing is counted twice.
+    pub(crate) accumulator_updates: BTreeMap<(StageId, TaskIndex), bytes::Bytes>,
 }
 
 /// Of what a task says, what is shown while it runs.
@@ -30,6 +32,9 @@ impl From<&TaskMetrics> for Figures {
 
 impl Progress {
     pub(crate) fn task_done(&mut self, stage: StageId, task: TaskIndex, metrics: &TaskMetrics) {
+        if !metrics.accumulator_updates.is_empty() {
+            self.accumulator_updates.insert((stage, task), metrics.accumulator_updates.clone());
+        }
         let before = self.done.insert((stage, task), metrics.into());
         replace_in_sum(self.sums.entry(stage).or_default(), before, metrics.into());
     }

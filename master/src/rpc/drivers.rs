@@ -103,6 +103,11 @@ impl Service {
         let places = Box::pin(self.master.places(self.submitter(app).as_deref())).await?;
         query.cluster_profiles = self.master.profiles.with_secrets(&places).into();
         query.places = places.to_message();
+        if self.check_unrestricted(self.submitter(app).as_deref()).is_err() {
+            query
+                .settings
+                .push(v1::Setting { key: lake_proto::pyspark::DENIES_FUNCTIONS.to_owned(), value: true.to_string() });
+        }
         Ok(())
     }
 
@@ -157,7 +162,8 @@ impl Drivers for Service {
         answer.lease_ms = self.master.timeouts.lease_ms;
         answer.places = places.to_message();
         answer.redacts_errors = self.master.has_joined();
-        answer.workers_have_python = self.master.leadership().fleet.has_python();
+        answer.workers_have_python =
+            self.master.leadership().fleet.has_python() && self.check_unrestricted(submitter.as_deref()).is_ok();
         answer.credentials = if is_program && is_certified {
             self.master.security.certify_driver(&driver, epoch)?.into()
         } else {

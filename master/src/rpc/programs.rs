@@ -37,7 +37,7 @@ impl Service {
     }
 
     /// A program opens files itself, with the keys of its worker, so grants could not hold it.
-    fn check_unrestricted(&self, submitter: Option<&str>) -> Result<(), Fault> {
+    pub(super) fn check_unrestricted(&self, submitter: Option<&str>) -> Result<(), Fault> {
         let (places, owner) =
             self.master.raft.read(|state| (state.security().places_of(submitter), state.security().owner(submitter)));
         if places.are_all() && (owner.is_administrator || !self.master.has_joined()) {

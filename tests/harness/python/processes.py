@@ -71,6 +71,16 @@ def cpu_seconds(pid):
     return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
 
 
+def tree_cpu_seconds(pid: int) -> float:
+    return sum(map(cpu_seconds, [pid, *descendants(pid)]))
+
+
+def peak_mb(pid: int) -> float:
+    """The sum of the most that a process and each of its descendants have had in memory."""
+    statuses = (pathlib.Path(f"/proc/{each}/status").read_text() for each in [pid, *descendants(pid)])
+    return sum(int(line.split()[1]) for status in statuses for line in status.splitlines() if line.startswith("VmHWM")) / 1024
+
+
 def descendants(pid: int) -> Iterator[int]:
     for thread in pathlib.Path(f"/proc/{pid}/task").glob("*"):
         # It may have ended in the meantime.

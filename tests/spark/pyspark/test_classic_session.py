@@ -97,7 +97,7 @@ def test_a_relative_path_belongs_to_the_folder_of_its_call(spark, tmp_path):
     assert (outer.count(), spark.read.parquet(str(tmp_path / "inner/rows")).count()) == (2, 5)
 
 
-def test_a_udf_has_broadcasts_and_added_files_but_no_accumulator(spark, tmp_path):
+def test_a_udf_has_broadcasts_added_files_and_accumulators(spark, tmp_path):
     context = spark.sparkContext
     (tmp_path / "unit.txt").write_text("kg")
     context.addFile("unit.txt")
@@ -107,8 +107,8 @@ def test_a_udf_has_broadcasts_and_added_files_but_no_accumulator(spark, tmp_path
     total = context.accumulator(0)
     spark.range(4).foreach(lambda row: total.add(row.id))
     assert total.value == 6
-    with pytest.raises(pickle.PicklingError, match="df.observe"):
-        spark.range(1).select(F.udf(lambda key: total.add(key))("id")).collect()
+    spark.range(5).select(F.udf(lambda key: total.add(key))("id")).collect()
+    assert total.value == 16
 
 
 def test_settings_come_from_the_host_the_file_the_variable_and_the_program(tmp_path, monkeypatch):

@@ -81,7 +81,7 @@ def test_scans_of_files_writes_and_merges_run_on_workers(connect, cluster, folde
     merge = f"""MERGE INTO delta.`{table}` t USING (SELECT CAST(id AS INT) AS id, 'new' AS shop FROM range(99, 101)) s ON t.id = s.id
                 WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *"""
     for statement in (orders.groupBy("shop").count().collect, lambda: orders.write.format("delta").partitionBy("shop").save(str(table)),
-                      lambda: spark.sql(merge), lambda: orders.write.parquet(str(tmp_path / "plain"))):
+                      lambda: spark.sql(merge), lambda: orders.write.parquet(str(folders["shared"] / "plain"))):
         before = queries(cluster, spark)
         statement()
         processes.wait_for("a query on the workers", lambda before=before: queries(cluster, spark) > before, 10)
@@ -97,9 +97,9 @@ def test_scans_of_files_writes_and_merges_run_on_workers(connect, cluster, folde
     start, end = map(json.loads, (tmp_path / "lineage").read_text().splitlines())
     assert (start["eventType"], end["eventType"], end["job"]["name"]) == ("START", "COMPLETE", "orders")
     assert {found["name"] for found in end["inputs"]} == {str(source), str(table)}
-    assert {found["name"] for found in end["outputs"]} == {str(table), str(tmp_path / "plain")}
+    assert {found["name"] for found in end["outputs"]} == {str(table), str(folders["shared"] / "plain")}
     edges = [(edge["from"], edge["to"]) for edge in cluster.get("/api/v1/lineage")["edges"] if edge["app_id"] == application]
-    assert sorted(edges) == sorted((source.as_uri(), output.as_uri()) for output in (table, tmp_path / "plain"))
+    assert sorted(edges) == sorted((source.as_uri(), output.as_uri()) for output in (table, folders["shared"] / "plain"))
 
 
 def test_paths_that_workers_may_not_open_are_used_by_the_program(connect, tmp_path, capfd):
@@ -248,3 +248,16 @@ def test_models_are_fitted_and_asked_on_workers(connect, cluster, folders):
               StandardScaler(inputCol="raw", outputCol="features"), RandomForestClassifier(numTrees=2, seed=1)]
     assert Pipeline(stages=stages).fit(orders).transform(orders).where("prediction = label").count() == 100
     assert queries(cluster, spark) >= 6
+
+
+def test_without_python_on_workers_only_the_function_runs_here_and_says_so(connect, cluster, folders, capfd):
+    from pyspark.sql import functions as F
+
+    spark = connect()
+    shops = read_orders(spark, folders["shared"] / "shops").groupBy("shop").count().select(F.udf(str.upper)("shop"), "count")
+    assert sorted(map(tuple, shops.collect())) == [("A 0%", 50), ("A 1%", 50)] and queries(cluster, spark) == 1
+    assert "no --python" in shops._explain_string() and capfd.readouterr().err.count("no --python") == 1
+    address = spark.sparkContext.uiWebUrl
+    spark.stop()
+    with urllib.request.urlopen(address) as page:
+        assert "no --python" in page.read().decode()

@@ -187,5 +187,5 @@ def test_a_sample_with_replacement_repeats_rows(spark):
 
 def test_an_unsupported_step_is_refused_by_its_name(spark):
     groups = spark.range(1).groupBy("id")
-    with pytest.raises(PySparkException, match=r"cogroup\(\) is not supported"):
-        groups.cogroup(groups).applyInPandas(lambda left, _: left, "id long").collect()
+    with pytest.raises(PySparkException, match=r"applyInPandasWithState\(\) is not supported"):
+        groups.applyInPandasWithState(lambda key, rows, state: rows, "id long", "n long", "append", "NoTimeout").collect()

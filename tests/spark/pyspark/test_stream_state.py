@@ -41,3 +41,30 @@ def test_a_query_goes_on_from_recorded_state(spark, name):
         pathlib.Path("old", path).write_bytes(base64.b64decode(content))
     [(number, found)] = drain(query(ticks), "old", mode)
     assert found and [(number, found)] == drain(query(ticks), "new", mode)
+
+
+@pytest.mark.parametrize("mode", ["append", "update"])
+def test_small_batches_find_their_keys_in_a_large_state_and_leave_its_file(spark, mode):
+    def add(start, end, step):
+        spark.range(start, end, step, 1).selectExpr("nullif(concat('key ', id), 'key 0') AS key").write.save("keys", "delta", "append")
+
+    add(0, 60_000, 1)
+    keys = spark.readStream.option("maxFilesPerTrigger", 1).load("keys", "delta")
+    query = keys.distinct().withColumn("count", F.lit(1)) if mode == "append" else keys.groupBy("key").count()
+    drain(query, mode=mode)
+    [large] = pathlib.Path("checkpoint/lake-state").iterdir()
+    ends = range(3, 14)
+    for end in ends:
+        add(0, end * 30_000, 30_000)
+    found = [dict(batch) for _, batch in drain(query, mode=mode)]
+    counts = [{f"key {at * 30_000}" if at else None: end - max(at, 1) for at in range(end)} for end in ends]
+    assert found == [{key: count for key, count in batch.items() if count == 1 or mode == "update"} for batch in counts]
+    assert large.exists() and len(list(large.parent.iterdir())) < 6
+
+
+def test_a_watermark_evicts_from_a_large_state(spark):
+    for start, end in [(0, 60_000), (59_990, 60_010), (100_000, 100_001), (100_010, 100_011), (160_005, 160_006)]:
+        spark.range(start, end, 1, 1).selectExpr("timestamp_seconds(id + 1) AS at").write.save("events", "delta", "append")
+    events = spark.readStream.options(maxFilesPerTrigger=1, startingVersion=0).load("events", "delta").withWatermark("at", "100000 seconds")
+    closed = drain(events.groupBy(F.window("at", "1 second")).count().selectExpr("unix_seconds(window.start) - 1", "count"))
+    assert sorted(row for _, batch in closed for row in batch) == [(at, 1 + (59_990 <= at < 60_000)) for at in range(60_005)]

@@ -87,8 +87,17 @@ pub(super) async fn run(attempt: Attempt, alive: DropGuard) -> Result<Output, Fa
 
 async fn execute(attempt: &Attempt, watch: &Arc<Watch>) -> Result<Output, Failed> {
     let context = attempt.query.context(format!("{}/{}", attempt.stage, attempt.number))?;
-    let python = attempt.query.python().map(|pool| Task { pool, ended: attempt.stop.clone() });
-    let codec = codec::of_task(python);
+    let python = attempt.query.python().map(|pool| Task {
+        pool,
+        ended: attempt.stop.clone(),
+        application: attempt.query.app_id.clone(),
+        stage: attempt.stage,
+        index: attempt.launch.task.as_ref().map_or(0, |task| task.task_index),
+        attempt: attempt.number,
+        earlier_attempts: attempt.launch.earlier_attempts,
+        accumulator_updates: Arc::default(),
+    });
+    let codec = codec::of_task(python.clone());
     let plan = codec::decode_plan(&attempt.launch.plan, &context, codec.as_ref()).map_err(undecodable)?;
     let (plan, swapped) =
         build_sides::put(plan, context.session_config().options()).map_err(|error| undecodable(error.into()))?;
@@ -101,6 +110,9 @@ async fn execute(attempt: &Attempt, watch: &Arc<Watch>) -> Result<Output, Failed
     let mut output = run_plan(attempt, watch, plan, context).await?;
     attempt.query.broadcasts.linger(attempt.stage);
     swapped.restore(&mut output.metrics.operators);
+    if let Some(python) = python {
+        output.metrics.accumulator_updates = std::mem::take(&mut *python.accumulator_updates.lock()).into();
+    }
     Ok(output)
 }
 

@@ -61,6 +61,9 @@ struct Session {
 impl Query {
     /// The query as its master describes it. A description that is not valid fails its tasks, not the worker.
     pub(super) fn new(id: QueryId, message: &PrepareQuery, cores: usize, shared: Result<Shared, Fault>) -> Self {
+        let denies_functions =
+            message.settings.iter().any(|setting| setting.key == lake_proto::pyspark::DENIES_FUNCTIONS);
+        let shared = shared.map(|shared| Shared { python: shared.python.filter(|_| !denies_functions), ..shared });
         let session = shared.and_then(|shared| Ok(Session { config: config(message, cores, &shared.guard)?, shared }));
         Self {
             id,

@@ -42,7 +42,9 @@ fn action_row(record: &ApplicationRecord, action: &ProgramAction, longest_ms: u6
     };
     let known = action.query_ids.iter().rev().filter(|id| record.query(id).is_some()).take(MAX_QUERIES);
     let plan = |id: &String| under("", link(&to::query(&record.summary.app_id, id), "Plan"));
-    let queries: Html = known.map(plan).collect();
+    let reason = Some(&action.local_reason).filter(|reason| !reason.is_empty());
+    let reason = reason.map(|reason| under("small wrap", text(format!("Large work ran on one host: {reason}"))));
+    let queries: Html = known.map(plan).chain(reason).collect();
     vec![
         (Text("Line"), source_line(action)),
         (Text("State"), state),

@@ -16,11 +16,14 @@ use datafusion::physical_plan::streaming::StreamingTableExec;
 use datafusion_proto::physical_plan::{
     ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
 };
+use lake_engine_base::sink::SinkExec;
 use lake_engine_base::wire_node::{Expressions, WireNode, is_decodable};
 pub use lake_engine_base::wire_node::{decode_plan, encode_plan};
 use lake_engine_base::{EngineError, ErrorCode};
+use lake_engine_connectors::export::{DatabaseWrite, FolderWrite};
 use lake_engine_delta::{DeltaFilesScanExec, DeltaWriteExec};
 use lake_engine_files::FilesScanExec;
+use lake_engine_files::spark::SchemaInference;
 use lake_engine_kafka::KafkaScanExec;
 use lake_engine_keyed::{HistoryExec, MergeExec};
 use lake_engine_operators::python::{Called, PythonMapExec, Task};
@@ -28,11 +31,12 @@ use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
 
 use crate::planning::recursion::MAX_CARRIED_BYTES;
+use crate::row_files::{RowFilesScanExec, RowFilesWrite};
 use crate::security_barrier::SecurityBarrierExec;
 use crate::subplan_exec::SubplanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 21;
+pub const VERSION: u32 = 22;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 
@@ -67,7 +71,12 @@ wire_nodes!(
     PostgresScanExec,
     PythonMapExec,
     RangeExec,
+    RowFilesScanExec,
     SecurityBarrierExec,
+    SinkExec<DatabaseWrite>,
+    SinkExec<FolderWrite>,
+    SinkExec<RowFilesWrite>,
+    SinkExec<SchemaInference>,
     SubplanExec
 );
 

@@ -20,6 +20,7 @@ pub mod partition_settings;
 pub mod planning;
 pub mod program_lineage;
 pub mod repeatable;
+pub mod row_files;
 pub mod runner;
 pub mod scan_location;
 pub mod security_barrier;

@@ -51,6 +51,7 @@ use lake_engine_optimizer::workarounds::distinct_aggregates;
 use lake_engine_postgres::PostgresScanExec;
 use lake_engine_unnest::determinism::{aggregate_ignores_order, holds_whole_peers, is_equal_for_peers, is_sum};
 
+use crate::row_files::RowFilesScanExec;
 use crate::security_barrier::SecurityBarrierExec;
 use crate::subplan_exec::SubplanExec;
 
@@ -211,8 +212,8 @@ fn is_decided_by_keys(window: &dyn WindowExpr) -> bool {
 }
 
 /// Rows in, rows out, each by itself and in the order in which they come; or only some of the first ones.
-fn is_row_by_row(node: &Arc<dyn ExecutionPlan>) -> bool {
-    let is_ours = node.is::<DeltaFilesScanExec>() || node.is::<FilesScanExec>();
+pub(crate) fn is_row_by_row(node: &Arc<dyn ExecutionPlan>) -> bool {
+    let is_ours = node.is::<DeltaFilesScanExec>() || node.is::<FilesScanExec>() || node.is::<RowFilesScanExec>();
     let is_writer = node.is::<ShuffleWriterExec>() || node.is::<SortShuffleWriterExec>();
     let is_limit = node.is::<GlobalLimitExec>() || node.is::<LocalLimitExec>();
     let is_plain = node.is::<FilterExec>() || node.is::<ProjectionExec>() || node.is::<UnnestExec>();

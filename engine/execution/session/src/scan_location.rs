@@ -5,10 +5,16 @@ use std::sync::Arc;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_files::FilesScanExec;
+use lake_engine_postgres::PostgresScanExec;
 use url::Url;
 
 /// What a node reads, if it is a scan of a table or of files.
 pub fn scan_location(node: &Arc<dyn ExecutionPlan>) -> Option<&Url> {
     let table = node.downcast_ref::<DeltaFilesScanExec>().map(DeltaFilesScanExec::location);
     table.or_else(|| node.downcast_ref::<FilesScanExec>().map(FilesScanExec::location))
+}
+
+/// Whether a node reads a database.
+pub fn is_database_scan(node: &Arc<dyn ExecutionPlan>) -> bool {
+    node.is::<PostgresScanExec>()
 }

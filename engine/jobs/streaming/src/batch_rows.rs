@@ -1,6 +1,6 @@
 //! The rows of a batch for a function, which may read them often, in part, or not at all. Edge.
 //!
-//! They are computed once, and are one partition, so each scan has the same rows in the same order. Those of a backlog in Kafka can
+//! They are computed once, by workers if they are many, so each scan has the same rows in the same order. Those of a backlog in Kafka can
 //! be read while they arrive. Their writer never waits for a reader, so no reader can hold up another.
 
 use std::fmt;
@@ -10,6 +10,7 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use datafusion::catalog::streaming::StreamingTable;
+use datafusion::common::Column;
 use datafusion::error::DataFusionError;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{SendableRecordBatchStream, SpillFile, TaskContext};
@@ -27,6 +28,7 @@ use lake_macros::async_impl;
 use tokio::sync::watch;
 
 use crate::batches::Output;
+use crate::operators::relations::rename;
 
 /// Rows up to this size are stored before they are read, so that plans know how few they are.
 const MAX_SMALL_BYTES: usize = 1 << 20;
@@ -44,16 +46,20 @@ pub struct BatchRows {
 }
 
 impl BatchRows {
-    /// Begins to store `rows`, which are those of `output`, under the names and types of `columns`.
+    /// Begins to store the rows of `output` under the names and types of `columns`.
     ///
     /// # Errors
     /// Those of the rows, and of the disk.
-    pub async fn store(
-        session: &Session,
-        output: &Output,
-        rows: SendableRecordBatchStream,
-        columns: SchemaRef,
-    ) -> Result<Self> {
+    pub async fn store(session: &Session, output: &Output, label: &str, columns: SchemaRef) -> Result<Self> {
+        if session.has_own_workers() {
+            let names: Vec<Column> =
+                columns.fields().iter().map(|field| Column::new_unqualified(field.name())).collect();
+            let plan = rename(output.plan.clone(), &names)?;
+            if let Some((table, _)) = Box::pin(session.store_on_workers(&output.context, &plan, label)).await? {
+                return Ok(Self { table, rest: future::ok(()).boxed() });
+            }
+        }
+        let rows = Box::pin(session.execute_plan(&output.context, &output.plan, label)).await?;
         let (found, mut rows) = (rows.schema(), rows.fuse());
         let (mut first, mut bytes) = (Vec::new(), 0);
         // Files are read before the function runs, because it may move them away.

@@ -10,6 +10,7 @@
 mod batch_rows;
 mod batches;
 mod checkpoint;
+mod key_index;
 mod operators;
 mod options;
 mod plan;

@@ -1,13 +1,14 @@
 //! Files as `spark.read` reads them. A job finds out how its files are written; here nothing is guessed, and each option, default
 //! and malformed record has the outcome that it has in Spark. Edge.
 //!
-//! `listing`, `pending`, `file_log` and `partitions` find the files, `open` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
+//! `listing`, `pending`, `file_log` and `partitions` find the files, `open` and `inference` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
 //! `json` and `text`. `rows` applies the mode. Records are parsed by `lake_engine_functions::records`. Bytes, pieces,
 //! Parquet and the plan node are those of jobs.
 
 mod csv;
 pub mod file_log;
 mod format;
+mod inference;
 mod json;
 mod listing;
 mod open;
@@ -22,7 +23,8 @@ mod types;
 pub use lake_engine_functions::records::{Options, Strictness};
 
 pub use self::format::{Format, declared_encoding};
-pub use self::open::{Listing, Location, ReadRequest, open, open_listed};
+pub use self::inference::{InferredTypes, SchemaInference};
+pub use self::open::{Listing, Location, ReadRequest, open, open_listed, open_with};
 pub use self::pending::PENDING_MARKER;
 pub use self::scan::file_url;
 pub(crate) use self::scan::{SparkScan, metadata_type, read_pieces};

@@ -18,6 +18,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, over_one_input, properties};
 use lake_engine_base::{EngineError, Result, flow, worklist};
 use lake_engine_stores::Stores;
+use lake_job::ConnectionProfile;
 use serde::{Deserialize, Serialize};
 use tokio_postgres::CopyOutStream;
 
@@ -74,6 +75,13 @@ impl PostgresScanExec {
     /// The same with the connections of these stores.
     pub(super) fn opened_by(self, stores: Option<Arc<Stores>>) -> Self {
         Self { stores, ..self }
+    }
+
+    /// If the scan has a connection of its own: that, and a scan that finds it under `name` in the stores of its task.
+    pub fn detach_connection(&self, name: &str) -> Option<(ConnectionProfile, Self)> {
+        let profile = self.stores.as_ref()?.profiles().connections.get(&self.spec.connection)?.clone();
+        let spec = Arc::new(ScanSpec { connection: name.to_owned(), ..ScanSpec::clone(&self.spec) });
+        Some((profile, Self::over(spec, self.input.clone(), self.snapshot.clone())))
     }
 
     /// Whether a piece gives the same rows each time it is read, in whatever order.

@@ -31,6 +31,8 @@ pub use lake_engine_activity::{Answer, Caller, audit};
 pub use lake_engine_functions::{show_intervals, with_calendar_intervals, write_type};
 pub use lake_engine_session::program_lineage::ProgramLineage;
 pub use lake_engine_session::runner::offload::ClusterOptions;
+
+pub use crate::session::exports::ExportRows;
 pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::conditions;
 pub use lake_engine_sql::overflow::ADDEND;

@@ -5,6 +5,7 @@ pub(crate) mod authorize;
 pub(crate) mod cache;
 pub(crate) mod eval_mode;
 mod explain;
+pub(crate) mod exports;
 mod frames;
 pub(crate) mod identity;
 pub(crate) mod input_files;
@@ -44,6 +45,7 @@ use crate::planner::temporary::TemporaryTable;
 use crate::planner::transaction::Transaction;
 use crate::statement::bound::in_names;
 use crate::warehouse::file_storage::ResolveOptions;
+use crate::warehouse::placement::Placer;
 use crate::warehouse::{Warehouse, system_user};
 
 const CLAMPS_CHANGES: &str = "spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled";
@@ -79,7 +81,7 @@ pub struct Session {
     /// Whether workers ran its last query.
     was_on_cluster: AtomicBool,
     /// The last one that its client has not taken.
-    pub(super) warning: Mutex<Option<String>>,
+    pub(super) warning: Arc<Mutex<Option<String>>>,
     exposure: sensitive::Exposure,
     /// What its client has set, by the keys of Spark.
     spark_settings: Mutex<BTreeMap<String, String>>,
@@ -109,7 +111,7 @@ impl Session {
             shared_place,
             place_of_parts,
             was_on_cluster: AtomicBool::new(false),
-            warning: Mutex::default(),
+            warning: Arc::default(),
             exposure: sensitive::Exposure::default(),
             spark_settings: Mutex::default(),
         })
@@ -168,6 +170,10 @@ impl Session {
     /// What names mean to a statement that begins now.
     pub(super) async fn names(&self) -> Result<Arc<Names>> {
         Ok(Names::new(self.warehouse.clone(), self.sight().await?, self.caller(), self.own(), self.timestamp()))
+    }
+
+    pub(crate) fn placer(&self) -> Placer {
+        Placer::new(self.warehouse.clone(), self.login.user.clone(), self.warning.clone())
     }
 
     pub(super) fn own(&self) -> Own {

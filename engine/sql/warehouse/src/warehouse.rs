@@ -37,13 +37,14 @@ use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Stored, Table
 use lake_engine_tables::isolation::Commits;
 use lake_engine_tables::log_audit::LogAudit;
 use lake_job::{Language, Pipeline, SENSITIVE, TableName};
-use lake_proto::pools::{Pools, Usage};
+use lake_proto::pools::{Pool, Pools, Usage};
 use tokio::sync::Mutex;
 use url::Url;
 
 use self::branches::OpenBranches;
 use self::file_columns::scan_with_file;
 use self::file_storage::FileStorage;
+use self::placement::Fallback;
 use self::post_commit::PostCommitLocks;
 use self::program::ProgramState;
 use self::result_cache::ResultCache;
@@ -72,6 +73,7 @@ pub struct Warehouse {
     pub(super) commits: Arc<Commits>,
     pub(super) audit: LogAudit,
     pub(super) program: Arc<ProgramState>,
+    fallback: Arc<Fallback>,
     listed: Mutex<Option<Listed>>,
     policy: SessionPolicy,
 }
@@ -153,6 +155,7 @@ impl Warehouse {
             commits: Arc::default(),
             audit: LogAudit::default(),
             program: Arc::default(),
+            fallback: Arc::default(),
             listed: Mutex::new(None),
             policy,
         }
@@ -163,7 +166,7 @@ impl Warehouse {
     pub(super) fn through(&self, stores: Arc<Stores>) -> Self {
         let (cluster, limits, journal) = (self.cluster.clone(), self.limits.clone(), self.journal.clone());
         let own = Self::over(Arc::new(self.tables.through(stores)), self.runtime.clone(), self.cores, self.policy);
-        Self { cluster, limits, journal, program: self.program.clone(), ..own }
+        Self { cluster, limits, journal, program: self.program.clone(), fallback: self.fallback.clone(), ..own }
     }
 
     /// Has the large queries of sessions that are made from now on run on a cluster, which is asked when the first of them comes.
@@ -303,6 +306,11 @@ impl Warehouse {
 
     pub(super) fn queue(&self) -> Option<&Arc<Queue>> {
         self.limits.get().map(|limits| &limits.queue)
+    }
+
+    /// The pool of a user; `None` where no pools are defined.
+    pub(super) fn pool(&self, user: &User) -> Option<&Pool> {
+        Some(self.queue().filter(|queue| queue.pools().are_configured())?.pool(user).as_ref())
     }
 
     pub(super) fn quota(&self, user: &User) -> Option<Arc<Quota>> {

@@ -27,6 +27,7 @@ pub mod read_ahead;
 pub mod requests;
 mod retry_limit;
 mod s3;
+mod scratch;
 #[cfg(test)]
 mod server;
 mod staging;
@@ -60,6 +61,7 @@ pub use self::hadoop::HadoopSettings;
 pub use self::holders::{Entry, Holders};
 use self::requests::Requests;
 pub use self::retry_limit::RetryLimit;
+pub use self::scratch::ScratchFolder;
 pub use self::staging::{StagedLog, StagedLogs};
 
 /// How long an unfinished upload is tried to be taken back; afterwards the store's own clean-up remains.

@@ -1,7 +1,10 @@
 //! `df.write.jdbc`. Pure, but for `write`.
 
+use std::sync::Arc;
+
 use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_connectors::export::{DatabaseTable, Found, Replacement, save_table};
+use lake_engine_stores::Stores;
 use lake_gateway_base::apart::apart;
 use lake_job::{ExportMode, PostgresTarget};
 use lake_proto::Fault;
@@ -13,11 +16,16 @@ use crate::files::Files;
 use crate::options::Direction;
 use crate::problem::unsupported;
 
+/// PostgreSQL takes 100 by default, and a cluster may have more cores.
+const DEFAULT_CONNECTIONS: usize = 16;
+
 /// The table that a program wants to write.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct DatabaseWrite {
     connection: Connection,
-    table: DatabaseTable,
+    pub(crate) table: DatabaseTable,
+    /// The option `numPartitions`.
+    pub(crate) max_connections: usize,
 }
 
 impl DatabaseWrite {
@@ -43,7 +51,12 @@ impl DatabaseWrite {
         })?;
         let target =
             PostgresTarget { connection: NAME.to_owned(), schema, table, mode: ExportMode::Append, keys: Vec::new() };
-        Ok(Self { connection, table: DatabaseTable { target, replacement, column_types } })
+        let max_connections = options.partitions.map_or(DEFAULT_CONNECTIONS, |count| count as usize);
+        Ok(Self { connection, table: DatabaseTable { target, replacement, column_types }, max_connections })
+    }
+
+    pub(crate) fn stores(&self) -> Result<Arc<Stores>, Fault> {
+        self.connection.clone().stores()
     }
 
     /// # Errors
@@ -53,7 +66,7 @@ impl DatabaseWrite {
             let remedy = "run the program with spark-submit, or let a job export the rows";
             return Err(unsupported("df.write.jdbc on a shared gateway", remedy));
         }
-        let (stores, table) = (self.connection.stores()?, self.table);
+        let (stores, table) = (self.stores()?, self.table);
         Ok(apart(move || async move { save_table(&stores, &table, found, rows).await }).await?)
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
-use lake_engine_files::spark::{self, FileTable, Format, Location, ReadRequest};
+use lake_engine_files::spark::{FileTable, Format, Location, ReadRequest};
 use lake_gateway_base::apart::apart;
 use lake_proto::Fault;
 use lake_proto::places::Right;
@@ -101,7 +101,8 @@ impl Reading {
 
     async fn open(&self, client: &Client) -> Result<FileTable, Fault> {
         let request = self.request(client).await?;
-        let (table, warnings) = apart(move || spark::open(request)).await?;
+        let session = client.session.clone();
+        let (table, warnings) = apart(move || async move { session.open_files(request).await }).await?;
         for warning in warnings {
             client.warn(warning);
         }

@@ -43,10 +43,10 @@ impl FileWrite {
     ///
     /// # Errors
     /// Those of the path and the options.
-    pub(crate) fn target(self, client: &Client) -> Result<FolderTarget, Fault> {
+    pub(crate) fn target(&self, client: &Client) -> Result<FolderTarget, Fault> {
         let url = client.files.locate(self.path.trim_end_matches('/'), CALL)?;
         let options = engine_options(client, self.format, Direction::Write, &self.options)?;
-        Ok(FolderTarget { url, format: self.format, options, partition_by: self.partition_by })
+        Ok(FolderTarget { url, format: self.format, options, partition_by: self.partition_by.clone() })
     }
 
     /// Writes the rows of `query`, which are ordered by their partitions.

@@ -132,8 +132,8 @@ pub const OPTIONS: &[OptionRow] = &[
     // PostgreSQL. Parameters of the URL count as options.
     row(JDBC, BOTH, "url user password ssl sslmode dbtable", Honoured),
     row(JDBC, READ, "query partitionColumn numPartitions", Honoured),
-    row(JDBC, WRITE, "truncate cascadeTruncate createTableColumnTypes", Honoured),
-    row(JDBC, BOTH, "driver fetchsize batchsize lowerBound upperBound partitionColumn numPartitions", NoEffect),
+    row(JDBC, WRITE, "truncate cascadeTruncate createTableColumnTypes numPartitions", Honoured),
+    row(JDBC, BOTH, "driver fetchsize batchsize lowerBound upperBound partitionColumn", NoEffect),
     row(JDBC, BOTH, "ApplicationName isolationLevel reWriteBatchedInserts stringtype truncate pushDown*", NoEffect),
     row(JDBC, BOTH, "connectTimeout loginTimeout socketTimeout tcpKeepAlive prepareThreshold", NoEffect),
     row(JDBC, BOTH, "queryTimeout", Only("0", LEAVE_OUT)),

@@ -63,7 +63,7 @@ impl Function {
             100 | 101 | 200 | 204 | 250 | 251 => Kind::Values,
             202 | 252 => Kind::Total,
             205 | 207 => Kind::Parts,
-            201 | 209 => Kind::Groups,
+            201 | 206 | 209 | 210 => Kind::Groups,
             300..=302 => Kind::Table,
             other => {
                 let what = format!("the Python function {name} of Spark's kind {other}");
@@ -102,15 +102,20 @@ impl Function {
             json!({ "kind": self.number, "names": self.names, "keys": keys, "zone": zone, "options": self.options });
         let about = about.to_string();
         let columns = stream(columns, &[])?;
-        let mut message = Vec::with_capacity(about.len() + columns.len() + self.command.len() + 12);
-        for part in [about.as_bytes(), columns.as_ref(), self.command.as_ref()] {
-            let length = u32::try_from(part.len());
-            let length = length.map_err(|_| EngineError::invalid("spark-data", "a function has more than 4 GiB"))?;
-            message.extend_from_slice(&length.to_le_bytes());
-            message.extend_from_slice(part);
-        }
-        Ok(message.into())
+        framed(&[about.as_bytes(), &columns, &self.command])
     }
+}
+
+/// The parts of a message to a process, each behind its length.
+pub(super) fn framed(parts: &[&[u8]]) -> Result<Bytes, EngineError> {
+    let mut message = Vec::new();
+    for part in parts {
+        let length = u32::try_from(part.len())
+            .map_err(|_| EngineError::invalid("spark-data", "a function has more than 4 GiB"))?;
+        message.extend_from_slice(&length.to_le_bytes());
+        message.extend_from_slice(part);
+    }
+    Ok(message.into())
 }
 
 /// The name of an argument, if it has one, and its value.

@@ -1,11 +1,15 @@
 //! Functions of a program as functions and tables of its session. Edge.
 
+use std::collections::BTreeMap;
 use std::path::absolute;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use bytes::Bytes;
 use datafusion::catalog::TableProvider;
 use datafusion::logical_expr::ScalarUDF;
+use lake_engine_base::EngineError;
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_operators::python::{Called, Pickled, Pool, Ready, table};
 use lake_gateway_base::apart;
 use lake_gateway_base::config::Config;
@@ -14,7 +18,7 @@ use lake_settings::invalid;
 use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 use tokio_util::sync::CancellationToken;
 
-use super::function::Function;
+use super::function::{Function, framed};
 use crate::client::{Client, Lent};
 use crate::columns::{plain, plain_columns, refuse_collations, unreadable};
 use crate::problem::unsupported;
@@ -62,8 +66,9 @@ pub(crate) async fn called(client: &Client, name: &str, function: &Function) -> 
 pub(crate) struct Mapped {
     pub(crate) function: Function,
     pub(crate) query: lake_syntax::Query,
-    /// Of groups: so many columns behind the first one, which has the number of the group. Rows come in its order.
+    /// Of groups: so many columns behind the first one, which is 1 in the first row of each group.
     pub(crate) keys: usize,
+    pub(crate) partitioning: RequestedPartitioning,
 }
 
 impl Mapped {
@@ -78,7 +83,7 @@ impl Mapped {
         };
         let columns = plain_columns(&Schema::new(fields));
         let ready = ready(client, &self.function, columns, self.keys, pool)?;
-        Ok(table(apart::relation(&client.session, self.query).await?, ready))
+        Ok(table(apart::relation(&client.session, self.query).await?, ready, self.partitioning))
     }
 }
 
@@ -86,7 +91,22 @@ impl Mapped {
 fn ready(client: &Client, function: &Function, columns: SchemaRef, keys: usize, pool: Pool) -> Result<Ready, Fault> {
     let message = function.message(&columns, keys, &client.time_zone())?;
     let (name, version, owner) = (function.name.clone(), function.version.clone(), client.id.clone());
-    Ok(Ready::new(Pickled { name, version, message, owner }, columns, pool))
+    Ok(Ready::new(Pickled { name, version, message, owner, environment: environment(client, &pool)? }, columns, pool))
+}
+
+/// What a worker needs of a program: its `spark.executorEnv`, and the archive of its files that `lake_spark` has made.
+fn environment(client: &Client, pool: &Pool) -> Result<Bytes, EngineError> {
+    let Some(program) = &client.files.program else { return Ok(Bytes::new()) };
+    let mut variables = pool.variables();
+    variables.retain(|name, _| !matches!(name.as_str(), "PWD" | "PYTHONPATH"));
+    // A function that asks for a variable of which it has only the name comes back to this host.
+    let sends_values = client.warehouse.sends_secrets();
+    let declared: BTreeMap<_, _> =
+        variables.into_iter().map(|(name, value)| (name, sends_values.then_some(value))).collect();
+    let inherited: Vec<String> = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
+    let archive = program.directory.join("files.zip");
+    let archive = if archive.exists() { std::fs::read(archive)? } else { Vec::new() };
+    framed(&[serde_json::json!([declared, inherited]).to_string().as_bytes(), &archive])
 }
 
 /// The processes of the gateway.

@@ -25,7 +25,9 @@ mod sql;
 mod statistics;
 mod streams;
 mod table_functions;
+mod task_layout;
 mod text;
+mod unseeded;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,6 +41,7 @@ use lake_spark_proto::{Relation, RelationCommon};
 use lake_syntax::{self as ast, ExprId, FrameId, Origin, Plan, PlanId, Tree};
 
 pub(crate) use self::sources::numbered_names;
+pub(crate) use self::task_layout::ONE_TASK;
 use crate::client::{CachedFrame, Client};
 use crate::lending::columns_of_query;
 use crate::messages::decode;
@@ -234,7 +237,7 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    async fn subtree(&mut self, root: PlanId) -> Result<ast::Query, Fault> {
+    pub(crate) async fn subtree(&mut self, root: PlanId) -> Result<ast::Query, Fault> {
         Box::pin(self.rename_tables()).await?;
         let mut tree = Tree::default();
         let root = tree.graft_plan(&self.tree, root);

@@ -88,7 +88,7 @@ impl Translator<'_> {
             .any(|node| matches!(node, NodeId::Plan(id) if is_wanted(&self.tree[id])))
     }
 
-    pub(super) fn is_sorted(&self, root: PlanId) -> bool {
+    pub(crate) fn is_sorted(&self, root: PlanId) -> bool {
         self.has_plan(root, |plan| match plan {
             Plan::Select(select) => select.order.is_some(),
             other => matches!(other, Plan::Sort { .. }),

@@ -217,7 +217,7 @@ impl Translator<'_> {
     }
 
     /// `/*+ REPARTITION(4, key) */` and `df.hint("repartition", 4, "key")`.
-    fn hinted_scheme(&self, plan: PlanId) -> Option<(Scheme, i32)> {
+    pub(super) fn hinted_scheme(&self, plan: PlanId) -> Option<(Scheme, i32)> {
         let Plan::Transform { transform, .. } = &self.tree[plan] else { return None };
         let Transform::Hint { name, parameters } = &**transform else { return None };
         let scheme = match (name.as_str(), parameters.get(1..)?) {
@@ -229,7 +229,7 @@ impl Translator<'_> {
         Some((scheme, self.count_in(parameters)?))
     }
 
-    fn count_in(&self, parameters: &[ExprId]) -> Option<i32> {
+    pub(super) fn count_in(&self, parameters: &[ExprId]) -> Option<i32> {
         match self.tree[*parameters.first()?] {
             Expr::Literal(Literal::Int(count @ 1..)) => Some(count),
             _ => None,

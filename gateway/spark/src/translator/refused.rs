@@ -9,7 +9,6 @@ use crate::problem::unsupported;
 /// The error for an operation that has no query.
 pub(crate) fn refusal(kind: &RelType) -> Fault {
     let (what, instead) = match kind {
-        RelType::CoGroupMap(_) => ("cogroup()", "join the data frames, and use applyInPandas()"),
         RelType::CommonInlineUserDefinedDataSource(_) => {
             ("a data source in Python", "send its rows with spark.createDataFrame(…)")
         }

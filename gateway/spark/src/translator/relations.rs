@@ -17,6 +17,7 @@ use lake_syntax::{
 };
 
 use super::expressions::split_name;
+use super::mapped::CoGroupMap;
 use super::nearest_joins::Sides;
 use super::partitioning::Scheme;
 use super::refused::refusal;
@@ -45,6 +46,10 @@ pub(super) fn inputs(kind: &RelType) -> Vec<(Option<Bytes>, bool)> {
             let Sides { left, right } = decode(bytes).unwrap_or_default();
             vec![(left, false), (right, false)]
         }
+        RelType::CoGroupMap(bytes) => {
+            let CoGroupMap { left, right, .. } = decode(bytes).unwrap_or_default();
+            vec![(left, false), (right, false)]
+        }
         RelType::SetOp(both) => vec![(both.left_input.clone(), false), (both.right_input.clone(), false)],
         RelType::WithRelations(query) => {
             let are_subqueries =
@@ -70,7 +75,10 @@ impl Translator<'_> {
         let first = inputs.pop();
         Box::pin(self.note_spelling(kind, first.as_ref().map(|first| first.plan), last.plan)).await?;
         if let Some(Translated { plan, mut description }) = first {
-            let plan = self.binary_step(kind, plan, last.plan)?;
+            let plan = match kind {
+                RelType::CoGroupMap(bytes) => Box::pin(self.map_cogroups(bytes, plan, last.plan)).await?,
+                _ => self.binary_step(kind, plan, last.plan)?,
+            };
             self.describe_step(plan, Some(&last.description), &mut description);
             return Ok(Translated { plan, description });
         }
@@ -129,6 +137,7 @@ impl Translator<'_> {
                 return Ok(self.repartition(input, Scheme::RoundRobin, Some(step.num_partitions)));
             }
             RelType::RepartitionByExpression(step) => return self.repartition_by(step, input),
+            RelType::Sample(step) if self.is_unseeded(step) => return self.unseeded_sample(step, input),
             RelType::Sample(step) if self.samples_partitions(step, input) => {
                 let share = self.double(step.upper_bound);
                 return self.bernoulli_sample(share, step.seed, input).await;

@@ -14,6 +14,7 @@ use lake_syntax::{
 };
 
 use super::nodes::ascending;
+use super::unseeded::marked;
 use super::{Streams, Translator};
 use crate::part::Lendable;
 use crate::settings::RANDOM_AGGREGATE;
@@ -27,6 +28,7 @@ impl Translator<'_> {
     /// Seeds the random values of new columns. Rows that come in one order get the numbers that they get in Spark.
     pub(super) async fn seed_columns(&mut self, items: &[ExprId], input: PlanId) -> Result<(), Fault> {
         let calls = self.add_seeds(items);
+        let calls = self.replace_unseeded(calls)?;
         if calls.is_empty() || self.seed_by_partition(&calls, input).await? || self.has_fixed_order(input) {
             return Ok(());
         }
@@ -36,6 +38,7 @@ impl Translator<'_> {
     /// Seeds those that choose or order rows.
     pub(super) async fn seed_by_values(&mut self, values: &[ExprId], input: PlanId) -> Result<(), Fault> {
         let calls = self.add_seeds(values);
+        let calls = self.replace_unseeded(calls)?;
         if calls.is_empty() || self.seed_by_partition(&calls, input).await? {
             return Ok(());
         }
@@ -178,6 +181,13 @@ impl Translator<'_> {
     /// The seed that classic Spark would have drawn when the data frame was made. `index` distinguishes its calls.
     fn default_seed(&self, index: usize) -> Option<i64> {
         let mut hasher = DefaultHasher::new();
+        if self.client.session.has_own_workers() && self.job.is_none() {
+            // Counted, because a hash of 32 bits would repeat in a long stream, and its UUIDs with it.
+            self.client.id.hash(&mut hasher);
+            return Some(marked(
+                hasher.finish().cast_signed() ^ (self.step.plan_id? << 6).wrapping_add(index.try_into().ok()?),
+            ));
+        }
         (&self.client.id, self.step.plan_id?, index).hash(&mut hasher);
         (self.client.warehouse.policy().follows_spark && self.job.is_none())
             .then(|| (hasher.finish() >> 1).cast_signed())

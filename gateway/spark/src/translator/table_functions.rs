@@ -7,6 +7,7 @@ use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use bytes::Bytes;
 use lake_engine_base::EngineError;
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_proto::Fault;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::subquery_expression::SubqueryType;
@@ -16,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::expressions::type_in_json;
 use super::nodes::ascending;
-use super::{Translated, Translator, empty_frame};
+use super::{ONE_TASK, Translated, Translator, empty_frame};
 use crate::columns::unreadable;
 use crate::lending::rows_of_query;
 use crate::messages::decode;
@@ -117,11 +118,12 @@ impl Translator<'_> {
             None => (self.plan(Plan::OneRow), Vec::new(), Vec::new()),
         };
         let rows = self.argument_rows(input, arguments, &partition_by, order_by);
+        let partitioning = if partition_by.is_empty() { ONE_TASK } else { RequestedPartitioning::SortedGroups };
         let query = self.subtree(rows).await?;
-        Ok(self.lend(Lendable::Mapped(Box::new(Mapped { function, query, keys: 0 }))))
+        Ok(self.lend(Lendable::Mapped(Box::new(Mapped { function, query, keys: 0, partitioning }))))
     }
 
-    /// Each row has the number of its partition, the arguments, and its sort keys.
+    /// Each row has its position in its partition, the arguments, and its sort keys.
     fn argument_rows(
         &mut self,
         input: PlanId,
@@ -129,14 +131,14 @@ impl Translator<'_> {
         partition_by: &[ExprId],
         order_by: Vec<SortKey>,
     ) -> PlanId {
-        let (partition, mut keys) = match partition_by {
-            [] => (self.constant(Literal::Int(1)), Vec::new()),
-            _ => (self.ranking("dense_rank", ascending(partition_by)), ascending(&[self.expr(Expr::Ordinal(0))])),
-        };
-        items.insert(0, partition);
-        for key in order_by {
+        items.insert(0, self.position_in_group(partition_by, order_by.clone()));
+        let mut keys = Vec::new();
+        for key in if partition_by.is_empty() { order_by } else { ascending(partition_by) } {
             keys.push(SortKey { value: self.expr(Expr::Ordinal(items.len())), ..key });
             items.push(key.value);
+        }
+        if !partition_by.is_empty() {
+            keys.extend(ascending(&[self.expr(Expr::Ordinal(0))]));
         }
         let items =
             items.iter().enumerate().map(|(index, item)| self.alias(*item, &format!("_lake_{index}"))).collect();

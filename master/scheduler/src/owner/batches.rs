@@ -120,6 +120,9 @@ impl Owner {
             message.epoch = entry.prepare.epoch;
             message.compresses = entry.shuffle_compression.unwrap_or(self.has_several_hosts);
             message.memory_failures = self.machine.memory_failures(&launch.attempt);
+            let launches = entry.launches.entry((launch.attempt.stage, launch.attempt.task)).or_default();
+            message.earlier_attempts = *launches;
+            *launches += 1;
             message.traceparent = entry.spans.traceparent(launch.attempt.stage);
             if entry.pace.starts(&launch.attempt, now) {
                 tracing::info!(

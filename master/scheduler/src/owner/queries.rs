@@ -141,7 +141,7 @@ impl Owner {
         let answer = match end {
             Ok(pieces) => {
                 tracing::info!(query_id = %query, app_id = %entry.app, "query finished");
-                Answer::finished(query, entry.finished_stages(), pieces, &self.links)
+                Answer::finished(query, entry, pieces, &self.links)
             }
             Err(fault) => {
                 tracing::info!(query_id = %query, app_id = %entry.app, error.class = %fault.class,

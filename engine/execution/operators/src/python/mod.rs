@@ -2,7 +2,7 @@
 //! only where its operator has named a Python. Edge, but `need`.
 //!
 //! `process` is one Python, `pool` says whose function it runs, `ready` is a function, `calls` are functions of columns in SQL,
-//! `parts` those of whole rows, as tables, and `need` says where a plan with them can run. `worker.py` is what each process runs.
+//! `parts` those of whole rows, as tables, and `need` says where a plan with them can run. `worker.py` is what each process runs, with `task.py`.
 //!
 //! A process runs functions of one session only, because they can change it. Never here: the messages of Spark Connect.
 
@@ -13,11 +13,14 @@ mod pool;
 mod process;
 mod ready;
 
+use std::sync::Arc;
+
 use lake_engine_base::{EngineError, ErrorCode};
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 pub use self::calls::Called;
-pub use self::need::{Need, need};
+pub use self::need::{Need, need, record_accumulator_updates};
 pub use self::parts::{PythonMapExec, is_table, opened, table};
 pub use self::pool::Pool;
 pub use self::ready::{Pickled, Ready};
@@ -29,14 +32,21 @@ pub struct Task {
     pub pool: Pool,
     /// Ends the calls that are under way.
     pub ended: CancellationToken,
+    /// No process serves two of them.
+    pub application: String,
+    /// The id of its stage.
+    pub stage: u32,
+    /// Its number within the stage.
+    pub index: u32,
+    /// The id of the attempt within the query.
+    pub attempt: u64,
+    /// How often it was launched before.
+    pub earlier_attempts: u32,
+    /// What its functions have added to accumulators.
+    pub accumulator_updates: Arc<Mutex<Vec<u8>>>,
 }
 
-/// A worker cannot run functions at all. Its task is not tried again.
+/// A worker cannot run a function that its gateway may be able to run. Its task is not tried again.
 fn refusal(message: String) -> EngineError {
     EngineError::invalid(ErrorCode::PythonWorker, message)
-}
-
-/// Whether a query has failed because a worker cannot run functions at all.
-pub fn is_refusal(error: &EngineError) -> bool {
-    error.kind() == ErrorCode::PythonWorker
 }

@@ -1,7 +1,7 @@
 //! Functions of whole rows as tables: `mapInPandas`, `mapInArrow`, `applyInPandas` and `applyInArrow`. Edge.
 //!
-//! Rows of a query go into a process, and others come out of it, at the same time. One process has all of them, in the order of the
-//! query.
+//! Rows of a query go into a process, and others come out of it, at the same time. In a plan for one host, one process has all of them, in the
+//! order of the query. On a cluster each partition has a process.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,26 +15,25 @@ use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::error::{DataFusionError, Result as DataFusionResult};
 use datafusion::execution::TaskContext;
 use datafusion::logical_expr::{Expr, TableType};
-use datafusion::physical_expr::EquivalenceProperties;
-use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
-use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::stream::{RecordBatchReceiverStreamBuilder, RecordBatchStreamAdapter};
 use datafusion::physical_plan::{
-    DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties, SendableRecordBatchStream,
-    execute_stream,
+    DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties, SendableRecordBatchStream,
 };
-use futures::StreamExt as _;
+use futures::{StreamExt as _, TryStreamExt, stream};
 use lake_engine_base::batches::{plain_columns, shaped};
-use lake_engine_base::wire_node::{Expressions, WireNode, only_input};
+use lake_engine_base::config::is_for_cluster;
+use lake_engine_base::partitioning::{RequestedPartitioning, single_partition};
+use lake_engine_base::wire_node::{Expressions, WireNode, only_input, properties};
 use lake_engine_base::{EngineError, Result, plan_methods};
 use lake_macros::async_impl;
 use prost::Message as _;
 use tokio::sync::mpsc::Sender;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use super::Task;
-use super::process::{decoded, encoded, read, write};
+use super::process::{encoded, write};
 use super::ready::{Ready, Wire, damaged};
+use super::{Pool, Task};
 use crate::{spilling_joins, spilling_sorts, yielding};
 
 const NAME: &str = "PythonMapExec";
@@ -42,8 +41,12 @@ const NAME: &str = "PythonMapExec";
 const WAITING: usize = 2;
 
 /// What a function gives for the rows of `input`, as a table.
-pub fn table(input: Arc<dyn TableProvider>, function: Ready) -> Arc<dyn TableProvider> {
-    Arc::new(Table { input, function: Arc::new(function) })
+pub fn table(
+    input: Arc<dyn TableProvider>,
+    function: Ready,
+    partitioning: RequestedPartitioning,
+) -> Arc<dyn TableProvider> {
+    Arc::new(Table { input, function: Arc::new(function), partitioning })
 }
 
 /// Whether [`table`] has made it.
@@ -55,6 +58,7 @@ pub fn is_table(rows: &dyn TableProvider) -> bool {
 struct Table {
     input: Arc<dyn TableProvider>,
     function: Arc<Ready>,
+    partitioning: RequestedPartitioning,
 }
 
 #[async_impl]
@@ -76,12 +80,17 @@ impl TableProvider for Table {
         _: Option<usize>,
     ) -> DataFusionResult<Arc<dyn ExecutionPlan>> {
         let input = self.input.scan(session, None, &[], None).await?;
+        // A session for one core also serves row ids, which need the rows in their order.
+        let input = match is_for_cluster(session.config()) && session.config().target_partitions() > 1 {
+            true => self.partitioning.apply(input, session.config().target_partitions())?,
+            false => single_partition(input),
+        };
         let projection = projection.cloned().unwrap_or_else(|| (0..self.function.columns.fields().len()).collect());
         Ok(Arc::new(PythonMapExec::closed(self.function.clone(), projection, input)?))
     }
 }
 
-/// Gives all rows of its input to one process.
+/// Gives each partition of its input to a process.
 ///
 /// While the query above it is planned it is closed, and looks like a leaf: the optimizer would take the order out of its input,
 /// which is planned already. A plan travels when it is [`opened`].
@@ -92,6 +101,8 @@ pub struct PythonMapExec {
     projection: Vec<usize>,
     input: Arc<dyn ExecutionPlan>,
     is_open: bool,
+    /// One for each partition that may run at once.
+    permits: Arc<Semaphore>,
     properties: Arc<PlanProperties>,
 }
 
@@ -128,10 +139,9 @@ impl PythonMapExec {
     }
 
     fn closed(function: Arc<Ready>, projection: Vec<usize>, input: Arc<dyn ExecutionPlan>) -> DataFusionResult<Self> {
-        let columns = EquivalenceProperties::new(Arc::new(function.columns.project(&projection)?));
-        let one = Partitioning::UnknownPartitioning(1);
-        let properties = Arc::new(PlanProperties::new(columns, one, EmissionType::Incremental, Boundedness::Bounded));
-        Ok(Self { function, projection, input, is_open: false, properties })
+        let properties = Arc::new(properties(Arc::new(function.columns.project(&projection)?), &input));
+        let permits = Arc::new(Semaphore::new(function.pool.as_ref().map_or(1, Pool::partitions_at_once)));
+        Ok(Self { function, projection, input, is_open: false, permits, properties })
     }
 }
 
@@ -143,11 +153,7 @@ impl PythonMapExec {
 pub fn opened(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let opened = plan.transform_down(|node| {
         let Some(closed) = node.downcast_ref::<PythonMapExec>() else { return Ok(Transformed::no(node)) };
-        let mut input = closed.input.clone();
-        if input.properties().partitioning.partition_count() > 1 {
-            input = Arc::new(CoalescePartitionsExec::new(input));
-        }
-        let open: Arc<dyn ExecutionPlan> = Arc::new(PythonMapExec { input, is_open: true, ..closed.clone() });
+        let open: Arc<dyn ExecutionPlan> = Arc::new(PythonMapExec { is_open: true, ..closed.clone() });
         Ok(Transformed::yes(open))
     })?;
     Ok(opened.data)
@@ -181,17 +187,23 @@ impl ExecutionPlan for PythonMapExec {
         if !self.is_open {
             return Ok(self);
         }
-        Ok(Arc::new(Self { input: only_input(NAME, &children)?, ..Self::clone(&self) }))
+        let input = only_input(NAME, &children)?;
+        Ok(Arc::new(Self { properties: Arc::new(properties(self.schema(), &input)), input, ..Self::clone(&self) }))
     }
 
-    fn execute(&self, _: usize, context: Arc<TaskContext>) -> DataFusionResult<SendableRecordBatchStream> {
-        // No pass over the plan has seen the input of a closed node.
-        let input = if self.is_open {
+    fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DataFusionResult<SendableRecordBatchStream> {
+        // No pass over the plan has seen the input of a closed node. Several partitions must share one input.
+        let input = if self.is_open || self.properties.partitioning.partition_count() > 1 {
             self.input.clone()
         } else {
             spilling_joins::put(yielding::put(spilling_sorts::put(self.input.clone())?)?)?
         };
-        let rows = through(self.function.clone(), execute_stream(input, context)?);
+        let (function, permits) = (self.function.clone(), self.permits.clone());
+        let start = async move {
+            let permit = permits.acquire_owned().await.map_err(|error| EngineError::internal(error.to_string()))?;
+            Ok::<_, DataFusionError>(through(function, partition, input.execute(partition, context)?, permit))
+        };
+        let rows = stream::once(start).try_flatten();
         let projection = self.projection.clone();
         let rows = rows.map(move |batch| -> DataFusionResult<RecordBatch> { Ok(batch?.project(&projection)?) });
         Ok(Box::pin(RecordBatchStreamAdapter::new(self.schema(), rows)))
@@ -212,22 +224,31 @@ impl WireNode for PythonMapExec {
 }
 
 /// What a function gives for these rows. Dropping it ends the process.
-fn through(function: Arc<Ready>, rows: SendableRecordBatchStream) -> SendableRecordBatchStream {
+fn through(
+    function: Arc<Ready>,
+    partition: usize,
+    rows: SendableRecordBatchStream,
+    permit: OwnedSemaphorePermit,
+) -> SendableRecordBatchStream {
     let mut builder = RecordBatchReceiverStreamBuilder::new(function.columns.clone(), WAITING);
     let sender = builder.tx();
-    builder.spawn(async move { run(&function, rows, sender).await });
+    builder.spawn(async move {
+        let _permit = permit;
+        run(&function, partition, rows, sender).await
+    });
     builder.build()
 }
 
 /// An error of `rows` keeps its type, by which the scheduler learns which input to make again.
 async fn run(
     function: &Ready,
+    partition: usize,
     mut rows: SendableRecordBatchStream,
     sender: Sender<DataFusionResult<RecordBatch>>,
 ) -> DataFusionResult<()> {
-    let mut process = function.process().await?;
+    let mut process = function.process(partition).await?;
     // A process learns such a function for one run: its rows follow at once.
-    process.function.clear();
+    process.functions.remove(&function.id);
     let limit = function.longest_call();
     let columns = plain_columns(&rows.schema());
     // The function waits for them, too.
@@ -246,16 +267,11 @@ async fn run(
         };
         let drain = async {
             loop {
-                let message = within(limit, &others, read(output)).await.ok_or_else(|| function.too_long())?;
-                match message.map_err(|_| function.lost())? {
-                    (b'B', body) => {
-                        let batch = decoded(&body, &function.columns)?;
-                        if waited_for(&others, sender.send(Ok(batch))).await.is_err() {
-                            return Ok(false);
-                        }
-                    }
-                    (b'E', _) => return Ok::<_, EngineError>(true),
-                    (_, text) => return Err(function.exception(&text)),
+                let answer =
+                    within(limit, &others, function.answer(output)).await.ok_or_else(|| function.too_long())?;
+                let Some(batch) = answer? else { return Ok::<_, EngineError>(true) };
+                if waited_for(&others, sender.send(Ok(batch))).await.is_err() {
+                    return Ok(false);
                 }
             }
         };

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::fs::File;
+use std::io::Write;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -10,12 +12,16 @@ use lake_engine_base::{EngineError, Result};
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout};
 
 use super::process::Process;
 
 /// A data frame may have several functions, each of which has a process while it runs.
 const LEAST_PROCESSES: usize = 4;
+/// One process runs all functions of columns of a task, but each function of rows in it needs its own.
+const MAX_PER_CORE: usize = 8;
+/// The file in a program's folder from which it reads the updates of its accumulators.
+const ACCUMULATOR_FILE: &str = "accumulators";
 /// A process takes some 100 MB while it waits.
 const LONGEST_IDLE: Duration = Duration::from_secs(60);
 /// Functions that wait for the rows of others may have all processes. Then none would ever be free.
@@ -99,13 +105,12 @@ impl Pool {
 
     /// That of a worker. Functions bring their limits along, but no process gets more than `memory_bytes`.
     pub fn of_worker(program: PathBuf, memory_bytes: usize, work: PathBuf, cores: usize) -> Self {
-        // Each task may have one for a function of rows, and one for the functions of columns that make these rows.
-        Self::new(Host::Worker, program, memory_bytes, Duration::ZERO, work, cores.saturating_mul(2))
+        Self::new(Host::Worker, program, memory_bytes, Duration::ZERO, work, cores.saturating_mul(MAX_PER_CORE))
     }
 
     /// That of a private gateway: the program's own Python in its folder and environment, without limits.
     pub fn for_program(python: PathBuf, work: PathBuf, cores: usize) -> Self {
-        Self::new(Host::Program, python, usize::MAX, Duration::ZERO, work, cores.saturating_mul(LEAST_PROCESSES))
+        Self::new(Host::Program, python, usize::MAX, Duration::ZERO, work, cores.saturating_mul(MAX_PER_CORE))
     }
 
     /// Sets or removes a variable for the functions of a program. When that is a change, idle processes end.
@@ -140,6 +145,24 @@ impl Pool {
         Self(Arc::new(Shared { host, program, memory_bytes, longest_call, work, most, kept, changed }))
     }
 
+    /// The variables that were set.
+    pub fn variables(&self) -> BTreeMap<String, String> {
+        self.0.kept.lock().variables.clone()
+    }
+
+    /// How many partitions of one function of rows may run at once, so that processes are left for those below it.
+    pub(super) fn partitions_at_once(&self) -> usize {
+        (self.0.most / MAX_PER_CORE).max(1)
+    }
+
+    /// Only a program has accumulators.
+    pub(super) fn record_accumulator_updates(&self, updates: &[u8]) -> Result<()> {
+        if self.0.host == Host::Program {
+            File::options().create(true).append(true).open(self.0.work.join(ACCUMULATOR_FILE))?.write_all(updates)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn host(&self) -> Host {
         self.0.host
     }
@@ -159,7 +182,6 @@ impl Pool {
     pub(super) async fn take(&self, owner: &str, function: &str, memory_bytes: usize) -> Result<Process> {
         let shared = &self.0;
         let memory_bytes = memory_bytes.min(shared.memory_bytes);
-        let deadline = Instant::now() + LONGEST_WAIT;
         loop {
             let changed = shared.changed.notified();
             tokio::pin!(changed);
@@ -173,7 +195,7 @@ impl Pool {
                 }
                 Free::Nothing => {}
             }
-            if timeout_at(deadline, changed).await.is_err() {
+            if timeout(LONGEST_WAIT, changed).await.is_err() {
                 let message = format!(
                     "all {} Python processes of {} have been busy for {} s: use fewer functions at once, or run \
                      it again later",
@@ -204,12 +226,18 @@ impl Pool {
 impl Shared {
     fn free(self: &Arc<Self>, owner: &str, function: &str) -> Free {
         let mut kept = self.kept.lock();
-        let knows = kept.idle.iter().position(|(_, process)| process.owner == owner && process.function == function);
+        let knows =
+            kept.idle.iter().position(|(_, process)| process.owner == owner && process.functions.contains(function));
         let found = knows.or_else(|| kept.idle.iter().position(|(_, process)| process.owner == owner));
         if let Some(at) = found {
             return Free::Process(Box::new(kept.idle.swap_remove(at).1));
         }
-        if kept.processes < self.most {
+        // The idle processes of other applications count against the memory of a worker.
+        let replaces_idle =
+            self.host == Host::Worker && kept.processes >= self.most / MAX_PER_CORE && !kept.idle.is_empty();
+        // A program runs all stages of a plan at once, where a worker runs one.
+        let most = if self.host == Host::Program { self.most * MAX_PER_CORE } else { self.most };
+        if kept.processes < most && !replaces_idle {
             kept.processes += 1;
             return Free::Place(Place(Arc::downgrade(self)));
         }

@@ -3,7 +3,7 @@
 //!
 //! `worker.py` bounds its memory and describes the messages. What it answers is not trusted: functions of users can write it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::DirBuilder;
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -15,7 +15,9 @@ use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use arrow::ipc::reader::StreamReader;
 use bytes::Bytes;
+use datafusion::common::runtime::SpawnedTask;
 use lake_engine_base::batches::{begins_well, shaped, stream};
+use lake_engine_base::memory::ChildMemory;
 use lake_engine_base::{EngineError, Result};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -25,6 +27,8 @@ use tokio::time::timeout;
 use super::pool::{Host, Place};
 use super::refusal;
 
+const TASK_MODULE: &str = include_str!("task.py");
+const MEASURE_EVERY: Duration = Duration::from_millis(200);
 const WORKER: &str = include_str!("worker.py");
 /// To import pandas and Arrow takes a second, or several on a busy host.
 const LONGEST_START: Duration = Duration::from_secs(60);
@@ -44,8 +48,11 @@ pub(super) struct Process {
     pub(super) version: String,
     /// The session whose functions it runs.
     pub(super) owner: String,
-    /// The function that it has learned last.
-    pub(super) function: String,
+    /// The ids of the functions of columns that it has learned.
+    pub(super) functions: BTreeSet<String>,
+    /// That of the program whose files it has unpacked.
+    pub(super) environment: Bytes,
+    _memory_watch: Option<SpawnedTask<()>>,
     _place: Place,
 }
 
@@ -89,6 +96,7 @@ impl Process {
             .args(["-c", WORKER])
             .arg(memory_bytes.to_string())
             .arg(std::process::id().to_string())
+            .arg(TASK_MODULE)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .process_group(0)
@@ -104,9 +112,21 @@ impl Process {
         let (Some(input), Some(output)) = (child.stdin.take(), child.stdout.take()) else {
             return Err(EngineError::internal("a process was started without pipes"));
         };
-        let (owner, function) = (owner.to_owned(), String::new());
+        let _memory_watch =
+            child.id().filter(|_| host == Host::Worker).map(|pid| SpawnedTask::spawn(count_memory(pid)));
         let output = BufReader::new(output);
-        let mut process = Self { input, output, child, folder, version: String::new(), owner, function, _place: place };
+        let mut process = Self {
+            input,
+            output,
+            child,
+            folder,
+            version: String::new(),
+            owner: owner.to_owned(),
+            functions: BTreeSet::new(),
+            environment: Bytes::new(),
+            _memory_watch,
+            _place: place,
+        };
         let first = timeout(LONGEST_START, read(&mut process.output)).await;
         match first {
             Ok(Ok((b'R', version))) => process.version = String::from_utf8_lossy(&version).into_owned(),
@@ -133,6 +153,15 @@ impl Drop for Process {
             tracing::warn!("a Python process could not be ended: {error}");
         }
         remove(&self.folder);
+    }
+}
+
+/// Counts the memory of a process against the limit of this one.
+async fn count_memory(pid: u32) {
+    let mut memory = ChildMemory::new(pid);
+    loop {
+        memory.measure();
+        tokio::time::sleep(MEASURE_EVERY).await;
     }
 }
 

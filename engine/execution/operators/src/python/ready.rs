@@ -1,6 +1,7 @@
 //! A function with all that its processes need, and the same as a part of a plan. Edge.
 
 use std::fmt::Display;
+use std::io;
 use std::time::Duration;
 
 use arrow::array::{ArrayRef, RecordBatch};
@@ -10,11 +11,18 @@ use bytes::Bytes;
 use lake_engine_base::batches::stream;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
+use tokio::io::BufReader;
+use tokio::process::ChildStdout;
 use tokio::time::timeout;
 
 use super::pool::Pool;
 use super::process::{Process, decoded, encoded, read, write};
 use super::{Task, refusal};
+
+/// A process forgets its functions when it has so many.
+const MAX_LEARNED: usize = 32;
+/// Of the accumulator updates of one task, which pass through the leader.
+const MAX_UPDATE_BYTES: usize = 16 << 20;
 
 /// A function as a session has sent it.
 #[derive(Debug)]
@@ -27,6 +35,8 @@ pub struct Pickled {
     pub message: Bytes,
     /// The id of the session.
     pub owner: String,
+    /// The variables and files of its program, for workers. It is empty on a shared gateway.
+    pub environment: Bytes,
 }
 
 /// A function with all that its processes need.
@@ -36,7 +46,7 @@ pub struct Ready {
     /// By which a process knows that it has learned it.
     pub(super) id: String,
     version: String,
-    pub(super) message: Bytes,
+    message: Bytes,
     /// What it gives.
     pub(super) columns: SchemaRef,
     owner: String,
@@ -44,7 +54,9 @@ pub struct Ready {
     /// Zero is no limit.
     time_limit: Duration,
     /// `None` on a master, and on a worker without a Python.
-    pool: Option<Pool>,
+    pub(super) pool: Option<Pool>,
+    environment: Bytes,
+    task: Option<Task>,
 }
 
 /// A [`Ready`] in a plan.
@@ -67,15 +79,29 @@ pub(super) struct Wire {
     memory_bytes: u64,
     #[prost(uint64, tag = "8")]
     time_limit_ms: u64,
+    #[prost(bytes = "bytes", tag = "9")]
+    environment: Bytes,
 }
 
 impl Ready {
     /// It gives rows with these columns, and has the limits of the gateway's pool wherever it runs.
     pub fn new(function: Pickled, columns: SchemaRef, pool: Pool) -> Self {
-        let Pickled { name, version, message, owner } = function;
+        let Pickled { name, version, message, owner, environment } = function;
         let (id, memory_bytes, time_limit) =
             (uuid::Uuid::new_v4().to_string(), pool.memory_bytes(), pool.longest_call());
-        Self { name, id, version, message, columns, owner, memory_bytes, time_limit, pool: Some(pool) }
+        Self {
+            name,
+            id,
+            version,
+            message,
+            columns,
+            owner,
+            memory_bytes,
+            time_limit,
+            pool: Some(pool),
+            environment,
+            task: None,
+        }
     }
 
     /// # Errors
@@ -88,6 +114,7 @@ impl Ready {
             message: self.message.to_vec(),
             columns: stream(&self.columns, &[])?.to_vec(),
             owner: self.owner.clone(),
+            environment: self.environment.clone(),
             memory_bytes: u64::try_from(self.memory_bytes).unwrap_or(u64::MAX),
             time_limit_ms: u64::try_from(self.time_limit.as_millis()).unwrap_or(u64::MAX),
         })
@@ -103,7 +130,9 @@ impl Ready {
             id: wire.id,
             version: wire.version,
             message: wire.message.into(),
-            owner: wire.owner,
+            owner: task.map(|task| task.application.clone()).unwrap_or_default() + &wire.owner,
+            environment: wire.environment,
+            task: task.cloned(),
             memory_bytes: usize::try_from(wire.memory_bytes).unwrap_or(usize::MAX),
             time_limit: Duration::from_millis(wire.time_limit_ms),
             pool: task.map(|task| task.pool.clone()),
@@ -120,9 +149,12 @@ impl Ready {
     /// # Errors
     /// `invalid-job` (code `python-version`) when another Python has made it; a [`refusal`] where there is no Python; as
     /// [`Pool::take`].
-    pub(super) async fn process(&self) -> Result<Process> {
+    pub(super) async fn process(&self, partition: usize) -> Result<Process> {
         let Some(pool) = &self.pool else {
-            return Err(refusal(format!("the function {} has come to a worker without --python", self.name)));
+            return Err(refusal(format!(
+                "the function {} may not run on this worker: it needs --python there, and a token without limits",
+                self.name
+            )));
         };
         let mut process = pool.take(&self.owner, &self.id, self.memory_bytes).await?;
         if process.version != self.version {
@@ -134,14 +166,79 @@ impl Ready {
                 process.version
             );
             pool.give_back(process);
-            return Err(EngineError::invalid("python-version", message));
+            // The gateway may have the right one.
+            return Err(if self.task.is_none() {
+                EngineError::invalid("python-version", message)
+            } else {
+                refusal(message)
+            });
         }
-        if process.function != self.id {
-            let (input, _) = process.ends();
-            write(input, b'F', &self.message).await.map_err(|_| self.lost())?;
-            process.function.clone_from(&self.id);
-        }
+        self.instruct(&mut process, partition).await.map_err(|_| self.lost())?;
         Ok(process)
+    }
+
+    async fn instruct(&self, process: &mut Process, partition: usize) -> io::Result<()> {
+        let is_new = !process.functions.contains(&self.id);
+        if is_new && process.functions.len() >= MAX_LEARNED {
+            process.functions.clear();
+        }
+        let context = match &self.task {
+            Some(task) => {
+                format!("{} {} {} {}", task.stage, task.index as usize + partition, task.attempt, task.earlier_attempts)
+            }
+            None => format!("0 {partition} 0 0"),
+        };
+        let call = format!("{} {} {context}", self.id, process.functions.len());
+        write(process.ends().0, b'C', call.as_bytes()).await?;
+        if !is_new {
+            return Ok(());
+        }
+        if self.task.is_some() && process.environment != self.environment {
+            write(process.ends().0, b'A', &self.environment).await?;
+            process.environment = self.environment.clone();
+        }
+        process.functions.insert(self.id.clone());
+        write(process.ends().0, b'F', &self.message).await
+    }
+
+    /// The next rows that a process gives; `None` behind the last ones.
+    pub(super) async fn answer(&self, output: &mut BufReader<ChildStdout>) -> Result<Option<RecordBatch>> {
+        loop {
+            match read(output).await.map_err(|_| self.lost())? {
+                (b'B', body) => return decoded(&body, &self.columns).map(Some),
+                (b'E', _) => return Ok(None),
+                (b'U', updates) => self.add_accumulator_updates(&updates)?,
+                (b'M', text) if self.task.is_some() => {
+                    let problem = String::from_utf8_lossy(&text).lines().last().unwrap_or_default().to_owned();
+                    let remedy = "install it there, or send it with --py-files, --files or spark.executorEnv (which needs TLS or spark.lake.sendKeysInClear)";
+                    return Err(refusal(format!(
+                        "the function {} lacks something on a worker ({problem}): {remedy}",
+                        self.name
+                    )));
+                }
+                (_, text) => return Err(self.exception(&text)),
+            }
+        }
+    }
+
+    fn add_accumulator_updates(&self, updates: &[u8]) -> Result<()> {
+        let Some(task) = &self.task else {
+            return self.pool.as_ref().map_or(Ok(()), |pool| pool.record_accumulator_updates(updates));
+        };
+        let mut all = task.accumulator_updates.lock();
+        if all.len() + updates.len() > MAX_UPDATE_BYTES {
+            return Err(refusal(format!(
+                "a task adds more than {} MiB to accumulators: return these values as rows",
+                MAX_UPDATE_BYTES >> 20
+            )));
+        }
+        all.extend_from_slice(updates);
+        Ok(())
+    }
+
+    /// What it adds to the plan of each task.
+    pub(super) const fn bytes(&self) -> usize {
+        self.message.len() + self.environment.len()
     }
 
     /// As [`Pool::give_back`].
@@ -157,19 +254,16 @@ impl Ready {
     /// `invalid-job` (code `python-exception`) with what the function has raised; `resource` when it takes too long or its
     /// process ends.
     pub(super) async fn values(&self, rows: &RecordBatch) -> Result<ArrayRef> {
-        let mut process = self.process().await?;
+        let mut process = self.process(0).await?;
         let (input, output) = process.ends();
         let body = encoded(rows)?;
         let exchange = async {
             // Why it did not take the rows stands in its answer.
             let _ = write(input, b'B', &body).await;
-            read(output).await
+            self.answer(output).await
         };
         let answer = timeout(self.longest_call(), exchange).await.map_err(|_| self.too_long())?;
-        let found = match answer.map_err(|_| self.lost())? {
-            (b'B', body) => decoded(&body, &self.columns)?,
-            (_, text) => return Err(self.exception(&text)),
-        };
+        let found = answer?.ok_or_else(|| self.lost())?;
         self.give_back(process);
         match found.columns() {
             [values] if values.len() == rows.num_rows() => Ok(values.clone()),
@@ -177,12 +271,12 @@ impl Ready {
         }
     }
 
-    pub(super) fn exception(&self, text: &[u8]) -> EngineError {
+    fn exception(&self, text: &[u8]) -> EngineError {
         let message = format!("the function {} failed: {}", self.name, String::from_utf8_lossy(text));
         EngineError::invalid(ErrorCode::PythonException, message)
     }
 
-    pub(super) fn lost(&self) -> EngineError {
+    fn lost(&self) -> EngineError {
         let message = format!(
             "the Python process of the function {} has ended while it ran: it may have used more memory than there is",
             self.name

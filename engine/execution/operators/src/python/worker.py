@@ -1,7 +1,9 @@
 """Runs functions of users over batches of Arrow. A gateway or a worker starts it with this text, in a process of its own.
 
 It reads from stdin and writes to stdout. Each message is a letter, the length of its body in four bytes, and the body. The daemon
-sends F (a function), B (rows) and E (no more rows). The answers are R (ready), B (rows), E (no more rows) and X (a failure). An F is
+sends C (which function is called, and for which task), A (the variables and files of a program), F (that function, unless it is
+known), B (rows) and E (no more rows). The answers are R (ready), B (rows), E (no more rows), U (updates of accumulators), X (a
+failure) and M (one that another host may not have). A call is
 followed by rows: for a function of columns each B has its answer, else the rows come and go as the function takes and gives them."""
 import contextlib
 import fcntl
@@ -19,6 +21,7 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Iterable, Iterator
+from types import ModuleType
 from typing import Any, NoReturn
 
 # What functions print must not get between the messages, and they must not read those.
@@ -38,6 +41,8 @@ MOST_LETTERS = 700
 ROWS, PANDAS, PANDAS_ITERATOR, ARROW, ARROW_ITERATOR = (100, 101), 200, 204, 250, 251
 PANDAS_TOTAL, ARROW_TOTAL = 202, 252
 PANDAS_GROUPS, ARROW_GROUPS, PANDAS_PARTS, ARROW_PARTS = 201, 209, 205, 207
+PANDAS_COGROUPS, ARROW_COGROUPS = 206, 210
+GROUPS = (PANDAS_GROUPS, ARROW_GROUPS, PANDAS_COGROUPS, ARROW_COGROUPS)
 TABLES, ARROW_TABLE = (300, 301, 302), 302
 BATCH_ROWS = 8192
 VECTOR = "struct<type:tinyint,size:int,indices:array<int>,values:array<double>>"
@@ -61,6 +66,7 @@ def refuse(message: str) -> NoReturn:
 
 
 try:
+    import numpy as np
     import pandas as pd
     import pyarrow as pa
     from pyspark.sql.pandas.types import from_arrow_schema
@@ -68,6 +74,8 @@ try:
     # Older releases have it elsewhere.
     is_new = importlib.util.find_spec("pyspark.sql.conversion")
     conversion: Any = importlib.import_module("pyspark.sql.conversion" if is_new else "pyspark.sql.connect.conversion")
+    task: Any = sys.modules.setdefault("lake_task", ModuleType("lake_task"))
+    exec(sys.argv.pop(), vars(task))
 except Exception as error:
     refuse(f"{error}: install pyspark-client and pandas for {sys.executable}")
 
@@ -101,11 +109,14 @@ class Function:
         self.keys: int = settings["keys"]
         self.zone: str = settings["zone"]
         self.schema = pa.ipc.open_stream(schema).schema
-        # Python's times without a zone are in that of the process.
+        self.set_zone()
+        self.call: Callable[..., Any] = pickle.loads(command) if self.kind in TABLES else pickle.loads(command)[0]
+        self.takes_parts = self.kind in (*GROUPS, PANDAS_PARTS, ARROW_PARTS)
+
+    def set_zone(self) -> None:
+        """Python's times without a zone are in that of the process."""
         os.environ["TZ"] = self.zone
         time.tzset()
-        self.call: Callable[..., Any] = pickle.loads(command) if self.kind in TABLES else pickle.loads(command)[0]
-        self.takes_parts = self.kind in (PANDAS_GROUPS, ARROW_GROUPS, PANDAS_PARTS, ARROW_PARTS)
 
     def of_columns(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         """One value for each row."""
@@ -151,20 +162,24 @@ class Function:
 
     def of_parts(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         """Any rows for all rows."""
-        if self.kind in (PANDAS_GROUPS, ARROW_GROUPS):
-            yield from self.frames(self.of_group(keys, group) for keys, group in groups(batches, self.keys))
+        if self.kind in GROUPS:
+            yield from self.frames(self.of_group(keys, group) for keys, group in groups(numbered(batches), self.keys))
         elif self.kind == PANDAS_PARTS:
             yield from self.frames(self.call(self.frame(pa.Table.from_batches([batch])) for batch in batches))
         else:
             yield from self.frames(self.call(batches))
 
     def of_group(self, keys: pa.Table, group: pa.Table) -> Any:
-        is_pandas = self.kind == PANDAS_GROUPS
-        rows = self.frame(group) if is_pandas else group
-        if len(inspect.signature(self.call).parameters) == 1:
-            return self.call(rows)
+        is_pandas = self.kind in (PANDAS_GROUPS, PANDAS_COGROUPS)
+        sides = [group]
+        if self.kind in (PANDAS_COGROUPS, ARROW_COGROUPS):
+            # Each row has a struct for its own side, and NULL for the other.
+            sides = [pa.Table.from_batches([pa.RecordBatch.from_struct_array(joined(side).drop_null())]) for side in group.columns]
+        rows = [self.frame(side) if is_pandas else side for side in sides]
+        if len(inspect.signature(self.call).parameters) == len(rows):
+            return self.call(*rows)
         first = [self.series(joined(column), False)[0] if is_pandas else column[0] for column in keys.columns]
-        return self.call(tuple(first), rows)
+        return self.call(tuple(first), *rows)
 
     def frames(self, found: Any) -> Iterator[pa.RecordBatch]:
         """What a function gives, in the columns that it was said to have."""
@@ -213,7 +228,7 @@ class TableFunction(Function):
     """A class of `udtf` or `arrow_udtf`.
 
     Of its options, `table` is the place of the argument that is a table, and `analysis` the pickled result of `analyze`. With a `mode`,
-    "analyze" or "lateral", it is a function of columns. Otherwise its rows have the number of their partition, and the arguments."""
+    "analyze" or "lateral", it is a function of columns. Otherwise its rows have their position in their partition, and the arguments."""
 
     def __init__(self, settings: dict[str, Any], schema: bytes, command: bytes) -> None:
         super().__init__(settings, schema, command)
@@ -234,7 +249,7 @@ class TableFunction(Function):
         return from_python([(rows,) for rows in found], self.schema)
 
     def of_parts(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        partitions = itertools.groupby((call for batch in batches for call in self.calls(batch)), lambda call: call[0])
+        partitions = itertools.groupby((call for batch in numbered(batches) for call in self.calls(batch)), lambda call: call[0])
         found = (result for _, calls in partitions for _, result in self.run(call[1:] for call in calls))
         if self.kind == ARROW_TABLE:
             yield from self.frames(found)
@@ -330,6 +345,15 @@ def with_vectors(kind: Any) -> Any:
     return kind
 
 
+def numbered(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    """Replaces the first column, which is 1 where a group begins, by the number of the group."""
+    count = 0
+    for batch in filter(len, batches):
+        numbers = count + np.cumsum(batch.column(0).to_numpy() == 1)
+        count = numbers[-1]
+        yield pa.record_batch([pa.array(numbers), *batch.columns[1:]], names=batch.schema.names)
+
+
 def groups(batches: Iterator[pa.RecordBatch], keys: int) -> Iterator[tuple[pa.Table, pa.Table]]:
     """The rows of each group. They come in the order of its number, which is the first column; its keys are the next ones."""
     parts: list[pa.RecordBatch] = []
@@ -396,30 +420,56 @@ def failure(error: BaseException) -> bytes:
     return (text if len(text) <= MOST_LETTERS else "…" + text[-MOST_LETTERS:]).encode(errors="replace")
 
 
+def answer(letter: bytes, body: bytes = b"") -> None:
+    task.check_host()
+    if task.updates:
+        send(b"U", task.take_updates())
+    send(letter, body)
+
+
+def learn(body: bytes) -> Function:
+    about, schema, command = cut(body, 3)
+    settings = json.loads(about)
+    return (TableFunction if settings["kind"] in TABLES else Function)(settings, schema, command)
+
+
+def map_rows(function: Function) -> None:
+    rows = received()
+    for batch in function.of_parts(rows):
+        answer(b"B", encoded(batch))
+    answer(b"E")
+    # What the function did not want.
+    for _ in rows:
+        pass
+
+
 def main() -> None:
     threading.Thread(target=end_with, args=(int(sys.argv[2]),), daemon=True).start()
     limit(int(sys.argv[1]))
     send(b"R", "{}.{}".format(*sys.version_info).encode())
-    function: Function | None = None
+    functions: dict[bytes, Function] = {}
+    called = b""
     while True:
         letter, body = receive()
+        is_loading = letter in b"AF"
         try:
-            if letter == b"F":
-                about, schema, command = cut(body, 3)
-                settings = json.loads(about)
-                function = (TableFunction if settings["kind"] in TABLES else Function)(settings, schema, command)
-                if function.takes_parts:
-                    rows = received()
-                    for batch in function.of_parts(rows):
-                        send(b"B", encoded(batch))
-                    send(b"E")
-                    # What the function did not want.
-                    for _ in rows:
-                        pass
-            elif function and letter == b"B":
-                send(b"B", encoded(function.of_columns(decoded(body))))
+            if letter == b"C":
+                called, known, *context = body.split()
+                task.set_context(*map(int, context))
+                if known == b"0":
+                    functions.clear()
+            elif letter == b"A":
+                variables, archive = cut(body, 2)
+                task.install(*json.loads(variables), archive)
+            elif letter == b"F":
+                functions[called], is_loading = learn(body), False
+                if functions[called].takes_parts:
+                    map_rows(functions.pop(called))
+            elif letter == b"B":
+                functions[called].set_zone()
+                answer(b"B", encoded(functions[called].of_columns(decoded(body))))
         except BaseException as error:
-            send(b"X", failure(error))
+            send(b"M" if is_loading or task.lacks_something(error) else b"X", failure(error))
             # Rows that are on their way belong to no function any more.
             sys.exit()
 

@@ -1,5 +1,6 @@
 //! What a plan is expected to read, compare and sort. Masters choose by it how a query is cut. Pure.
 
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
@@ -11,13 +12,14 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
 use datafusion::physical_plan::unnest::UnnestExec;
 use lake_engine_base::origins::is_scan;
+use lake_engine_delta::DeltaFilesScanExec;
 
 use super::Plan;
 use super::conditions::position;
 use super::estimate::{Estimate, Estimates, rows_of_scan};
 use crate::subplan_exec::inputs;
 
-/// Bytes of a value whose type has no fixed width.
+/// Bytes of a value whose type has no fixed width, at least.
 const TEXT_BYTES: usize = 32;
 /// A join explodes when it compares at least so many pairs of rows, and so many for each row that it reads.
 const MIN_PAIRS: f64 = 8e6;
@@ -68,7 +70,9 @@ pub fn has_costly_rows(plan: &Arc<dyn ExecutionPlan>) -> bool {
 /// Bytes that a row of the node is taken to have in memory.
 pub fn row_bytes(node: &Arc<dyn ExecutionPlan>) -> usize {
     let schema = node.schema();
-    let widths = schema.fields().iter().map(|field| field.data_type().primitive_width().unwrap_or(TEXT_BYTES));
+    let string_bytes = LazyCell::new(|| string_bytes(node));
+    let widths =
+        schema.fields().iter().map(|field| field.data_type().primitive_width().unwrap_or_else(|| *string_bytes));
     widths.sum::<usize>().max(1)
 }
 
@@ -124,6 +128,19 @@ fn max_rows(node: &Plan) -> f64 {
         return rows_of_scan(node).unwrap_or(1.0).max(1.0);
     }
     inputs(node).into_iter().map(max_rows).product()
+}
+
+/// The bytes of a string in the node's rows: as many as in the table below it that has the longest.
+fn string_bytes(node: &Plan) -> usize {
+    if !node.is::<DeltaFilesScanExec>() {
+        return inputs(node).into_iter().map(string_bytes).fold(TEXT_BYTES, usize::max);
+    }
+    let schema = node.schema();
+    let widths = || schema.fields().iter().map(|field| field.data_type().primitive_width());
+    let row_bytes =
+        stated_bytes(node).zip(rows_of_scan(node)).and_then(|(bytes, rows)| bytes.checked_div(whole_number(rows)));
+    let all_strings = usize::try_from(row_bytes.unwrap_or(0)).unwrap_or(0).saturating_sub(widths().flatten().sum());
+    all_strings.checked_div(widths().filter(Option::is_none).count()).unwrap_or(0).max(TEXT_BYTES)
 }
 
 fn stated_bytes(node: &Plan) -> Option<u64> {

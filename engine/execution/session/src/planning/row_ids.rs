@@ -1,7 +1,9 @@
 //! Gives the rows that `monotonically_increasing_id()` numbers the same order in each query. Pure.
 //!
-//! Files are read by one task, one after the other. A sort and a union keep the order of their inputs, and a join that of its
+//! Files count one after the other. A sort and a union keep the order of their inputs, and a join that of its
 //! left side. The rows of an aggregate have none, so they are sorted by all columns, also by those that this query does not read.
+
+pub(super) mod parallel;
 
 use std::sync::Arc;
 
@@ -10,7 +12,9 @@ use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{Column, JoinType};
 use datafusion::error::Result;
 use datafusion::functions_window::expr_fn::row_number;
-use datafusion::logical_expr::{Aggregate, Expr, Join, LogicalPlan, Projection, Sort, SortExpr, Union, Window, lit};
+use datafusion::logical_expr::{
+    Aggregate, Expr, Join, LogicalPlan, Projection, Sort, SortExpr, TableType, Union, Window, lit,
+};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::dialect::is_spoken;
 use lake_engine_base::switches::Switches;
@@ -43,7 +47,50 @@ pub(super) fn stabilize(extractor: &mut Extractor, window: LogicalPlan, id: usiz
     if window.inputs().pop().map(with_sort_keys).transpose()?.flatten().is_some() {
         return break_ties(extractor, window).map(Transformed::yes);
     }
+    if let Some(reused) = reuse_ids(&window)? {
+        return Ok(Transformed::yes(reused));
+    }
     as_subplan(extractor, window, id).map(Transformed::yes)
+}
+
+/// The position of the values, if the node draws them from a seed for the rows of a cache, in their order.
+pub(super) fn seeded_column(node: &LogicalPlan) -> Option<usize> {
+    let LogicalPlan::Window(window) = node else { return None };
+    let is_seeded = |call: &Expr| matches!(call.clone().unalias(), Expr::WindowFunction(call) if call.fun.name().ends_with("_by_seed"));
+    let position = window.window_expr.iter().position(is_seeded).filter(|_| window_keys(window).is_empty())?;
+    let is_cache = |node: &LogicalPlan| match node {
+        LogicalPlan::TableScan(scan) => {
+            scan.source.table_type() == TableType::Temporary || scanned::<Subplan>(node).is_some()
+        }
+        _ => false,
+    };
+    (has_order(&window.input) && node.exists(|node| Ok(is_cache(node))).ok()?)
+        .then(|| window.input.schema().fields().len() + position)
+}
+
+/// Whether the node computes row ids and nothing else.
+pub(super) fn has_only_ids(node: &LogicalPlan) -> bool {
+    row_id_column(node).is_some() && node.expressions().len() == 1
+}
+
+/// The columns of the window, if only projections are between it and the same ids.
+fn reuse_ids(window: &LogicalPlan) -> Result<Option<LogicalPlan>> {
+    let input = window.inputs().pop().filter(|_| has_only_ids(window)).map(with_ids).transpose()?.flatten();
+    input.map(|input| renamed(input, window.schema())).transpose()
+}
+
+/// The plan with the ids that a subplan below it has, as a further column.
+fn with_ids(plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
+    let LogicalPlan::Projection(projection) = plan else { return Ok(None) };
+    let input = match scanned::<Subplan>(&projection.input).map(|subplan| &subplan.kind) {
+        Some(SubplanKind::RowIds { ordered, .. }) if has_only_ids(ordered) => Some(projection.input.as_ref().clone()),
+        _ => with_ids(&projection.input)?,
+    };
+    let Some(input) = input else { return Ok(None) };
+    let name = format!("__id_{}", projection.expr.len());
+    let id = input.schema().columns().pop().map(|column| Expr::Column(column).alias(name));
+    let items = projection.expr.iter().cloned().chain(id).collect();
+    Ok(Some(LogicalPlan::Projection(Projection::try_new(items, Arc::new(input))?)))
 }
 
 /// The session whose scans have one partition, with their files in a fixed order.
@@ -71,6 +118,12 @@ fn in_order(extractor: &mut Extractor, plan: LogicalPlan) -> Result<Transformed<
         LogicalPlan::Join(join) => in_left_order(extractor, join)?,
         LogicalPlan::Union(union) => concatenate(extractor, union)?,
         LogicalPlan::TableScan(_) => match scanned::<Subplan>(&plan).map(|subplan| &subplan.kind) {
+            // Its only task keeps the order.
+            Some(SubplanKind::RowIds { ordered, .. })
+                if row_id_column(ordered).is_none() && seeded_column(ordered).is_some() =>
+            {
+                return Ok(Transformed::no(plan));
+            }
             Some(SubplanKind::RowIds { id, .. }) => sort(ascending(&plan).skip(*id).take(1).collect(), plan),
             _ => return extractor.within_view(plan, in_order),
         },

@@ -111,12 +111,17 @@ impl Extractor {
                 *self.uses.entry(identity).or_default() += 1;
                 is_found |= self.is_shared(identity);
             }
-            is_found |= row_id_column(node).is_some();
+            is_found |= self.ordered_column(node).is_some();
             is_found |=
                 scanned::<PlannedView>(node).is_some_and(|view| !view.has_subplans && self.count_uses(&view.plan));
             false
         });
         is_found
+    }
+
+    /// The first column of the node whose values depend on the order of its rows. Only a cluster reads a cache in several partitions.
+    fn ordered_column(&self, node: &LogicalPlan) -> Option<usize> {
+        row_id_column(node).or_else(|| row_ids::seeded_column(node).filter(|_| self.is_for_cluster))
     }
 
     fn is_shared(&self, identity: Identity) -> bool {
@@ -198,7 +203,7 @@ impl TreeNodeRewriter for Extractor {
     }
 
     fn f_up(&mut self, node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-        match row_id_column(&node).filter(|_| !reads_outer_recursion(&node)) {
+        match self.ordered_column(&node).filter(|_| !reads_outer_recursion(&node)) {
             Some(id) => row_ids::stabilize(self, node, id),
             None => Ok(Transformed::no(node)),
         }

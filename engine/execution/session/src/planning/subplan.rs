@@ -7,10 +7,10 @@ use std::sync::{Arc, OnceLock};
 
 use arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
-use datafusion::common::tree_node::TreeNodeRecursion;
+use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, internal_datafusion_err};
-use datafusion::datasource::DefaultTableSource;
 use datafusion::datasource::memory::MemorySourceConfig;
+use datafusion::datasource::{DefaultTableSource, provider_as_source};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr_rewriter::{unnormalize_col, unnormalize_cols};
 use datafusion::logical_expr::utils::conjunction;
@@ -23,6 +23,7 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::{ExecutionPlan, execute_stream};
 use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine_base::config::is_for_cluster;
+use lake_engine_base::switches::Switches;
 use lake_engine_unnest::shared_rows::SharedId;
 use lake_macros::async_impl;
 use parking_lot::Mutex;
@@ -30,7 +31,8 @@ use parking_lot::Mutex;
 use super::demand::{Demand, is_comparison};
 use super::fallible::{can_guard, guard_columns};
 use super::recursion::{Recursion, collect_few};
-use super::row_ids::in_file_order;
+use super::row_ids::{has_only_ids, in_file_order, parallel, seeded_column};
+use super::view::reads_view;
 use super::{OptimizedPlan, columns};
 use crate::operators;
 use crate::planning::view::PlannedView;
@@ -71,11 +73,15 @@ pub(super) async fn plan_all(root: &OptimizedPlan, subplans: &[Arc<Subplan>]) ->
             if demand.is_recursive { Readers::BelowLevels } else { Readers::Once },
         )?;
         let id = (demands.len() > 1 || demand.is_recursive).then(SharedId::allocate);
-        needed.push((subplan, optimized, id, demand.is_recursive));
+        needed.push((subplan, optimized, id, demand));
     }
-    while let Some((subplan, optimized, id, is_recursive)) = needed.pop() {
-        let is_carried = is_recursive && is_for_cluster(optimized.state.config());
-        let mut reader: Arc<dyn ExecutionPlan> = Arc::new(SubplanExec::new(id, optimized.physical_plan().await?));
+    while let Some((subplan, optimized, id, demand)) = needed.pop() {
+        let is_carried = demand.is_recursive && is_for_cluster(optimized.state.config());
+        let plan = match Box::pin(subplan.parallel_ids(&demand)).await? {
+            Some(plan) => plan,
+            None => optimized.physical_plan().await?,
+        };
+        let mut reader: Arc<dyn ExecutionPlan> = Arc::new(SubplanExec::new(id, plan));
         // Workers must get the rows that the levels see here.
         if is_carried {
             let rows = execute_stream(operators::substitute(reader.clone())?, subplan.session.task_ctx())?;
@@ -98,9 +104,57 @@ impl Subplan {
         Ok(Self { kind, session: session.clone(), plan, schema, demands: Mutex::default(), reader: OnceLock::new() })
     }
 
+    /// The plan in which several tasks number its rows, if they can.
+    async fn parallel_ids(&self, demand: &Demand) -> Result<Option<Arc<dyn ExecutionPlan>>> {
+        let SubplanKind::RowIds { ordered, id } = &self.kind else { return Ok(None) };
+        let config = self.session.copied_config();
+        let is_wanted = is_for_cluster(&config)
+            && !Switches::of(config.options()).plain
+            && demand.columns.contains(id)
+            && demand.limit.is_none();
+        // Other subplans know only the demand of its own plan.
+        let reads_subplan = ordered.exists(|node| Ok(scanned::<Subplan>(node).is_some()))?
+            || reads_view(ordered, &|view| view.has_subplans)?;
+        if !is_wanted || reads_subplan || demand.is_recursive || !has_only_ids(ordered) {
+            return Ok(None);
+        }
+        // A condition may be about the ids, which are not final in these plans.
+        let mut demand = demand.clone();
+        demand.filters.retain(|filter| filter.column_refs().iter().all(|column| column.name != column_name(*id)));
+        if guard_columns(ordered, &self.demands.lock())? != **ordered {
+            return Ok(None);
+        }
+        let rows = self.optimize(&demand)?.physical_plan().await?;
+        let ids =
+            self.optimize(&Demand { columns: [*id].into(), filters: Vec::new(), ..demand })?.physical_plan().await?;
+        let Some((rows, ids)) = parallel::split(&rows, &ids, config.target_partitions())? else { return Ok(None) };
+        let offsets = parallel::offsets(self.scan_last_column(ids)?)?;
+        parallel::add_offsets(rows, OptimizedPlan::new(&self.session, offsets)?.physical_plan().await?).map(Some)
+    }
+
+    /// A scan of the last column of a finished plan.
+    fn scan_last_column(&self, plan: Arc<dyn ExecutionPlan>) -> Result<LogicalPlan> {
+        let last = plan.schema().fields().len() - 1;
+        let column: PhysicalExprRef = Arc::new(Column::new(plan.schema().field(last).name(), last));
+        let plan: Arc<dyn ExecutionPlan> =
+            Arc::new(SubplanExec::new(None, Arc::new(ProjectionExec::try_new([(column, column_name(0))], plan)?)));
+        let (kind, session, schema) = (SubplanKind::Materialized, self.session.clone(), plan.schema());
+        let table = Self {
+            kind,
+            session,
+            plan: LogicalPlan::default(),
+            schema,
+            demands: Mutex::default(),
+            reader: plan.into(),
+        };
+        LogicalPlanBuilder::scan("finished", provider_as_source(Arc::new(table)), None)?.build()
+    }
+
     fn optimize(&self, demand: &Demand) -> Result<OptimizedPlan> {
         let (session, plan) = match &self.kind {
-            SubplanKind::RowIds { ordered, id } if demand.columns.range(id..).next().is_some() => {
+            SubplanKind::RowIds { ordered, id }
+                if demand.columns.range(id..).next().is_some() || seeded_column(ordered).is_some() =>
+            {
                 (in_file_order(&self.session), ordered.as_ref())
             }
             _ => (self.session.clone(), &self.plan),

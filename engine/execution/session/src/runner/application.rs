@@ -105,13 +105,14 @@ impl Application {
         Self { most_cores: program.max_cores, program: Some(program), steps: Arc::new(steps), ..self }
     }
 
-    /// Makes it known to the masters before its first query, and gives its id and the URL of its page.
+    /// Makes it known to the masters before its first query, and gives its id, the URL of its page, and whether secrets may travel.
     ///
     /// # Errors
     /// As [`Self::runner`].
-    pub async fn register(&self) -> Result<(String, String)> {
+    pub async fn register(&self) -> Result<(String, String, bool)> {
         let (_, started) = Box::pin(self.find()).await?;
-        Ok((started.app_id, started.ui_url))
+        let sends_secrets = self.may_send_secrets(&started);
+        Ok((started.app_id, started.ui_url, sends_secrets))
     }
 
     /// Refuses further work of a program that was killed on request.
@@ -147,16 +148,15 @@ impl Application {
             false => (self.certified)(&started.credentials)?,
         };
         let cores = usize::try_from(started.cores).unwrap_or(1);
+        let sends_secrets = self.may_send_secrets(&started);
         let stores = match &self.program {
             None => self.stores.clone(),
-            Some(program) if program.sends_keys_in_clear || (program.requires_tls)(&started.credentials) => {
-                Arc::new(Stores::new(self.stores.program_profiles()))
-            }
+            Some(_) if sends_secrets => Arc::new(Stores::new(self.stores.program_profiles())),
             Some(_) => Arc::new(Stores::new(self.stores.program_profiles().with_key_references())),
         };
         let runner =
             ClusterRunner::new(self.masters.clone(), driver, cores, stores).with_worker_cores(started.worker_cores);
-        Ok(runner.reading_by(to_workers).with_python(started.workers_have_python))
+        Ok(runner.reading_by(to_workers).with_secrets(sends_secrets).with_python(started.workers_have_python))
     }
 
     /// Who this process is there, and what it may use now.
@@ -194,6 +194,12 @@ impl Application {
         signs.spawn_on(heartbeats, heartbeat_runtime()?);
         *registered = Some(Registered { driver: driver.clone(), _signs: signs });
         Ok((driver, started))
+    }
+
+    fn may_send_secrets(&self, started: &v1::DriverStartResponse) -> bool {
+        self.program
+            .as_ref()
+            .is_some_and(|program| program.sends_keys_in_clear || (program.requires_tls)(&started.credentials))
     }
 
     fn cluster_driver(&self) -> Option<&DriverIdentity> {

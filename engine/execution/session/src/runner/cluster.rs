@@ -15,7 +15,9 @@ use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::program_activity::Action;
 use lake_engine_base::redaction::{self, Redaction};
 use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_operators::python::record_accumulator_updates;
 use lake_engine_stores::Stores;
+use lake_job::ConnectionProfile;
 use lake_macros::async_impl;
 use lake_proto::channel::{MAX_MESSAGE_BYTES, Way};
 use lake_proto::masters::{Masters, Turn};
@@ -48,6 +50,8 @@ struct Answered {
     results: BTreeMap<u32, TaskResult>,
     /// Workers keep what is to be fetched for as long as this is open.
     events: Streaming<QueryEvent>,
+    /// They count only once the query will not run again.
+    accumulator_updates: Vec<u8>,
 }
 
 /// The cluster as a place where plans run, for one driver.
@@ -60,6 +64,7 @@ pub struct ClusterRunner {
     policy: v1::TaskPolicy,
     route: Route,
     has_python: bool,
+    sends_secrets: bool,
     worker_cores: WorkerCores,
 }
 
@@ -75,6 +80,7 @@ impl ClusterRunner {
             policy,
             route,
             has_python: false,
+            sends_secrets: false,
             worker_cores: WorkerCores::default(),
         }
     }
@@ -101,6 +107,32 @@ impl ClusterRunner {
     #[must_use]
     pub(crate) fn with_python(self, has_python: bool) -> Self {
         Self { has_python, ..self }
+    }
+
+    /// The same, for a program whose keys and passwords may reach its workers, or may not.
+    #[must_use]
+    pub(crate) fn with_secrets(self, sends_secrets: bool) -> Self {
+        Self { sends_secrets, ..self }
+    }
+
+    /// Whether passwords may travel with its queries.
+    pub const fn sends_secrets(&self) -> bool {
+        self.sends_secrets
+    }
+
+    /// A runner whose tasks have these connections, too.
+    #[must_use]
+    pub fn with_connections(&self, mut connections: BTreeMap<String, ConnectionProfile>) -> Self {
+        let mut profiles = self.stores.profiles().clone();
+        profiles.connections.append(&mut connections);
+        Self {
+            masters: self.masters.clone(),
+            driver: self.driver.clone(),
+            cores: AtomicUsize::new(self.cores()),
+            stores: Arc::new(Stores::new(profiles)),
+            route: self.route.clone(),
+            ..*self
+        }
     }
 
     /// Queries are planned for so many cores from now on. Zero says nothing.
@@ -258,8 +290,11 @@ async fn follow(
                 }
             }
             Some(Event::Finished(finished)) => {
+                let accumulator_updates = finished.accumulator_updates.to_vec();
                 return match finished.failure.map(Fault::from) {
-                    None => Ok(whole(finished.tasks, &results).map(|()| Answered { results, events })),
+                    None => {
+                        Ok(whole(finished.tasks, &results).map(|()| Answered { results, events, accumulator_updates }))
+                    }
                     Some(fault) if fault.kind() == ErrorCode::SchedulerStopped => Err(fault.into()),
                     Some(fault) => Ok(Err(fault.into())),
                 };
@@ -293,7 +328,8 @@ impl QueryRunner for ClusterRunner {
         let mut unreachable = Vec::new();
         loop {
             let began = Instant::now();
-            let Answered { results, events: _open } = Box::pin(self.answered(&query, &unreachable, &progress)).await?;
+            let Answered { results, events: _open, accumulator_updates } =
+                Box::pin(self.answered(&query, &unreachable, &progress)).await?;
             // Waiting for a worker is worth as much time as another run would take.
             let patience = began.elapsed();
             let reads: Vec<_> =
@@ -301,7 +337,10 @@ impl QueryRunner for ClusterRunner {
             let outputs: Result<Vec<Vec<RecordBatch>>, FetchError> =
                 stream::iter(reads).buffered(PARALLEL_FETCHES).try_collect().await;
             match outputs {
-                Ok(outputs) => return Ok(outputs.into_iter().flatten().collect()),
+                Ok(outputs) => {
+                    record_accumulator_updates(&query.plan, &accumulator_updates)?;
+                    return Ok(outputs.into_iter().flatten().collect());
+                }
                 Err(failed) => prepare_rerun(&mut query, &mut unreachable, failed)?,
             }
         }
@@ -311,7 +350,7 @@ impl QueryRunner for ClusterRunner {
         let (progress, _watched) = watch::channel(Vec::new());
         let mut unreachable = Vec::new();
         // Another run may divide and order its rows differently, so there can be none after the first row was given out.
-        let Answered { results, events } = loop {
+        let Answered { results, events, accumulator_updates } = loop {
             let began = Instant::now();
             let answered = Box::pin(self.answered(&query, &unreachable, &progress)).await?;
             let probed = probe_holders(&answered.results, &self.route, began.elapsed()).await;
@@ -320,6 +359,7 @@ impl QueryRunner for ClusterRunner {
                 Err(failed) => prepare_rerun(&mut query, &mut unreachable, failed)?,
             }
         };
+        record_accumulator_updates(&query.plan, &accumulator_updates)?;
         // Workers send no more than a window of rows that nobody reads, so a few tasks may begin at once.
         let reads: Vec<_> =
             results.into_values().map(|result| results::rows(result, self.route.clone(), Duration::MAX)).collect();

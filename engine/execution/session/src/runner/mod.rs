@@ -5,7 +5,9 @@ mod application;
 pub mod cluster;
 mod course;
 pub mod local;
+pub mod local_sources;
 pub mod offload;
+pub mod remote_parts;
 mod results;
 mod route;
 

@@ -1,4 +1,4 @@
-//! Which queries run on the workers of a cluster, and how they get there. Edge.
+//! The cluster that runs the large queries of a program or gateway. Edge.
 //!
 //! A small query is answered here within milliseconds, also while the masters are away. A large one is planned again for the
 //! cluster, and its rows come back as they are read.
@@ -8,22 +8,21 @@ use std::sync::Arc;
 
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
+use datafusion::physical_plan::ExecutionPlan;
 use datafusion::prelude::{SessionConfig, SessionContext};
 use lake_engine_base::Result;
-use lake_engine_delta::DeltaFilesScanExec;
-use lake_engine_operators::python::{Need, is_refusal, need, opened};
+use lake_engine_operators::python::opened;
 use lake_engine_stores::Stores;
+use lake_proto::Fault;
 use lake_proto::channel::Way;
 use lake_proto::pools::Pool;
-use lake_proto::{ErrorClass, Fault, quantity};
 use parking_lot::Mutex;
 
-use super::{Application, Masters, Query, QueryRunner, fresh_query_id};
+use super::cluster::ClusterRunner;
+use super::{Application, Masters, QueryRunner, fresh_query_id};
 use crate::codec;
 use crate::functions::functions;
-use crate::planning::{estimated_scan_bytes, physical_plan};
-use crate::security_barrier::has_barrier;
+use crate::planning::physical_plan;
 use crate::session::{for_cluster, for_workers, has_same_cores, task_context};
 
 /// Of a statement, for the pages of the masters.
@@ -57,9 +56,15 @@ pub struct Cluster {
 /// A query as it is planned for the cores that the cluster last had. Mostly it still has them.
 pub struct Trial {
     last: Option<SessionConfig>,
-    session: SessionContext,
     /// For those cores.
     pub plan: Arc<dyn ExecutionPlan>,
+}
+
+impl Trial {
+    /// Its plan, if `session` would make the same one.
+    pub fn plan_for(self, session: &SessionContext) -> Option<Arc<dyn ExecutionPlan>> {
+        has_same_cores(self.last?.options(), session.copied_config().options()).then_some(self.plan)
+    }
 }
 
 impl Cluster {
@@ -83,71 +88,18 @@ impl Cluster {
         let session =
             last.as_ref().map_or_else(|| for_cluster(session, 1), |last| for_workers(session, last.options()));
         let plan = opened(Box::pin(physical_plan(&session, query)).await?)?;
-        Ok(Trial { last, session, plan })
+        Ok(Trial { last, plan })
     }
 
-    /// The rows of a query that reads more than this process is to read; `None` when it is to run here. One with
-    /// functions in Python runs here whenever the workers cannot run it.
+    /// The cluster as it is now, for one statement of a user in this pool.
     ///
     /// # Errors
-    /// `unavailable` when no master or no worker is there for it; what goes wrong in its tasks.
-    pub async fn rows(
-        &self,
-        pool: Option<&Pool>,
-        session: &SessionContext,
-        query: &LogicalPlan,
-        (plan, trial): (&Arc<dyn ExecutionPlan>, Option<Trial>),
-        text: &str,
-    ) -> Result<Option<SendableRecordBatchStream>> {
-        let read = table_bytes(&opened(plan.clone())?);
-        if read <= self.above_bytes {
-            return Ok(None);
-        }
-        // What must stay here has its answer without masters, too.
-        let Trial { last, session: trial, plan: tried } = match trial {
-            Some(trial) => trial,
-            None => Box::pin(self.trial(session, query)).await?,
-        };
-        let needed = need(&tried)?;
-        if needed == Need::Gateway || !can_travel(&tried, &trial)? {
-            tracing::debug!("a large query runs here, because it has functions or tables of this process");
-            return Ok(None);
-        }
+    /// As [`Application::runner`].
+    pub async fn runner(&self, pool: Option<&Pool>) -> Result<ClusterRunner> {
         let own = pool.map(|pool| self.pool_application(pool));
-        let runner = match own.as_deref().unwrap_or(&self.application).runner().await {
-            Ok(runner) if needed == Need::Python && !runner.has_python() => {
-                return Ok(stays("the cluster has no workers, or one without --python"));
-            }
-            Ok(runner) => runner,
-            Err(error) if needed == Need::Python && error.class() == ErrorClass::Unavailable => {
-                return Ok(stays(&error.to_string()));
-            }
-            Err(error) => {
-                let (read, limit) = (quantity::bytes(read), quantity::bytes(self.above_bytes));
-                // Its size says which files of a closed table the conditions have left.
-                let read = if has_barrier(plan) { "much".to_owned() } else { read };
-                let why = format!("the query reads {read}, and what reads more than {limit} runs on the cluster");
-                return Err(error.within(why));
-            }
-        };
-        let config = self.last_config.lock().insert(runner.session_config()).clone();
-        let session = for_workers(session, config.options());
-        let plan = match last.filter(|last| has_same_cores(last.options(), config.options())) {
-            Some(_) => tried,
-            None => opened(Box::pin(physical_plan(&session, query)).await?)?,
-        };
-        // Only a plan for several cores has shuffles.
-        if needed == Need::Python && need(&plan)? == Need::Gateway {
-            return Ok(stays("a function is among the keys of a shuffle"));
-        }
-        let estimated_scan_bytes = estimated_scan_bytes(&plan);
-        let (id, config) = (fresh_query_id()?, session.copied_config());
-        let query = Query { id, label: label(text), plan, config, estimated_scan_bytes };
-        // No row comes before all tasks have ended.
-        match runner.stream(query).await {
-            Err(error) if is_refusal(&error) => Ok(stays(&error.to_string())),
-            rows => rows.map(Some),
-        }
+        let runner = own.as_deref().unwrap_or(&self.application).runner().await?;
+        *self.last_config.lock() = Some(runner.session_config());
+        Ok(runner)
     }
 
     /// Ends its applications.
@@ -163,19 +115,6 @@ impl Cluster {
         let create = || Arc::new(self.application.sibling(&pool.name).with_most_cores(pool.max_cores.unwrap_or(0)));
         self.by_pool.lock().entry(pool.name.clone()).or_insert_with(create).clone()
     }
-}
-
-fn stays(why: &str) -> Option<SendableRecordBatchStream> {
-    tracing::info!(why, "a large query with functions in Python runs in this process");
-    None
-}
-
-/// Bytes of tables that a plan is expected to read, after files were left out. Unknown sizes count as large.
-fn table_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
-    if plan.downcast_ref::<DeltaFilesScanExec>().is_some() {
-        return estimated_scan_bytes(plan);
-    }
-    plan.children().into_iter().map(table_bytes).fold(0, u64::saturating_add)
 }
 
 /// Whether masters and workers understand the plan. They do not know what a session has of its own, such as the catalogue of

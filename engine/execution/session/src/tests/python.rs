@@ -18,7 +18,11 @@ fn function(bytes: usize) -> Ready {
     let pool = Pool::of_gateway("python".into(), 1 << 30, Duration::ZERO, "work".into(), 1);
     let (name, version, owner) = ("f".to_owned(), "3.11".to_owned(), "session".to_owned());
     let columns = Arc::new(Schema::new(vec![Field::new("value", DataType::Int64, true)]));
-    Ready::new(Pickled { name, version, message: vec![0_u8; bytes].into(), owner }, columns, pool)
+    Ready::new(
+        Pickled { name, version, message: vec![0_u8; bytes].into(), owner, environment: Vec::new().into() },
+        columns,
+        pool,
+    )
 }
 
 async fn plan(sql: &str) -> Arc<dyn ExecutionPlan> {
@@ -29,7 +33,9 @@ async fn plan(sql: &str) -> Arc<dyn ExecutionPlan> {
         session.register_udf(ScalarUDF::from(called));
     }
     let input = session.table_provider("t").await.unwrap();
-    session.register_table("mapped", table(input, function(1))).unwrap();
+    session
+        .register_table("mapped", table(input, function(1), lake_engine_base::partitioning::RequestedPartitioning::Any))
+        .unwrap();
     opened(session.sql(sql).await.unwrap().create_physical_plan().await.unwrap()).unwrap()
 }
 

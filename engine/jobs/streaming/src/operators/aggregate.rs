@@ -33,10 +33,16 @@ impl BatchExecution<'_> {
         let (all, types) = (union(state.plan.clone(), [new.plan.clone()])?, new.table.schema());
         let (is_expired, updated) = (self.is_expired(ident(EXPIRY), lag_us), new.rows);
         let mut open = filter(all.clone(), !is_expired.clone())?;
+        let expiring =
+            if step.expiry.is_some() { self.expiring(&state, &ident(EXPIRY), lag_us).await? } else { state.clone() };
+        let expired = filter(union(expiring.plan.clone(), [new.plan.clone()])?, is_expired.clone())?;
         let output = match (step.mode, &step.session) {
             (OutputMode::Complete, _) => results(step, all.clone(), &types)?,
-            (OutputMode::Update, _) => results(step, in_groups(step, all.clone(), &new)?, &types)?,
-            (OutputMode::Append, None) => results(step, filter(all.clone(), is_expired.clone())?, &types)?,
+            (OutputMode::Update, _) => {
+                let known = Box::pin(self.rows_with_keys(&state, &new, &step.keys)).await?;
+                results(step, in_groups(step, union(known, [new.plan.clone()])?, &new)?, &types)?
+            }
+            (OutputMode::Append, None) => results(step, expired.clone(), &types)?,
             (OutputMode::Append, Some((_, session))) => {
                 let end = micros(Expr::Column(session.clone()));
                 let closed = filter(results(step, all.clone(), &types)?, self.is_expired(end.clone(), lag_us))?;
@@ -48,16 +54,16 @@ impl BatchExecution<'_> {
         // Which sessions have closed is known only from the rows that stay.
         let removed = match (&step.expiry, &step.session) {
             (None, _) => Some(0),
-            (Some(_), None) => Some(self.count(compact(step, filter(all, is_expired)?, &types)?).await?),
+            (Some(_), None) => Some(self.count(compact(step, expired, &types)?).await?),
             (Some(_), Some(_)) => None,
         };
-        let (total, removed) = if removed != Some(0) {
-            let before = state.rows + updated;
-            let total = self.replace_state(state, compact(step, open, &types)?).await?;
-            (total, removed.unwrap_or(before.saturating_sub(total)))
-        } else {
-            (self.add_state(state, new, |all| compact(step, all, &types)).await?, 0)
+        let (before, compact) = (state.rows + updated, |rows| compact(step, rows, &types));
+        let total = match removed {
+            Some(0) => self.add_state(state, new, Some(&compact)).await?,
+            Some(_) => Box::pin(self.evict_state(expiring, new.plan, !is_expired, Some(&compact))).await?,
+            None => self.replace_state(state, compact(open)?).await?,
         };
+        let removed = removed.unwrap_or(before.saturating_sub(total));
         let name = if step.session.is_some() { "sessionWindowStateStoreSaveExec" } else { "stateStoreSave" };
         self.report(OperatorProgress { name, total, updated, removed, late });
         Ok(output)

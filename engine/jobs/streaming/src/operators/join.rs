@@ -68,11 +68,15 @@ impl BatchExecution<'_> {
         let mut progress = OperatorProgress { name: "symmetricHashJoin", ..OperatorProgress::default() };
         for (side, rows) in [left, right].into_iter().zip(states) {
             let (before, updated) = (side.state.rows, side.new.rows);
-            let total = if rows.is_some() || (side.has_expiry && self.eviction_ms > self.late_ms) {
-                let open = !self.is_expired(Expr::Column(side.expiry), lag_us);
-                self.replace_state(side.state, filter(rows.unwrap_or(side.all), open)?).await?
+            let expiry = Expr::Column(side.expiry);
+            let open = !self.is_expired(expiry.clone(), lag_us);
+            let total = if let Some(rows) = rows {
+                self.replace_state(side.state, filter(rows, open)?).await?
+            } else if side.has_expiry && self.eviction_ms > self.late_ms {
+                let state = self.expiring(&side.state, &expiry, lag_us).await?;
+                Box::pin(self.evict_state(state, side.new.plan, open, None)).await?
             } else {
-                self.add_state(side.state, side.new, Ok).await?
+                self.add_state(side.state, side.new, None).await?
             };
             progress.total += total;
             progress.updated += updated;

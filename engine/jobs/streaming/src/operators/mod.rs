@@ -1,12 +1,13 @@
 //! Runs the steps of a batch that remember rows, as ordinary queries over the new rows and the state. Edge.
 //!
-//! Rows that are read more than once are stored first, in memory or in a spill file. `deduplicate`, `aggregate` and `join` have
-//! their steps, `state_tables` reads and changes the state, and `relations` builds plans.
+//! Rows that are read more than once are stored first, as those of a cache are. `deduplicate`, `aggregate` and `join` have
+//! their steps, `state_tables` reads and changes the state, `state_lookup` finds parts of it, and `relations` builds plans.
 
 mod aggregate;
 mod deduplicate;
 mod join;
-mod relations;
+pub(crate) mod relations;
+mod state_lookup;
 mod state_tables;
 
 use std::sync::Arc;
@@ -111,7 +112,7 @@ impl BatchExecution<'_> {
         let rows = self.store(LogicalPlanBuilder::from(input).limit(0, Some(left))?.build()?).await?;
         let marks = self.store(project(rows.plan.clone(), [lit(true).alias("__given")])?).await?;
         let state = self.open_state("limit", &marks).await?;
-        let total = self.add_state(state, marks, Ok).await?;
+        let total = self.add_state(state, marks, None).await?;
         self.report(OperatorProgress { name: "globalLimit", total, updated: rows.rows, ..OperatorProgress::default() });
         Ok(rows.plan)
     }
@@ -123,7 +124,11 @@ impl BatchExecution<'_> {
 
     /// Whether the watermark of a step has passed a time in microseconds. It never passes NULL.
     fn is_expired(&self, time: Expr, lag_us: i64) -> Expr {
-        time.lt_eq(lit(self.eviction_ms.saturating_mul(1_000).saturating_sub(lag_us))).is_true()
+        time.lt_eq(lit(self.eviction_us(lag_us))).is_true()
+    }
+
+    const fn eviction_us(&self, lag_us: i64) -> i64 {
+        self.eviction_ms.saturating_mul(1_000).saturating_sub(lag_us)
     }
 
     /// The rows that are not late by a time in microseconds, and how many are.
@@ -165,7 +170,11 @@ impl BatchExecution<'_> {
 
     async fn store(&self, plan: LogicalPlan) -> Result<MaterializedRows> {
         let names = plan.schema().columns();
-        let rows = self.execute(&rename(plan, &numbered("c", names.len()))?).await?;
+        let plan = rename(plan, &numbered("c", names.len()))?;
+        if let Some((table, rows)) = Box::pin(self.session.store_on_workers(self.context, &plan, self.label)).await? {
+            return Ok(MaterializedRows { plan: scan(&table, &names)?, table, rows });
+        }
+        let rows = self.execute(&plan).await?;
         let found = rows.schema();
         let fields = found.fields().iter().map(|field| Field::new(field.name(), field.data_type().clone(), true));
         let (columns, count) = (Arc::new(Schema::new(fields.collect::<Vec<_>>())), Arc::new(AtomicU64::new(0)));

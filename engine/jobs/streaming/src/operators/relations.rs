@@ -23,7 +23,7 @@ pub(super) fn extend(plan: LogicalPlan, values: impl IntoIterator<Item = Expr>) 
 }
 
 /// Its first columns under these names.
-pub(super) fn rename(plan: LogicalPlan, names: &[Column]) -> Result<LogicalPlan> {
+pub(crate) fn rename(plan: LogicalPlan, names: &[Column]) -> Result<LogicalPlan> {
     let columns = plan.schema().columns();
     project(plan, columns.into_iter().zip(names).map(|(column, name)| named(Expr::Column(column), name)))
 }

@@ -2,8 +2,11 @@
 
 mod encoder;
 mod parts;
+pub(super) mod tasks;
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, RecordBatch};
 use arrow::compute::partition;
@@ -16,10 +19,11 @@ use lake_engine_delta::remove_objects;
 use lake_engine_files::schema::check_names;
 use lake_engine_files::spark::{Format, Options, PENDING_MARKER, Strictness};
 use lake_engine_functions::records::cast_strings;
-use lake_engine_stores::{Stores, if_there, parse_url};
+use lake_engine_stores::{ScratchFolder, Stores, if_there, parse_url};
 use lake_proto::ErrorClass;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
+use serde::{Deserialize, Serialize};
 
 use self::parts::PartFiles;
 use super::files::{Layout, NO_VALUE};
@@ -34,7 +38,7 @@ pub const FILE_NUMBER: &str = "_lake_file_number";
 const LOG: &str = "_delta_log";
 
 /// A folder that a program writes.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct FolderTarget {
     /// Its absolute URL.
     pub url: String,
@@ -58,7 +62,7 @@ impl FolderTarget {
 }
 
 /// What becomes of the files that are in the folder already.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Found {
     /// They stay, and nothing is written.
     Refuse,
@@ -77,66 +81,106 @@ pub enum Found {
 /// `conflict` (code `files-exist`) when there are files that are refused; `invalid-job` for columns that the format does not have;
 /// those of the rows and of the store.
 pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: SendableRecordBatchStream) -> Result<usize> {
-    let url = parse_url(&to.url)?;
-    let (store, place) = (stores.store(&url)?, Stores::path(&url)?);
-    let (is_dynamic, marks_success) = (to.is_dynamic()?, to.options.flag(SUCCESS_OPTION, true)?);
-    let mut there: Vec<Path> = store.list(Some(&place)).map_ok(|object| object.location).try_collect().await?;
-    // The listing has shown that this path may be looked at.
-    let local = url.to_file_path().ok().filter(|_| url.scheme() == "file");
-    let is_strict = to.options.strictness == Strictness::Spark;
-    let is_file = match &local {
-        Some(path) => path.is_file(),
-        None => is_object(store.as_ref(), &place).await?,
-    };
-    let exists = !there.is_empty() || is_file || (is_strict && local.as_ref().is_some_and(|path| path.exists()));
-    match found {
-        Found::Refuse if exists => {
-            let message = format!("path '{}' already exists: write mode('append') or mode('overwrite')", to.url);
-            return Err(EngineError::new(ErrorClass::Conflict, "files-exist", message));
-        }
-        Found::Leave if exists => return Ok(0),
-        _ if is_file && local.is_none() && !(is_strict && found == Found::Replace) => {
-            let message =
-                format!("path '{}' is one file, which would hide files below it: remove it, or name a folder", to.url);
-            return Err(EngineError::new(ErrorClass::Conflict, "files-exist", message));
-        }
-        _ => {}
-    }
-    let root = place.to_string();
-    let replaces_file = is_file && is_strict && found == Found::Replace;
-    let staging = if replaces_file { folders_above(&root).next().unwrap_or_default() } else { root.as_str() };
-    let mut files = PartFiles::new(stores, store.clone(), to, local.is_some().then(|| staging.to_owned()))?;
+    let Some(destination) = Destination::open(stores, to, found).await? else { return Ok(0) };
+    let root = destination.place.to_string();
+    let staging =
+        if destination.replaces_file { folders_above(&root).next().unwrap_or_default() } else { root.as_str() };
+    let staging = destination.local.is_some().then(|| staging.to_owned());
+    let mut files = PartFiles::new(stores, destination.store.clone(), to, staging)?;
     let count = Box::pin(write_parts(&mut files, to, &root, rows)).await?;
-    let marker = object_path(&format!("{root}/_SUCCESS"))?;
-    if replaces_file {
-        store.delete(&place).await?;
-    } else if found == Found::Replace && there.contains(&marker) {
-        // Until it is back, the folder may have old and new files.
-        remove_objects(store.as_ref(), vec![marker.clone()]).await?;
-    }
-    let pending = object_path(&format!("{root}/{PENDING_MARKER}{}", files.id))?;
-    store.put(&pending, PutPayload::new()).await?;
-    files.show().await?;
-    lake_proto::point::reached("files-shown");
-    if found == Found::Replace {
-        there.retain(|path| {
-            !is_dynamic || folders_above(path.as_ref()).any(|folder| files.folders.contains_key(folder))
-        });
-        store.put(&pending, PutPayload::from(relative_lines(&there, &root))).await?;
-        lake_proto::point::reached("files-replaced");
-        if local.is_some() {
-            there = stop_at_links(&there, &root, files.folders.keys().map(String::as_str))?;
+    Box::pin(destination.commit(files)).await.map(|()| count)
+}
+
+/// A folder as a write has found it.
+struct Destination {
+    store: Arc<dyn ObjectStore>,
+    place: Path,
+    local: Option<PathBuf>,
+    there: Vec<Path>,
+    found: Found,
+    is_file: bool,
+    replaces_file: bool,
+    is_dynamic: bool,
+    marks_success: bool,
+}
+
+impl Destination {
+    /// `None` when it is left as it is.
+    async fn open(stores: &Stores, to: &FolderTarget, found: Found) -> Result<Option<Self>> {
+        let url = parse_url(&to.url)?;
+        let (store, place) = (stores.store(&url)?, Stores::path(&url)?);
+        let (is_dynamic, marks_success) = (to.is_dynamic()?, to.options.flag(SUCCESS_OPTION, true)?);
+        let there: Vec<Path> = store.list(Some(&place)).map_ok(|object| object.location).try_collect().await?;
+        // The listing has shown that this path may be looked at.
+        let local = url.to_file_path().ok().filter(|_| url.scheme() == "file");
+        let is_strict = to.options.strictness == Strictness::Spark;
+        let is_file = match &local {
+            Some(path) => path.is_file(),
+            None => is_object(store.as_ref(), &place).await?,
+        };
+        // What the tasks of a failed write have left does not count.
+        let is_leftover = |path: &Path| {
+            path.prefix_match(&place)
+                .and_then(|mut parts| parts.next())
+                .is_some_and(|part| part.as_ref().starts_with(ScratchFolder::PREFIX))
+        };
+        let exists = !there.iter().all(is_leftover)
+            || is_file
+            || (is_strict && local.as_ref().is_some_and(|path| path.exists() && !has_only_leftovers(path)));
+        match found {
+            Found::Refuse if exists => {
+                let message = format!("path '{}' already exists: write mode('append') or mode('overwrite')", to.url);
+                return Err(EngineError::new(ErrorClass::Conflict, "files-exist", message));
+            }
+            Found::Leave if exists => return Ok(None),
+            _ if is_file && local.is_none() && !(is_strict && found == Found::Replace) => {
+                let message = format!(
+                    "path '{}' is one file, which would hide files below it: remove it, or name a folder",
+                    to.url
+                );
+                return Err(EngineError::new(ErrorClass::Conflict, "files-exist", message));
+            }
+            _ => {}
         }
-        remove_objects(store.as_ref(), there.clone()).await?;
-        if local.is_some() {
-            remove_empty_folders(&there, &root);
+        let replaces_file = is_file && is_strict && found == Found::Replace;
+        Ok(Some(Self { store, place, local, there, found, is_file, replaces_file, is_dynamic, marks_success }))
+    }
+
+    /// Shows the new files, and removes those that they replace.
+    async fn commit(self, mut files: PartFiles<'_>) -> Result<()> {
+        let Self { store, place, local, mut there, found, is_file: _, replaces_file, is_dynamic, marks_success } = self;
+        let root = place.to_string();
+        let marker = object_path(&format!("{root}/_SUCCESS"))?;
+        if replaces_file {
+            store.delete(&place).await?;
+        } else if found == Found::Replace && there.contains(&marker) {
+            // Until it is back, the folder may have old and new files.
+            remove_objects(store.as_ref(), vec![marker.clone()]).await?;
         }
+        let pending = object_path(&format!("{root}/{PENDING_MARKER}{}", files.id))?;
+        store.put(&pending, PutPayload::new()).await?;
+        files.show().await?;
+        lake_proto::point::reached("files-shown");
+        if found == Found::Replace {
+            there.retain(|path| {
+                !is_dynamic || folders_above(path.as_ref()).any(|folder| files.folders.contains_key(folder))
+            });
+            store.put(&pending, PutPayload::from(relative_lines(&there, &root))).await?;
+            lake_proto::point::reached("files-replaced");
+            if local.is_some() {
+                there = stop_at_links(&there, &root, files.folders.keys().map(String::as_str))?;
+            }
+            remove_objects(store.as_ref(), there.clone()).await?;
+            if local.is_some() {
+                remove_empty_folders(&there, &root);
+            }
+        }
+        remove_objects(store.as_ref(), vec![pending]).await?;
+        if marks_success {
+            store.put(&marker, PutPayload::new()).await?;
+        }
+        Ok(())
     }
-    remove_objects(store.as_ref(), vec![pending]).await?;
-    if marks_success {
-        store.put(&marker, PutPayload::new()).await?;
-    }
-    Ok(count)
 }
 
 /// Adds the rows to a folder as [`save`] does, for a writer whose own log says which files count. Returns these.
@@ -175,6 +219,12 @@ pub async fn has_delta_table(stores: &Stores, url: &str, found: Found) -> Result
         next = above.rsplit_once('/').map(|(higher, _)| higher).filter(|higher| !higher.ends_with('/'));
     }
     if found == Found::Replace { has_log(stores, folder).await } else { Ok(false) }
+}
+
+fn has_only_leftovers(folder: &std::path::Path) -> bool {
+    let mut entries = folder.read_dir().into_iter().flatten().flatten().peekable();
+    entries.peek().is_some()
+        && entries.all(|entry| entry.file_name().to_string_lossy().starts_with(ScratchFolder::PREFIX))
 }
 
 /// An empty object may stand for a folder. Keys that may only write below a path are refused a look at the path itself.

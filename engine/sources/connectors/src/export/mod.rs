@@ -30,10 +30,12 @@ use lake_engine_stores::Stores;
 use lake_job::{Export, ExportFormat, ExportTarget, OnChange, Pipeline, Start};
 
 pub use self::files::note_writer;
+pub use self::folder::tasks::{FolderWrite, save_in_tasks};
 pub use self::folder::{
     FILE_NUMBER, FolderTarget, Found, SUCCESS_OPTION, add_files, has_delta_table, partition_folder, save,
 };
 pub use self::postgres::save::{DatabaseTable, Replacement, save_table};
+pub use self::postgres::tasks::{DatabaseWrite, save_table_in_tasks};
 use crate::source::stream::Positions;
 
 /// Gives the right to show the rows, or says why there is none. It is waited for once, as late as possible.

@@ -5,7 +5,7 @@
 //! readers see the target as it was. A server removes all that a lost session had. How far streams were read is in the same
 //! transaction (`positions`; docs/adr/0038-an-export-is-one-transaction.md).
 //!
-//! Rooms: `target`, `save`, `marks` and `positions` (edge: they talk to the server); `columns`, `types`, `encode`, `insert`, `changes`,
+//! Rooms: `target`, `save`, `tasks`, `marks` and `positions` (edge: they talk to the server); `columns`, `types`, `encode`, `insert`, `changes`,
 //! `losses`, `errors` (pure).
 
 mod changes;
@@ -18,6 +18,7 @@ mod marks;
 mod positions;
 pub(super) mod save;
 mod target;
+pub(super) mod tasks;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -260,7 +261,7 @@ impl Transfer<'_> {
             return Ok(repeat);
         }
         let prepared = self.prepare(&rows.schema()).await?;
-        let mut sent = Box::pin(self.stage(&prepared, rows)).await?;
+        let mut sent = Box::pin(self.stage(STAGED, &prepared, rows)).await?;
         if let Some(changes) = &prepared.changes {
             self.run(&changes.keep_latest).await?;
         }
@@ -345,14 +346,14 @@ impl Transfer<'_> {
         Ok(warnings)
     }
 
-    /// Brings the rows to the server, where only this session sees them.
-    async fn stage(&self, prepared: &Prepared, mut rows: SendableRecordBatchStream) -> Result<Sent> {
+    /// Brings the rows into a table of the server, where they wait.
+    async fn stage(&self, table: &str, prepared: &Prepared, mut rows: SendableRecordBatchStream) -> Result<Sent> {
         let failed = |error: tokio_postgres::Error| errors::of(self.session, &error);
         let mut wires: Vec<Wire> = prepared.assigned.iter().map(|given| given.wire.clone()).collect();
         if prepared.changes.is_some() {
             wires.extend(changes::WIRES);
         }
-        let copy = format!("COPY {STAGED} FROM STDIN (FORMAT binary)");
+        let copy = format!("COPY {table} FROM STDIN (FORMAT binary)");
         let sink = self.session.client().copy_in::<str, Bytes>(&copy).await.map_err(failed)?;
         let mut sink = pin!(sink);
         let mut sent = Sent::default();

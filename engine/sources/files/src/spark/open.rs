@@ -4,28 +4,23 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
-use datafusion::common::runtime::SpawnedTask;
-use futures::future::BoxFuture;
 use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::sink::Offload;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::{FileFormat, FilesSource, ParseMode};
 
+use super::inference::{MAX_CONCURRENT_READS, in_own_task};
 use super::listing::{self, ListedFile};
 use super::rows::{RowPlan, mode};
 use super::scan::{ColumnSource, SparkScan, file_url};
-use super::{FileTable, Format, Options, Strictness, csv, json, partitions, text, types};
+use super::{FileTable, Format, Options, Strictness, csv, json, partitions, types};
 use crate::exec::ScanSpec;
-use crate::input::OpenFile;
 use crate::listing::SourceFile;
 use crate::parquet::{self, Footer};
-use crate::pieces::{self, Part};
 use crate::schema::{check_names, column_of};
 use crate::spark::declared_encoding;
 use crate::{bounds, discover, union};
-
-/// Files or pieces that are looked into at once.
-const MAX_CONCURRENT_READS: usize = 16;
 
 /// A path of a read.
 #[derive(Debug, Clone)]
@@ -112,7 +107,19 @@ impl Listing {
 ///
 /// # Errors
 /// As [`open`].
-pub async fn open_listed(mut request: ReadRequest, listing: Listing) -> Result<(FileTable, Vec<String>)> {
+pub async fn open_listed(request: ReadRequest, listing: Listing) -> Result<(FileTable, Vec<String>)> {
+    Box::pin(open_with(request, listing, None)).await
+}
+
+/// As [`open_listed`], where workers may infer the types.
+///
+/// # Errors
+/// As [`open`].
+pub async fn open_with(
+    mut request: ReadRequest,
+    listing: Listing,
+    offload: Option<Offload<'_>>,
+) -> Result<(FileTable, Vec<String>)> {
     let Listing { files, partitions, has_files, mut warnings } = listing;
     let partitions = Schema::new(partitions);
     let footers = if request.format == Format::Parquet { footers(&files).await? } else { Vec::new() };
@@ -131,8 +138,8 @@ pub async fn open_listed(mut request: ReadRequest, listing: Listing) -> Result<(
             let message = format!("Unable to infer schema for {} without a file: {remedy}", format.name());
             return Err(EngineError::invalid("file-schema", message));
         }
-        (None, Format::Csv) => Box::pin(csv::infer::schema(&files, &request.options)).await?,
-        (None, Format::Json) => Box::pin(json_schema(&files, &mut request.options, &mut warnings)).await?,
+        (None, Format::Csv) => Box::pin(csv::infer::schema(&files, &request.options, offload)).await?,
+        (None, Format::Json) => Box::pin(json_schema(&files, &mut request.options, offload, &mut warnings)).await?,
         (None, Format::Parquet) => parquet_schema(&files, &footers, &request.options, &mut warnings)?,
     };
     check(&data, &request)?;
@@ -166,49 +173,25 @@ impl FileTable {
     }
 }
 
-/// What `look` finds in each piece of text files, on all cores.
-pub(super) async fn each_piece<T, F>(
-    files: &[ListedFile],
-    options: &Options,
-    look: impl Fn(OpenFile, Part, Options) -> F,
-) -> Result<Vec<T>>
-where
-    T: Send + 'static,
-    F: Future<Output = Result<T>> + Send + 'static,
-{
-    let cores = std::thread::available_parallelism().map_or(1, usize::from).min(MAX_CONCURRENT_READS);
-    let (can_split, mut looks) = (text::can_split(options)?, Vec::new());
-    for file in files {
-        for piece in pieces::of_text(std::slice::from_ref(&file.open.file), cores, can_split) {
-            looks.push(in_own_task(look(file.open.clone(), piece.part, options.clone())));
-        }
-    }
-    stream::iter(looks).buffered(2 * cores).try_collect().await
-}
-
-/// The task starts when the future is first polled.
-fn in_own_task<T: Send + 'static>(
-    work: impl Future<Output = Result<T>> + Send + 'static,
-) -> BoxFuture<'static, Result<T>> {
-    Box::pin(
-        async move { SpawnedTask::spawn(work).join().await.map_err(|error| EngineError::internal(error.to_string()))? },
-    )
-}
-
 async fn footers(files: &[ListedFile]) -> Result<Vec<Footer>> {
     let looks: Vec<_> = files.iter().map(|file| in_own_task(parquet::footer(file.open.clone(), files.len()))).collect();
     stream::iter(looks).buffered(MAX_CONCURRENT_READS).try_collect().await
 }
 
-async fn json_schema(files: &[ListedFile], options: &mut Options, warnings: &mut Vec<String>) -> Result<Schema> {
-    let schema = json::infer::schema(files, options).await?;
+async fn json_schema(
+    files: &[ListedFile],
+    options: &mut Options,
+    offload: Option<Offload<'_>>,
+    warnings: &mut Vec<String>,
+) -> Result<Schema> {
+    let schema = json::infer::schema(files, options, offload).await?;
     let is_corrupt = schema.fields().len() == 1 && schema.column_with_name(options.corrupt_column()).is_some();
     if !is_corrupt || !options.is_lenient() || options.get("multiLine").is_some() {
         return Ok(schema);
     }
     warnings.push("Spark reads JSON values of several lines only with multiLine: set that option".to_owned());
     options.set_default("multiLine", "true");
-    json::infer::schema(files, options).await
+    json::infer::schema(files, options, offload).await
 }
 
 /// The columns of the first file by name, or with `mergeSchema` those of all.

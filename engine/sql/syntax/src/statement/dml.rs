@@ -30,6 +30,8 @@ pub struct Insert {
     pub ctes: Ctes,
     /// DEFAULT VALUES is a row without columns.
     pub rows: PlanId,
+    /// The node within `rows` that has the FROM before the statement.
+    pub source: Option<PlanId>,
     pub on_conflict: Option<OnConflict>,
 }
 

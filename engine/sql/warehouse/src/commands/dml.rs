@@ -1,17 +1,18 @@
 //! INSERT, UPDATE, DELETE, MERGE and TRUNCATE. Edge.
 
 pub(crate) mod row_changes;
+mod shared_source;
 
 use std::collections::BTreeSet;
 
 use datafusion::common::ScalarValue;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
-use lake_engine_unnest::determinism::is_deterministic;
 use lake_job::TableName;
 use lake_proto::ErrorCode;
 
 use self::row_changes::PlannedChange;
+use self::shared_source::SharedSource;
 use super::file_tables::write::{truncate_files, write_files};
 use super::writes::{self, Writing};
 use crate::Answer;
@@ -52,12 +53,13 @@ pub(crate) async fn insert_into(session: &Session, insert: &Insert, planned: Pla
 /// All queries are planned before the first table is written, so that none reads what another has added.
 pub(crate) async fn insert_all(session: &Session, inserts: &[BoundStatement]) -> Result<Answer> {
     let (mut plans, mut total) = (Vec::with_capacity(inserts.len()), 0);
-    let mut targets = BTreeSet::new();
+    let (mut targets, source) = (BTreeSet::new(), SharedSource::new(session));
     for statement in inserts {
         let BoundStatement::Insert { insert, query } = statement else { continue };
         Box::pin(session.permit(statement)).await?;
         check_exists(session, &session.sight().await?, &insert.table).await?;
-        let planned = Box::pin(session.plan_statement(statement, query)).await?;
+        let query = Box::pin(source.bind(insert, query)).await?;
+        let planned = Box::pin(session.plan_statement(statement, &query)).await?;
         // It would conflict with the earlier INSERT, after that has committed.
         if !targets.insert(&insert.table)
             && let Some(table) = session.sight().await?.open(&session.warehouse.tables, &insert.table).await?
@@ -70,11 +72,7 @@ pub(crate) async fn insert_all(session: &Session, inserts: &[BoundStatement]) ->
         }
         plans.push((statement, insert, planned));
     }
-    if plans.iter().all(|(_, _, planned)| !is_deterministic(&planned.plan)) {
-        let warning =
-            "each INSERT computes the source anew, and may get other rows: to split them, store them in a table first";
-        *session.warning.lock() = Some(warning.to_owned());
-    }
+
     for (statement, insert, planned) in plans {
         let _held = Box::pin(session.hold(statement)).await?;
         if let Answer::Done { rows: Some(rows), .. } = Box::pin(insert_into(session, insert, planned)).await? {

@@ -7,9 +7,13 @@ pub(crate) mod delta;
 pub(crate) mod metrics;
 pub(crate) mod spark;
 
+use std::sync::Arc;
+
+use datafusion::prelude::SessionContext;
 use lake_engine_activity::Caller;
 use lake_engine_activity::audit::{Event, Kind};
 use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_session::session::local_config;
 use lake_engine_stores::parse_url;
 use lake_engine_tables::catalog::{Right, User, named};
 use lake_engine_tables::maintain::{
@@ -24,6 +28,7 @@ use crate::session::Session;
 use crate::statement::bound::refused;
 use crate::statement::maintenance::{Upkeep, Work};
 use crate::warehouse::Warehouse;
+use crate::warehouse::placement::Placer;
 
 impl Warehouse {
     /// The last commits to a table, `most` of them, for one who may read it.
@@ -51,7 +56,7 @@ impl Warehouse {
     /// # Errors
     /// `denied` (code `no-right`) for others; `conflict` when the table was written since the person looked at it; those of the
     /// functions of [`maintain`].
-    pub async fn keep_in_order(&self, upkeep: &Upkeep, caller: &Caller) -> Result<String> {
+    pub async fn keep_in_order(self: &Arc<Self>, upkeep: &Upkeep, caller: &Caller) -> Result<String> {
         let (user, event) = (&caller.user, Event::by(Kind::Statement, caller.clone().into()));
         let (statement, target) = (Some(upkeep.to_string()), Some(upkeep.table.to_string()));
         let running = self.journal.begin(Event { statement, target, ..event });
@@ -80,7 +85,7 @@ impl Warehouse {
         self.tables.location(table).map(String::from).ok_or_else(missing)
     }
 
-    async fn work(&self, upkeep: &Upkeep, user: &User) -> Result<String> {
+    async fn work(self: &Arc<Self>, upkeep: &Upkeep, user: &User) -> Result<String> {
         let Upkeep { table, work, is_dry_run: dry_run } = upkeep;
         let (objects, dry_run) = (self.stored.objects().await?, *dry_run);
         let may_change = |table: TableName| self.tables.check_right(&objects.grants, user, Right::Own, &table);
@@ -92,9 +97,14 @@ impl Warehouse {
             Work::Optimize { condition, cluster_by } => {
                 let (condition, cluster_by) = (condition.clone(), cluster_by.clone());
                 let options = OptimizeOptions { condition, cluster_by, dry_run, ..OptimizeOptions::default() };
-                let (runtime, cores) = (self.share(), self.cores);
-                let done = maintain::optimize_within(runtime, cores, &tables, &place, options);
-                Box::pin(done).await?.to_string()
+                Box::pin(optimize_table(
+                    &Placer::new(self.clone(), user.clone(), Arc::default()),
+                    &tables,
+                    &place,
+                    options,
+                ))
+                .await?
+                .to_string()
             }
             Work::Vacuum { retain } => {
                 let options = VacuumOptions { retain: *retain, dry_run, ..VacuumOptions::default() };
@@ -143,6 +153,24 @@ pub(crate) async fn maintain_table(session: &Session, upkeep: &Upkeep) -> Result
         session.warehouse.forget_names().await;
     }
     words
+}
+
+/// OPTIMIZE, by workers if it rewrites much.
+async fn optimize_table(
+    placer: &Placer,
+    tables: &maintain::Warehouse,
+    location: &str,
+    options: OptimizeOptions,
+) -> Result<maintain::Optimized> {
+    let warehouse = &placer.warehouse;
+    let context = SessionContext::new_with_config(local_config(warehouse.cores));
+    let mut runner = Box::pin(placer.place(&context, 0)).await?;
+    if warehouse.cluster.get().is_some() && !options.dry_run {
+        let trial = OptimizeOptions { dry_run: true, ..options.clone() };
+        let planned = Box::pin(maintain::optimize_by(&runner, warehouse.share(), tables, location, trial)).await?;
+        runner = Box::pin(placer.place(&context, planned.bytes_removed)).await?;
+    }
+    Ok(Box::pin(maintain::optimize_by(&runner.without_lineage(), warehouse.share(), tables, location, options)).await?)
 }
 
 /// Refuses what is no table of the warehouse, and says which one was meant.

@@ -1,7 +1,7 @@
 //! How statements write tables, over the modes that jobs have. Edge.
 //!
 //! `statement::write` says what a data frame or an INSERT wants, and `save` does it. `conform` fits rows and table to each
-//! other, `session::write_settings` has what the session adds, `repartition` the number of files, and `history` what the commit says of itself.
+//! other, `session::write_settings` has what the session adds, and `history` what the commit says of itself.
 //! `hidden` makes a table without a name, and `commits` puts rows into logs.
 
 mod commits;
@@ -9,7 +9,6 @@ mod conform;
 mod hidden;
 pub(crate) mod history;
 pub(crate) mod partition_columns;
-mod repartition;
 pub(crate) mod save;
 
 use std::collections::BTreeMap;
@@ -20,6 +19,7 @@ use arrow::datatypes::{Int64Type, Schema};
 use chrono::{DateTime, Utc};
 use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::{DataFrame, SessionContext};
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_delta::{Change, DeltaTable, LiveFile, NewTable, Reads, Snapshot, WriteSpec, Written, table_schema};
@@ -47,6 +47,8 @@ use crate::warehouse::placement::Placement;
 
 /// Others that write a table while a statement does.
 pub(crate) const ATTEMPTS: usize = 50;
+/// One process has all files of a `repartition(n).write` open at once. Larger numbers are left to the engine there.
+const MAX_LOCAL_FILES: usize = 32;
 /// The transaction by which a statement knows its own commit.
 const TRANSACTION: &str = "lake/sql";
 
@@ -184,7 +186,7 @@ impl Writing<'_> {
         let (moment, location, columns) = (Utc::now(), table.location().clone(), table.schema().clone());
         let step = self.step(&location, WriteMode::Append, Evolution::None);
         let destination = target::plan(&step, &location, Some(table.clone()), &columns, self.context, moment)?;
-        let runner = Box::pin(self.session.warehouse.place_write(self.context, decisions)).await?;
+        let runner = Box::pin(self.session.placer().place_query(self.context, decisions)).await?;
         let writer = self.writer(self.session.with_file_options(destination.spec, self.options)?, moment, &runner);
         let placed = Placed { table, files, decisions, checks: destination.checks, operation };
         let mut rows = Box::pin(placed.write(&writer)).await?;
@@ -238,7 +240,7 @@ impl Writing<'_> {
     /// Those of the query; `invalid-job` for columns that a table cannot have.
     pub(crate) async fn stage(&self, plan: &LogicalPlan) -> Result<(Staged, u64)> {
         let moment = Utc::now();
-        let runner = Box::pin(self.session.warehouse.place_write(self.context, plan)).await?;
+        let runner = Box::pin(self.session.placer().place_query(self.context, plan)).await?;
         let physical = Box::pin(physical_plan(&runner.context, plan)).await?;
         let columns = planning::columns(self.context, plan)?;
         let schema = table_schema(&columns)?;
@@ -298,15 +300,17 @@ impl Writing<'_> {
             }
         }
         let moment = Utc::now();
-        let runner = Box::pin(self.session.warehouse.place_write(self.context, plan)).await?;
+        let runner = Box::pin(self.session.placer().place_query(self.context, plan)).await?;
         let physical = Box::pin(physical_plan(&runner.context, plan)).await?;
         let destination = target::plan(&step, location, found, columns, self.context, moment)?;
         let Destination { target, spec, mut checks, .. } = destination;
         let is_spread = self.session.warehouse.policy().follows_spark && spec.partition_by().is_empty();
         let physical =
             match self.options.and_then(|write| Some((write.file_count?, &write.file_keys))).filter(|_| is_spread) {
-                Some((count, keys)) => repartition::spread(physical, count, keys)?,
-                None => physical,
+                Some((count, keys)) if count <= MAX_LOCAL_FILES || runner.has_workers() => {
+                    RequestedPartitioning::Hash { count: Some(count), keys: keys.clone() }.apply(physical, count)?
+                }
+                _ => physical,
             };
         if !self.session.checks_replacing_rows() {
             checks.retain(|check| !check.name.starts_with("replace_where ("));

@@ -14,6 +14,7 @@ use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
 use lake_engine_delta::DeltaTableProvider;
 use lake_engine_files::spark::FileTable;
+use lake_engine_unnest::determinism::is_deterministic;
 use lake_job::{Language, TableName};
 use parking_lot::Mutex;
 
@@ -21,6 +22,7 @@ use self::rows::{CachedTable, RowSlot};
 use super::names::Names;
 use super::view::{self, PlannedView};
 use crate::statement::query::Query;
+use crate::warehouse::placement::Placer;
 
 /// Aggregates whose result depends on the order in which rows arrive.
 pub const ORDER_SENSITIVE: [&str; 6] =
@@ -54,7 +56,8 @@ impl CacheEntry {
         if !inputs.may_differ || !source.is::<PlannedView>() || !self.is_enabled.load(Ordering::Relaxed) {
             return Ok(Some(source));
         }
-        Ok(Some(Arc::new(CachedTable::pending(source, inputs.tables, slot, names.warehouse.share()))))
+        let placer = Placer::new(names.warehouse.clone(), names.caller.user.clone(), Arc::default());
+        Ok(Some(Arc::new(CachedTable::pending(source, inputs.tables, slot, placer))))
     }
 
     async fn source(&self, names: &Arc<Names>, name: &TableName) -> Result<Option<Arc<dyn TableProvider>>> {
@@ -94,7 +97,7 @@ impl Inputs {
             self.may_differ = true;
             self.tables.extend(files.locations().iter().map(|location| location.url.clone()));
         } else if let Some(view) = table.downcast_ref::<PlannedView>() {
-            self.may_differ |= view.has_time;
+            self.may_differ |= view.has_time || !is_deterministic(&view.plan);
             view.plan.apply_with_subqueries(|node| self.add_node(node))?;
         } else {
             self.may_differ = true;

@@ -30,6 +30,7 @@ pub(crate) fn reads_target(plan: &LogicalPlan, target: &Snapshot) -> Result<bool
         if let Some(view) = provider.downcast_ref::<PlannedView>() {
             is_read |= reads_target(&view.plan, target)?;
         } else if let Some(cached) = provider.downcast_ref::<CachedTable>() {
+            is_read |= cached.pending_query().map_or(Ok(false), |query| reads_target(&query.plan, target))?;
             is_read |= cached.tables.contains(target.location().as_str());
         } else if let Some(table) = provider.downcast_ref::<DeltaTableProvider>()
             && table.location() == target.location()

@@ -6,11 +6,13 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{Fields, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::execution::SendableRecordBatchStream;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
+use lake_engine_session::planning;
 use lake_engine_tables::catalog::Edit;
 use lake_job::TableName;
 
@@ -49,6 +51,31 @@ impl Session {
     ) -> Result<Arc<dyn TableProvider>> {
         self.exposure.has_checkpoints.store(true, Ordering::Relaxed);
         Ok(Arc::new(Box::pin(CachedTable::from_rows(rows, columns, self.warehouse.share())).await?))
+    }
+
+    /// Has workers compute a large plan, and keep its rows as such a table. Gives their number, too. `None` leaves it to the caller.
+    ///
+    /// # Errors
+    /// Those of the plan.
+    pub async fn store_on_workers(
+        &self,
+        context: &SessionContext,
+        plan: &LogicalPlan,
+        label: &str,
+    ) -> Result<Option<(Arc<dyn TableProvider>, u64)>> {
+        if !self.has_own_workers() {
+            return Ok(None);
+        }
+        self.exposure.has_checkpoints.store(true, Ordering::Relaxed);
+        let columns = planning::columns(context, plan)?;
+        let fields: Fields = columns.fields().iter().map(|field| field.as_ref().clone().with_nullable(true)).collect();
+        let (placer, columns) = (self.placer(), Arc::new(Schema::new(fields)));
+        let Some(files) = self.redaction().scope(Box::pin(placer.materialize(context, plan, columns, label))).await?
+        else {
+            return Ok(None);
+        };
+        let rows = files.rows();
+        Ok(Some((Arc::new(CachedTable::new(Arc::new(files))), rows)))
     }
 
     /// Has a view keep the rows of its next scan, until it is replaced or dropped. A table is only noted as cached.

@@ -1,7 +1,12 @@
 //! EXPLAIN. Edge.
 
+use std::sync::Arc;
+
+use arrow::array::{ArrayRef, RecordBatch, StringArray};
 use datafusion::logical_expr::{ExplainFormat, ExplainOption, LogicalPlanBuilder};
 use datafusion::physical_plan::execute_stream;
+use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
+use futures::{StreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_session::operators;
 use lake_engine_session::planning::physical_plan;
@@ -15,6 +20,7 @@ impl Session {
     /// A query over a security barrier gets its logical plan only. The physical one follows the statistics of hidden rows.
     pub(crate) async fn explain(&self, planned: Planned, mut options: ExplainOption) -> Result<Answer> {
         let Planned { context, plan, .. } = planned;
+        let mut placement = None;
         if reads_view(&plan, &PlannedView::is_barrier)? {
             if options.analyze {
                 let message =
@@ -25,9 +31,15 @@ impl Session {
             if options.format == ExplainFormat::Tree {
                 options.format = ExplainFormat::Indent;
             }
+        } else if !options.analyze {
+            placement = Box::pin(self.placer().explain(&context, &plan)).await?;
         }
         let plan = LogicalPlanBuilder::from(plan).explain_option_format(options)?.build()?;
         let plan = Box::pin(physical_plan(&context, &plan)).await?;
-        Ok(Answer::Rows(execute_stream(operators::substitute(plan)?, self.task_context(&context))?))
+        let rows = execute_stream(operators::substitute(plan)?, self.task_context(&context))?;
+        let Some(placement) = placement else { return Ok(Answer::Rows(rows)) };
+        let values = ["placement", &placement].map(|value| Arc::new(StringArray::from(vec![value])) as ArrayRef);
+        let last = RecordBatch::try_new(rows.schema(), values.to_vec())?;
+        Ok(Answer::Rows(Box::pin(RecordBatchStreamAdapter::new(rows.schema(), rows.chain(stream::iter([Ok(last)]))))))
     }
 }

@@ -72,7 +72,7 @@ impl Session {
         let redaction = self.redaction();
         let start = async {
             let physical = Box::pin(physical_plan(context, plan)).await?;
-            match Box::pin(self.warehouse.program_rows(context, plan, &physical, label)).await? {
+            match Box::pin(self.placer().rows(context, plan, (&physical, None), label)).await? {
                 Some(rows) => Result::<_>::Ok(rows),
                 None => Ok(execute_in_order(operators::substitute(physical)?, self.task_context(context))?),
             }

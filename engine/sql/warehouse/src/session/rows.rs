@@ -75,18 +75,14 @@ impl Session {
             let size = if is_small(&plan) { Size::Small } else { Size::Large };
             self.take_place(watch, size, shared).await?;
         }
-        let mut rows = None;
-        if self.warehouse.policy().is_single_program {
-            rows = Box::pin(self.warehouse.program_rows(context, query, &plan, &prepared.text)).await?;
-        } else if let Some(cluster) = self.warehouse.cluster.get() {
-            // Tools such as dbt begin each statement with a comment that would fill its label.
-            let text =
-                prepared.text.get(lake_syntax::Parser::head(&prepared.text).position().offset..).unwrap_or_default();
-            rows = Box::pin(cluster.rows(self.pool(), context, query, (&plan, trial), text)).await?;
-            self.was_on_cluster.store(rows.is_some(), Ordering::Relaxed);
-            if is_trial && rows.is_none() {
-                plan = Box::pin(physical_plan(context, query)).await?;
-            }
+        // Tools such as dbt begin each statement with a comment that would fill its label.
+        let is_shared = !self.warehouse.policy().is_single_program;
+        let start = if is_shared { lake_syntax::Parser::head(&prepared.text).position().offset } else { 0 };
+        let text = prepared.text.get(start..).unwrap_or_default();
+        let rows = Box::pin(self.placer().rows(context, query, (&plan, trial), text)).await?;
+        self.was_on_cluster.store(is_shared && rows.is_some(), Ordering::Relaxed);
+        if is_trial && rows.is_none() {
+            plan = Box::pin(physical_plan(context, query)).await?;
         }
         let rows = match rows {
             Some(rows) => rows,
@@ -125,8 +121,7 @@ impl Session {
 
     /// The pool of its user; `None` where no pools are defined.
     pub fn pool(&self) -> Option<&Pool> {
-        let queue = self.warehouse.queue().filter(|queue| queue.pools().are_configured())?;
-        Some(queue.pool(&self.login.user).as_ref())
+        self.warehouse.pool(&self.login.user)
     }
 
     /// Waits until a query of this client may run. It may at once while another one has the place that they share.

@@ -30,6 +30,8 @@ pub(crate) struct Insert {
     pub(crate) partition: Option<Partition>,
     /// The columns of the query take the place of a list.
     pub(crate) is_by_name: bool,
+    /// The node of its query that has the FROM before the statement, with the CTEs that this may read.
+    pub(crate) source: Option<(lake_syntax::PlanId, lake_syntax::Ctes)>,
 }
 
 /// The columns after PARTITION, each with its value as text. The query gives those without one.

@@ -1,249 +1,239 @@
-//! Where the queries and writes of a PySpark program run: large ones on the workers of its cluster. Edge.
+//! Where the queries and writes of programs and gateways run: large ones on the workers of their cluster. Edge.
 //!
-//! A program names paths and keys that workers may not have. So what fails there for a reason of the place runs again in this
-//! process. That is safe, because workers deliver no row before all tasks have ended, and only this process commits. A worker may
-//! also succeed in writing to a disk of its own, so this process looks for each data file before a commit can name it.
+//! [`Placer::place`] decides by size, and `dispatch` sends a plan unless something in it keeps it here. `fallback` says which
+//! failures on workers this process may not meet. To run such a plan again is safe, because workers deliver no row before all tasks
+//! have ended, and only this process commits.
 
-use std::collections::BTreeSet;
+mod dispatch;
+mod fallback;
+
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use arrow::array::RecordBatch;
+use arrow::datatypes::SchemaRef;
+use datafusion::common::tree_node::TreeNode;
 use datafusion::logical_expr::LogicalPlan;
-use datafusion::object_store::ObjectStoreExt as _;
-use datafusion::object_store::path::Path;
-use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
-use datafusion::prelude::{SessionConfig, SessionContext};
-use futures::future::join_all;
-use lake_engine_base::{EngineError, ErrorCode, Result};
-use lake_engine_delta::{DeltaWriteExec, Written};
-use lake_engine_operators::python::{Need, need, opened};
+use datafusion::physical_plan::{ExecutionPlan, ExecutionPlanProperties, SendableRecordBatchStream};
+use datafusion::prelude::SessionContext;
+use lake_engine_base::Result;
+use lake_engine_base::program_activity::Action;
+use lake_engine_base::sink::SinkExec;
+use lake_engine_delta::DeltaFilesScanExec;
+use lake_engine_operators::python::opened;
+use lake_engine_session::effects::calls_python;
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
-use lake_engine_session::program_lineage::Reads;
-use lake_engine_session::runner::cluster::ClusterRunner;
-use lake_engine_session::runner::local::LocalRunner;
-use lake_engine_session::runner::offload::{can_travel, label};
-use lake_engine_session::runner::{Query, QueryRunner, fresh_query_id};
-use lake_engine_session::scan_location::scan_location;
-use lake_engine_session::session::{for_cluster, for_workers};
-use lake_engine_stores::{Stores, if_there};
-use lake_macros::async_impl;
-use lake_proto::ErrorClass;
-use lake_proto::v1::StageProgress;
+use lake_engine_session::row_files::{RowFiles, RowFilesScanExec, RowFilesWrite};
+use lake_engine_session::runner::offload::{Trial, can_travel};
+use lake_engine_session::scan_location::{is_database_scan, scan_location};
+use lake_engine_session::security_barrier::has_barrier;
+use lake_engine_tables::catalog::User;
+use lake_proto::quantity;
 use parking_lot::Mutex;
-use tokio::sync::watch;
-use url::Url;
 
-use super::program::ProgramState;
+pub(crate) use self::dispatch::Placement;
+pub(crate) use self::fallback::Fallback;
 use crate::warehouse::Warehouse;
 
-/// A cluster that was unavailable is left alone for so long, because each try waits for it.
-const UNAVAILABLE_PAUSE: Duration = Duration::from_secs(120);
-/// Data files that are looked for at once.
-const PARALLEL_CHECKS: usize = 32;
+type Plan = Arc<dyn ExecutionPlan>;
 
-/// The runner of a statement that writes, with the session in which its plans are to be made.
-pub(crate) struct Placement {
-    pub(crate) context: SessionContext,
-    local: LocalRunner,
-    workers: Option<ClusterRunner>,
-    stores: Arc<Stores>,
-    /// `None` in a shared warehouse.
-    program: Option<Arc<ProgramState>>,
-    reads: Mutex<Reads>,
+/// Places the work of one user.
+#[derive(Clone)]
+pub(crate) struct Placer {
+    pub(crate) warehouse: Arc<Warehouse>,
+    user: User,
+    /// Gets what the client of a shared gateway is warned of.
+    warning: Arc<Mutex<Option<String>>>,
+    /// The query of a shared gateway, as it was planned before it was placed.
+    shared_query: Option<(SessionContext, Plan)>,
 }
 
-/// What a program has learnt about its workers.
-#[derive(Default)]
-pub(crate) struct Fallback {
-    /// Codes of the errors that the program was warned of.
-    reported: Mutex<BTreeSet<String>>,
-    /// Stores in which workers have written files that this process does not find. Each further try would leave more of them.
-    unshared: Mutex<BTreeSet<String>>,
-    unavailable_at: Mutex<Option<Instant>>,
-}
+impl Placer {
+    pub(crate) fn new(warehouse: Arc<Warehouse>, user: User, warning: Arc<Mutex<Option<String>>>) -> Self {
+        Self { warehouse, user, warning, shared_query: None }
+    }
 
-impl Warehouse {
-    /// Where a statement runs that writes the rows of `query`.
+    /// Where work runs that reads so many bytes.
     ///
     /// # Errors
-    /// `invalid-job` when the query does not plan; `cancelled` when the application was killed.
-    pub(crate) async fn place_write(&self, context: &SessionContext, query: &LogicalPlan) -> Result<Placement> {
-        let mut workers = None;
-        if self.policy().is_single_program && self.cluster.get().is_some() {
-            let here = Box::pin(physical_plan(context, query)).await?;
-            workers = Box::pin(self.workers_for(context, query, &here)).await?;
+    /// `cancelled` when the application was killed; `unavailable` for a query that may not run here.
+    pub(crate) async fn place(&self, context: &SessionContext, bytes: u64) -> Result<Placement> {
+        let Some(cluster) = self.warehouse.cluster.get().filter(|_| self.is_large(bytes)) else {
+            return Ok(Placement::new(self, context, None));
+        };
+        if self.fallback().is_paused() && !self.needs_workers() {
+            self.report(fallback::UNAVAILABLE, fallback::UNAVAILABLE);
+            return Ok(Placement::new(self, context, None));
         }
-        Ok(Placement {
-            context: workers
-                .as_ref()
-                .map_or_else(|| context.clone(), |runner| for_workers(context, runner.session_config().options())),
-            local: LocalRunner::new(self.cores, self.share()),
-            workers,
-            stores: self.stores.clone(),
-            program: self.policy().is_single_program.then(|| self.program.clone()),
-            reads: Mutex::default(),
+        let workers = Box::pin(cluster.runner(self.warehouse.pool(&self.user))).await.map_err(|error| {
+            let Some((_, plan)) = &self.shared_query else { return error };
+            // Its size says which files of a closed table the conditions have left.
+            let read = if has_barrier(plan) { "much".to_owned() } else { quantity::bytes(bytes) };
+            let limit = quantity::bytes(cluster.above_bytes);
+            error.within(format!("the query reads {read}, and what reads more than {limit} runs on the cluster"))
+        });
+        Ok(Placement::new(self, context, self.recover(workers, None)?))
+    }
+
+    /// Where a statement runs that consumes the rows of `query`.
+    ///
+    /// # Errors
+    /// `invalid-job` when the query does not plan; as [`Self::place`].
+    pub(crate) async fn place_query(&self, context: &SessionContext, query: &LogicalPlan) -> Result<Placement> {
+        Box::pin(self.place(context, self.query_bytes(context, query).await?)).await
+    }
+
+    /// The rows of a query from workers; `None` when all of it is to run in this process, as `here`.
+    ///
+    /// # Errors
+    /// Those of the query itself; as [`Self::place`].
+    pub(crate) async fn rows(
+        mut self,
+        context: &SessionContext,
+        query: &LogicalPlan,
+        (here, trial): (&Plan, Option<Trial>),
+        text: &str,
+    ) -> Result<Option<SendableRecordBatchStream>> {
+        let here = opened(here.clone())?;
+        if self.warehouse.policy().is_single_program {
+            self.warehouse.program.record_query(text, &here);
+        } else {
+            self.shared_query = Some((context.clone(), here.clone()));
+        }
+        if self.warehouse.cluster.get().is_none() {
+            return Ok(None);
+        }
+        let placement = Box::pin(self.place(context, self.work_bytes(&here))).await?;
+        let plan = match trial.and_then(|trial| trial.plan_for(&placement.context)) {
+            _ if !placement.has_workers() => return Ok(None),
+            Some(plan) => plan,
+            None => Box::pin(physical_plan(&placement.context, query)).await?,
+        };
+        Box::pin(placement.stream_from_workers(placement.query(plan, text)?)).await
+    }
+
+    /// The place and the plan of a query whose rows workers are to consume; `None` for a small one.
+    ///
+    /// # Errors
+    /// As [`Self::place_query`].
+    pub(crate) async fn plan_for_workers(
+        &self,
+        context: &SessionContext,
+        query: &LogicalPlan,
+        text: &str,
+    ) -> Result<Option<(Placement, Plan)>> {
+        let placement = Box::pin(self.place_query(context, query)).await?;
+        if !placement.has_workers() {
+            return Ok(None);
+        }
+        let plan = opened(Box::pin(physical_plan(&placement.context, query)).await?)?;
+        if self.warehouse.policy().is_single_program {
+            self.warehouse.program.record_query(text, &plan);
+        }
+        Ok(Some((placement, plan)))
+    }
+
+    /// Has workers compute and store the rows of a large query, as a table with this schema. `None` leaves that to the caller.
+    ///
+    /// # Errors
+    /// As [`Self::rows`].
+    pub(crate) async fn materialize(
+        &self,
+        context: &SessionContext,
+        query: &LogicalPlan,
+        schema: SchemaRef,
+        text: &str,
+    ) -> Result<Option<RowFiles>> {
+        let Some((placement, plan)) = Box::pin(self.plan_for_workers(context, query, text)).await? else {
+            return Ok(None);
+        };
+        let Some(folder) = Box::pin(placement.scratch_folder()).await? else { return Ok(None) };
+        let bytes = estimated_scan_bytes(&plan);
+        let write = Arc::new(SinkExec::<RowFilesWrite>::new(RowFilesWrite(folder.url().clone()), plan));
+        let Some(answers) = placement.into_offload(text)(write, bytes).await? else { return Ok(None) };
+        Ok(Some(RowFiles {
+            folder: Arc::new(folder),
+            schema,
+            partitions: SinkExec::<RowFilesWrite>::outputs(&answers)?,
+        }))
+    }
+
+    /// Where a large query would run. `lake_spark` reads this line to place the functions of RDDs.
+    ///
+    /// # Errors
+    /// As [`Self::place_query`].
+    pub(crate) async fn explain(&self, context: &SessionContext, query: &LogicalPlan) -> Result<Option<String>> {
+        let bytes = self.query_bytes(context, query).await?;
+        if !self.is_large(bytes) {
+            return Ok(None);
+        }
+        let placement = Box::pin(self.place(context, bytes)).await?;
+        let plan = opened(Box::pin(physical_plan(&placement.context, query)).await?)?;
+        Ok(Some(match Box::pin(placement.local_reason(&plan)).await? {
+            Some(reason) => format!("one host, because {reason}"),
+            None => format!("workers, partitions={}", plan.output_partitioning().partition_count()),
+        }))
+    }
+
+    async fn query_bytes(&self, context: &SessionContext, query: &LogicalPlan) -> Result<u64> {
+        if self.warehouse.cluster.get().is_none() {
+            return Ok(0);
+        }
+        Ok(self.work_bytes(&opened(Box::pin(physical_plan(context, query)).await?)?))
+    }
+
+    /// Bytes that a plan is expected to read. Only a shared gateway itself may read the files and databases of its users.
+    fn work_bytes(&self, plan: &Plan) -> u64 {
+        let is_external = || scan_location(plan).is_some() || is_database_scan(plan);
+        if plan.is::<DeltaFilesScanExec>()
+            || plan.is::<RowFilesScanExec>()
+            || (self.warehouse.policy().has_process_rights && is_external())
+        {
+            return estimated_scan_bytes(plan);
+        }
+        plan.children().into_iter().map(|child| self.work_bytes(child)).fold(0, u64::saturating_add)
+    }
+
+    fn is_large(&self, bytes: u64) -> bool {
+        self.warehouse.cluster.get().is_some_and(|cluster| bytes > cluster.above_bytes)
+    }
+
+    /// A shared gateway does not take on the large queries of all its users when its cluster fails, unless they need it.
+    fn needs_workers(&self) -> bool {
+        self.shared_query.as_ref().is_some_and(|(context, plan)| {
+            let reads_cache = plan.exists(|node| Ok(node.is::<RowFilesScanExec>())).unwrap_or(true);
+            !reads_cache && !calls_python(plan) && can_travel(plan, context).unwrap_or(false)
         })
     }
 
-    /// The rows of a program's query from its workers; `None` when it is to run in this process, as `here`.
-    ///
-    /// # Errors
-    /// Those of the query itself; `cancelled` when the application was killed.
-    pub(crate) async fn program_rows(
-        &self,
-        context: &SessionContext,
-        query: &LogicalPlan,
-        here: &Arc<dyn ExecutionPlan>,
-        text: &str,
-    ) -> Result<Option<SendableRecordBatchStream>> {
-        self.program.record_query(text, &opened(here.clone())?);
-        let Some(workers) = Box::pin(self.workers_for(context, query, here)).await? else { return Ok(None) };
-        let context = for_workers(context, workers.session_config().options());
-        let plan = Box::pin(physical_plan(&context, query)).await?;
-        let (config, estimated_scan_bytes) = (context.copied_config(), estimated_scan_bytes(&plan));
-        let query = Query { id: fresh_query_id()?, label: label(text), plan, config, estimated_scan_bytes };
-        self.program.fallback.recover(workers.stream(query).await)
-    }
-
-    async fn workers_for(
-        &self,
-        context: &SessionContext,
-        query: &LogicalPlan,
-        here: &Arc<dyn ExecutionPlan>,
-    ) -> Result<Option<ClusterRunner>> {
-        let Some(cluster) = self.cluster.get() else { return Ok(None) };
-        let (fallback, here) = (&self.program.fallback, opened(here.clone())?);
-        // Only this host has the modules and the environment of the program's functions.
-        if scanned_bytes(&here) <= cluster.above_bytes || need(&here)? != Need::Nothing || fallback.is_paused() {
-            return Ok(None);
-        }
-        let trial = for_cluster(context, 1);
-        if !can_travel(&Box::pin(physical_plan(&trial, query)).await?, &trial)? {
-            tracing::debug!("a large query runs here, because it has functions or tables of this process");
-            return Ok(None);
-        }
-        fallback.recover(cluster.application.runner().await)
-    }
-}
-
-#[async_impl]
-impl QueryRunner for Placement {
-    fn cores(&self) -> usize {
-        self.workers.as_ref().map_or_else(|| self.local.cores(), QueryRunner::cores)
-    }
-
-    fn session_config(&self) -> SessionConfig {
-        self.context.copied_config()
-    }
-
-    async fn run(&self, query: Query, progress: watch::Sender<Vec<StageProgress>>) -> Result<Vec<RecordBatch>> {
-        if let Some(program) = &self.program {
-            program.record_write(&opened(query.plan.clone())?, write_location(&query.plan), &self.reads);
-            if let Some(rows) = Box::pin(self.run_on_workers(&program.fallback, &query, &progress)).await? {
-                return Ok(rows);
-            }
-        }
-        self.local.run(query, progress).await
-    }
-
-    async fn stream(&self, query: Query) -> Result<SendableRecordBatchStream> {
-        self.local.stream(query).await
-    }
-}
-
-impl Placement {
-    async fn run_on_workers(
-        &self,
-        fallback: &Fallback,
-        query: &Query,
-        progress: &watch::Sender<Vec<StageProgress>>,
-    ) -> Result<Option<Vec<RecordBatch>>> {
-        let Some(workers) = self.workers.as_ref().filter(|_| !fallback.is_paused()) else { return Ok(None) };
-        let target = write_location(&query.plan);
-        let is_unshared = target.is_some_and(|target| fallback.unshared.lock().contains(&self.stores.origin(target)));
-        if is_unshared || !can_travel(&query.plan, &self.context)? {
-            return Ok(None);
-        }
-        let outcome = workers.run(query.clone(), progress.clone()).await;
-        let Some(rows) = fallback.recover(outcome)? else { return Ok(None) };
-        if let Some(target) = target
-            && !has_files(&self.stores, target, &Written::read(&rows)?).await?
-        {
-            fallback.unshared.lock().insert(self.stores.origin(target));
-            tracing::warn!(
-                "workers wrote files below {target} that this host does not have, so the program writes them itself: use a \
-                 path that all hosts share, and remove that folder from the workers"
-            );
-            return Ok(None);
-        }
-        Ok(Some(rows))
-    }
-}
-
-impl Fallback {
     /// The outcome of work on the cluster; `None` for a failure that this process may not meet.
-    fn recover<T>(&self, outcome: Result<T>) -> Result<Option<T>> {
+    fn recover<T>(&self, outcome: Result<T>, plan: Option<&Plan>) -> Result<Option<T>> {
+        let reads_database =
+            || plan.is_some_and(|plan| plan.exists(|node| Ok(is_database_scan(node))).unwrap_or(false));
         let error = match outcome {
-            Err(error) if depends_on_place(&error) => error,
+            Err(error) if fallback::may_be_of_database(&error) && reads_database() => error,
+            Err(error) if fallback::depends_on_place(&error) && !self.needs_workers() => {
+                self.fallback().note_failure(&error);
+                error
+            }
             outcome => return outcome.map(Some),
         };
-        if error.class() == ErrorClass::Unavailable {
-            *self.unavailable_at.lock() = Some(Instant::now());
-        }
-        if self.reported.lock().insert(error.code().to_owned()) {
-            let hint = if matches!(error.kind(), ErrorCode::Secret | ErrorCode::SecretDenied) {
-                "; the program's keys reach workers only over TLS, or with spark.lake.sendKeysInClear=true"
-            } else {
-                ""
-            };
-            tracing::warn!("a query runs on the program's host, because the workers could not run it: {error}{hint}");
-        }
+        self.report(error.code(), &fallback::reason(&error));
         Ok(None)
     }
 
-    fn is_paused(&self) -> bool {
-        self.unavailable_at.lock().is_some_and(|since| since.elapsed() < UNAVAILABLE_PAUSE)
-    }
-}
-
-fn depends_on_place(error: &EngineError) -> bool {
-    match error.class() {
-        ErrorClass::Cancelled | ErrorClass::DataQuality => false,
-        ErrorClass::InvalidJob => matches!(error.kind(), ErrorCode::Storage | ErrorCode::StorageKey),
-        _ => true,
-    }
-}
-
-/// Bytes of tables and files that a plan is expected to read.
-fn scanned_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
-    if scan_location(plan).is_some() {
-        return estimated_scan_bytes(plan);
-    }
-    plan.children().into_iter().map(scanned_bytes).fold(0, u64::saturating_add)
-}
-
-fn write_location(plan: &Arc<dyn ExecutionPlan>) -> Option<&Url> {
-    let own = plan.downcast_ref::<DeltaWriteExec>().map(DeltaWriteExec::location);
-    own.or_else(|| plan.children().into_iter().find_map(write_location))
-}
-
-/// Whether this process finds each written file below `location`, with its size.
-async fn has_files(stores: &Stores, location: &Url, written: &Written) -> Result<bool> {
-    let store = stores.rooted(location)?;
-    for adds in written.adds.chunks(PARALLEL_CHECKS) {
-        let mut checks = Vec::with_capacity(adds.len());
-        for add in adds {
-            let path = Path::parse(&add.path).map_err(|error| EngineError::internal(error.to_string()))?;
-            let store = store.clone();
-            checks.push(async move { store.head(&path).await });
+    /// Says that large work runs in this process. The log has it once for each `kind`.
+    pub(crate) fn report(&self, kind: &str, reason: &str) {
+        let message = format!("large work runs on one host, because {reason}");
+        if self.fallback().is_first_report(kind) {
+            tracing::warn!("{message}");
         }
-        let answers = join_all(checks).await;
-        for (add, answer) in adds.iter().zip(answers) {
-            if if_there(answer)?.is_none_or(|file| u64::try_from(add.size) != Ok(file.size)) {
-                return Ok(false);
-            }
+        if !self.warehouse.policy().is_single_program {
+            self.warning.lock().get_or_insert(message);
+        } else if let Some(action) = Action::current() {
+            action.set_local_reason(reason);
         }
     }
-    Ok(true)
+
+    fn fallback(&self) -> &Fallback {
+        &self.warehouse.fallback
+    }
 }

@@ -18,7 +18,6 @@ use lake_proto::host::now_ms;
 use parking_lot::Mutex;
 use url::Url;
 
-use super::placement::Fallback;
 use crate::warehouse::Warehouse;
 use crate::{ClusterOptions, SessionPolicy, WarehouseOptions};
 
@@ -31,11 +30,11 @@ const MAX_RECENT_QUERIES: usize = 64;
 #[derive(Default)]
 pub(crate) struct ProgramState {
     temporary: OnceLock<Url>,
+    sends_secrets: OnceLock<bool>,
     lineage: Mutex<ProgramLineage>,
     activity: ProgramActivity,
     /// The newest first.
     recent_queries: Mutex<VecDeque<(u64, Reads)>>,
-    pub(crate) fallback: Fallback,
 }
 
 impl Warehouse {
@@ -73,7 +72,14 @@ impl Warehouse {
             let lineage = state.lineage.lock();
             (lineage.steps(&root), Some(state.activity.report(lineage.inputs.iter().cloned().collect())))
         });
-        Box::pin(self.cluster.get_or_init(|| cluster).application.register()).await
+        let (id, page, sends_secrets) = Box::pin(self.cluster.get_or_init(|| cluster).application.register()).await?;
+        self.program.sends_secrets.get_or_init(|| sends_secrets);
+        Ok((id, page))
+    }
+
+    /// Whether the secrets of the program may reach its workers.
+    pub fn sends_secrets(&self) -> bool {
+        self.program.sends_secrets.get() == Some(&true)
     }
 
     /// Refuses further work of a program whose application was killed.

@@ -33,8 +33,10 @@ pub(crate) mod whole;
 
 /// Decimal digits that a JSON number keeps exactly.
 pub(crate) const EXACT_DIGITS: u8 = 15;
-/// What a text of unknown length is taken to occupy.
-const TEXT_BYTES: u64 = 24;
+/// What a string is taken to occupy at least, however well it is compressed.
+const MIN_STRING_BYTES: u64 = 24;
+/// What each column adds to the footer of a file, at most.
+const FOOTER_BYTES: u64 = 1 << 10;
 /// Files whose statistics are in memory as values at once: they take several times the memory of their text.
 const PARSED_AT_ONCE: usize = 10_000;
 
@@ -352,12 +354,23 @@ pub fn estimate(columns: &Columns, files: &[&LiveFile], projection: &[usize]) ->
             false => column_statistics.iter().zip(found).map(|(before, found)| of_both(before, &found)).collect(),
         };
     }
-    let width = |field: &&Field| field.data_type().primitive_width().map_or(TEXT_BYTES, |width| width as u64);
-    let width: u64 = fields.iter().map(width).sum();
     let file_bytes: u64 = files.iter().map(|file| file.size).sum();
+    let deleted_rows: u64 = files.iter().map(|file| file.deleted_rows()).sum();
+    let string_bytes = string_bytes(columns, file_bytes, files.len() as u64, rows.unwrap_or(0) + deleted_rows);
+    let width = |field: &&Field| field.data_type().primitive_width().map_or(string_bytes, |width| width as u64);
+    let width: u64 = fields.iter().map(width).sum();
     let bytes = rows.map_or(file_bytes, |rows| rows.saturating_mul(width));
     let count = |value: u64| Precision::Inexact(usize::try_from(value).unwrap_or(usize::MAX));
     Statistics { num_rows: rows.map_or(Precision::Absent, count), total_byte_size: count(bytes), column_statistics }
+}
+
+/// The bytes of a string or a nested value. The log has no sizes of columns, so these share what the others leave of the files.
+fn string_bytes(columns: &Columns, file_bytes: u64, files: u64, rows: u64) -> u64 {
+    let widths = || columns.scan.fields().iter().map(|field| field.data_type().primitive_width());
+    let (fixed_bytes, strings) =
+        (widths().flatten().sum::<usize>() as u64, widths().filter(Option::is_none).count() as u64);
+    let row_bytes = file_bytes.saturating_sub(files * widths().len() as u64 * FOOTER_BYTES) / rows.max(1);
+    (row_bytes.saturating_sub(fixed_bytes) / strings.max(1)).max(MIN_STRING_BYTES)
 }
 
 /// The estimate for the rows of two lists of files.

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use datafusion::common::utils::datafusion_strsim::levenshtein;
 use datafusion::sql::sqlparser::ast::CreateTableOptions;
+
+const MAX_TYPOS: usize = 4;
 
 /// Those of the SQL of version 1.
 pub fn properties(options: &CreateTableOptions) -> BTreeMap<String, String> {
@@ -20,6 +23,6 @@ pub fn is_security_invoker(key: &str, value: &str) -> bool {
 /// Whether an unknown key was probably meant to be `security_invoker`. Ignoring it would show the view's rows to all its readers.
 pub fn is_misspelt_invoker(key: &str) -> bool {
     let key = key.to_lowercase();
-    (key.starts_with("secur") || key.contains("invo"))
+    (levenshtein(&key, "security_invoker") <= MAX_TYPOS || matches!(key.as_str(), "security" | "invoker"))
         && !matches!(key.as_str(), "security_invoker" | "security_barrier")
 }

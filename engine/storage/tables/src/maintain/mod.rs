@@ -35,8 +35,8 @@ pub use self::limits::{Limits, Workers};
 pub use self::list::{ListedTable, Tables, list};
 pub use self::notes::{commit_operation, next_transaction};
 pub use self::optimize::{
-    AUTO_COMPACT, Cluster, OptimizeOptions, Optimized, Place, Wanted, compact, merge_unasked, optimize, optimize_on,
-    optimize_within, wants_merge,
+    AUTO_COMPACT, Cluster, OptimizeOptions, Optimized, Place, Wanted, compact, merge_unasked, optimize, optimize_by,
+    optimize_on, wants_merge,
 };
 pub use self::pins::{PinnedVersion, Pins, pin, pins, unpin};
 pub use self::restore::{Restored, restore, restore_seen};

@@ -204,9 +204,8 @@ async fn call_function(
             self.0.local_checkpoints.lock().remove(&self.1);
         }
     }
-    let rows = execute(client, handle, output).await?;
     let BatchRows { table, rest } =
-        Box::pin(BatchRows::store(&client.session, output, rows, numbered(columns))).await?;
+        Box::pin(BatchRows::store(&client.session, output, &handle.explanation, numbered(columns))).await?;
     let offer = Offer(client, batch_name());
     let stored = LocalCheckpoint { names: names(columns), _table: client.lend(&offer.1, table)? };
     client.local_checkpoints.lock().insert(offer.1.clone(), stored);

@@ -7,23 +7,37 @@ use std::mem;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
+use futures::future::try_join_all;
 use lake_engine_base::Result;
 use lake_engine_delta::remove_objects;
 use lake_engine_stores::Stores;
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStore, ObjectStoreExt};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::encoder::Encoder;
-use super::{FolderTarget, object_path};
+use super::{FolderTarget, folders_above, object_path};
 use crate::export::files::whole_parts;
+
+/// A store renames a file by copying it, which S3 does up to 5 GiB.
+const MAX_RENAMED_BYTES: usize = 4 << 30;
+const PARALLEL_RENAMES: usize = 16;
+
+/// The closed files of one attempt of a task.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct StagedParts {
+    id: String,
+    /// Hidden and final names.
+    names: Vec<(String, String)>,
+}
 
 /// What is not shown is removed when they are dropped.
 pub(super) struct PartFiles<'a> {
     stores: &'a Stores,
     store: Arc<dyn ObjectStore>,
     to: &'a FolderTarget,
-    /// The local folder in which files wait.
+    /// The folder in which files wait.
     staging: Option<String>,
     /// It is in the name of each file.
     pub(super) id: Uuid,
@@ -41,6 +55,7 @@ pub(super) struct PartFiles<'a> {
 struct OpenPart {
     folder: String,
     rows: usize,
+    bytes: usize,
     encoder: Encoder,
     buffer: Vec<u8>,
     upload: Box<dyn MultipartUpload>,
@@ -74,15 +89,20 @@ impl<'a> PartFiles<'a> {
 
     /// Adds rows to a folder, which then has a file even if there are none.
     pub(super) async fn write(&mut self, folder: &str, mut rows: RecordBatch) -> Result<()> {
+        let is_copied = self.staging.is_some() && !self.to.url.starts_with("file:");
         loop {
-            if self.open.as_ref().is_none_or(|open| open.folder != folder || open.rows >= self.max_rows) {
+            if self.open.as_ref().is_none_or(|open| {
+                open.folder != folder || open.rows >= self.max_rows || (is_copied && open.bytes >= MAX_RENAMED_BYTES)
+            }) {
                 self.close().await?;
                 self.begin(folder, &rows).await?;
             }
             let Some(open) = &mut self.open else { return Ok(()) };
             let count = rows.num_rows().min(self.max_rows - open.rows);
             open.rows += count;
+            let buffered = open.buffer.len();
             open.encoder.write(&rows.slice(0, count), &mut open.buffer).await?;
+            open.bytes += open.buffer.len() - buffered;
             for part in whole_parts(open.upload.as_mut(), &mut open.buffer) {
                 part.await?;
             }
@@ -115,10 +135,27 @@ impl<'a> PartFiles<'a> {
         while let Some(mut upload) = self.uploads.pop() {
             upload.complete().await?;
         }
-        for (hidden, shown) in &self.staged {
-            self.store.rename(hidden, shown).await?;
+        for names in self.staged.chunks(PARALLEL_RENAMES) {
+            let renames: Vec<_> = names.iter().map(|(hidden, shown)| self.store.rename(hidden, shown)).collect();
+            try_join_all(renames).await?;
         }
         self.staged.clear();
+        Ok(())
+    }
+
+    /// Leaves the closed files to another process.
+    pub(super) fn hand_over(mut self) -> StagedParts {
+        let names = self.staged.drain(..).map(|(hidden, shown)| (hidden.into(), shown.into())).collect();
+        StagedParts { id: self.id.to_string(), names }
+    }
+
+    /// Takes the files of the task with this number.
+    pub(super) fn adopt(&mut self, number: usize, parts: StagedParts) -> Result<()> {
+        for (hidden, shown) in parts.names {
+            let shown = shown.replace(&format!("00000-{}", parts.id), &format!("{number:05}-{}", self.id));
+            *self.folders.entry(folders_above(&shown).next().unwrap_or_default().to_owned()).or_default() += 1;
+            self.staged.push((object_path(&hidden)?, object_path(&shown)?));
+        }
         Ok(())
     }
 
@@ -134,7 +171,8 @@ impl<'a> PartFiles<'a> {
             self.staged.push((hidden.clone(), mem::replace(&mut path, hidden)));
         }
         let upload = self.store.put_multipart(&path).await?;
-        self.open = Some(OpenPart { folder: folder.to_owned(), rows: 0, encoder, buffer: Vec::new(), upload });
+        self.open =
+            Some(OpenPart { folder: folder.to_owned(), rows: 0, bytes: 0, encoder, buffer: Vec::new(), upload });
         Ok(())
     }
 }

@@ -1,17 +1,19 @@
 //! `df.write.jdbc`: rows into a table in one transaction. No run repeats it, so it leaves no mark. Edge.
 
+use arrow::datatypes::Schema;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_postgres::{connected, identifier};
 use lake_engine_stores::Stores;
 use lake_job::PostgresTarget;
 use lake_proto::ErrorClass;
+use serde::{Deserialize, Serialize};
 
 use super::{Prepared, Transfer, columns, insert, target};
 use crate::export::{Found, Run};
 
 /// A table that a program writes.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatabaseTable {
     /// Its connection, and its names in their exact case. Mode and keys have no meaning here.
     pub target: PostgresTarget,
@@ -22,7 +24,7 @@ pub struct DatabaseTable {
 }
 
 /// What the mode `overwrite` does with a table that is there.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Replacement {
     /// Drops it, and makes it with the columns of the rows.
     Recreate,
@@ -43,27 +45,39 @@ pub async fn save_table(
     rows: SendableRecordBatchStream,
 ) -> Result<()> {
     let session = connected(stores, &to.target.connection).await?;
-    let run = Run { job: String::new(), export: String::new(), number: 0, id: String::new() };
-    let transfer = Transfer { session: &session, to: &to.target, run: &run, advance: None };
+
+    let transfer = Transfer { session: &session, to: &to.target, run: &no_run(), advance: None };
     transfer.begin().await?;
-    Box::pin(fill(&transfer, to, found, rows)).await?;
+    if let Some((prepared, statements)) = Box::pin(prepare(&transfer, to, found, &rows.schema())).await? {
+        transfer
+            .run(&format!("CREATE TEMPORARY TABLE lake_rows ({}) ON COMMIT DROP", insert::staged(&prepared.assigned)))
+            .await?;
+        // The table is locked only after the last row has arrived.
+        Box::pin(transfer.stage(insert::STAGED, &prepared, rows)).await?;
+        transfer.run(&statements).await?;
+    }
     transfer.run("COMMIT").await?;
     session.close().await;
     Ok(())
 }
 
-async fn fill(
+pub(super) const fn no_run() -> Run {
+    Run { job: String::new(), export: String::new(), number: 0, id: String::new() }
+}
+
+/// The target, and the statements that bring the staged rows into it. `None` when it is left as it is.
+pub(super) async fn prepare(
     transfer: &Transfer<'_>,
     to: &DatabaseTable,
     found: Found,
-    rows: SendableRecordBatchStream,
-) -> Result<()> {
+    rows: &Schema,
+) -> Result<Option<(Prepared, String)>> {
     let mut target = target::find_folded(transfer.session, &to.target, str::to_owned).await?;
     let name = target.name.clone();
     let mut statements = match (found, to.replacement) {
         _ if target.columns.is_none() => Vec::new(),
         (Found::Keep, _) => Vec::new(),
-        (Found::Leave, _) => return Ok(()),
+        (Found::Leave, _) => return Ok(None),
         (Found::Refuse, _) => {
             let message = format!("table {} already exists: write mode('append') or mode('overwrite')", target.shown);
             return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::TableExists, message));
@@ -76,8 +90,8 @@ async fn fill(
         }
     };
     let assigned = match &target.columns {
-        Some(there) => columns::assign(&rows.schema(), &target.shown, there)?,
-        None => columns::of_new_table(&rows.schema())?,
+        Some(there) => columns::assign(rows, &target.shown, there)?,
+        None => columns::of_new_table(rows)?,
     };
     if target.columns.is_none() {
         statements.push(format!("CREATE TABLE {name} ({})", columns::definitions(&assigned, &[])));
@@ -86,11 +100,7 @@ async fn fill(
             statements.push(format!("ALTER TABLE {name} ALTER {} TYPE {kind}", identifier(own.unwrap_or(column))));
         }
     }
-    transfer.run(&format!("CREATE TEMPORARY TABLE lake_rows ({}) ON COMMIT DROP", insert::staged(&assigned))).await?;
     let insert = insert::insert(&name, &assigned, &[]);
-    let prepared = Prepared { target, assigned, keys: Vec::new(), insert, changes: None };
-    // The table is locked only after the last row has arrived.
-    Box::pin(transfer.stage(&prepared, rows)).await?;
-    statements.push(prepared.insert);
-    transfer.run(&statements.join("; ")).await
+    statements.push(insert.clone());
+    Ok(Some((Prepared { target, assigned, keys: Vec::new(), insert, changes: None }, statements.join("; "))))
 }

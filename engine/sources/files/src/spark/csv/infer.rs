@@ -6,20 +6,25 @@ use arrow::array::AsArray;
 use arrow::datatypes::{DataType, Field, Schema};
 use futures::TryStreamExt;
 use lake_engine_base::Result;
+use lake_engine_base::sink::Offload;
 use lake_engine_functions::records::scalars::ScalarParser;
 use lake_engine_functions::records::{CsvSyntax, FieldBuffer, types};
 
 use super::CsvDecoder;
 use crate::input::{self, OpenFile};
 use crate::pieces::Part;
+use crate::spark::inference::SchemaInference;
 use crate::spark::listing::ListedFile;
-use crate::spark::open::each_piece;
 use crate::spark::rows::RowPlan;
 use crate::spark::{Options, declared_encoding, text};
 use crate::text::mark_length;
 
 /// The columns of the first record of the largest file, which Spark reads first. `inferSchema` reads all records for their types.
-pub(in crate::spark) async fn schema(files: &[ListedFile], options: &Options) -> Result<Schema> {
+pub(in crate::spark) async fn schema(
+    files: &[ListedFile],
+    options: &Options,
+    offload: Option<Offload<'_>>,
+) -> Result<Schema> {
     let mut by_size: Vec<&OpenFile> = files.iter().map(|file| &file.open).collect();
     by_size.sort_by_key(|file| Reverse(file.file.size));
     let mut names = Vec::new();
@@ -31,11 +36,8 @@ pub(in crate::spark) async fn schema(files: &[ListedFile], options: &Options) ->
     }
     let mut kinds = vec![DataType::Null; names.len()];
     if options.flag("inferSchema", false)? {
-        let found =
-            each_piece(files, options, |file, part, options| piece_types(file, part, options, names.clone())).await?;
-        for piece in found {
-            kinds = kinds.iter().zip(&piece).map(|(one, other)| widen(one, other, options)).collect();
-        }
+        let inference = SchemaInference { options: options.clone(), csv_columns: Some(names.clone()) };
+        kinds = inference.run(files, offload).await?.csv;
     }
     let kinds = kinds.into_iter().map(|kind| if kind.is_null() { DataType::Utf8View } else { kind });
     Ok(Schema::new(names.into_iter().zip(kinds).map(|(name, kind)| Field::new(name, kind, true)).collect::<Vec<_>>()))
@@ -71,7 +73,12 @@ fn column_names(first: &FieldBuffer, options: &Options) -> Result<Vec<String>> {
     Ok((0..first.ranges.len()).map(name).collect())
 }
 
-async fn piece_types(file: OpenFile, part: Part, options: Options, names: Vec<String>) -> Result<Vec<DataType>> {
+pub(in crate::spark) async fn piece_types(
+    file: OpenFile,
+    part: Part,
+    options: Options,
+    names: Vec<String>,
+) -> Result<Vec<DataType>> {
     let strings = Schema::new(names.iter().map(|name| Field::new(name, DataType::Utf8View, true)).collect::<Vec<_>>());
     let all: Vec<usize> = (0..names.len()).collect();
     // The mode has no part in inference.
@@ -114,7 +121,7 @@ fn fits(kind: &DataType, value: &str, parser: &ScalarParser) -> bool {
 }
 
 /// With a pattern, dates would not parse as timestamps.
-fn widen(one: &DataType, other: &DataType, options: &Options) -> DataType {
+pub(in crate::spark) fn widen(one: &DataType, other: &DataType, options: &Options) -> DataType {
     let has_pattern = || {
         options.get("timestampFormat").is_some() || options.get("dateFormat").is_some_and(|date| date != "yyyy-MM-dd")
     };

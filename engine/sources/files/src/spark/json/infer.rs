@@ -3,24 +3,26 @@
 use arrow::datatypes::{DataType, Fields, Schema};
 use futures::TryStreamExt;
 use lake_engine_base::Result;
+use lake_engine_base::sink::Offload;
 use lake_engine_functions::records::{InferredType, JsonInference};
 use lake_job::ParseMode;
 
 use crate::input::OpenFile;
 use crate::pieces::Part;
+use crate::spark::inference::SchemaInference;
 use crate::spark::listing::ListedFile;
-use crate::spark::open::each_piece;
 use crate::spark::{Options, rows, text, types};
 
-pub(in crate::spark) async fn schema(files: &[ListedFile], options: &Options) -> Result<Schema> {
-    let mut all = InferredType::default();
-    for piece in each_piece(files, options, piece_type).await? {
-        all.merge(piece);
-    }
+pub(in crate::spark) async fn schema(
+    files: &[ListedFile],
+    options: &Options,
+    offload: Option<Offload<'_>>,
+) -> Result<Schema> {
+    let all = SchemaInference { options: options.clone(), csv_columns: None }.run(files, offload).await?.json;
     Ok(Schema::new(JsonInference::new(options)?.fields(all).iter().map(types::declared).collect::<Fields>()))
 }
 
-async fn piece_type(file: OpenFile, part: Part, options: Options) -> Result<InferredType> {
+pub(in crate::spark) async fn piece_type(file: OpenFile, part: Part, options: Options) -> Result<InferredType> {
     let inference = JsonInference::new(&options)?;
     let name = file.name.clone();
     let mut inferred = InferredType::default();

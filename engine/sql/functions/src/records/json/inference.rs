@@ -9,7 +9,7 @@ use super::tape::{JsonSyntax, Kind, Value};
 use crate::records::{Options, TimeParser, types};
 
 /// What the values at one place of the records have been so far.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub enum InferredType {
     #[default]
     Null,

@@ -14,7 +14,7 @@ impl Parser<'_> {
         while (source.is_some() || inserts.is_empty()) && self.accept("INSERT") {
             let mut insert = self.insert(ctes)?;
             if let Some(source) = source {
-                self.set_source(insert.rows, source)?;
+                insert.source = Some(self.set_source(insert.rows, source)?);
             }
             if self.is_postgres() && !insert.is_overwrite {
                 insert.on_conflict = self.clause("ON CONFLICT", Self::on_conflict)?;
@@ -57,6 +57,7 @@ impl Parser<'_> {
             replace_where: None,
             ctes: ctes.clone(),
             rows: self.tree.new_plan(Plan::Values(vec![Vec::new()])),
+            source: None,
             on_conflict: None,
         };
         while !self.is_at_query() {
@@ -101,8 +102,8 @@ impl Parser<'_> {
         Ok(OnConflict { keys, update: Some(update) })
     }
 
-    /// Gives a SELECT without FROM its input.
-    fn set_source(&mut self, mut plan: PlanId, source: PlanId) -> Result<()> {
+    /// Gives a SELECT without FROM its input, and returns that.
+    fn set_source(&mut self, mut plan: PlanId, source: PlanId) -> Result<PlanId> {
         loop {
             plan = match &self.tree[plan] {
                 Plan::OneRow => break,
@@ -116,6 +117,6 @@ impl Parser<'_> {
             };
         }
         self.tree[plan] = self.tree[source].clone();
-        Ok(())
+        Ok(plan)
     }
 }

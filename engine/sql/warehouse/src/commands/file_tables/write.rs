@@ -6,6 +6,7 @@ use arrow::datatypes::SchemaRef;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
 use datafusion::physical_plan::{EmptyRecordBatchStream, SendableRecordBatchStream, execute_stream};
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::export::{FolderTarget, Found, has_delta_table, save};
 use lake_engine_session::operators;
@@ -44,20 +45,18 @@ pub(crate) async fn write_files(
             "plain files are not replaced by a condition: give each partition column a value, or overwrite dynamically",
         ));
     }
-    let mut plan = conform(&planned, columns, &write.matching, &fixed)?;
-    if !storage.partition_by.is_empty() {
-        plan = LogicalPlanBuilder::from(plan).sort_by(storage.partition_by.iter().map(ident))?.build()?;
-    }
-    let (here, label) = (Box::pin(physical_plan(context, &plan)).await?, format!("write {}", storage.location));
+    let plan = conform(&planned, columns, &write.matching, &fixed)?;
     let mode = if is_dynamic || is_partial { "dynamic" } else { "static" };
     let target = folder_target(session, storage, found, mode).await?;
-    let rows = match Box::pin(session.warehouse.program_rows(context, &plan, &here, &label)).await? {
-        Some(rows) => rows,
-        None => execute_stream(operators::substitute(here)?, session.task_context(context))?,
+    let (planned, label) = (Planned { plan, ..planned }, format!("write {}", storage.location));
+    let partitioning = write.file_count.map_or(RequestedPartitioning::Any, |count| RequestedPartitioning::Hash {
+        count: Some(count),
+        keys: write.file_keys.clone(),
+    });
+    let count = match Box::pin(session.export_planned(&planned, &partitioning, &target, found, &label)).await? {
+        Some(count) => count,
+        None => Box::pin(write_here(session, planned, &target, found, &label)).await?,
     };
-    session.warehouse.record_origin(&target.url, &label);
-    let count = Box::pin(save(&session.warehouse.stores, &target, found, rows)).await? as u64;
-    session.warehouse.record_files(&target.url, count);
     if is_one_partition && count == 0 {
         return Err(refused("a query without rows cannot replace a partition of plain files: remove its folder"));
     }
@@ -71,6 +70,28 @@ pub(crate) async fn truncate_files(session: &Session, storage: &FileStorage, col
     let target = folder_target(session, storage, Found::Replace, "static").await?;
     let rows: SendableRecordBatchStream = Box::pin(EmptyRecordBatchStream::new(Arc::clone(columns)));
     Box::pin(save(&session.warehouse.stores, &target, Found::Replace, rows)).await.map(drop)
+}
+
+async fn write_here(
+    session: &Session,
+    planned: Planned,
+    target: &FolderTarget,
+    found: Found,
+    label: &str,
+) -> Result<u64> {
+    let Planned { context, mut plan, .. } = planned;
+    if !target.partition_by.is_empty() {
+        plan = LogicalPlanBuilder::from(plan).sort_by(target.partition_by.iter().map(ident))?.build()?;
+    }
+    let here = Box::pin(physical_plan(&context, &plan)).await?;
+    let rows = match Box::pin(session.placer().rows(&context, &plan, (&here, None), label)).await? {
+        Some(rows) => rows,
+        None => execute_stream(operators::substitute(here)?, session.task_context(&context))?,
+    };
+    session.warehouse.record_origin(&target.url, label);
+    let count = Box::pin(save(&session.warehouse.stores, target, found, rows)).await? as u64;
+    session.warehouse.record_files(&target.url, count);
+    Ok(count)
 }
 
 async fn folder_target(

@@ -80,8 +80,7 @@ async fn optimize_table(
         ..OptimizeOptions::default()
     };
     let (tables, started_ms) = (maintained_tables(session), chrono::Utc::now().timestamp_millis());
-    let (runtime, cores) = (session.warehouse.share(), session.warehouse.cores);
-    let done = Box::pin(maintain::optimize_within(runtime, cores, &tables, table.location().as_str(), options)).await?;
+    let done = Box::pin(super::optimize_table(&session.placer(), &tables, table.location().as_str(), options)).await?;
     let strategy = if follows_delta { "all" } else { "incremental" };
     metrics::optimized(
         &done,

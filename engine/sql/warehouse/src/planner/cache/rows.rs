@@ -1,5 +1,5 @@
-//! The rows of a cached query: a few in memory, more in a spill file. They are one partition, so each scan has them in the same
-//! order. Edge.
+//! The rows of a cached query: a few in memory, more in a spill file, and those of a large query on a cluster in files that its
+//! workers share. Each scan has them in the same order. Edge.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -26,9 +26,12 @@ use lake_macros::async_impl;
 use tokio::sync::OnceCell;
 
 use crate::planner::view::PlannedView;
+use crate::warehouse::placement::Placer;
 
 /// Rows up to this size stay in memory, where no pool counts them.
 const MAX_MEMORY_BYTES: usize = 1 << 20;
+
+const LABEL: &str = "fill a cache";
 
 /// Where the first scan leaves the rows. Scans at the same time wait for it.
 pub(crate) type RowSlot = OnceCell<CachedTable>;
@@ -40,17 +43,21 @@ pub(crate) struct CachedTable {
     rows: Arc<dyn TableProvider>,
     /// The folders of the Delta tables that they come from.
     pub(crate) tables: BTreeSet<String>,
-    pending: Option<(Arc<RowSlot>, Arc<RuntimeEnv>)>,
+    pending: Option<(Arc<RowSlot>, Placer)>,
 }
 
 impl CachedTable {
+    pub(crate) fn new(rows: Arc<dyn TableProvider>) -> Self {
+        Self { rows, tables: BTreeSet::new(), pending: None }
+    }
+
     pub(crate) fn pending(
         query: Arc<dyn TableProvider>,
         tables: BTreeSet<String>,
         slot: Arc<RowSlot>,
-        runtime: Arc<RuntimeEnv>,
+        placer: Placer,
     ) -> Self {
-        Self { rows: query, tables, pending: Some((slot, runtime)) }
+        Self { rows: query, tables, pending: Some((slot, placer)) }
     }
 
     pub(crate) async fn from_rows(
@@ -58,18 +65,35 @@ impl CachedTable {
         schema: SchemaRef,
         runtime: Arc<RuntimeEnv>,
     ) -> Result<Self> {
-        Ok(Self { rows: store(rows, schema, runtime).await?, tables: BTreeSet::new(), pending: None })
+        store(rows, schema, runtime).await.map(Self::new)
     }
 
-    async fn materialize(&self, runtime: &Arc<RuntimeEnv>) -> Result<Self> {
-        let Some(query) = self.rows.downcast_ref::<PlannedView>() else {
+    pub(crate) fn pending_query(&self) -> Option<&PlannedView> {
+        self.rows.downcast_ref()
+    }
+
+    async fn materialize(&self, placer: &Placer) -> Result<Self> {
+        let Some(query) = self.pending_query() else {
             return internal_err!("only a query is cached");
         };
-        let plan = Box::pin(planning::physical_plan(&query.context, &query.plan)).await?;
-        let context = Arc::new(TaskContext::from(&query.context).with_runtime(runtime.clone()));
-        let rows = execute_stream(operators::substitute(plan)?, context)?;
-        let rows = store(rows, self.schema(), runtime.clone()).await?;
-        Ok(Self { rows, tables: self.tables.clone(), pending: None })
+        let (PlannedView { context, plan: query, .. }, tables) = (query, self.tables.clone());
+        if let Some(files) = Box::pin(placer.materialize(context, query, self.schema(), LABEL)).await? {
+            return Ok(Self { tables, ..Self::new(Arc::new(files)) });
+        }
+        let (plan, runtime) = (Box::pin(planning::physical_plan(context, query)).await?, placer.warehouse.share());
+        // The query of a shared gateway would fail without its cluster.
+        let remote = match placer.warehouse.policy().is_single_program {
+            true => Box::pin(placer.clone().rows(context, query, (&plan, None), LABEL)).await?,
+            false => None,
+        };
+        let rows = match remote {
+            Some(rows) => rows,
+            None => execute_stream(
+                operators::substitute(plan)?,
+                Arc::new(TaskContext::from(context).with_runtime(runtime.clone())),
+            )?,
+        };
+        Ok(Self { tables, ..Self::from_rows(rows, self.schema(), runtime).await? })
     }
 }
 
@@ -97,7 +121,7 @@ impl TableProvider for CachedTable {
         limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let stored = match &self.pending {
-            Some((slot, runtime)) => slot.get_or_try_init(|| Box::pin(self.materialize(runtime))).await?,
+            Some((slot, placer)) => slot.get_or_try_init(|| Box::pin(self.materialize(placer))).await?,
             None => self,
         };
         stored.rows.scan(session, projection, &[], limit).await

@@ -34,6 +34,7 @@ impl Binder<'_> {
             replace_where,
             ctes,
             rows,
+            source,
             on_conflict,
         } = insert;
         if let Some(OnConflict { keys, update }) = on_conflict {
@@ -52,7 +53,13 @@ impl Binder<'_> {
             ..TableWrite::insert(mode, columns)
         };
         let partition = partition.map(|columns| Partition::new(&tree, columns)).transpose()?;
-        let insert = Box::new(Insert { table: self.table(&table)?, write, partition, is_by_name });
+        let insert = Box::new(Insert {
+            table: self.table(&table)?,
+            write,
+            partition,
+            is_by_name,
+            source: source.map(|source| (source, ctes.clone())),
+        });
         let root = tree.with(&ctes, rows);
         Ok(BoundStatement::Insert { insert, query: Query::tree(tree, root) })
     }

@@ -86,7 +86,13 @@ impl Binder<'_> {
         };
         let mode = if overwrite { SaveMode::Overwrite } else { SaveMode::Append };
         let write = TableWrite::insert(mode, columns.iter().map(column_name).collect::<Result<_>>()?);
-        let insert = Box::new(Insert { table: self.object_table(&name)?, write, partition: None, is_by_name: false });
+        let insert = Box::new(Insert {
+            table: self.object_table(&name)?,
+            write,
+            partition: None,
+            is_by_name: false,
+            source: None,
+        });
         Ok(BoundStatement::Insert { insert, query: Query::Version1(query) })
     }
 }

@@ -93,25 +93,15 @@ pub async fn optimize(
     resources: Resources,
 ) -> Result<Optimized, Fault> {
     let runtime = session::runtime(resources.memory_bytes, &resources.spill_directory)?;
-    Box::pin(optimize_within(runtime, resources.cores, warehouse, name, options)).await
-}
-
-/// The same with memory and files that others use, too.
-///
-/// # Errors
-/// As [`optimize`].
-pub async fn optimize_within(
-    runtime: Arc<RuntimeEnv>,
-    cores: usize,
-    warehouse: &Warehouse,
-    name: &str,
-    options: OptimizeOptions,
-) -> Result<Optimized, Fault> {
-    let runner = LocalRunner::new(cores, runtime.clone());
+    let runner = LocalRunner::new(resources.cores, runtime.clone());
     Box::pin(optimize_by(&runner, runtime, warehouse, name, options)).await
 }
 
-async fn optimize_by(
+/// The same wherever `runner` runs plans.
+///
+/// # Errors
+/// As [`optimize`].
+pub async fn optimize_by(
     runner: &dyn QueryRunner,
     runtime: Arc<RuntimeEnv>,
     warehouse: &Warehouse,

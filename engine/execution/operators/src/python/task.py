@@ -1,0 +1,112 @@
+"""What a function finds around it: its program's files and variables, `TaskContext` and accumulators.
+
+`worker.py` loads this text as the module `lake_task`, by which name pickled accumulators find it."""
+import copy
+import importlib
+import io
+import os
+import sys
+import sysconfig
+import tempfile
+import traceback
+import zipfile
+from collections.abc import Callable
+from types import SimpleNamespace
+from typing import Any, NoReturn
+
+CREDENTIALS = ("AWS_", "AZURE_", "GOOGLE_", "PG")
+LIBRARIES = ("<frozen", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib")))
+Environment: Any = type(os.environ)
+get_variable = Environment.__getitem__
+# By working directory, the names of the program's files.
+unpacked: dict[str, set[str]] = {}
+pyspark: Any = importlib.import_module("pyspark")
+cloudpickle: Any = importlib.import_module("pyspark.cloudpickle")
+# By the id of an accumulator, what was added since the last answer.
+updates: dict[str, Any] = {}
+
+
+class Accumulator:
+    def __init__(self, key: str, zero: Any, combine: Callable[[Any, Any], Any]) -> None:
+        self.key, self.zero, self.combine = key, zero, combine
+
+    def add(self, term: Any) -> None:
+        updates[self.key] = self.combine(updates[self.key] if self.key in updates else copy.deepcopy(self.zero), term)
+
+    def __iadd__(self, term: Any) -> "Accumulator":
+        self.add(term)
+        return self
+
+    @property
+    def value(self) -> NoReturn:
+        raise RuntimeError("the value of an accumulator cannot be read in a task: read it in the program")
+
+
+def take_updates() -> bytes:
+    pickled: bytes = cloudpickle.dumps(updates)
+    updates.clear()
+    return pickled
+
+
+def set_context(stage: int, partition: int, attempt: int, earlier_attempts: int) -> None:
+    vars(pyspark.TaskContext._getOrCreate()).update(
+        _stageId=stage, _partitionId=partition, _taskAttemptId=attempt, _attemptNumber=earlier_attempts, _cpus=1, _localProperties={},
+        _resources={})
+
+
+class NeedsProgramHost(BaseException):
+    """A function would do something else on this worker than on its program's host. It counts although the function catches it."""
+
+    raised: "NeedsProgramHost | None" = None
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(reason)
+        NeedsProgramHost.raised = self
+
+
+def install(declared: "dict[str, str | None]", inherited: list[str], archive: bytes) -> None:
+    """Unpacks a program's files into a new working directory. The archive's comment has the entries of the module path."""
+    root = os.environ["LAKE_SPARK_FILES"] = tempfile.mkdtemp()
+    os.chdir(root)
+    sys.dont_write_bytecode = True
+    os.environ.update({name: value for name, value in declared.items() if value is not None})
+    watch_variables({*declared, *(name for name in inherited if name.startswith(CREDENTIALS))}, set(inherited))
+    if archive:
+        with zipfile.ZipFile(io.BytesIO(archive)) as files:
+            if not files.namelist():
+                raise NeedsProgramHost("the files of the program are too large to travel")
+            for member in files.infolist():
+                os.chmod(files.extract(member, root), 0o700)
+            sys.path[:0] = [os.path.join(root, name) for name in ["", *files.comment.decode().splitlines()]]
+    unpacked[root] = set(os.listdir(root))
+    # For modules that import it themselves. pyspark-client has none, and Spark's asks a JVM.
+    pyspark.SparkFiles = SimpleNamespace(get=lambda name: os.path.join(root, name), getRootDirectory=lambda: root)
+
+
+def watch_variables(for_all: set[str], for_own_code: set[str]) -> None:
+    """A variable that only the program has must not silently take its default. Libraries look at many that change no result."""
+    def get(environment: Any, name: str) -> Any:
+        try:
+            return get_variable(environment, name)
+        except KeyError:
+            callers = (frame.f_code.co_filename for frame, _ in traceback.walk_stack(sys._getframe(1))
+                       if frame.f_globals.get("__name__") not in ("os", "collections.abc"))
+            if name in for_all or (name in for_own_code and not next(callers).startswith(LIBRARIES)):
+                raise NeedsProgramHost(f"it reads the variable {name}") from None
+            raise
+
+    Environment.__getitem__ = get
+
+
+def check_host() -> None:
+    if NeedsProgramHost.raised:
+        raise NeedsProgramHost.raised
+    for root, names in unpacked.items():
+        if new := set(os.listdir(root)) - names:
+            raise NeedsProgramHost(f"it writes {min(new)} into the working directory")
+
+
+def lacks_something(error: BaseException) -> bool:
+    """Whether a module, a file or a server is missing, which the program's own host may have."""
+    kinds = (ImportError, FileNotFoundError, PermissionError, ConnectionRefusedError)
+    return bool(NeedsProgramHost.raised) or isinstance(error, kinds) or (error.__context__ is not None and lacks_something(error.__context__))

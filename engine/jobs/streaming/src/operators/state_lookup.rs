@@ -1,0 +1,99 @@
+//! Finds the part of a large state that a batch concerns: the rows with its keys, and the files with rows that expire. Edge.
+
+use std::sync::Arc;
+
+use datafusion::catalog::TableProvider;
+use datafusion::common::Column;
+use datafusion::datasource::MemTable;
+use datafusion::functions_aggregate::expr_fn::min;
+use datafusion::logical_expr::{Expr, LogicalPlan};
+use futures::TryStreamExt;
+use lake_engine_base::batches::shaped;
+use lake_engine_base::{Result, memory};
+
+use super::relations::select;
+use super::state_tables::OpenState;
+use super::{BatchExecution, MaterializedRows, scan};
+use crate::key_index::{Entry, KeyIndex, hashes, is_hashable};
+
+/// To look a row up takes about as long as to scan so many.
+const LOOKUP_COST: u64 = 8;
+const MAX_KEYS: u64 = 1 << 20;
+/// Of the rows that are found, which no pool counts.
+const MAX_FOUND_BYTES: usize = 64 << 20;
+const BATCH_ROWS: usize = 8192;
+
+impl BatchExecution<'_> {
+    /// Rows of the state, among them all that have the `keys` of a new row.
+    pub(super) async fn rows_with_keys(
+        &self,
+        state: &OpenState,
+        new: &MaterializedRows,
+        keys: &[Column],
+    ) -> Result<LogicalPlan> {
+        let (schema, mut keys) = (state.plan.schema(), keys.to_vec());
+        keys.retain(|key| {
+            schema.qualified_field_from_column(key).is_ok_and(|(_, field)| is_hashable(field.data_type()))
+        });
+        let is_worthwhile = !state.is_small() && new.rows <= MAX_KEYS.min(state.rows / LOOKUP_COST);
+        // An index grows by doubling, and the queries need room, too.
+        let unindexed: u64 =
+            state.segments().filter(|(segment, _)| !segment.index.initialized()).map(|(segment, _)| segment.rows).sum();
+        let fits = usize::try_from(unindexed).is_ok_and(|rows| memory::has_room(3 * rows * size_of::<Entry>()));
+        let folder = self.context.runtime_env().disk_manager.temp_dir_paths().pop();
+        let Some(folder) =
+            folder.filter(|_| is_worthwhile && fits && !keys.is_empty() && KeyIndex::supports(schema.as_arrow()))
+        else {
+            return Ok(state.plan.clone());
+        };
+        let positions = keys.iter().map(|key| schema.index_of_column(key)).collect::<Result<Vec<_>, _>>()?;
+        let wanted = self.distinct_hashes(select(new.plan.clone(), &keys)?).await?;
+        let (mut batches, mut bytes) = (Vec::new(), 0);
+        for (segment, rows) in state.segments() {
+            let build = || Box::pin(async { KeyIndex::build(self.execute(rows).await?, &positions, &folder).await });
+            let index = segment.index.get_or_try_init(build).await?;
+            let found: Vec<&Entry> = index.find(&wanted).collect();
+            bytes += found.iter().map(|entry| entry.bytes()).sum::<usize>();
+            if bytes > MAX_FOUND_BYTES {
+                return Ok(state.plan.clone());
+            }
+            for entries in found.chunks(BATCH_ROWS) {
+                batches.push(shaped(&index.read(entries)?, &state.columns)?);
+            }
+        }
+        let table: Arc<dyn TableProvider> = Arc::new(MemTable::try_new(state.columns.clone(), vec![batches])?);
+        scan(&table, &schema.columns())
+    }
+
+    /// The state with only those files selected in which the watermark has passed a row's `expiry`.
+    pub(super) async fn expiring(&self, state: &OpenState, expiry: &Expr, lag_us: i64) -> Result<OpenState> {
+        if state.is_small() {
+            return Ok(state.clone());
+        }
+        let mut selected = Vec::new();
+        for (number, (segment, rows)) in state.segments().enumerate() {
+            let find = || {
+                Box::pin(async {
+                    self.aggregate_values(rows.clone(), vec![min(expiry.clone())])
+                        .await
+                        .map(|mut values| values.pop().flatten())
+                })
+            };
+            let first = segment.first_expiry.get_or_try_init(find).await?;
+            if first.is_some_and(|first| first <= self.eviction_us(lag_us)) {
+                selected.push(number);
+            }
+        }
+        state.select(selected)
+    }
+
+    async fn distinct_hashes(&self, keys: LogicalPlan) -> Result<Vec<u32>> {
+        let (mut rows, mut all) = (self.execute(&keys).await?, Vec::new());
+        while let Some(batch) = rows.try_next().await? {
+            all.extend(hashes(&batch)?);
+        }
+        all.sort_unstable();
+        all.dedup();
+        Ok(all)
+    }
+}

@@ -1,0 +1,81 @@
+//! Which rows a program expects in one task, where workers call its functions or write its files. Pure.
+
+use lake_engine_base::partitioning::RequestedPartitioning;
+use lake_syntax::{Expr, ExprId, NodeId, Plan, PlanId, Transform};
+
+use super::Translator;
+use super::partitioning::Scheme;
+
+/// It keeps together whatever a program may rely on.
+pub(crate) const ONE_TASK: RequestedPartitioning = RequestedPartitioning::AtMost(1);
+
+impl Translator<'_> {
+    /// By the last `repartition` or `coalesce` of a plan, unless a later step shuffles the rows.
+    pub(crate) fn requested_partitioning(&self, mut plan: PlanId) -> RequestedPartitioning {
+        let (mut max_count, mut later) = (None::<usize>, Vec::new());
+        loop {
+            let known = self.schemes.get(&plan).cloned().or_else(|| self.hinted_scheme(plan));
+            let at_most = move |count: Option<usize>| count.into_iter().chain(max_count).min();
+            match (&self.tree[plan], known) {
+                (_, Some((Scheme::Hash(keys), count))) => {
+                    return self.by_keys(&keys, at_most(count.try_into().ok()), &later);
+                }
+                (_, Some((Scheme::RoundRobin, count))) => {
+                    return self.by_keys(&[], at_most(count.try_into().ok()), &later);
+                }
+                (_, Some(_)) => return ONE_TASK,
+                (Plan::Transform { transform, .. }, None) => match &**transform {
+                    Transform::Repartition { partitions, keys, shuffles } => {
+                        max_count = at_most(*partitions);
+                        if *shuffles {
+                            return self.by_keys(keys, max_count, &later);
+                        }
+                    }
+                    Transform::Hint { name, parameters } if name == "coalesce" => {
+                        max_count = at_most(self.count_in(parameters).and_then(|count| count.try_into().ok()));
+                    }
+                    _ => {}
+                },
+                (Plan::Sort { order, .. }, None) if !order.is_global => {}
+                (Plan::Select(select), None)
+                    if select.grouping.is_none() && select.order.as_ref().is_none_or(|order| !order.is_global) => {}
+                (Plan::Frame { .. } | Plan::Filter { .. } | Plan::Alias { .. } | Plan::Generate { .. }, None) => {}
+                // A join with a broadcast keeps the partitions of its other side.
+                (Plan::Join(_), None) => {}
+                _ => break,
+            }
+            let Some(NodeId::Plan(input)) = self.tree.children(plan).first().copied() else { break };
+            later.push(std::mem::replace(&mut plan, input));
+        }
+        max_count.map_or(RequestedPartitioning::Any, RequestedPartitioning::AtMost)
+    }
+
+    /// Keys are found by their names, so none of the `later` steps may give such a name another meaning.
+    fn by_keys(&self, keys: &[ExprId], count: Option<usize>, later: &[PlanId]) -> RequestedPartitioning {
+        let name = |key: &ExprId| match &self.tree[*key] {
+            Expr::Column { parts, .. } if parts.len() == 1 => {
+                parts.last().filter(|name| !later.iter().any(|step| self.may_define(*step, name))).cloned()
+            }
+            _ => None,
+        };
+        // After most joins Spark has another number, so only keys count.
+        if keys.is_empty() && count > Some(1) && later.iter().any(|step| matches!(self.tree[*step], Plan::Join(_))) {
+            return RequestedPartitioning::Any;
+        }
+        match keys.iter().map(name).collect::<Option<Vec<String>>>() {
+            Some(keys) if count.is_some() || !keys.is_empty() => RequestedPartitioning::Hash { count, keys },
+            _ => ONE_TASK,
+        }
+    }
+
+    fn may_define(&self, step: PlanId, column: &str) -> bool {
+        let renames = matches!(&self.tree[step], Plan::Transform { transform, .. } if matches!(**transform, Transform::ToDf(_) | Transform::Rename(_)));
+        let is_alias = |node: NodeId| match node {
+            NodeId::Expr(id) => {
+                matches!(&self.tree[id], Expr::Alias { names, .. } if names.iter().any(|name| name.eq_ignore_ascii_case(column)))
+            }
+            NodeId::Plan(_) => false,
+        };
+        renames || self.tree.children(step).into_iter().any(is_alias)
+    }
+}

@@ -1,0 +1,104 @@
+"""An RDD on the workers: a data frame, and the function that makes the items of each partition, which `mapInArrow` runs."""
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import functools
+import itertools
+import os
+import pickle
+import re
+import warnings
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from pyspark import cloudpickle
+from pyspark.errors import PySparkException
+from pyspark.sql.types import StructType
+
+from lake_spark import rdd_tasks, settings
+from lake_spark.rdd_tasks import CHUNKS, by_bucket, by_partition, partition_id, read_chunks, read_rows, set_zone, write_chunks, write_rows
+
+Function = Callable[..., Any]
+PLACEMENT = re.compile(r"== Placement ==\n(workers, partitions=(?P<count>\d+)|one host, because (?P<reason>.*))\s*\Z")
+# The engine hashes the numbers of buckets again, so it takes several for each partition to fill all alike.
+BUCKETS_PER_PARTITION = 32
+
+cloudpickle.register_pickle_by_value(rdd_tasks)
+
+
+@dataclasses.dataclass(frozen=True)
+class Stage:
+    frame: Any
+    # From the batches of a partition to its items.
+    function: Function = read_chunks
+
+    @staticmethod
+    def from_rows(frame: Any) -> Stage:
+        return Stage(frame, functools.partial(read_rows, frame.schema))
+
+    def then(self, f: Function) -> Stage | None:
+        """With a further function of a partition's index and items. None if it cannot travel."""
+        try:
+            cloudpickle.dumps(f)
+        except Exception as error:
+            warn_of_one_host(f"a function of an RDD cannot be pickled ({error})")
+            return None
+        before = self.function
+        return Stage(self.frame, lambda batches: f(partition_id(), iter(before(batches))))
+
+    def chunks(self) -> Any:
+        return self._map(functools.partial(write_chunks, by_partition), CHUNKS)
+
+    def shuffle(self, key: Function | None, count: int) -> Stage:
+        """Items with equal keys come into one of so many partitions."""
+        divide = functools.partial(by_bucket, key, count * BUCKETS_PER_PARTITION)
+        return Stage(self._map(functools.partial(write_chunks, divide), CHUNKS).repartition(count, "number"))
+
+    def to_frame(self, schema: StructType) -> Any:
+        return self._map(functools.partial(write_rows, schema), schema)
+
+    def partitions(self, count: int) -> Iterator[Iterable[Any]]:
+        """Exactly so many, although the cluster may have other cores by now."""
+        reached = given = 0
+
+        def position(chunk: Any) -> int:
+            nonlocal reached
+            reached = max(reached, min(chunk[0], count - 1))
+            return reached
+
+        for index, chunks in itertools.groupby(self.chunks().toLocalIterator(), position):
+            yield from [()] * (index - given)
+            yield itertools.chain.from_iterable(pickle.loads(chunk[1]) for chunk in chunks)
+            given = index + 1
+        yield from [()] * (count - given)
+
+    def _map(self, write: Function, schema: Any) -> Any:
+        function, zone = self.function, os.environ.get("TZ") or settings.host_time_zone()
+
+        def rdd(batches: Iterator[Any]) -> Any:
+            # The timestamps of rows are in the zone of the program's process.
+            set_zone(zone)
+            return write(iter(function(batches)))
+
+        return self.frame.mapInArrow(rdd, schema)
+
+
+def partitions_on_workers(frame: Any) -> int | None:
+    """None for a data frame that is small, or that workers cannot compute. What is wrong with it is for its actions to report."""
+    with contextlib.suppress(PySparkException):
+        if frame.sparkSession.sparkContext._has_cluster and len(set(map(str.lower, frame.columns))) == len(frame.columns):
+            found = PLACEMENT.search(frame.mapInArrow(lambda batches: batches, CHUNKS)._explain_string())
+            if found and found["count"]:
+                return int(found["count"])
+            if found:
+                warn_of_one_host(found["reason"])
+    return None
+
+
+def upload(session: Any, items: Iterator[Any]) -> Any:
+    return session.createDataFrame([(0, batch.column(1)[0].as_py()) for batch in write_chunks(by_partition, items)], CHUNKS)
+
+
+def warn_of_one_host(reason: str) -> None:
+    warnings.warn(f"large work runs on one host, because {reason}", stacklevel=1)

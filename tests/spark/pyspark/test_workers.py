@@ -1,0 +1,310 @@
+"""Large work of a program runs on its workers, and gives the rows that plain Python computes, also when a worker is killed."""
+import collections
+import functools
+import os
+import pathlib
+import statistics
+import subprocess
+import sys
+import tempfile
+import uuid
+
+import pandas as pd
+import processes
+import pyarrow as pa
+import pyarrow.dataset as ds
+import pyarrow.parquet as pq
+import pytest
+from conftest import PROGRAMS
+from pyspark import SparkFiles, TaskContext
+from pyspark.sql import SparkSession
+from pyspark.sql import functions as F
+
+ROWS = [(number, number % 7, f"s{number}") for number in range(6000)]
+TOTALS = {key: sum(row[0] for row in ROWS if row[1] == key) for key in range(7)}
+ONE_HOST = "runs on one host"
+pytestmark = pytest.mark.filterwarnings(f"error:large work {ONE_HOST}")
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("cluster")
+    point = processes.Point(folder / "points", "task-before-close", "kill", times=20, is_armed=False)
+    options = ["--allow-local", folder.parent, "--python", sys.executable]
+    with processes.Cluster(folder, memory="1g", worker_options=options, environment=point.environment, programs=PROGRAMS,
+                           shares_work_dir=False) as started:
+        started.point = point
+        yield started
+
+
+@pytest.fixture
+def settings():
+    return {}
+
+
+@pytest.fixture
+def spark(cluster, tmp_path, monkeypatch, settings):
+    """A program for which each scan is large. A test fails by a warning about one host that it has not read."""
+    monkeypatch.chdir(tmp_path)
+    defaults = {"spark.master": cluster.url, "spark.lake.clusterAbove": "0", "spark.lake.sendKeysInClear": "true"}
+    monkeypatch.setenv("OF_PROGRAM", "here")
+    with open("gateway.log", "w") as log, monkeypatch.context() as patch:
+        patch.setattr(subprocess, "Popen", functools.partial(subprocess.Popen, stderr=log))
+        session = SparkSession.builder.config(map={**defaults, **settings}).getOrCreate()
+    with session, open("gateway.log") as session.log:
+        session.conf.set("spark.lake.engine.size_factor", 10_000)
+        yield session
+        assert ONE_HOST not in session.log.read()
+    assert not list(tmp_path.rglob("_temporary*"))
+
+
+@pytest.fixture
+def orders(spark, tmp_path):
+    (tmp_path / "orders").mkdir()
+    for part in range(4):
+        pq.write_table(pa.table(list(zip(*ROWS[part * 1500:][:1500])), names=["id", "k", "s"]), tmp_path / f"orders/{part}.parquet")
+        os.utime(tmp_path / f"orders/{part}.parquet", (1e9 + part, 1e9 + part))
+    spark.sql(f"CONVERT TO DELTA parquet.`{tmp_path}/orders`")
+    return spark.read.load("orders", "delta")
+
+
+@pytest.fixture
+def lose_worker(cluster):
+    """After a call, the next worker that has written a task's output is killed before it reports that."""
+    before = [worker for worker in cluster.workers if worker.process.poll() is None]
+    yield cluster.point.arm
+    cluster.point.disarm()
+    lost = [worker for worker in before if worker.process.poll() is not None]
+    for _ in lost:
+        cluster.start_worker().listening("grpc")
+    cluster.wait_for_workers(2)
+    assert len(lost) == 1
+
+
+def rows(frame):
+    return sorted(map(tuple, frame.collect()))
+
+
+def pids(cluster):
+    return {worker.process.pid for worker in cluster.workers if worker.process.poll() is None}
+
+
+def kill_worker_once(folder, victims):
+    def kill():
+        try:
+            (folder / "killed").mkdir()
+        except FileExistsError:
+            return
+        assert os.getppid() in victims
+        os.kill(os.getppid(), 9)
+        os._exit(1)
+
+    return kill
+
+
+@pytest.mark.parametrize("settings", [{"spark.executorEnv.UNIT": "kg"}])
+def test_functions_have_the_files_and_variables_of_their_program(spark, orders, cluster, tmp_path):
+    context = spark.sparkContext
+    (tmp_path / "shipped_rates.py").write_text("RATE = 3\n")
+    (tmp_path / "shop.txt").write_text("north")
+    context.addPyFile("shipped_rates.py")
+    context.addFile("shop.txt")
+    for name in ("shipped_rates.py", "shop.txt"):
+        (tmp_path / name).unlink()
+    names, seen = context.broadcast({1: "one"}), context.accumulator(0)
+
+    @F.udf("worker int, process int, task int, text string")
+    def describe(number):
+        import shipped_rates
+        seen.add(number)
+        text = f"{shipped_rates.RATE} {os.environ['UNIT']} {open(SparkFiles.get('shop.txt')).read()} {names.value[1]}"
+        return os.getppid(), os.getpid(), TaskContext.get().partitionId(), text
+
+    found = {row[0] for _ in range(2) for row in orders.select(describe("id")).collect()}
+    assert {row.text for row in found} == {"3 kg north one"} and seen.value == 2 * sum(TOTALS.values())
+    assert {row.worker for row in found} == pids(cluster) and len({row.process for row in found}) == 2
+    assert {row.task for row in found} >= {0, 1}
+    with pytest.raises(Exception, match=r"(?s)test_workers.py.*ZeroDivisionError"):
+        orders.select(F.udf(lambda number: 1 / number)("id")).collect()
+
+
+def test_functions_of_groups_get_whole_groups(orders, cluster):
+    def total(key, group):
+        return pd.DataFrame([(key[0], group.id.sum(), os.getppid())])
+
+    found = rows(orders.groupBy("k").applyInPandas(total, "k long, total long, worker int"))
+    assert [row[:2] for row in found] == list(TOTALS.items()) and {row[2] for row in found} == pids(cluster)
+    pairs = orders.where("k < 2").groupBy("k").cogroup(orders.where("id IN (1, 2, 8)").select("k").groupBy("k"))
+    sizes = pairs.applyInPandas(lambda key, left, right: pd.DataFrame([(key[0], len(left), *right.shape)]), "k long, l int, r int, c int")
+    assert rows(sizes) == [(0, 858, 0, 1), (1, 857, 2, 1), (2, 0, 1, 1)]
+
+    def keys(parts):
+        yield pd.DataFrame({"k": sorted({key for part in parts for key in part.k})}, dtype="int64")
+
+    for frame in (orders.repartition(3, "k"), orders.coalesce(1), orders.repartition(3, F.col("k") + 1), orders.repartition("k").cache(),
+                  orders.repartition("k").join(F.broadcast(orders.select("id")), "id")):
+        assert rows(frame.mapInPandas(keys, "k long")) == [(key,) for key in range(7)]
+
+
+def test_a_function_outlives_its_worker_and_counts_once(spark, orders, cluster, tmp_path, lose_worker):
+    kill, seen = kill_worker_once(tmp_path, pids(cluster)), spark.sparkContext.accumulator(0)
+
+    @F.pandas_udf("long")
+    def same(numbers):
+        seen.add(len(numbers))
+        kill()
+        return numbers
+
+    assert dict(rows(orders.select("k", same("id").alias("n")).groupBy("k").sum("n"))) == TOTALS and seen.value == len(ROWS)
+
+
+def test_a_function_whose_module_workers_lack_runs_here_above_their_stages(spark, orders, cluster, tmp_path, monkeypatch):
+    (tmp_path / "only_here.py").write_text("def negate(number):\n    return -number\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    import only_here
+    totals = orders.groupBy("k").agg(F.sum("id").alias("n")).select("k", F.udf(only_here.negate, "long")("n"))
+    for frame in (totals, totals.join(orders.select("k").distinct(), "k")):
+        assert dict(rows(frame)) == {key: -total for key, total in TOTALS.items()}
+    warnings = spark.log.read()
+    assert warnings.count(ONE_HOST) == 1 and "only_here" in warnings and "--py-files" in warnings
+    assert "SUCCEEDED" in [job["status"] for job in cluster.get(f"/api/v1/applications/{spark.sparkContext.applicationId}/jobs")]
+
+
+@pytest.mark.parametrize("settings", [{"spark.executorEnv.TOKEN": "here", "spark.lake.sendKeysInClear": "false"}])
+@pytest.mark.parametrize("name", ["OF_PROGRAM", "TOKEN", "notes.txt"])
+def test_a_function_that_needs_the_variables_or_the_folder_of_its_program_runs_there(spark, orders, tmp_path, name):
+    def use(_):
+        if name == "notes.txt":
+            pathlib.Path(name).touch()
+            return "here"
+        return os.getenv(name, "default")
+
+    assert rows(orders.where("id = 1").select(F.udf(use)("id"))) == [("here",)]
+    assert name in spark.log.read() and (tmp_path / "notes.txt").exists() == (name == "notes.txt")
+
+
+def test_rdds_have_real_partitions_and_shuffles(spark, orders, cluster, tmp_path, lose_worker):
+    sizes = orders.repartition(4).rdd.mapPartitionsWithIndex(lambda index, part: [(index, len(list(part)), os.getppid())]).collect()
+    assert [size[0] for size in sizes] == [0, 1, 2, 3] and min(size[1] for size in sizes) > 1000 and {size[2] for size in sizes} == pids(cluster)
+    pairs, kill = orders.rdd.map(lambda row: (f"k{row.k}", row.id)), kill_worker_once(tmp_path, pids(cluster))
+    totals = pairs.reduceByKey(lambda one, other: one + other, 3)
+    expected = [(f"k{key}", total) for key, total in TOTALS.items()]
+    assert rows(totals.toDF(["k", "total"])) == expected
+    assert totals.join(spark.sparkContext.parallelize([("k1", "x"), ("k9", "y")])).collect() == [("k1", (TOTALS[1], "x"))]
+    numbers = pairs.values().cache()
+    assert (numbers.count(), numbers.max(), numbers.top(2), numbers.reduce(min)) == (6000, 5999, [5999, 5998], 0)
+    assert sorted(totals.map(lambda pair: kill() or pair).collect()) == expected
+    seen = spark.sparkContext.accumulator(0)
+    orders.foreachPartition(lambda part: seen.add(len(list(part))))
+    assert seen.value == len(ROWS)
+
+
+def test_a_cache_keeps_its_rows_and_their_order_without_its_worker(spark, orders, tmp_path, lose_worker):
+    cached = orders.withColumn("at", F.current_timestamp()).withColumn("m", F.create_map("s", "id")).cache()
+    lose_worker()
+    first = cached.collect()
+    assert sorted(row[:3] for row in first) == ROWS and list(tmp_path.rglob("*.arrows"))
+    for file in (tmp_path / "orders").glob("*.parquet"):
+        file.unlink()
+    assert rows(cached.select("id", "at")) == sorted((row.id, row.at) for row in first)
+    drawn = cached.select("id", F.rand(7).alias("r"))
+    assert rows(drawn) == rows(drawn) and rows(drawn.select("r")) == rows(spark.range(0, 6000, 1, 1).select(F.rand(7)))
+
+
+@pytest.mark.parametrize("width", [400, 8000])
+def test_local_rows_join_a_query_on_workers(spark, orders, cluster, width):
+    local = spark.range(6000).select("id", F.rpad(F.col("id").cast("string"), width, "x").alias("wide"), F.current_timestamp()).cache()
+    joined = orders.join(local, "id").agg(F.sum(F.length("wide")), F.udf(lambda _: os.getppid(), "int")(F.max("k"))).first()
+    assert joined[0] == 6000 * width and joined[1] in pids(cluster)
+
+
+@pytest.mark.parametrize("kind", ["parquet", "csv", "json"])
+def test_tasks_write_files_and_infer_their_schema(spark, orders, tmp_path, lose_worker, kind):
+    options = {"header": True} if kind == "csv" else {}
+    lose_worker()
+    orders.repartition(40).write.save("out", kind, **options)
+    assert len(os.listdir(tmp_path / "out")) == 41
+    assert sorted(tuple(row.values()) for row in ds.dataset(tmp_path / "out", format=kind).to_table().to_pylist()) == ROWS
+    assert rows(spark.read.load("out", kind, **options, **{"inferSchema": True for _ in options})) == ROWS
+
+
+def test_writes_of_tasks_keep_modes_partitions_and_order(spark, orders, tmp_path):
+    failing = orders.withColumn("s", F.when(F.col("id") == 5999, F.raise_error("no")).otherwise(F.col("s")))
+    with pytest.raises(Exception, match="no"):
+        failing.write.parquet("out")
+    orders.orderBy(F.desc("id")).write.partitionBy("k").parquet("out")
+    assert pq.read_table(tmp_path / "out/k=3")["id"].to_pylist() == list(range(3, 6000, 7))[::-1]
+    with pytest.raises(Exception, match="no"):
+        failing.write.parquet("out", "overwrite")
+    orders.where("id IN (1, 5993)").write.option("partitionOverwriteMode", "dynamic").parquet("out", "overwrite", "k")
+    assert dict(rows(spark.read.parquet("out").groupBy("k").sum("id"))) == {**TOTALS, 1: 5994}
+    for name, frame, count in (("one", orders.coalesce(1), 6000), ("none", orders.where("length(s) > 9"), 0)):
+        frame.write.parquet(name)
+        assert [pq.read_table(file).shape for file in (tmp_path / name).glob("*.parquet")] == [(count, 3)]
+
+
+def test_tasks_read_and_write_a_database(spark, orders, cluster, lose_worker):
+    with tempfile.TemporaryDirectory() as folder, processes.Postgres(pathlib.Path(folder) / "server") as server:
+        url, account = f"jdbc:postgresql://127.0.0.1:{server.port}/postgres", {"user": "lake", "password": uuid.uuid4().hex}
+        lose_worker()
+        orders.write.jdbc(url, "orders", properties=account)
+        assert server.sql("ANALYZE orders; SELECT count(*), count(DISTINCT id) FROM orders") == "6000|6000"
+        assert rows(spark.read.jdbc(url, "orders", "id", 0, 6000, 3, properties=account)) == ROWS
+        assert ONE_HOST not in spark.log.read()
+        server.sql("CREATE USER clerk; GRANT INSERT ON orders TO clerk")
+        orders.write.jdbc(url, "orders", "append", {"user": "clerk"})
+        assert "no staging table" in spark.log.read() and server.sql("SELECT count(*) FROM orders") == "12000"
+        assert server.sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'") == "orders"
+    assert subprocess.run(["grep", "-rqs", account["password"], cluster.folder]).returncode != 0
+
+
+def test_workers_optimize(spark, orders, tmp_path, lose_worker):
+    lose_worker()
+    assert spark.sql(f"OPTIMIZE delta.`{tmp_path}/orders` ZORDER BY (k, id)").first().metrics.numFilesRemoved == 4
+    assert rows(orders) == ROWS
+
+
+def test_row_ids_and_random_values_are_the_same_in_each_action(spark, orders, lose_worker):
+    drawn = orders.where("k > 0").withColumn("n", F.monotonically_increasing_id()).withColumn("r", F.rand()).withColumn("u", F.expr("uuid()"))
+    parts = [rows(part) for part in orders.randomSplit([0.25, 0.75])]
+    assert sorted(parts[0] + parts[1]) == ROWS and 1300 < len(parts[0]) < 1700
+    assert 0.9 < statistics.stdev(row[0] for row in orders.select(F.randn()).collect()) < 1.1
+    assert "SortExec" not in drawn._explain_string()
+    lose_worker()
+    drawn.write.save("drawn", "delta")
+    written = spark.read.load("drawn", "delta")
+    found = rows(written)
+    assert len(written.inputFiles()) > 1 and found == rows(drawn) and rows(drawn.where("n = 4000")) == [found[4000]]
+    assert [row[3] for row in found] == list(range(len(found))) and 0.47 < statistics.mean(row[4] for row in found) < 0.53
+    assert collections.Counter(uuid.UUID(value).version for value in {row[5] for row in found}) == {4: len(found)}
+    shuffled = orders.groupBy("s").count().withColumn("r", F.rand())
+    assert rows(shuffled) == rows(shuffled)
+
+
+def test_a_stream_with_state_merges_its_batches_on_workers(spark, orders, lose_worker):
+    def merge(batch, _):
+        batch.createOrReplaceTempView("batch")
+        batch.sparkSession.sql("MERGE INTO firsts t USING batch b ON t.id = b.id WHEN NOT MATCHED THEN INSERT *")
+
+    spark.sql("CREATE TABLE firsts (id long, k long, s string) USING delta")
+    lose_worker()
+    firsts = spark.readStream.option("maxFilesPerTrigger", 2).load("orders", "delta").dropDuplicates(["k"])
+    firsts.writeStream.foreachBatch(merge).trigger(availableNow=True).start(checkpointLocation="checkpoint").awaitTermination()
+    found = rows(spark.table("firsts"))
+    assert sorted(row[1] for row in found) == list(range(7)) and set(found) <= set(ROWS[:3000])
+
+
+def test_workers_run_the_writes_of_a_shared_gateway(cluster, tmp_path, shared_warehouse, lose_worker):
+    from pyspark.sql.connect.session import SparkSession as ConnectSession
+
+    with processes.Gateway(tmp_path, shared_warehouse, "--master", cluster.url, "--cluster-above", 0, programs=PROGRAMS) as gateway:
+        session = ConnectSession.builder.remote(f"sc://{gateway.ports['connect']}").create()
+        session.sql("CREATE TABLE a AS SELECT id, id AS n FROM range(10)")
+        lose_worker()
+        for statement in ("CREATE TABLE b AS SELECT * FROM a WHERE id < 3", "INSERT INTO b SELECT * FROM a WHERE id = 9",
+                          "UPDATE b SET n = -1 WHERE id = 1", "DELETE FROM b WHERE id = 2",
+                          "MERGE INTO b USING a ON a.id = b.id WHEN NOT MATCHED AND a.id = 5 THEN INSERT *"):
+            session.sql(statement)
+        assert rows(session.table("b")) == [(0, 0), (1, -1), (5, 5), (9, 9)]
+        session.stop()
+    assert ONE_HOST not in (tmp_path / "gateway.log").read_text()
