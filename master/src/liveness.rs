@@ -136,10 +136,10 @@ impl Fleet {
         attached.map(|(id, entry)| (id.clone(), entry.environment.0.clone(), entry.environment.1.clone())).collect()
     }
 
-    /// Whether there are workers, and each of them has a Python. A task may go to any of them, also to one that is silent now.
+    /// Whether a worker has a Python.
     pub(crate) fn has_python(&self) -> bool {
         let seeing = self.seeing.lock();
-        !seeing.workers.is_empty() && seeing.workers.values().all(|entry| entry.seen.has_python)
+        seeing.workers.values().any(|entry| entry.seen.has_python)
     }
 
     /// Whether there are workers, and each is known to have no Python. A new leader has not seen all of them yet.

@@ -296,10 +296,10 @@ class RDD(Substitute, Generic[T]):
     def mean(self) -> float:
         return self.stats().mean()
 
-    def top(self, num: int, key: Function | None = None) -> list[T]:
+    def top(self, num: int, key: Function | None = None) -> list[Any]:
         return heapq.nlargest(num, self._partials(lambda items: heapq.nlargest(num, items, key=key)), key=key)
 
-    def takeOrdered(self, num: int, key: Function | None = None) -> list[T]:
+    def takeOrdered(self, num: int, key: Function | None = None) -> list[Any]:
         return heapq.nsmallest(num, self._partials(lambda items: heapq.nsmallest(num, items, key=key)), key=key)
 
     def __reduce__(self) -> NoReturn:

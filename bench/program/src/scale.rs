@@ -36,6 +36,7 @@ fn stage_machine(workers: u32, cores: u32, tasks_per_stage: u32) -> anyhow::Resu
         machine.on_event(Duration::ZERO, Event::WorkerJoined { worker, cores, is_draining: false });
     }
     let stages = (1..=STAGES).map(|id| StageDefinition {
+        needs_python: false,
         id: StageId(id),
         inputs: if id == 1 { BTreeSet::new() } else { BTreeSet::from([StageId(id - 1)]) },
         tasks: tasks_per_stage,

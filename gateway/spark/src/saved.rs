@@ -249,7 +249,7 @@ async fn save(
         partitioning = RequestedPartitioning::SortedGroups;
     }
     let mut for_workers = None;
-    if matches!(target, Target::Files(..) | Target::Database(..)) {
+    if !matches!(target, Target::Table(_)) {
         let query =
             translator.subtree(if keeps_order || partitioning == ONE_TASK { rows.plan } else { unsorted }).await?;
         for_workers = Some(Box::new(ExportRows { query, partitioning, text: rows.description.clone() }));

@@ -68,7 +68,10 @@ async fn write_on_workers(client: &Client, target: &Target, rows: ExportRows) ->
             )
             .await?)
         }
-        Target::Table(_) | Target::Topic(_) => Ok(false),
+        Target::Topic(_) => {
+            Ok(apart(move || async move { session.warn_of_topic_write(rows).await.map(|()| false) }).await?)
+        }
+        Target::Table(_) => Ok(false),
     }
 }
 

@@ -28,6 +28,8 @@ pub struct WorkerInfo {
     pub grpc_port: u16,
     /// Where shuffle files and results are fetched.
     pub flight_port: u16,
+    /// Its operator has named a Python.
+    pub has_python: bool,
     /// Cores it offers to tasks.
     pub cores: u32,
     /// It takes no tasks, see [`Scheduler::worker_draining`](crate::Scheduler::worker_draining).
@@ -168,7 +170,10 @@ mod tests {
         let (outbox, _) = mpsc::channel(1);
         let id = "worker-1".parse().unwrap();
         let (host, grpc_port, flight_port) = ("h".to_owned(), 1, 2);
-        Link::new(WorkerInfo { id, host, grpc_port, flight_port, cores: 1, is_draining: false }, outbox)
+        Link::new(
+            WorkerInfo { has_python: false, id, host, grpc_port, flight_port, cores: 1, is_draining: false },
+            outbox,
+        )
     }
 
     fn key(attempt: u64) -> (QueryId, Attempt) {

@@ -106,6 +106,7 @@ impl Planner {
             false => BTreeMap::new(),
         };
         let definitions = stages.iter().map(|stage| StageDefinition {
+            needs_python: calls_python(&stage.plan),
             id: stage.id,
             inputs: stage.inputs.keys().copied().collect::<BTreeSet<StageId>>(),
             tasks: stage.tasks(),

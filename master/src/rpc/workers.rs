@@ -293,6 +293,7 @@ fn registration(register: &v1::Register) -> Result<Registration, Fault> {
 
 fn worker_info(worker: &WorkerId, register: &v1::Register) -> Result<WorkerInfo, Fault> {
     Ok(WorkerInfo {
+        has_python: register.has_python,
         id: worker.clone(),
         host: register.host.clone(),
         grpc_port: port(register.grpc_port)?,

@@ -1,7 +1,6 @@
 """Sessions, contexts and errors behave as those of classic PySpark."""
 import concurrent.futures
 import os
-import pickle
 
 import pandas
 import pytest

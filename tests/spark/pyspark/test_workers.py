@@ -225,7 +225,7 @@ def test_tasks_write_files_and_infer_their_schema(spark, orders, tmp_path, lose_
     orders.repartition(40).write.save("out", kind, **options)
     assert len(os.listdir(tmp_path / "out")) == 41
     assert sorted(tuple(row.values()) for row in ds.dataset(tmp_path / "out", format=kind).to_table().to_pylist()) == ROWS
-    assert rows(spark.read.load("out", kind, **options, **{"inferSchema": True for _ in options})) == ROWS
+    assert rows(spark.read.load("out", kind, **options, inferSchema=bool(options) or None)) == ROWS
 
 
 def test_writes_of_tasks_keep_modes_partitions_and_order(spark, orders, tmp_path):
@@ -292,6 +292,41 @@ def test_a_stream_with_state_merges_its_batches_on_workers(spark, orders, lose_w
     firsts.writeStream.foreachBatch(merge).trigger(availableNow=True).start(checkpointLocation="checkpoint").awaitTermination()
     found = rows(spark.table("firsts"))
     assert sorted(row[1] for row in found) == list(range(7)) and set(found) <= set(ROWS[:3000])
+
+
+def test_tasks_write_the_files_of_a_stream(spark, orders, lose_worker):
+    lose_worker()
+    writer = spark.readStream.option("maxFilesPerTrigger", 2).load("orders", "delta").writeStream.trigger(availableNow=True)
+    writer.start("out", "parquet", partitionBy="k", checkpointLocation="checkpoint").awaitTermination()
+    assert rows(spark.read.parquet("out").select("id", "k", "s")) == ROWS
+
+
+def test_functions_run_only_on_workers_with_python(spark, orders, cluster, monkeypatch):
+    with_python = pids(cluster)
+    monkeypatch.setattr(cluster, "worker_options", cluster.worker_options[:2])
+    plain = cluster.start_worker()
+    try:
+        cluster.wait_for_workers(3)
+        assert set(orders.repartition(9).rdd.map(lambda _: os.getppid()).collect()) == with_python
+    finally:
+        plain.stop()
+
+
+def test_a_token_that_grants_limit_runs_no_function_on_workers(submit, run, tmp_path):
+    program = """
+        import os
+        from pyspark.sql import SparkSession, functions as F
+        print(SparkSession.builder.getOrCreate().read.text("job.py").select(F.udf(lambda _: os.getppid())("value")).first()[0])
+    """
+    with processes.Cluster(tmp_path / "secure", workers=1, memory="1g", master_options=["--security", "required"],
+                           worker_options=["--allow-local", tmp_path, "--python", sys.executable], programs=PROGRAMS) as secure:
+        tokens = functools.partial(run, PROGRAMS / "lake-submit", "token", env={"LAKE_MASTER": secure.url})
+        (tmp_path / "token").write_text(tokens("create", "--role", "submit", "--name", "shop").stdout)
+        words = ["--master", secure.url, "--token-file", "token", "--conf", "spark.lake.clusterAbove=0", program]
+        assert int(submit(*words).stdout) in pids(secure)
+        assert tokens("grant", "write", tmp_path.as_uri(), "--to", "shop").returncode == 0
+        done = submit(*words)
+        assert int(done.stdout) not in pids(secure) and "may run no program" in done.stderr
 
 
 def test_workers_run_the_writes_of_a_shared_gateway(cluster, tmp_path, shared_warehouse, lose_worker):

@@ -40,7 +40,15 @@ pub(super) async fn run(maps: u32) -> anyhow::Result<Value> {
         let (outbound, inbox) = mpsc::channel(WAITING_MESSAGES);
         // Nothing connects to it.
         let (host, grpc_port, flight_port) = ("127.0.0.1".to_owned(), 7078, 7079);
-        let worker = WorkerInfo { id: id.clone(), host, grpc_port, flight_port, cores: 1, is_draining: false };
+        let worker = WorkerInfo {
+            has_python: false,
+            id: id.clone(),
+            host,
+            grpc_port,
+            flight_port,
+            cores: 1,
+            is_draining: false,
+        };
         scheduler.worker_attached(worker, outbound).await;
         workers.spawn(work(scheduler.clone(), id, inbox));
     }

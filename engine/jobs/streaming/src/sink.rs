@@ -5,13 +5,17 @@
 
 use std::sync::Arc;
 
-use datafusion::execution::SendableRecordBatchStream;
+use datafusion::logical_expr::{LogicalPlan, LogicalPlanBuilder, ident};
+use datafusion::prelude::SessionContext;
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_connectors::export::{FolderTarget, Found, add_files, has_delta_table};
+use lake_engine_connectors::export::{FolderTarget, Found, SUCCESS_OPTION, add_files, has_delta_table};
 use lake_engine_files::spark::file_log::{FileLog, SINK_LOG};
 use lake_engine_files::spark::file_url;
 use lake_engine_stores::{Stores, if_there, parse_url};
+use lake_engine_warehouse::Session;
 use lake_proto::ErrorClass;
+use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _};
 use serde_json::json;
 use url::Url;
@@ -60,11 +64,17 @@ impl FileSink {
         Ok(sink)
     }
 
-    /// Adds the rows of a batch, which are ordered by their partitions, unless the folder has them.
+    /// Adds the rows of a batch, unless the folder has them.
     ///
     /// # Errors
     /// Those of the rows and of the store.
-    pub async fn write(&self, batch: u64, rows: SendableRecordBatchStream) -> Result<()> {
+    pub async fn write(
+        &self,
+        batch: u64,
+        session: &Session,
+        context: &SessionContext,
+        plan: LogicalPlan,
+    ) -> Result<()> {
         let log = self.log()?;
         let last = log.last_batch().await?;
         if self.has_other_owner().await? {
@@ -85,8 +95,38 @@ impl FileSink {
                 "action": "add",
             })
         };
-        let files = Box::pin(add_files(&self.stores, &self.target, rows)).await?;
+        let mut files = Vec::new();
+        for path in Box::pin(self.write_files(session, context, plan)).await? {
+            files.push(self.store.head(&path).await?);
+        }
         log.add(batch, &files.iter().map(entry).collect::<Vec<_>>()).await
+    }
+
+    async fn write_files(
+        &self,
+        session: &Session,
+        context: &SessionContext,
+        mut plan: LogicalPlan,
+    ) -> Result<Vec<Path>> {
+        let (mut target, label) = (self.target.clone(), format!("write {}", self.url));
+        target.options.set(SUCCESS_OPTION, "false");
+        if let Some(files) =
+            Box::pin(session.export_planned(context, &plan, &RequestedPartitioning::Any, &target, Found::Keep, &label))
+                .await?
+        {
+            return Ok(files.paths);
+        }
+        let columns = plan.schema().columns();
+        let keys = target
+            .partition_by
+            .iter()
+            .filter_map(|key| columns.iter().find(|column| column.name.eq_ignore_ascii_case(key)));
+        let keys: Vec<_> = keys.map(|column| ident(&column.name).sort(true, true)).collect();
+        if !keys.is_empty() {
+            plan = LogicalPlanBuilder::from(plan).sort(keys)?.build()?;
+        }
+        let rows = Box::pin(session.execute_plan(context, &plan, &label)).await?;
+        Box::pin(add_files(&self.stores, &self.target, rows)).await
     }
 
     async fn has_other_owner(&self) -> Result<bool> {

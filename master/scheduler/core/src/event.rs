@@ -15,6 +15,11 @@ use crate::retry::Spent;
 /// Something that was reported.
 #[derive(Debug, Clone)]
 pub enum Event<O> {
+    /// A worker that is about to join runs no functions in Python.
+    WorkerLacksPython {
+        /// Which one.
+        worker: WorkerId,
+    },
     /// A worker can take tasks. Repeats are ignored.
     WorkerJoined {
         /// Fresh for every life of a worker process.
@@ -295,6 +300,8 @@ pub struct StageDefinition {
     /// A further attempt of a task gives the same rows, in whatever order. Where it may not, what has read an output
     /// that is made again reads it again. Says nothing about the result stage: nobody reads that one.
     pub is_repeatable: bool,
+    /// It goes to a worker without Python only when there is no other, and fails there.
+    pub needs_python: bool,
     /// What it does, for messages: the names of its operators, without anything of the user's.
     pub operators: String,
 }

@@ -115,6 +115,12 @@ impl Round {
         None
     }
 
+    /// `unfit` with the workers that a task would rather avoid, unless none would be left.
+    pub(crate) fn avoid_also(&self, unfit: &BTreeSet<WorkerId>, avoid: &BTreeSet<WorkerId>) -> BTreeSet<WorkerId> {
+        let both = unfit | avoid;
+        if self.slots().by_worker.keys().all(|id| both.contains(id)) { unfit.clone() } else { both }
+    }
+
     /// As [`Self::place`] for what nobody waits for: never on a worker in `avoid`, and nothing is reserved for it.
     pub(crate) fn place_elsewhere(&mut self, cores: u32, avoid: &BTreeSet<WorkerId>) -> Option<WorkerId> {
         let (_, id) = self.freest(cores, |id| !avoid.contains(id)).filter(|(free, _)| *free >= cores)?;

@@ -1,6 +1,6 @@
 //! All queries together: events in, actions out. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::time::Duration;
 
@@ -34,6 +34,7 @@ pub struct Queries<O> {
     bypass: Bypass,
     handovers: Handovers,
     round: Round,
+    without_python: BTreeSet<WorkerId>,
     applications: BTreeMap<AppId, Application>,
     /// The order among equal shares: by application in the order of their first query, then by query.
     pub(crate) queries: BTreeMap<Turn, Query<O>>,
@@ -77,6 +78,7 @@ impl<O> Queries<O> {
             bypass: Bypass::default(),
             handovers: Handovers::default(),
             round: Round::default(),
+            without_python: BTreeSet::new(),
             applications: BTreeMap::new(),
             queries: BTreeMap::new(),
             turns: BTreeMap::new(),
@@ -114,7 +116,11 @@ impl<O> Queries<O> {
             Event::WorkerAnswered { worker } => self.worker_answered(&worker, &mut actions),
             Event::SilenceContinued { query } => self.bypass_silent_workers(&query),
             Event::WorkerHeard { worker } => self.health.heard(self.clock.now, &worker),
-            Event::WorkerLost { worker, cause } => self.worker_lost(&worker, cause, &mut actions),
+            Event::WorkerLost { worker, cause } => {
+                self.without_python.remove(&worker);
+                self.worker_lost(&worker, cause, &mut actions);
+            }
+            Event::WorkerLacksPython { worker } => _ = self.without_python.insert(worker),
             Event::QuerySubmitted(definition) => {
                 self.enlist(definition, &mut actions);
             }

@@ -58,6 +58,7 @@ pub(crate) struct Stage<O> {
     pub(crate) cores: u32,
     /// A further attempt of a task gives the same rows.
     pub(crate) is_repeatable: bool,
+    pub(crate) needs_python: bool,
     /// What it does, for messages.
     pub(crate) operators: String,
     /// What its input derives from: of every task that runs or is done. None when nothing of it was ever launched.
@@ -87,6 +88,7 @@ impl<O> Stage<O> {
             sizing: definition.sizing,
             cores: definition.cores.max(1),
             is_repeatable: definition.is_repeatable,
+            needs_python: definition.needs_python,
             operators: definition.operators,
             lineage: None,
             failed: BTreeSet::new(),

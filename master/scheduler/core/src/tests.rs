@@ -37,6 +37,7 @@ fn app(name: &str) -> AppId {
 
 fn stage(id: u32, inputs: &[u32], tasks: u32) -> StageDefinition {
     StageDefinition {
+        needs_python: false,
         id: StageId(id),
         inputs: inputs.iter().copied().map(StageId).collect(),
         tasks,

@@ -38,6 +38,9 @@ impl Owner {
         }
         tracing::info!(worker_id = %worker.id, host = %worker.host, cores = worker.cores, "worker attached");
         let (id, cores, is_draining) = (worker.id.clone(), worker.cores, worker.is_draining);
+        if !worker.has_python {
+            self.event(Event::WorkerLacksPython { worker: id.clone() });
+        }
         self.links.insert(id.clone(), Link::new(worker, outbox));
         self.event(Event::WorkerJoined { worker: id, cores, is_draining });
     }

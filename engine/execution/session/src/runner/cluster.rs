@@ -142,7 +142,7 @@ impl ClusterRunner {
         }
     }
 
-    /// Whether there are workers, and each of them has a Python.
+    /// Whether a worker has a Python that this driver may use.
     pub const fn has_python(&self) -> bool {
         self.has_python
     }

@@ -22,7 +22,7 @@ use lake_engine_functions::records::cast_strings;
 use lake_engine_stores::{ScratchFolder, Stores, if_there, parse_url};
 use lake_proto::ErrorClass;
 use object_store::path::Path;
-use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
+use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 use serde::{Deserialize, Serialize};
 
 use self::parts::PartFiles;
@@ -187,18 +187,14 @@ impl Destination {
 ///
 /// # Errors
 /// As [`save`].
-pub async fn add_files(stores: &Stores, to: &FolderTarget, rows: SendableRecordBatchStream) -> Result<Vec<ObjectMeta>> {
+pub async fn add_files(stores: &Stores, to: &FolderTarget, rows: SendableRecordBatchStream) -> Result<Vec<Path>> {
     let url = parse_url(&to.url)?;
     let (store, root) = (stores.store(&url)?, Stores::path(&url)?.to_string());
     let mut files = PartFiles::new(stores, store.clone(), to, (url.scheme() == "file").then(|| root.clone()))?;
     Box::pin(write_parts(&mut files, to, &root, rows)).await?;
     files.show().await?;
     lake_proto::point::reached("files-shown");
-    let mut added = Vec::with_capacity(files.paths.len());
-    for path in &files.paths {
-        added.push(store.head(path).await?);
-    }
-    Ok(added)
+    Ok(files.paths.clone())
 }
 
 /// Whether a folder is a Delta table or within one. Where all that is in it goes, a table below it counts, too.

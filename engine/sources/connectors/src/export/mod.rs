@@ -30,7 +30,7 @@ use lake_engine_stores::Stores;
 use lake_job::{Export, ExportFormat, ExportTarget, OnChange, Pipeline, Start};
 
 pub use self::files::note_writer;
-pub use self::folder::tasks::{FolderWrite, save_in_tasks};
+pub use self::folder::tasks::{FolderWrite, WrittenFiles, save_in_tasks};
 pub use self::folder::{
     FILE_NUMBER, FolderTarget, Found, SUCCESS_OPTION, add_files, has_delta_table, partition_folder, save,
 };

@@ -5,16 +5,18 @@
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_expr::expressions::Column;
 use datafusion::physical_expr::{LexOrdering, PhysicalSortExpr};
 use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::sorts::sort::SortExec;
+use datafusion::prelude::SessionContext;
 use futures::future::BoxFuture;
 use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_base::{ErrorCode, Result};
 use lake_engine_connectors::export::{
-    DatabaseTable, FolderTarget, Found, has_delta_table, save_in_tasks, save_table_in_tasks,
+    DatabaseTable, FolderTarget, Found, WrittenFiles, has_delta_table, save_in_tasks, save_table_in_tasks,
 };
 use lake_engine_files::spark::{FileTable, Listing, ReadRequest, open_with};
 use lake_engine_session::planning::estimated_scan_bytes;
@@ -58,14 +60,34 @@ impl Session {
         Box::pin(open_with(request, listing, if self.has_own_workers() { Some(&offload) } else { None })).await
     }
 
+    /// Warns if this process is about to send the rows of a large query to a topic.
+    ///
+    /// # Errors
+    /// What is wrong with the query.
+    pub async fn warn_of_topic_write(&self, rows: ExportRows) -> Result<()> {
+        const REASON: &str = "the program itself sends the records of a topic";
+        let planned = Box::pin(self.planned(&rows.query.into())).await?;
+        if Box::pin(self.placer().place_query(&planned.context, &planned.plan)).await?.has_workers() {
+            self.placer().report(REASON, REASON);
+        }
+        Ok(())
+    }
+
     /// Returns whether workers have written the folder.
     ///
     /// # Errors
     /// Those of the query; as [`save_in_tasks`].
     pub async fn export_files(&self, rows: ExportRows, target: &FolderTarget, found: Found) -> Result<bool> {
         let planned = Box::pin(self.planned(&rows.query.into())).await?;
-        let export = Box::pin(self.export_planned(&planned, &rows.partitioning, target, found, &rows.text));
-        Ok(self.redaction().scope(export).await?.is_some())
+        let export = Box::pin(self.export_planned(
+            &planned.context,
+            &planned.plan,
+            &rows.partitioning,
+            target,
+            found,
+            &rows.text,
+        ));
+        Ok(export.await?.is_some())
     }
 
     /// Returns whether workers have written the table, with at most so many connections. `stores` has the connection.
@@ -98,15 +120,19 @@ impl Session {
         }
     }
 
-    /// The number of rows, if workers have written them.
-    pub(crate) async fn export_planned(
+    /// As [`Self::export_files`] for a planned query.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn export_planned(
         &self,
-        Planned { context, plan, .. }: &Planned,
+        context: &SessionContext,
+        plan: &LogicalPlan,
         partitioning: &RequestedPartitioning,
         target: &FolderTarget,
         found: Found,
         text: &str,
-    ) -> Result<Option<u64>> {
+    ) -> Result<Option<WrittenFiles>> {
         let Some((placement, plan)) = Box::pin(self.placer().plan_for_workers(context, plan, text)).await? else {
             return Ok(None);
         };
@@ -116,8 +142,8 @@ impl Session {
         let (bytes, plan) = (estimated_scan_bytes(&plan), partitioning.apply(plan, placement.cores())?);
         let (plan, offload) = (sort_partitions(plan, &target.partition_by)?, placement.into_offload(text));
         self.warehouse.record_origin(&target.url, text);
-        let count = Box::pin(save_in_tasks(&self.warehouse.stores, target, found, (plan, bytes), &offload)).await?;
-        Ok(count.map(|count| count as u64).inspect(|count| self.warehouse.record_files(&target.url, *count)))
+        let write = Box::pin(save_in_tasks(&self.warehouse.stores, target, found, (plan, bytes), &offload));
+        Ok(self.redaction().scope(write).await?.inspect(|files| self.warehouse.record_files(&target.url, files.rows)))
     }
 }
 

@@ -23,6 +23,7 @@ use lake_engine_session::effects::calls_python;
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_engine_session::row_files::{RowFiles, RowFilesScanExec, RowFilesWrite};
 use lake_engine_session::runner::offload::{Trial, can_travel};
+use lake_engine_session::runner::{local_sources, remote_parts};
 use lake_engine_session::scan_location::{is_database_scan, scan_location};
 use lake_engine_session::security_barrier::has_barrier;
 use lake_engine_tables::catalog::User;
@@ -89,19 +90,29 @@ impl Placer {
         mut self,
         context: &SessionContext,
         query: &LogicalPlan,
-        (here, trial): (&Plan, Option<Trial>),
+        (here, mut trial): (&Plan, Option<Trial>),
         text: &str,
     ) -> Result<Option<SendableRecordBatchStream>> {
         let here = opened(here.clone())?;
         if self.warehouse.policy().is_single_program {
             self.warehouse.program.record_query(text, &here);
-        } else {
-            self.shared_query = Some((context.clone(), here.clone()));
         }
-        if self.warehouse.cluster.get().is_none() {
-            return Ok(None);
+        let Some(cluster) = self.warehouse.cluster.get() else { return Ok(None) };
+        let bytes = self.work_bytes(&here);
+        if self.is_large(bytes) && !self.warehouse.policy().is_single_program {
+            let plan = match &trial {
+                Some(trial) => trial.plan.clone(),
+                None => trial.insert(Box::pin(cluster.trial(context, query)).await?).plan.clone(),
+            };
+            // What leaves nothing to workers has its answer without a call of the masters.
+            let rest = local_sources::without(&plan, &local_sources::find(&plan))?;
+            if !can_travel(&rest, context)? && remote_parts::find(&plan, context).is_empty() {
+                self.report(fallback::OWN_OPERATOR, fallback::OWN_OPERATOR);
+                return Ok(None);
+            }
+            self.shared_query = Some((context.clone(), plan));
         }
-        let placement = Box::pin(self.place(context, self.work_bytes(&here))).await?;
+        let placement = Box::pin(self.place(context, bytes)).await?;
         let plan = match trial.and_then(|trial| trial.plan_for(&placement.context)) {
             _ if !placement.has_workers() => return Ok(None),
             Some(plan) => plan,

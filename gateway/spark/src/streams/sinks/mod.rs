@@ -8,7 +8,7 @@ mod request;
 use std::sync::Arc;
 
 use arrow::datatypes::{Field, Schema, SchemaRef};
-use datafusion::logical_expr::{Expr, LogicalPlanBuilder, ident};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder};
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt as _;
 use futures::future::{Either, select};
@@ -124,7 +124,7 @@ impl Sink {
         output: &Output,
     ) -> Result<Option<u64>, Fault> {
         let columns = &self.columns;
-        let rows = |order: Vec<String>| named_rows(client, handle, output, (columns, order));
+
         Ok(match &mut self.kind {
             Kind::Table(name, write) => {
                 let table = client.session.plan_as_table(output.context.clone(), output.plan.clone())?;
@@ -135,14 +135,18 @@ impl Sink {
                 Box::pin(write_table(client, (name, write), table, columns)).await.map(|()| None)?
             }
             Kind::Files(files) => {
-                Box::pin(files.write(batch, rows(files.target.partition_by.clone()).await?)).await.map(|()| None)?
+                Box::pin(files.write(batch, &client.session, &output.context, named_plan(output, columns)?))
+                    .await
+                    .map(|()| None)?
             }
             Kind::Kafka(options, writer) => {
                 let writer = match writer {
                     Some(writer) => writer,
                     None => writer.insert(Box::new(Box::pin(topics::writer(options)).await?)),
                 };
-                Some(writer.write(rows(Vec::new()).await?).await?)
+                let plan = named_plan(output, columns)?;
+                let rows = Box::pin(client.session.execute_plan(&output.context, &plan, &handle.explanation)).await?;
+                Some(writer.write(rows).await?)
             }
             Kind::Memory(table) => Some(table.write(batch, execute(client, handle, output).await?).await?),
             Kind::Function(_) => {
@@ -230,23 +234,16 @@ async fn execute(client: &Client, handle: &Handle, output: &Output) -> Result<Se
     Box::pin(client.session.execute_plan(&output.context, &output.plan, &handle.explanation)).await
 }
 
-/// The rows under the names of `columns`, ordered by some of these.
-async fn named_rows(
-    client: &Client,
-    handle: &Handle,
-    output: &Output,
-    (columns, order): (&Schema, Vec<String>),
-) -> Result<SendableRecordBatchStream, EngineError> {
-    let names = names(columns);
-    let values =
-        output.plan.schema().columns().into_iter().zip(&names).map(|(column, name)| Expr::Column(column).alias(name));
-    let mut plan = LogicalPlanBuilder::from(output.plan.clone()).project(values)?;
-    let keys = order.iter().filter_map(|key| names.iter().find(|name| name.eq_ignore_ascii_case(key)));
-    let keys: Vec<_> = keys.map(|name| ident(name).sort(true, true)).collect();
-    if !keys.is_empty() {
-        plan = plan.sort(keys)?;
-    }
-    Box::pin(client.session.execute_plan(&output.context, &plan.build()?, &handle.explanation)).await
+/// The rows under the names of `columns`.
+fn named_plan(output: &Output, columns: &Schema) -> Result<LogicalPlan, EngineError> {
+    let values = output
+        .plan
+        .schema()
+        .columns()
+        .into_iter()
+        .zip(names(columns))
+        .map(|(column, name)| Expr::Column(column).alias(name));
+    Ok(LogicalPlanBuilder::from(output.plan.clone()).project(values)?.build()?)
 }
 
 fn names(columns: &Schema) -> Vec<String> {

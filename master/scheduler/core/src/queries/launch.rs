@@ -117,7 +117,9 @@ impl<O> Queries<O> {
                 self.due_at = Some(self.due_at.map_or(not_before, |due| due.min(not_before)));
                 continue;
             }
-            let cores = stage.task_cores(task).min(widest);
+            // The workers with Python may be the smallest.
+            let is_restricted = stage.needs_python && !self.without_python.is_empty();
+            let cores = if is_restricted { 1 } else { stage.task_cores(task).min(widest) };
             if self.ledger.used_by(&query.app).saturating_add(cores) > cap {
                 break;
             }
@@ -129,6 +131,7 @@ impl<O> Queries<O> {
                 return Step::AwaitsSizing;
             }
             let Some(avoid) = stage.avoid(task) else { continue };
+            let avoid = if is_restricted { &round.avoid_also(&self.without_python, avoid) } else { avoid };
             // Where hosts are replaced in turn, the newest goes last. Where the task kills, it has least to lose.
             let preferred = if graph.has_lost_a_worker(id, task) { self.fleet.newest() } else { Vec::new() };
             let placed = round.place_on_first(cores, &preferred, avoid).or_else(|| round.place(cores, avoid));

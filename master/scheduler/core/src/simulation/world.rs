@@ -305,7 +305,16 @@ impl World {
             let id = StageId(u32::try_from(number).unwrap() + 1);
             let is_repeatable = self.random.percent(65);
             let sizing = if self.random.percent(30) { Sizing::Undecided } else { Sizing::PLANNED };
-            stages.push(StageDefinition { id, inputs, tasks, sizing, cores, is_repeatable, operators: String::new() });
+            stages.push(StageDefinition {
+                needs_python: false,
+                id,
+                inputs,
+                tasks,
+                sizing,
+                cores,
+                is_repeatable,
+                operators: String::new(),
+            });
         }
         let definition = QueryDefinition { id: id.clone(), cores_cap: Some(self.caps[&app]), app, stages };
         let submitted = Submitted { definition: definition.clone(), cancelled: false, user_error: false };

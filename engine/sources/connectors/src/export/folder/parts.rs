@@ -154,6 +154,7 @@ impl<'a> PartFiles<'a> {
         for (hidden, shown) in parts.names {
             let shown = shown.replace(&format!("00000-{}", parts.id), &format!("{number:05}-{}", self.id));
             *self.folders.entry(folders_above(&shown).next().unwrap_or_default().to_owned()).or_default() += 1;
+            self.paths.push(object_path(&shown)?);
             self.staged.push((object_path(&hidden)?, object_path(&shown)?));
         }
         Ok(())

@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use lake_engine_base::Result;
 use lake_engine_base::sink::{Offload, Sink, SinkExec};
 use lake_engine_stores::{ScratchFolder, Stores, parse_url};
+use object_store::path::Path;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -24,6 +25,15 @@ pub struct FolderWrite {
     staging: Url,
 }
 
+/// What tasks have added to a folder.
+#[derive(Debug, Default)]
+pub struct WrittenFiles {
+    /// Of all files.
+    pub rows: u64,
+    /// In their store.
+    pub paths: Vec<Path>,
+}
+
 /// As [`super::save`] for a plan that reads so many bytes, each of whose partitions is ordered by `to.partition_by`. With `None` the
 /// workers could not do it, and the folder is as it was.
 ///
@@ -35,8 +45,10 @@ pub async fn save_in_tasks(
     found: Found,
     (rows, bytes): (Arc<dyn ExecutionPlan>, u64),
     offload: Offload<'_>,
-) -> Result<Option<usize>> {
-    let Some(destination) = Destination::open(stores, to, found).await? else { return Ok(Some(0)) };
+) -> Result<Option<WrittenFiles>> {
+    let Some(destination) = Destination::open(stores, to, found).await? else {
+        return Ok(Some(WrittenFiles::default()));
+    };
     if destination.is_file {
         return Ok(None);
     }
@@ -56,7 +68,8 @@ pub async fn save_in_tasks(
                 files.adopt(number, parts)?;
             }
         }
-        destination.commit(files).await.map(|()| Some(count))
+        let written = WrittenFiles { rows: count as u64, paths: files.paths.clone() };
+        destination.commit(files).await.map(|()| Some(written))
     };
     let outcome = Box::pin(write).await;
     staging.remove().await;

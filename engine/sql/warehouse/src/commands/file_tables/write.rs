@@ -53,10 +53,13 @@ pub(crate) async fn write_files(
         count: Some(count),
         keys: write.file_keys.clone(),
     });
-    let count = match Box::pin(session.export_planned(&planned, &partitioning, &target, found, &label)).await? {
-        Some(count) => count,
-        None => Box::pin(write_here(session, planned, &target, found, &label)).await?,
-    };
+    let count =
+        match Box::pin(session.export_planned(&planned.context, &planned.plan, &partitioning, &target, found, &label))
+            .await?
+        {
+            Some(files) => files.rows,
+            None => Box::pin(write_here(session, planned, &target, found, &label)).await?,
+        };
     if is_one_partition && count == 0 {
         return Err(refused("a query without rows cannot replace a partition of plain files: remove its folder"));
     }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 pub(super) const UNAVAILABLE: &str = "the cluster is unavailable";
 pub(super) const NO_PYTHON: &str =
-    "it has a Python function, and a worker has no --python or the user may run no program there";
+    "it has a Python function, and workers have no --python or the user may run no program there";
 pub(super) const LARGE_FUNCTION: &str =
     "a Python function is a key of a shuffle, or too large for a plan with its broadcasts and files";
 pub(super) const NO_PASSWORDS: &str =
