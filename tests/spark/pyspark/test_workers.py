@@ -318,13 +318,17 @@ def test_a_token_that_grants_limit_runs_no_function_on_workers(submit, run, tmp_
         from pyspark.sql import SparkSession, functions as F
         print(SparkSession.builder.getOrCreate().read.text("job.py").select(F.udf(lambda _: os.getppid())("value")).first()[0])
     """
-    with processes.Cluster(tmp_path / "secure", workers=1, memory="1g", master_options=["--security", "required"],
-                           worker_options=["--allow-local", tmp_path, "--python", sys.executable], programs=PROGRAMS) as secure:
+    with processes.Cluster(tmp_path / "secure", workers=0, memory="1g", master_options=["--security", "required"],
+                           worker_options=["--allow-local", tmp_path, "--python", sys.executable, "--token-file", tmp_path / "worker"],
+                           programs=PROGRAMS) as secure:
         tokens = functools.partial(run, PROGRAMS / "lake-submit", "token", env={"LAKE_MASTER": secure.url})
+        (tmp_path / "worker").write_text(tokens("create", "--role", "worker").stdout)
+        secure.start_worker()
+        secure.wait_for_workers(1)
         (tmp_path / "token").write_text(tokens("create", "--role", "submit", "--name", "shop").stdout)
         words = ["--master", secure.url, "--token-file", "token", "--conf", "spark.lake.clusterAbove=0", program]
         assert int(submit(*words).stdout) in pids(secure)
-        assert tokens("grant", "write", tmp_path.as_uri(), "--to", "shop").returncode == 0
+        assert tokens("grant", "write", "s3://lake/shop", "--to", "shop").returncode == 0
         done = submit(*words)
         assert int(done.stdout) not in pids(secure) and "may run no program" in done.stderr
 
