@@ -325,8 +325,8 @@ def test_a_token_that_grants_limit_runs_no_function_on_workers(submit, run, tmp_
         (tmp_path / "worker").write_text(tokens("create", "--role", "worker").stdout)
         secure.start_worker()
         secure.wait_for_workers(1)
-        (tmp_path / "token").write_text(tokens("create", "--role", "submit", "--name", "shop").stdout)
-        words = ["--master", secure.url, "--token-file", "token", "--conf", "spark.lake.clusterAbove=0", program]
+        (tmp_path / "shop.token").write_text(tokens("create", "--role", "submit", "--name", "shop").stdout)
+        words = ["--master", secure.url, "--token-file", "shop.token", "--conf", "spark.lake.clusterAbove=0", program]
         assert int(submit(*words).stdout) in pids(secure)
         assert tokens("grant", "write", "s3://lake/shop", "--to", "shop").returncode == 0
         done = submit(*words)
