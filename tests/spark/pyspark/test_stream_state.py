@@ -68,3 +68,16 @@ def test_a_watermark_evicts_from_a_large_state(spark):
     events = spark.readStream.options(maxFilesPerTrigger=1, startingVersion=0).load("events", "delta").withWatermark("at", "100000 seconds")
     closed = drain(events.groupBy(F.window("at", "1 second")).count().selectExpr("unix_seconds(window.start) - 1", "count"))
     assert sorted(row for _, batch in closed for row in batch) == [(at, 1 + (59_990 <= at < 60_000)) for at in range(60_005)]
+
+
+def test_a_join_finds_all_partners_in_a_large_state(spark):
+    def add(side, start, end):
+        spark.range(start, end).selectExpr("id % 30000 AS key", f"id AS {side}").write.save(side, "delta", "append")
+
+    add("sent", 0, 60_000)
+    add("paid", 0, 1)
+    pairs = spark.readStream.load("sent", "delta").join(spark.readStream.load("paid", "delta"), "key")
+    drain(pairs)
+    add("sent", 60_000, 60_002)
+    add("paid", 1, 2)
+    assert drain(pairs) == [(1, [(0, 60_000, 0), (1, 1, 1), (1, 30_001, 1), (1, 60_001, 1)])]

@@ -39,7 +39,7 @@ impl BatchExecution<'_> {
         let output = match (step.mode, &step.session) {
             (OutputMode::Complete, _) => results(step, all.clone(), &types)?,
             (OutputMode::Update, _) => {
-                let known = Box::pin(self.rows_with_keys(&state, &new, &step.keys)).await?;
+                let known = Box::pin(self.rows_with_keys(&state, &new, [&step.keys, &step.keys])).await?;
                 results(step, in_groups(step, union(known, [new.plan.clone()])?, &new)?, &types)?
             }
             (OutputMode::Append, None) => results(step, expired.clone(), &types)?,

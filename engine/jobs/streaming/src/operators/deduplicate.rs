@@ -31,7 +31,7 @@ impl BatchExecution<'_> {
 
         let shape = self.store(filter(select(rows.clone(), &state_columns)?, lit(false))?).await?;
         let state = self.open_state("dropDuplicates", &shape).await?;
-        let known = Box::pin(self.rows_with_keys(&state, &arrived, &keys)).await?;
+        let known = Box::pin(self.rows_with_keys(&state, &arrived, [&keys, &keys])).await?;
         let known_keys = numbered("__known_", keys.len());
         let unknown = join([rows, rename(known, &known_keys)?], JoinType::LeftAnti, [&keys, &known_keys], None)?;
         let rank = row_number().partition_by(keys.iter().cloned().map(Expr::Column).collect());

@@ -1,7 +1,8 @@
 //! A join of two streams: the state has the rows of each side that may still find a partner, and whether they have. Edge.
 
 use datafusion::common::{Column, JoinType};
-use datafusion::logical_expr::{Expr, LogicalPlan, ident, lit};
+use datafusion::logical_expr::utils::split_conjunction;
+use datafusion::logical_expr::{BinaryExpr, Expr, LogicalPlan, Operator, ident, lit};
 use datafusion::scalar::ScalarValue;
 use lake_engine_base::Result;
 
@@ -41,8 +42,11 @@ impl BatchExecution<'_> {
         let mut output = if step.kind == JoinType::LeftSemi {
             select(on([left.unmatched()?, right.all.clone()], JoinType::LeftSemi)?, &left.columns)?
         } else {
-            let of_new = on([left.new.plan.clone(), right.all.clone()], JoinType::Inner)?;
-            let of_old = on([left.state.plan.clone(), right.new.plan.clone()], JoinType::Inner)?;
+            let (left_keys, right_keys) = equal_columns(&step.condition, &left.columns, &right.columns);
+            let old_left = Box::pin(self.rows_with_keys(&left.state, &right.new, [&left_keys, &right_keys])).await?;
+            let old_right = Box::pin(self.rows_with_keys(&right.state, &left.new, [&right_keys, &left_keys])).await?;
+            let of_new = on([left.new.plan.clone(), union(old_right, [right.new.plan.clone()])?], JoinType::Inner)?;
+            let of_old = on([old_left, right.new.plan.clone()], JoinType::Inner)?;
             union(select(of_new, &both)?, [select(of_old, &both)?])?
         };
         let is_outer = [JoinType::Left, JoinType::Right].map(|kind| step.kind == kind || step.kind == JoinType::Full);
@@ -119,4 +123,15 @@ impl Side {
         };
         self.columns.iter().zip(types.fields()).map(null).collect()
     }
+}
+
+/// The columns of both sides that are equal in each pair.
+fn equal_columns(condition: &Expr, left: &[Column], right: &[Column]) -> (Vec<Column>, Vec<Column>) {
+    let pair = |part: &Expr| {
+        let Expr::BinaryExpr(BinaryExpr { left: one, op: Operator::Eq, right: other }) = part else { return None };
+        let both = [one.try_as_col()?, other.try_as_col()?];
+        let of = |side: &[Column]| both.into_iter().find(|column| side.contains(column)).cloned();
+        of(left).zip(of(right))
+    };
+    split_conjunction(condition).into_iter().filter_map(pair).unzip()
 }

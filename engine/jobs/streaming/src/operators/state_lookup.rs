@@ -8,7 +8,7 @@ use datafusion::datasource::MemTable;
 use datafusion::functions_aggregate::expr_fn::min;
 use datafusion::logical_expr::{Expr, LogicalPlan};
 use futures::TryStreamExt;
-use lake_engine_base::batches::shaped;
+use lake_engine_base::batches::{plain, shaped};
 use lake_engine_base::{Result, memory};
 
 use super::relations::select;
@@ -24,17 +24,22 @@ const MAX_FOUND_BYTES: usize = 64 << 20;
 const BATCH_ROWS: usize = 8192;
 
 impl BatchExecution<'_> {
-    /// Rows of the state, among them all that have the `keys` of a new row.
+    /// Rows of the state, among them all that have the keys of a new row. `keys` are those of the state, and of `new`.
     pub(super) async fn rows_with_keys(
         &self,
         state: &OpenState,
         new: &MaterializedRows,
-        keys: &[Column],
+        keys: [&[Column]; 2],
     ) -> Result<LogicalPlan> {
-        let (schema, mut keys) = (state.plan.schema(), keys.to_vec());
-        keys.retain(|key| {
-            schema.qualified_field_from_column(key).is_ok_and(|(_, field)| is_hashable(field.data_type()))
-        });
+        let schema = state.plan.schema();
+        let type_in = |plan: &LogicalPlan, key: &Column| {
+            plan.schema().qualified_field_from_column(key).ok().map(|(_, field)| plain(field.data_type()))
+        };
+        let is_usable = |(own, other): &(Column, Column)| {
+            type_in(&state.plan, own).is_some_and(|kind| is_hashable(&kind) && Some(kind) == type_in(&new.plan, other))
+        };
+        let (keys, new_keys): (Vec<_>, Vec<_>) =
+            keys[0].iter().cloned().zip(keys[1].iter().cloned()).filter(is_usable).unzip();
         let is_worthwhile = !state.is_small() && new.rows <= MAX_KEYS.min(state.rows / LOOKUP_COST);
         // An index grows by doubling, and the queries need room, too.
         let unindexed: u64 =
@@ -47,7 +52,7 @@ impl BatchExecution<'_> {
             return Ok(state.plan.clone());
         };
         let positions = keys.iter().map(|key| schema.index_of_column(key)).collect::<Result<Vec<_>, _>>()?;
-        let wanted = self.distinct_hashes(select(new.plan.clone(), &keys)?).await?;
+        let wanted = self.distinct_hashes(select(new.plan.clone(), &new_keys)?).await?;
         let (mut batches, mut bytes) = (Vec::new(), 0);
         for (segment, rows) in state.segments() {
             let build = || Box::pin(async { KeyIndex::build(self.execute(rows).await?, &positions, &folder).await });
