@@ -85,6 +85,7 @@ class SparkContext(Substitute):
         self.applicationId = self._settings["spark.app.id"] = self._private_gateway.application_id
         SparkFiles._root = os.path.join(self._private_gateway.folder, "files")
         self._has_cluster = self.master.startswith(("spark://", "lake://"))
+        self._variables = dict(os.environ)
         self._modules: list[str] = []
         self._updates = AccumulatorUpdates(self._private_gateway.folder)
         self.uiWebUrl = self._private_gateway.ui_url

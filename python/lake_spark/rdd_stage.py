@@ -74,6 +74,7 @@ class Stage:
         yield from [()] * (count - given)
 
     def _map(self, write: Function, schema: Any) -> Any:
+        send_new_variables(self.frame.sparkSession)
         function, zone = self.function, os.environ.get("TZ") or settings.host_time_zone()
 
         def rdd(batches: Iterator[Any]) -> Any:
@@ -94,6 +95,14 @@ def partitions_on_workers(frame: Any) -> int | None:
             if found:
                 warn_of_one_host(found["reason"])
     return None
+
+
+def send_new_variables(session: Any) -> None:
+    """The functions of a small RDD see what the program has set since its gateway started, as by `load_dotenv()`."""
+    known = session.sparkContext._variables
+    if new := dict(os.environ.items() - known.items()):
+        session.client.set_all({f"spark.executorEnv.{name}": value for name, value in new.items()})
+        known.update(new)
 
 
 def upload(session: Any, items: Iterator[Any]) -> Any:

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use lake_engine_base::dialect::EvalMode;
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_base::switches::from_spark_settings;
 use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_sql::resolver::builtin_functions;
@@ -91,6 +92,8 @@ pub(super) struct Client {
     pub(super) persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
     /// By their ids.
     pub(super) local_checkpoints: Mutex<BTreeMap<String, LocalCheckpoint>>,
+    /// Those of the data frames that views and checkpoints were made of, by their names in lower case.
+    pub(super) partitionings: Mutex<BTreeMap<String, RequestedPartitioning>>,
     /// What the program has said of its pipeline.
     pipeline: Mutex<Option<Graph>>,
     /// Queries of the program that go on, by the ids of their runs.
@@ -150,6 +153,7 @@ impl Client {
             table_functions: Mutex::default(),
             persisted: Mutex::default(),
             local_checkpoints: Mutex::default(),
+            partitionings: Mutex::default(),
             pipeline: Mutex::default(),
             streams: Mutex::default(),
             queries: Queries::default(),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use lake_engine_base::EngineError;
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_streaming::{Marker, Options};
 use lake_proto::Fault;
 use lake_syntax as ast;
@@ -26,6 +27,8 @@ pub(super) struct Query {
     /// What it reads besides the tables of the warehouse, by the names that it has for them.
     pub(super) lent: Vec<(String, Lendable)>,
     pub(super) observed: Vec<Observed>,
+    /// Which of its rows a program expects in one task.
+    pub(super) partitioning: Option<RequestedPartitioning>,
 }
 
 impl Query {

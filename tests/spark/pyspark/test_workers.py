@@ -139,10 +139,12 @@ def test_functions_of_groups_get_whole_groups(orders, cluster):
     assert rows(sizes) == [(0, 858, 0, 1), (1, 857, 2, 1), (2, 0, 1, 1)]
 
     def keys(parts):
-        yield pd.DataFrame({"k": sorted({key for part in parts for key in part.k})}, dtype="int64")
+        yield pd.DataFrame({"k": pd.concat(parts).k.unique()}, dtype="int64")
 
-    for frame in (orders.repartition(3, "k"), orders.coalesce(1), orders.repartition(3, F.col("k") + 1), orders.repartition("k").cache(),
-                  orders.repartition("k").join(F.broadcast(orders.select("id")), "id")):
+    orders.repartition("k").createTempView("by_key")
+    for frame in (orders.repartition(9, "k"), orders.coalesce(1), orders.repartition(3, F.col("k") + 1), orders.repartition("k").cache(),
+                  orders.repartition("k").join(F.broadcast(orders.select("id")), "id"), orders.sparkSession.table("by_key"),
+                  orders.coalesce(1).localCheckpoint()):
         assert rows(frame.mapInPandas(keys, "k long")) == [(key,) for key in range(7)]
 
 
@@ -171,19 +173,23 @@ def test_a_function_whose_module_workers_lack_runs_here_above_their_stages(spark
 
 
 @pytest.mark.parametrize("settings", [{"spark.executorEnv.TOKEN": "here", "spark.lake.sendKeysInClear": "false"}])
-@pytest.mark.parametrize("name", ["OF_PROGRAM", "TOKEN", "notes.txt"])
+@pytest.mark.parametrize("name", ["OF_PROGRAM", "TOKEN", "notes.txt", "orders"])
 def test_a_function_that_needs_the_variables_or_the_folder_of_its_program_runs_there(spark, orders, tmp_path, name):
     def use(_):
         if name == "notes.txt":
             pathlib.Path(name).touch()
             return "here"
+        if name == "orders":
+            return "here" if os.path.exists(name) else "missing"
         return os.getenv(name, "default")
 
     assert rows(orders.where("id = 1").select(F.udf(use)("id"))) == [("here",)]
     assert name in spark.log.read() and (tmp_path / "notes.txt").exists() == (name == "notes.txt")
 
 
-def test_rdds_have_real_partitions_and_shuffles(spark, orders, cluster, tmp_path, lose_worker):
+def test_rdds_have_real_partitions_and_shuffles(spark, orders, cluster, tmp_path, lose_worker, monkeypatch):
+    monkeypatch.setenv("LATE", "set")
+    assert orders.rdd.map(lambda _: os.getenv("LATE")).first() == "set"
     sizes = orders.repartition(4).rdd.mapPartitionsWithIndex(lambda index, part: [(index, len(list(part)), os.getppid())]).collect()
     assert [size[0] for size in sizes] == [0, 1, 2, 3] and min(size[1] for size in sizes) > 1000 and {size[2] for size in sizes} == pids(cluster)
     pairs, kill = orders.rdd.map(lambda row: (f"k{row.k}", row.id)), kill_worker_once(tmp_path, pids(cluster))

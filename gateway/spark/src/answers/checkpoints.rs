@@ -25,6 +25,7 @@ pub(super) async fn create(client: &Client, operation: &Operation, mut query: Qu
     let _lent = lend(client, &query.lent).await?;
     query.text.insert_str(0, "-- checkpoint\n");
     let columns = client.query_columns(&query).await?;
+    client.partitionings.lock().extend(query.partitioning.clone().map(|found| (relation_id.clone(), found)));
     if fit_delta(columns.fields()) {
         let name = vec![PUBLIC.to_owned(), relation_id.clone()];
         let table = CreateTable { name, is_temporary: true, ..CreateTable::default() };
@@ -44,6 +45,7 @@ pub(super) async fn create(client: &Client, operation: &Operation, mut query: Qu
 pub(super) async fn remove(client: &Client, relation_id: &str) -> Result<(), Fault> {
     let table = table_name(relation_id);
     client.tables().remove(&table);
+    client.partitionings.lock().remove(relation_id);
     if client.local_checkpoints.lock().remove(relation_id).is_some() {
         return Ok(());
     }

@@ -218,13 +218,14 @@ impl<'a> Translator<'a> {
     /// A data frame of the tree as a query.
     pub(crate) async fn finish(&mut self, frame: Translated) -> Result<Query, Fault> {
         let tree = self.subtree(frame.plan).await?;
-        Ok(Query { tree: Some(tree), ..self.statement(frame.description)? })
+        let partitioning = Some(self.requested_partitioning(frame.plan));
+        Ok(Query { tree: Some(tree), partitioning, ..self.statement(frame.description)? })
     }
 
     /// A text with all that was lent for it.
     pub(crate) fn statement(&self, text: String) -> Result<Query, Fault> {
         self.client.check_triggers(&self.triggers)?;
-        Ok(Query { text, tree: None, lent: self.lent.clone(), observed: self.observed.clone() })
+        Ok(Query { text, tree: None, lent: self.lent.clone(), observed: self.observed.clone(), partitioning: None })
     }
 
     /// Gives the tables in the SQL of expressions the names that the engine has.

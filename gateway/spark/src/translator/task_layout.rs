@@ -42,6 +42,16 @@ impl Translator<'_> {
                 (Plan::Frame { .. } | Plan::Filter { .. } | Plan::Alias { .. } | Plan::Generate { .. }, None) => {}
                 // A join with a broadcast keeps the partitions of its other side.
                 (Plan::Join(_), None) => {}
+                (Plan::Table { name, .. }, None) => match name
+                    .last()
+                    .and_then(|name| self.client.partitionings.lock().get(&name.to_lowercase()).cloned())
+                {
+                    Some(RequestedPartitioning::Hash { count, keys }) => {
+                        return self.by_names(keys, at_most(count), &later);
+                    }
+                    Some(RequestedPartitioning::AtMost(count)) => max_count = at_most(Some(count)),
+                    _ => break,
+                },
                 _ => break,
             }
             let Some(NodeId::Plan(input)) = self.tree.children(plan).first().copied() else { break };
@@ -50,21 +60,25 @@ impl Translator<'_> {
         max_count.map_or(RequestedPartitioning::Any, RequestedPartitioning::AtMost)
     }
 
-    /// Keys are found by their names, so none of the `later` steps may give such a name another meaning.
     fn by_keys(&self, keys: &[ExprId], count: Option<usize>, later: &[PlanId]) -> RequestedPartitioning {
         let name = |key: &ExprId| match &self.tree[*key] {
-            Expr::Column { parts, .. } if parts.len() == 1 => {
-                parts.last().filter(|name| !later.iter().any(|step| self.may_define(*step, name))).cloned()
-            }
+            Expr::Column { parts, .. } if parts.len() == 1 => parts.last().cloned(),
             _ => None,
         };
+        keys.iter().map(name).collect::<Option<_>>().map_or(ONE_TASK, |keys| self.by_names(keys, count, later))
+    }
+
+    /// None of the `later` steps may give the name of a key another meaning.
+    fn by_names(&self, keys: Vec<String>, count: Option<usize>, later: &[PlanId]) -> RequestedPartitioning {
         // After most joins Spark has another number, so only keys count.
         if keys.is_empty() && count > Some(1) && later.iter().any(|step| matches!(self.tree[*step], Plan::Join(_))) {
             return RequestedPartitioning::Any;
         }
-        match keys.iter().map(name).collect::<Option<Vec<String>>>() {
-            Some(keys) if count.is_some() || !keys.is_empty() => RequestedPartitioning::Hash { count, keys },
-            _ => ONE_TASK,
+        let is_redefined = keys.iter().any(|key| later.iter().any(|step| self.may_define(*step, key)));
+        if is_redefined || (keys.is_empty() && count.is_none()) {
+            ONE_TASK
+        } else {
+            RequestedPartitioning::Hash { count, keys }
         }
     }
 

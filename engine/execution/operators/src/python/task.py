@@ -17,7 +17,9 @@ from typing import Any, NoReturn
 CREDENTIALS = ("AWS_", "AZURE_", "GOOGLE_", "PG")
 LIBRARIES = ("<frozen", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib")))
 Environment: Any = type(os.environ)
-get_variable = Environment.__getitem__
+get_variable, variable_names = Environment.__getitem__, Environment.__iter__
+LOOKS = {name: getattr(os, name) for name in ("stat", "lstat", "scandir", "listdir")}
+WRAPPERS = (__name__, "os", "collections", "genericpath", "posixpath", "glob", "pathlib")
 # By working directory, the names of the program's files.
 unpacked: dict[str, set[str]] = {}
 pyspark: Any = importlib.import_module("pyspark")
@@ -46,6 +48,12 @@ def take_updates() -> bytes:
     pickled: bytes = cloudpickle.dumps(updates)
     updates.clear()
     return pickled
+
+
+def is_one_of_many() -> bool:
+    """Whether the engine has chosen the partitions, of which some may be empty."""
+    context = pyspark.TaskContext.get()
+    return bool(context.stageId() or context.partitionId())
 
 
 def set_context(stage: int, partition: int, attempt: int, earlier_attempts: int) -> None:
@@ -78,6 +86,7 @@ def install(declared: "dict[str, str | None]", inherited: list[str], archive: by
             for member in files.infolist():
                 os.chmod(files.extract(member, root), 0o700)
             sys.path[:0] = [os.path.join(root, name) for name in ["", *files.comment.decode().splitlines()]]
+    vars(os).update({name: watch_paths(look) for name, look in LOOKS.items()})
     unpacked[root] = set(os.listdir(root))
     # For modules that import it themselves. pyspark-client has none, and Spark's asks a JVM.
     pyspark.SparkFiles = SimpleNamespace(get=lambda name: os.path.join(root, name), getRootDirectory=lambda: root)
@@ -89,13 +98,36 @@ def watch_variables(for_all: set[str], for_own_code: set[str]) -> None:
         try:
             return get_variable(environment, name)
         except KeyError:
-            callers = (frame.f_code.co_filename for frame, _ in traceback.walk_stack(sys._getframe(1))
-                       if frame.f_globals.get("__name__") not in ("os", "collections.abc"))
-            if name in for_all or (name in for_own_code and not next(callers).startswith(LIBRARIES)):
+            if name in for_all or (name in for_own_code and is_own_call()):
                 raise NeedsProgramHost(f"it reads the variable {name}") from None
             raise
 
-    Environment.__getitem__ = get
+    def names(environment: Any) -> Any:
+        if is_own_call():
+            raise NeedsProgramHost("it reads all variables")
+        return variable_names(environment)
+
+    Environment.__getitem__, Environment.__iter__ = get, names
+
+
+def watch_paths(look: Callable[..., Any]) -> Callable[..., Any]:
+    """`exists()` and `glob()` must not silently miss what is in the program's working directory."""
+    def watched(*arguments: Any, **options: Any) -> Any:
+        try:
+            return look(*arguments, **options)
+        except FileNotFoundError as error:
+            if not os.path.isabs(error.filename) and is_own_call():
+                raise NeedsProgramHost(f"it looks for {error.filename} in the working directory") from None
+            raise
+
+    return watched
+
+
+def is_own_call() -> bool:
+    """Whether the program's code has called the watched function, and not a library."""
+    frames = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
+    callers = (frame for frame in frames if frame.f_globals.get("__name__", "").partition(".")[0] not in WRAPPERS)
+    return not next((frame.f_code.co_filename for frame in callers), "<frozen").startswith(LIBRARIES)
 
 
 def check_host() -> None:

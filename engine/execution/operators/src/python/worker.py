@@ -165,7 +165,9 @@ class Function:
         if self.kind in GROUPS:
             yield from self.frames(self.of_group(keys, group) for keys, group in groups(numbered(batches), self.keys))
         elif self.kind == PANDAS_PARTS:
-            yield from self.frames(self.call(self.frame(pa.Table.from_batches([batch])) for batch in batches))
+            # Many such functions begin with `pd.concat`, which fails without a batch.
+            if (first := list(itertools.islice(batches, 1))) or not task.is_one_of_many():
+                yield from self.frames(self.call(self.frame(pa.Table.from_batches([batch])) for batch in itertools.chain(first, batches)))
         else:
             yield from self.frames(self.call(batches))
 

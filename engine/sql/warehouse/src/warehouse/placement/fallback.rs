@@ -11,7 +11,7 @@ pub(super) const UNAVAILABLE: &str = "the cluster is unavailable";
 pub(super) const NO_PYTHON: &str =
     "it has a Python function, and workers have no --python or the user may run no program there";
 pub(super) const LARGE_FUNCTION: &str =
-    "a Python function is a key of a shuffle, or too large for a plan with its broadcasts and files";
+    "a Python function is the key of a window (make it a column first), or has too large broadcasts and files";
 pub(super) const NO_PASSWORDS: &str =
     "passwords of databases reach workers only over TLS, or with spark.lake.sendKeysInClear=true";
 pub(super) const OWN_OPERATOR: &str = "it has functions or tables that only this process has";
