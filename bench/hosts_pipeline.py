@@ -13,12 +13,13 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/harn
 import pandas as pd
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
+from pyspark.sql.pandas.functions import pandas_udf
 
 from processes import peak_mb, tree_cpu_seconds
 
 
 def pipeline(spark: SparkSession, parquet: str, folder: str) -> None:
-    @F.pandas_udf("long")
+    @pandas_udf("long")  # type: ignore[call-overload, untyped-decorator]
     def cents(price: pd.Series, discount: pd.Series) -> pd.Series:
         return (price * (1 - discount) * 100).round().astype("int64")
 

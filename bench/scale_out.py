@@ -119,7 +119,7 @@ def tenfold(options: argparse.Namespace) -> Samples:
                 files = f"'{options.parquet / table}/*.parquet'"
                 for copy in range(copies):
                     rows = f"SELECT * REPLACE ({key} + {copy * 10**10} AS {key}) FROM {files} WHERE {key} < (SELECT 0.15 * max({key}) FROM {files})"
-                    duckdb.sql(rows).write_parquet(str(parquet / table / f"{copy}.parquet"))
+                    duckdb.execute(f"COPY ({rows}) TO '{parquet / table}/{copy}.parquet'")
             yield from pipeline(options, cluster, parquet, f"program_{name}", 1)
             yield from dbt(options, cluster, parquet, f"dbt_{name}", 1)
 
@@ -130,9 +130,9 @@ def spark_program(options: argparse.Namespace) -> Samples:
     checksum, folder = "SELECT count(*), sum(hash(t)) FROM '{}/1/export/*.parquet' t", options.scratch / "spark-program"
     with hosts(options, 2, share=1) as cluster:
         yield from pipeline(options, cluster, options.parquet, "warm_program", options.runs)
-        ours = duckdb.sql(checksum.format(cluster.folder)).fetchall()
+        ours = duckdb.execute(checksum.format(cluster.folder)).fetchall()
     done = run([options.spark_delta, "-B", HERE / "spark_hosts.py", folder, options.parquet, options.runs + 1], input="{}", stdout=subprocess.PIPE)
-    if ours != duckdb.sql(checksum.format(folder)).fetchall():
+    if ours != duckdb.execute(checksum.format(folder)).fetchall():
         sys.exit("the program has made other rows on Spark")
     yield from (("spark_warm_program_s", value) for value in json.loads(done.stdout.splitlines()[-1])["program"][1:])
 

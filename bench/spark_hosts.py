@@ -46,7 +46,7 @@ def main() -> None:
         os.environ["SPARK_LOCAL_IP"] = os.environ["SPARK_LOCAL_HOSTNAME"] = f"{network.prefix}.1"
         builder = SparkSession.builder.master(url).config("spark.executor.memory", "2g").config("spark.ui.enabled", "false")
         os.environ["PYSPARK_PYTHON"] = sys.executable
-        spark = stack.enter_context(builder.config(map={} if queries else DELTA).getOrCreate())
+        spark = stack.enter_context(builder.config(map={} if queries else {**DELTA}).getOrCreate())
         if not queries:
             from hosts_pipeline import measure
             seconds["program"] = [figures["s"] for figures in measure(spark, str(parquet), str(folder), runs, [])]
