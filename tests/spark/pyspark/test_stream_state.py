@@ -81,3 +81,41 @@ def test_a_join_finds_all_partners_in_a_large_state(spark):
     add("sent", 60_000, 60_002)
     add("paid", 1, 2)
     assert drain(pairs) == [(1, [(0, 60_000, 0), (1, 1, 1), (1, 30_001, 1), (1, 60_001, 1)])]
+
+
+def events(spark, name):
+    return spark.readStream.load(name, "delta").withWatermark("at", "1000 seconds")
+
+
+def add_events(spark, name, keys, seconds):
+    spark.range(*keys).selectExpr("id AS key", f"timestamp_seconds({seconds}) AS at").write.save(name, "delta", "append")
+
+
+@pytest.mark.parametrize("kind", ["left", "full", "semi"])
+def test_an_outer_or_semi_join_rewrites_only_files_whose_rows_get_a_partner(spark, kind):
+    def run(sent, paid, seconds=5000):
+        add_events(spark, "sent", sent, seconds)
+        add_events(spark, "paid", paid, seconds)
+        pairs = events(spark, "sent").join(events(spark, "paid"), ["key", "at"], kind)
+        return sorted(row[0] for _, batch in drain(pairs) for row in batch)
+
+    assert run((0, 60_000), (0, 1)) == [0]
+    large = max(pathlib.Path("checkpoint/lake-state").iterdir(), key=lambda file: file.stat().st_size)
+    assert run((60_000, 60_002), (0, 1)) == ([] if kind == "semi" else [0])
+    assert run((60_002, 60_003), (60_001, 60_004)) == [60_001, 60_002] and large.exists()
+    assert run((0, 0), (1, 3)) == [1, 2]
+    alone = {"left": [*range(3, 60_001)], "full": [*range(3, 60_001), 60_003], "semi": []}
+    assert run((-1, 0), (-2, -1), 9000) == alone[kind]
+
+
+def test_sessions_close_beside_a_large_state_and_leave_its_file(spark):
+    def run(keys, seconds):
+        add_events(spark, "clicks", keys, seconds)
+        sessions = events(spark, "clicks").groupBy("key", F.session_window("at", "600 seconds")).count().drop("session_window")
+        return sorted(row for _, batch in drain(sessions) for row in batch)
+
+    assert run((0, 60_000), 5000) == []
+    [large] = pathlib.Path("checkpoint/lake-state").iterdir()
+    assert run((-1, 1), 4500) == []
+    assert run((-2, -1), 6200) == [(-1, 1)] and large.exists()
+    assert run((-3, -2), 6700) == [(key, 1 + (key == 0)) for key in range(60_000)]

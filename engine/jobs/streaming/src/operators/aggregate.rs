@@ -32,12 +32,12 @@ impl BatchExecution<'_> {
         let state = self.open_state(&format!("groups with {}", step.functions().join(", ")), &new).await?;
         let (all, types) = (union(state.plan.clone(), [new.plan.clone()])?, new.table.schema());
         let (is_expired, updated) = (self.is_expired(ident(EXPIRY), lag_us), new.rows);
-        let mut open = filter(all.clone(), !is_expired.clone())?;
+        let mut closed_sessions = None;
         let expiring =
             if step.expiry.is_some() { self.expiring(&state, &ident(EXPIRY), lag_us).await? } else { state.clone() };
         let expired = filter(union(expiring.plan.clone(), [new.plan.clone()])?, is_expired.clone())?;
         let output = match (step.mode, &step.session) {
-            (OutputMode::Complete, _) => results(step, all.clone(), &types)?,
+            (OutputMode::Complete, _) => results(step, all, &types)?,
             (OutputMode::Update, _) => {
                 let known = Box::pin(self.rows_with_keys(&state, &new, [&step.keys, &step.keys])).await?;
                 results(step, in_groups(step, union(known, [new.plan.clone()])?, &new)?, &types)?
@@ -45,9 +45,16 @@ impl BatchExecution<'_> {
             (OutputMode::Append, None) => results(step, expired.clone(), &types)?,
             (OutputMode::Append, Some((_, session))) => {
                 let end = micros(Expr::Column(session.clone()));
-                let closed = filter(results(step, all.clone(), &types)?, self.is_expired(end.clone(), lag_us))?;
-                let closed = self.store(closed).await?.plan;
-                open = after_sessions(step, all.clone(), closed.clone(), end)?;
+                // A session closes when all its rows have expired, so only the keys of such rows count.
+                let known = if state.is_small() {
+                    state.plan.clone()
+                } else {
+                    let expired = self.store(expired.clone()).await?;
+                    Box::pin(self.rows_with_keys(&state, &expired, [&step.keys, &step.keys])).await?
+                };
+                let sessions = results(step, union(known, [new.plan.clone()])?, &types)?;
+                let closed = self.store(filter(sessions, self.is_expired(end.clone(), lag_us))?).await?.plan;
+                closed_sessions = Some((closed.clone(), end));
                 closed
             }
         };
@@ -58,10 +65,13 @@ impl BatchExecution<'_> {
             (Some(_), Some(_)) => None,
         };
         let (before, compact) = (state.rows + updated, |rows| compact(step, rows, &types));
+        let open = |rows| match closed_sessions.clone() {
+            Some((closed, end)) => after_sessions(step, rows, closed, end),
+            None => Ok(filter(rows, !is_expired.clone())?),
+        };
         let total = match removed {
             Some(0) => self.add_state(state, new, Some(&compact)).await?,
-            Some(_) => Box::pin(self.evict_state(expiring, new.plan, !is_expired, Some(&compact))).await?,
-            None => self.replace_state(state, compact(open)?).await?,
+            _ => Box::pin(self.evict_state(expiring, new.plan, &open, Some(&compact))).await?,
         };
         let removed = removed.unwrap_or(before.saturating_sub(total));
         let name = if step.session.is_some() { "sessionWindowStateStoreSaveExec" } else { "stateStoreSave" };

@@ -41,7 +41,8 @@ impl BatchExecution<'_> {
         let (new, before) = (select(first.plan.clone(), &state_columns)?, state.rows);
         let total = if step.expiry.is_some() && self.eviction_ms > self.late_ms {
             let state = self.expiring(&state, &ident(EXPIRY), lag_us).await?;
-            Box::pin(self.evict_state(state, new, !self.is_expired(ident(EXPIRY), lag_us), None)).await?
+            let is_open = !self.is_expired(ident(EXPIRY), lag_us);
+            Box::pin(self.evict_state(state, new, &|rows| Ok(filter(rows, is_open.clone())?), None)).await?
         } else {
             let new = self.store(new).await?;
             self.add_state(state, new, None).await?

@@ -21,8 +21,7 @@ struct Side {
     has_expiry: bool,
     new: MaterializedRows,
     state: OpenState,
-    /// The old rows and the new ones.
-    all: LogicalPlan,
+
     late: u64,
 }
 
@@ -35,50 +34,42 @@ impl BatchExecution<'_> {
         lag_us: i64,
     ) -> Result<LogicalPlan> {
         let ([left, right], [left_side, right_side]) = (inputs, &step.sides);
-        let left = self.side(step, left, (left_side, "left"), lag_us).await?;
-        let right = self.side(step, right, (right_side, "right"), lag_us).await?;
-        let on = |sides, kind| join(sides, kind, [&[], &[]], Some(step.condition.clone()));
+        let mut left = self.side(step, left, (left_side, "left"), lag_us).await?;
+        let mut right = self.side(step, right, (right_side, "right"), lag_us).await?;
         let both = [left.columns.as_slice(), &right.columns].concat();
-        let mut output = if step.kind == JoinType::LeftSemi {
-            select(on([left.unmatched()?, right.all.clone()], JoinType::LeftSemi)?, &left.columns)?
-        } else {
-            let (left_keys, right_keys) = equal_columns(&step.condition, &left.columns, &right.columns);
-            let old_left = Box::pin(self.rows_with_keys(&left.state, &right.new, [&left_keys, &right_keys])).await?;
-            let old_right = Box::pin(self.rows_with_keys(&right.state, &left.new, [&right_keys, &left_keys])).await?;
-            let of_new = on([left.new.plan.clone(), union(old_right, [right.new.plan.clone()])?], JoinType::Inner)?;
-            let of_old = on([old_left, right.new.plan.clone()], JoinType::Inner)?;
-            union(select(of_new, &both)?, [select(of_old, &both)?])?
+        let (left_keys, right_keys) = equal_columns(&step.condition, &left.columns, &right.columns);
+        let old_left = Box::pin(self.rows_with_keys(&left.state, &right.new, [&left_keys, &right_keys])).await?;
+        let old_right = Box::pin(self.rows_with_keys(&right.state, &left.new, [&right_keys, &left_keys])).await?;
+        let left_partners = union(old_left.clone(), [left.new.plan.clone()])?;
+        let right_partners = union(old_right, [right.new.plan.clone()])?;
+        let (kind, columns, old_left) = match step.kind {
+            JoinType::LeftSemi => (JoinType::LeftSemi, &left.columns, left.unmatched(old_left)?),
+            _ => (JoinType::Inner, &both, old_left),
         };
+        let of_new = step.plan([left.new.plan.clone(), right_partners.clone()], kind)?;
+        let of_old = step.plan([old_left, right.new.plan.clone()], kind)?;
+        let mut output = union(select(of_new, columns)?, [select(of_old, columns)?])?;
         let is_outer = [JoinType::Left, JoinType::Right].map(|kind| step.kind == kind || step.kind == JoinType::Full);
-        let mut states = Vec::new();
-        for (index, (own, other)) in [(&left, &right), (&right, &left)].into_iter().enumerate() {
-            if !is_outer[index] && (step.kind, index) != (JoinType::LeftSemi, 0) {
-                states.push(None);
-                continue;
-            }
-            let [found, alone] = [JoinType::LeftSemi, JoinType::LeftAnti]
-                .map(|kind| own.unmatched().and_then(|rows| on([rows, other.all.clone()], kind)));
-            let values = own.columns.iter().chain([&own.expiry]).cloned().map(Expr::Column);
-            let found = project(found?, values.chain([named(lit(true), &own.is_matched)]))?;
-            let matched = filter(own.all.clone(), Expr::Column(own.is_matched.clone()))?;
-            let rows = self.store(union(matched, [found, alone?])?).await?.plan;
-            if is_outer[index] {
-                let is_expired = self.is_expired(Expr::Column(own.expiry.clone()), lag_us);
-                let alone = filter(rows.clone(), is_expired.and(!Expr::Column(own.is_matched.clone())))?;
-                output = union(output, [select(extend(alone, other.nulls()?)?, &both)?])?;
-            }
-            states.push(Some(rows));
+        if is_outer[0] || step.kind == JoinType::LeftSemi {
+            Box::pin(self.mark_matches(step, &mut left, &right, &right_partners)).await?;
+        }
+        if is_outer[1] {
+            Box::pin(self.mark_matches(step, &mut right, &left, &left_partners)).await?;
         }
         let mut progress = OperatorProgress { name: "symmetricHashJoin", ..OperatorProgress::default() };
-        for (side, rows) in [left, right].into_iter().zip(states) {
+        let nulls = [right.nulls()?, left.nulls()?];
+        for ((side, nulls), is_outer) in [left, right].into_iter().zip(nulls).zip(is_outer) {
             let (before, updated) = (side.state.rows, side.new.rows);
-            let expiry = Expr::Column(side.expiry);
-            let open = !self.is_expired(expiry.clone(), lag_us);
-            let total = if let Some(rows) = rows {
-                self.replace_state(side.state, filter(rows, open)?).await?
-            } else if side.has_expiry && self.eviction_ms > self.late_ms {
+            let expiry = Expr::Column(side.expiry.clone());
+            let is_expired = self.is_expired(expiry.clone(), lag_us);
+            let total = if is_outer || (side.has_expiry && self.eviction_ms > self.late_ms) {
                 let state = self.expiring(&side.state, &expiry, lag_us).await?;
-                Box::pin(self.evict_state(state, side.new.plan, open, None)).await?
+                if is_outer {
+                    let expired = filter(union(state.plan.clone(), [side.new.plan.clone()])?, is_expired.clone())?;
+                    output = union(output, [select(extend(side.unmatched(expired)?, nulls)?, &both)?])?;
+                }
+                Box::pin(self.evict_state(state, side.new.plan, &|rows| Ok(filter(rows, !is_expired.clone())?), None))
+                    .await?
             } else {
                 self.add_state(side.state, side.new, None).await?
             };
@@ -89,6 +80,30 @@ impl BatchExecution<'_> {
         }
         self.report(progress);
         Ok(output)
+    }
+
+    /// Marks the new rows that have one of `partners`, and rewrites the files in which an old row gets its first partner.
+    async fn mark_matches(
+        &mut self,
+        step: &StreamJoin,
+        own: &mut Side,
+        other: &Side,
+        partners: &LogicalPlan,
+    ) -> Result<()> {
+        own.new = self.store(own.marked(step, own.new.plan.clone(), partners)?).await?;
+        if other.new.rows == 0 {
+            return Ok(());
+        }
+        let (keys, other_keys) = equal_columns(&step.condition, &own.columns, &other.columns);
+        for (number, rows) in self.segments_with_keys(&own.state, &other.new, [&keys, &other_keys]).await? {
+            if self.count(step.plan([own.unmatched(rows)?, other.new.plan.clone()], JoinType::LeftSemi)?).await? > 0 {
+                let segment = own.state.select(vec![number])?;
+                let marked = own.marked(step, segment.plan.clone(), &other.new.plan)?;
+                self.replace_state(segment, marked).await?;
+            }
+        }
+        own.state = self.open_table(own.state.index, &own.new).await?;
+        Ok(())
     }
 
     async fn side(
@@ -104,15 +119,30 @@ impl BatchExecution<'_> {
         let rows = self.store(rows).await?;
         let (new, late) = self.drop_late(rows, side.time.clone(), lag_us).await?;
         let state = self.open_state(&format!("the {name} side of a {} join", step.kind), &new).await?;
-        let all = union(state.plan.clone(), [new.plan.clone()])?;
+
         let [expiry, is_matched] = [expiry, is_matched].map(Column::new_unqualified);
-        Ok(Side { columns, expiry, is_matched, has_expiry: side.expiry.is_some(), new, state, all, late })
+        Ok(Side { columns, expiry, is_matched, has_expiry: side.expiry.is_some(), new, state, late })
+    }
+}
+
+impl StreamJoin {
+    fn plan(&self, sides: [LogicalPlan; 2], kind: JoinType) -> Result<LogicalPlan> {
+        Ok(join(sides, kind, [&[], &[]], Some(self.condition.clone()))?)
     }
 }
 
 impl Side {
-    fn unmatched(&self) -> datafusion::error::Result<LogicalPlan> {
-        filter(self.all.clone(), !ident(&self.is_matched.name))
+    fn unmatched(&self, rows: LogicalPlan) -> Result<LogicalPlan> {
+        Ok(filter(rows, !ident(&self.is_matched.name))?)
+    }
+
+    /// The same rows, of which those with one of `partners` count as matched.
+    fn marked(&self, step: &StreamJoin, rows: LogicalPlan, partners: &LogicalPlan) -> Result<LogicalPlan> {
+        let sides = [self.unmatched(rows.clone())?, partners.clone()];
+        let values = self.columns.iter().chain([&self.expiry]).cloned().map(Expr::Column);
+        let found =
+            project(step.plan(sides.clone(), JoinType::LeftSemi)?, values.chain([named(lit(true), &self.is_matched)]))?;
+        Ok(union(filter(rows, ident(&self.is_matched.name))?, [found, step.plan(sides, JoinType::LeftAnti)?])?)
     }
 
     /// NULL for each column of the input.

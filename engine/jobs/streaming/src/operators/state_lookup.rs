@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use arrow::array::RecordBatch;
 use datafusion::catalog::TableProvider;
 use datafusion::common::Column;
 use datafusion::datasource::MemTable;
@@ -31,6 +32,33 @@ impl BatchExecution<'_> {
         new: &MaterializedRows,
         keys: [&[Column]; 2],
     ) -> Result<LogicalPlan> {
+        match Box::pin(self.look_up(state, new, keys)).await? {
+            Some(found) => scan_batches(state, found.concat()),
+            None => Ok(state.plan.clone()),
+        }
+    }
+
+    /// The same for each segment that may have such rows, with its number.
+    pub(super) async fn segments_with_keys(
+        &self,
+        state: &OpenState,
+        new: &MaterializedRows,
+        keys: [&[Column]; 2],
+    ) -> Result<Vec<(usize, LogicalPlan)>> {
+        let Some(found) = Box::pin(self.look_up(state, new, keys)).await? else {
+            return Ok(state.segments().map(|(_, rows)| rows.clone()).enumerate().collect());
+        };
+        let found = found.into_iter().enumerate().filter(|(_, batches)| !batches.is_empty());
+        found.map(|(number, batches)| Ok((number, scan_batches(state, batches)?))).collect()
+    }
+
+    /// What the index of each segment finds; `None` where it is better to read all rows.
+    async fn look_up(
+        &self,
+        state: &OpenState,
+        new: &MaterializedRows,
+        keys: [&[Column]; 2],
+    ) -> Result<Option<Vec<Vec<RecordBatch>>>> {
         let schema = state.plan.schema();
         let type_in = |plan: &LogicalPlan, key: &Column| {
             plan.schema().qualified_field_from_column(key).ok().map(|(_, field)| plain(field.data_type()))
@@ -49,25 +77,26 @@ impl BatchExecution<'_> {
         let Some(folder) =
             folder.filter(|_| is_worthwhile && fits && !keys.is_empty() && KeyIndex::supports(schema.as_arrow()))
         else {
-            return Ok(state.plan.clone());
+            return Ok(None);
         };
         let positions = keys.iter().map(|key| schema.index_of_column(key)).collect::<Result<Vec<_>, _>>()?;
         let wanted = self.distinct_hashes(select(new.plan.clone(), &new_keys)?).await?;
-        let (mut batches, mut bytes) = (Vec::new(), 0);
+        let (mut segments, mut bytes) = (Vec::new(), 0);
         for (segment, rows) in state.segments() {
             let build = || Box::pin(async { KeyIndex::build(self.execute(rows).await?, &positions, &folder).await });
             let index = segment.index.get_or_try_init(build).await?;
             let found: Vec<&Entry> = index.find(&wanted).collect();
             bytes += found.iter().map(|entry| entry.bytes()).sum::<usize>();
             if bytes > MAX_FOUND_BYTES {
-                return Ok(state.plan.clone());
+                return Ok(None);
             }
+            let mut batches = Vec::new();
             for entries in found.chunks(BATCH_ROWS) {
                 batches.push(shaped(&index.read(entries)?, &state.columns)?);
             }
+            segments.push(batches);
         }
-        let table: Arc<dyn TableProvider> = Arc::new(MemTable::try_new(state.columns.clone(), vec![batches])?);
-        scan(&table, &schema.columns())
+        Ok(Some(segments))
     }
 
     /// The state with only those files selected in which the watermark has passed a row's `expiry`.
@@ -101,4 +130,9 @@ impl BatchExecution<'_> {
         all.dedup();
         Ok(all)
     }
+}
+
+fn scan_batches(state: &OpenState, batches: Vec<RecordBatch>) -> Result<LogicalPlan> {
+    let table: Arc<dyn TableProvider> = Arc::new(MemTable::try_new(state.columns.clone(), vec![batches])?);
+    scan(&table, &state.plan.schema().columns())
 }

@@ -16,13 +16,14 @@ use crate::segments::{Segment, StateTable};
 const AGE_GROUPS: u64 = 32;
 const MAX_REWRITTEN_ROWS: u64 = 50_000;
 
+type Rewrite<'a> = &'a (dyn Fn(LogicalPlan) -> Result<LogicalPlan> + Sync);
 /// Makes the same state in fewer rows.
-pub(super) type Compact<'a> = Option<&'a (dyn Fn(LogicalPlan) -> Result<LogicalPlan> + Sync)>;
+pub(super) type Compact<'a> = Option<Rewrite<'a>>;
 
 /// A table of state as the batch has found it.
 #[derive(Clone)]
 pub(super) struct OpenState {
-    index: usize,
+    pub(super) index: usize,
     table: StateTable,
     /// One for each segment.
     scans: Vec<LogicalPlan>,
@@ -70,7 +71,8 @@ impl BatchExecution<'_> {
         self.open_table(index, new).await
     }
 
-    async fn open_table(&mut self, index: usize, new: &MaterializedRows) -> Result<OpenState> {
+    /// A table as it is now.
+    pub(super) async fn open_table(&mut self, index: usize, new: &MaterializedRows) -> Result<OpenState> {
         let (mut table, columns, names) = (self.table(index)?.clone(), new.table.schema(), new.plan.schema().columns());
         let mut scans = Vec::new();
         for segment in &mut table.segments {
@@ -110,21 +112,21 @@ impl BatchExecution<'_> {
         Ok(state.rows + new.rows)
     }
 
-    /// Keeps those of the selected and the new rows that are `open`, and gives how many there are then.
+    /// Keeps what `open` leaves of the selected and the new rows, and gives how many there are then.
     pub(super) async fn evict_state(
         &mut self,
         mut state: OpenState,
         new: LogicalPlan,
-        open: Expr,
+        open: Rewrite<'_>,
         compact: Compact<'_>,
     ) -> Result<u64> {
-        let keep = |rows: LogicalPlan| compact.unwrap_or(&Ok)(filter(rows, open.clone())?);
+        let keep = |rows: LogicalPlan| compact.unwrap_or(&Ok)(open(rows)?);
         if state.is_small() {
             let all = keep(union(state.plan.clone(), [new])?)?;
             return self.replace_state(state, all).await;
         }
         // Together with the oldest rows, the new ones would be written again by each batch.
-        let new = self.store(filter(new, open.clone())?).await?;
+        let new = self.store(open(new)?).await?;
         if !state.selected.is_empty() {
             let (index, rows) = (state.index, keep(state.plan.clone())?);
             self.replace_state(state, rows).await?;
