@@ -3,7 +3,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use lake_tests::cluster::Cluster;
 use lake_tests::process::{Process, binary};
 use lake_tests::{http, wait_for};
@@ -13,7 +13,7 @@ use crate::client::Dialect;
 
 const WORKERS: usize = 2;
 /// What a gateway logs when it cannot send a plan to workers, and runs the plan itself.
-const FALLBACK: &str = "a large query runs here";
+const FALLBACK: &str = "large work runs on one host, because ";
 
 #[derive(Clone, Copy)]
 pub(crate) enum Mode {
@@ -71,8 +71,11 @@ impl Deployment {
     /// Fails if there is a cluster, and the gateway has answered in its place.
     pub(crate) fn check_workers(&mut self) -> Result<()> {
         let Some(cluster) = &mut self.cluster else { return Ok(()) };
-        let fallbacks = self.gateway.stderr().matches(FALLBACK).count();
-        ensure!(fallbacks == 0, "the gateway could not encode {fallbacks} plans for workers, and has run them itself");
+        let log = self.gateway.stderr();
+        let mut reasons = log.lines().filter_map(|line| Some(line.split_once(FALLBACK)?.1));
+        if let Some(reason) = reasons.find(|reason| !reason.starts_with("one task")) {
+            bail!("the gateway has run a plan itself, because {reason}");
+        }
         let hint = "no query has reached a worker: let one read a column of a table";
         ensure!(is_positive(cluster.masters.http_address(0)?, "lake_master_queries_total")?, hint);
         let workers = (0..WORKERS).map(|worker| cluster.worker_http_address(worker)).collect::<Result<Vec<_>>>()?;
