@@ -71,6 +71,19 @@ class RDD(Substitute, Generic[T]):
             self._cached_stage = Stage(self._planned.chunks().cache())
         return self._cached_stage
 
+    def _stored(self) -> RDD[T]:
+        """The same items, which workers compute once, for a call that reads them twice."""
+        return self.mapPartitions(iter).cache() if self._partition_count > 1 and not self.is_cached else self
+
+    def _numbered(self, numbering: Callable[[list[int]], Function]) -> Stage | None:
+        """Pairs of items and numbers on workers. From the sizes of all partitions, `numbering` makes a function of index and position."""
+        placed = self.mapPartitionsWithIndex(lambda index, items: ((index, *pair) for pair in enumerate(items)))._stored()
+        if not placed._stage():
+            return None
+        sizes = placed.countByKey()
+        number = numbering([sizes[index] for index in range(max([self._partition_count - 1, *sizes]) + 1)])
+        return placed.map(lambda entry: (entry[2], number(*entry[:2])))._stage()
+
     def _partials(self, f: Function) -> Iterable[Any]:
         """What `f` gives for the items of each task. In this process all items are one task."""
         return self.mapPartitions(f).toLocalIterator() if self._stage() else f(self.toLocalIterator())
@@ -160,13 +173,22 @@ class RDD(Substitute, Generic[T]):
     def zipWithIndex(self) -> RDD[tuple[T, int]]:
         def compute() -> Partitions:
             numbers = itertools.count()
-            return (list(zip(partition, numbers)) for partition in self._in_program("zipWithIndex")._partitions())
+            return (list(zip(partition, numbers)) for partition in self._partitions())
 
-        return RDD(self.context, compute, self._partition_count)
+        def numbering(sizes: list[int]) -> Function:
+            offsets = [0, *itertools.accumulate(sizes)]
+            return lambda index, position: offsets[index] + position
+
+        return RDD(self.context, compute, self._partition_count, lambda: self._numbered(numbering))
 
     def zipWithUniqueId(self) -> RDD[tuple[T, int]]:
-        local = self._in_program("zipWithUniqueId")
-        return local.mapPartitionsWithIndex(lambda index, items: zip(items, itertools.count(index, self._partition_count)))
+        def compute() -> Partitions:
+            return (zip(items, itertools.count(index, self._partition_count)) for index, items in enumerate(self._partitions()))
+
+        def numbering(sizes: list[int]) -> Function:
+            return lambda index, position: index + position * len(sizes)
+
+        return RDD(self.context, compute, self._partition_count, lambda: self._numbered(numbering))
 
     def keyBy(self, f: Function) -> RDD[Any]:
         return self.map(lambda item: (f(item), item))

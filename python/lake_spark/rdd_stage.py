@@ -20,7 +20,7 @@ from lake_spark import rdd_tasks, settings
 from lake_spark.rdd_tasks import CHUNKS, by_bucket, by_partition, partition_id, read_chunks, read_rows, set_zone, write_chunks, write_rows
 
 Function = Callable[..., Any]
-PLACEMENT = re.compile(r"== Placement ==\n(workers, partitions=(?P<count>\d+)|one host, because (?P<reason>.*))\s*\Z")
+PLACEMENT = re.compile(r"== Placement ==\n(workers, partitions=(?P<count>\d+).*|one host, because (?P<reason>.*))\s*\Z")
 # The engine hashes the numbers of buckets again, so it takes several for each partition to fill all alike.
 BUCKETS_PER_PARTITION = 32
 

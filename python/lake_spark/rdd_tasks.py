@@ -1,7 +1,9 @@
 """What the tasks of an RDD run. It is pickled by value, so this module imports nothing of the package."""
 from __future__ import annotations
 
+import dataclasses
 import datetime
+import enum
 import importlib.util
 import inspect
 import itertools
@@ -25,6 +27,7 @@ CHUNKS = "number long, items binary"
 CHUNK_BYTES = 1 << 20
 MAX_CHUNK_ITEMS = 1 << 16
 BATCH_ROWS = 1024
+MAX_SHAPES = 10_000
 
 
 def partition_id() -> int:
@@ -49,13 +52,43 @@ def read_rows(schema: StructType, batches: Iterable[Any]) -> Iterator[Any]:
 
 
 def write_rows(schema: StructType, rows: Iterator[Any]) -> Iterator[Any]:
-    convert, verify = conversion().LocalDataToArrowConversion.convert, _make_type_verifier(schema)
+    convert = conversion().LocalDataToArrowConversion.convert
     more = [False] if "use_large_var_types" in inspect.signature(convert).parameters else []
     while part := list(itertools.islice(rows, BATCH_ROWS)):
-        # Arrow would store 2.7 in a column of integers as 2.
-        for row in part:
-            verify(row)
         yield from convert(part, schema, *more).to_batches()
+
+
+def verify_rows(schema: StructType, rows: Iterable[Any]) -> Iterator[Any]:
+    """Arrow would store 2.7 in a column of integers as 2."""
+    verify = _make_type_verifier(schema)
+    for row in rows:
+        verify(row)
+        yield row
+
+
+def distinct_shapes(are_dicts_structs: bool, items: Iterable[Any]) -> list[Any]:
+    """The items that add to what PySpark infers: each has a new type in some place. It stops beyond `MAX_SHAPES`."""
+    def types(path: tuple[Any, ...], value: Any) -> Iterator[Any]:
+        yield path, type(value), isinstance(value, datetime.datetime) and value.tzinfo is None
+        parts: Iterable[tuple[Any, Any]] = ()
+        if isinstance(value, dict):
+            parts = value.items() if are_dicts_structs or not path else (part for pair in value.items() for part in enumerate(pair))
+        elif isinstance(value, list) and path:
+            parts = zip(itertools.repeat(0), value)
+        elif isinstance(value, (tuple, list)):
+            parts = zip(getattr(value, "__fields__", None) or itertools.count(), value)
+        elif dataclasses.is_dataclass(value):
+            parts = ((field.name, getattr(value, field.name)) for field in dataclasses.fields(value))
+        for name, part in parts:
+            yield from types((*path, name), part)
+
+    known: set[Any] = set()
+    examples: list[Any] = []
+    for item in itertools.takewhile(lambda _: len(examples) <= MAX_SHAPES, items):
+        if new := set(types((), item)) - known:
+            known |= new
+            examples.append(item)
+    return examples
 
 
 def read_chunks(batches: Iterable[Any]) -> Iterator[Any]:
@@ -87,6 +120,8 @@ def portable_hash(key: Any) -> int:
     """Equal keys have the same one in each process, which Python's own hash of strings and dates has not. Other classes get 0."""
     if isinstance(key, np.generic):
         key = key.item()
+    if isinstance(key, enum.Enum):
+        return portable_hash(key.value)
     if isinstance(key, frozenset):
         return sum(map(portable_hash, key))
     if isinstance(key, str):

@@ -1,7 +1,7 @@
 """`SparkSession`, its builder and `SQLContext`: a Connect session with the life cycle and attributes of a classic one."""
 from __future__ import annotations
 
-import contextlib
+import functools
 import inspect
 import os
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ from pyspark._globals import _NoValue
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 from pyspark.sql.session import SparkSession as ClassicSession
 from pyspark.sql.session import classproperty
-from pyspark.sql.types import StructType, _make_type_verifier
+from pyspark.sql.types import DataType, StructType
 
 from lake_spark.catalog import Catalog
 from lake_spark.client import Client
@@ -24,11 +24,12 @@ from lake_spark.listeners import StreamingQueryManager
 from lake_spark.names import Names
 from lake_spark.rdd import RDD
 from lake_spark.rdd_stage import warn_of_one_host
+from lake_spark.rdd_tasks import MAX_SHAPES, distinct_shapes, verify_rows
 from lake_spark.reader import DataFrameReader
 from lake_spark.settings import BRANCH, launch_settings
 from lake_spark.views import Views
 
-SAMPLED_ITEMS = 100
+DICT_AS_STRUCT = "spark.sql.pyspark.inferNestedDictAsStruct.enabled"
 ARROW_SETTINGS = ("spark.sql.execution.arrow.pyspark.enabled", "spark.sql.execution.arrow.enabled")
 # A later builder cannot change these, as in Spark.
 STATIC_SETTINGS = ("spark.master", "spark.sql.warehouse.dir", "spark.sql.extensions", "spark.sql.catalogImplementation")
@@ -165,37 +166,35 @@ class SparkSession(ConnectSession):
         return self._open(self._sc)
 
     def createDataFrame(self, data: Any, schema: Any = None, samplingRatio: float | None = None, verifySchema: bool | None = True) -> Any:
-        """Also takes an RDD. Types are inferred from all rows, or on workers from the first ones, whatever `samplingRatio` says."""
+        """Also takes an RDD. Types are inferred from all rows, whatever `samplingRatio` says."""
+        if isinstance(schema, str):
+            schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
         if isinstance(data, RDD):
-            if stage := data._stage():
-                if verifySchema and (columns := self._rdd_schema(data, schema)):
-                    return stage.to_frame(columns)
-                warn_of_one_host("the types of an RDD are not known: give createDataFrame() a StructType, and leave verifySchema on")
+            if isinstance(schema, StructType):
+                if stage := (data.mapPartitions(functools.partial(verify_rows, schema)) if verifySchema else data)._stage():
+                    return stage.to_frame(schema)
+            elif data._stage():
+                data = data._stored()
+                if (frame := self._frame_on_workers(data, schema)) is not None:
+                    return frame
+                warn_of_one_host("the types of an RDD are not known: give createDataFrame() a StructType")
             data = data.collect()
         elif isinstance(data, (Iterator, tuple)):
             data = list(data)
-        if isinstance(schema, str):
-            schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
         if isinstance(data, pandas.DataFrame) and (has_user_type(data) or not self._sends_pandas_by_arrow()):
             schema = schema or [str(name) for name in data.columns]
             data = self._pandas_rows(data, schema)
         if verifySchema and isinstance(data, list) and isinstance(schema, StructType):
-            # Arrow would store 2.7 in a column of integers as 2.
-            verify = _make_type_verifier(schema)
-            for row in data:
-                verify(row)
+            data = list(verify_rows(schema, data))
         return super().createDataFrame(data, schema)
 
-    def _rdd_schema(self, rdd: RDD[Any], schema: Any) -> StructType | None:
-        if isinstance(schema, str):
-            schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
-        if isinstance(schema, StructType):
-            return schema
-        # Later dicts may have further keys.
-        first = rdd.take(SAMPLED_ITEMS)
-        if all(isinstance(item, (tuple, list)) for item in first):
-            with contextlib.suppress(ValueError):
-                return StructType(self.createDataFrame(first, schema).schema.fields)
+    def _frame_on_workers(self, rdd: RDD[Any], schema: Any) -> Any:
+        """Infers the types from one item of each shape. None where these give no schema of rows."""
+        examples = functools.partial(distinct_shapes, self._client.chosen.get(DICT_AS_STRUCT, "").lower() == "true")
+        found = examples(rdd._partials(examples))
+        are_rows = all(isinstance(item, (tuple, list)) or (isinstance(item, dict) and not schema) for item in found)
+        if are_rows and len(found) <= MAX_SHAPES and not isinstance(schema, DataType) and (stage := rdd._stage()):
+            return stage.to_frame(StructType(self.createDataFrame(found, schema).schema.fields))
         return None
 
     def _sends_pandas_by_arrow(self) -> bool:

@@ -3,6 +3,7 @@ import collections
 import functools
 import os
 import pathlib
+import random
 import statistics
 import subprocess
 import sys
@@ -205,6 +206,32 @@ def test_rdds_have_real_partitions_and_shuffles(spark, orders, cluster, tmp_path
     assert seen.value == len(ROWS)
 
 
+def test_the_types_of_an_rdd_are_those_of_all_its_items(spark, orders):
+    calls = spark.sparkContext.accumulator(0)
+    mixed = orders.rdd.map(lambda row: calls.add(1) or (row.id, "late" if row.id == 5999 else 1)).toDF(["id", "v"])
+    assert mixed.dtypes == [("id", "bigint"), ("v", "string")] and rows(mixed.groupBy("v").count()) == [("1", 5999), ("late", 1)]
+    assert calls.value == len(ROWS)
+    sparse = orders.rdd.map(lambda row: {"id": row.id, **({"tags": [0.5]} if row.id == 5999 else {})}).toDF()
+    assert rows(sparse.where("id > 5997")) == [(5998, None), (5999, [0.5])]
+    with pytest.raises(Exception, match="2.7"):
+        orders.rdd.map(lambda _: (2.7,)).toDF("n long").collect()
+
+
+def test_workers_number_the_items_of_an_rdd(orders):
+    numbers = orders.rdd.map(lambda row: row.id)
+    assert [sorted(side) for side in zip(*numbers.zipWithIndex().collect())] == [list(range(6000))] * 2
+    assert len(set(numbers.zipWithUniqueId().values().collect())) == 6000
+    assert orders.orderBy(F.desc("id")).rdd.zipWithIndex().map(lambda pair: pair[0].id + pair[1]).countByValue() == {5999: 6000}
+
+
+def test_a_view_that_is_replaced_loses_its_partitions(spark, orders):
+    orders.coalesce(1).createTempView("v")
+    orders.createTempView("all_orders")
+    assert spark.table("v").rdd.getNumPartitions() == 1
+    spark.sql("CREATE OR REPLACE TEMPORARY VIEW v AS SELECT * FROM all_orders")
+    assert spark.table("v").rdd.getNumPartitions() > 1
+
+
 def test_a_cache_keeps_its_rows_and_their_order_without_its_worker(spark, orders, tmp_path, lose_worker):
     cached = orders.withColumn("at", F.current_timestamp()).withColumn("m", F.create_map("s", "id")).cache()
     lose_worker()
@@ -215,6 +242,7 @@ def test_a_cache_keeps_its_rows_and_their_order_without_its_worker(spark, orders
     assert rows(cached.select("id", "at")) == sorted((row.id, row.at) for row in first)
     drawn = cached.select("id", F.rand(7).alias("r"))
     assert rows(drawn) == rows(drawn) and rows(drawn.select("r")) == rows(spark.range(0, 6000, 1, 1).select(F.rand(7)))
+    assert "one task gets all rows" in spark.log.read()
 
 
 @pytest.mark.parametrize("width", [400, 8000])
@@ -283,8 +311,41 @@ def test_row_ids_and_random_values_are_the_same_in_each_action(spark, orders, lo
     assert len(written.inputFiles()) > 1 and found == rows(drawn) and rows(drawn.where("n = 4000")) == [found[4000]]
     assert [row[3] for row in found] == list(range(len(found))) and 0.47 < statistics.mean(row[4] for row in found) < 0.53
     assert collections.Counter(uuid.UUID(value).version for value in {row[5] for row in found}) == {4: len(found)}
-    shuffled = orders.groupBy("s").count().withColumn("r", F.rand())
-    assert rows(shuffled) == rows(shuffled)
+
+
+@pytest.mark.parametrize("shuffle", [lambda frame: frame.groupBy(F.upper("s").alias("s")).agg(F.collect_list("k")),
+                                     lambda frame: frame.join(frame.select("id"), "id"),
+                                     lambda frame: frame.where("id < 3000").union(frame.where("id < 3000"))], ids=["groups", "join", "union"])
+def test_all_tasks_draw_random_values_after_a_shuffle(spark, orders, lose_worker, shuffle):
+    shuffled = shuffle(orders).withColumn("at", F.current_timestamp()).withColumn("bad", F.expr("cast(s AS int)"))
+    drawn = shuffled.select("s", F.expr("uuid()").alias("u"), F.randn().alias("n"))
+    assert "SortPreservingMergeExec" not in drawn._explain_string()
+    lose_worker()
+    drawn.write.save("drawn", "delta")
+    found = rows(spark.read.load("drawn", "delta"))
+    assert found == rows(drawn) and rows(drawn.select("u")) == sorted({row[1:2] for row in found}) and len(found) == 6000
+    parts = [rows(part.select("s")) for part in shuffled.randomSplit([0.25, 0.75])]
+    assert sorted(parts[0] + parts[1]) == [row[:1] for row in found] and 1300 < len(parts[0]) < 1700
+
+
+def test_the_seed_of_python_fixes_a_split(spark, orders):
+    def split():
+        random.seed(7)
+        return rows(orders.randomSplit([0.5, 0.5])[0])
+
+    try:
+        assert split() == split()
+    finally:
+        random.seed()
+    spark.log.read()
+
+
+def test_a_step_in_one_task_is_reported(spark, orders):
+    ranked = orders.selectExpr("sum(id) OVER (ORDER BY id) AS total")
+    assert "but one task gets all rows" in ranked._explain_string()
+    assert rows(ranked) == rows(ranked) and spark.log.read().count("one task gets all rows") == 1
+    orders.orderBy("s").write.parquet("sorted")
+    assert "one task writes sorted rows" in spark.log.read()
 
 
 def test_a_stream_with_state_merges_its_batches_on_workers(spark, orders, lose_worker):

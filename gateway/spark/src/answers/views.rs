@@ -58,7 +58,6 @@ pub(crate) async fn run_in_engine(client: &Client, mut statement: Statement, len
         }
         StatementKind::Drop(drop) => {
             for name in drop.names.iter().filter_map(|name| view_key(name)) {
-                client.partitionings.lock().remove(&name.to_lowercase());
                 if !client.forget_view(&name) && drop.kind == RelationKind::Table {
                     client.tables().remove(&name.to_lowercase());
                 }
@@ -122,7 +121,7 @@ pub(super) async fn view_of_plan(
     let description = format!("CREATE TEMPORARY VIEW {known} AS {}", query.text);
     client.run_frame(&query, |root| frame_view(name, root, replaces), &description).await?;
     client.add_view(&known, lent);
-    client.partitionings.lock().extend(query.partitioning.clone().map(|found| (view.to_lowercase(), found)));
+    client.partitionings.lock().extend(query.partitioning.clone().map(|found| (known.to_lowercase(), found)));
     if query.is_plain() {
         client.add_source(&known, String::new(), plan);
     }

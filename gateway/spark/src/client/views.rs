@@ -12,6 +12,7 @@ impl Client {
         let view = view.to_lowercase();
         self.sources.lock().retain(|source| source.name != view);
         self.stream_views.lock().remove(&view);
+        self.partitionings.lock().remove(&view);
         self.views.lock().insert(view, lent);
     }
 
@@ -34,8 +35,10 @@ impl Client {
     /// The record of the session loses the view, because its statement has the old name.
     pub(crate) fn rename_view(&self, from: &str, to: &str) {
         let lent = self.views.lock().remove(&from.to_lowercase()).unwrap_or_default();
+        let partitioning = self.partitionings.lock().remove(&from.to_lowercase());
         self.forget_view(from);
         self.add_view(to, lent);
+        self.partitionings.lock().extend(partitioning.map(|found| (to.to_lowercase(), found)));
     }
 
     /// Whether there was this temporary view; its rows are gone now.
@@ -43,6 +46,7 @@ impl Client {
         let view = view.to_lowercase();
         self.sources.lock().retain(|source| source.name != view);
         self.stream_views.lock().remove(&view);
+        self.partitionings.lock().remove(&view);
         self.views.lock().remove(&view).is_some()
     }
 

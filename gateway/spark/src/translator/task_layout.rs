@@ -1,10 +1,12 @@
 //! Which rows a program expects in one task, where workers call its functions or write its files. Pure.
 
 use lake_engine_base::partitioning::RequestedPartitioning;
+use lake_gateway_base::schemas::PUBLIC;
 use lake_syntax::{Expr, ExprId, NodeId, Plan, PlanId, Transform};
 
 use super::Translator;
 use super::partitioning::Scheme;
+use crate::names::view_key;
 
 /// It keeps together whatever a program may rely on.
 pub(crate) const ONE_TASK: RequestedPartitioning = RequestedPartitioning::AtMost(1);
@@ -42,10 +44,7 @@ impl Translator<'_> {
                 (Plan::Frame { .. } | Plan::Filter { .. } | Plan::Alias { .. } | Plan::Generate { .. }, None) => {}
                 // A join with a broadcast keeps the partitions of its other side.
                 (Plan::Join(_), None) => {}
-                (Plan::Table { name, .. }, None) => match name
-                    .last()
-                    .and_then(|name| self.client.partitionings.lock().get(&name.to_lowercase()).cloned())
-                {
+                (Plan::Table { name, .. }, None) => match self.stored_partitioning(name) {
                     Some(RequestedPartitioning::Hash { count, keys }) => {
                         return self.by_names(keys, at_most(count), &later);
                     }
@@ -58,6 +57,15 @@ impl Translator<'_> {
             later.push(std::mem::replace(&mut plan, input));
         }
         max_count.map_or(RequestedPartitioning::Any, RequestedPartitioning::AtMost)
+    }
+
+    /// That of a temporary view or a checkpoint. A table of another schema may have the same name.
+    fn stored_partitioning(&self, name: &[String]) -> Option<RequestedPartitioning> {
+        let key = match name {
+            [schema, view] if schema == PUBLIC || *schema == self.client.schema() => view.clone(),
+            _ => view_key(name)?,
+        };
+        self.client.partitionings.lock().get(&key.to_lowercase()).cloned()
     }
 
     fn by_keys(&self, keys: &[ExprId], count: Option<usize>, later: &[PlanId]) -> RequestedPartitioning {

@@ -12,11 +12,10 @@ use crate::part::Lendable;
 
 /// The upper half of a seed that no program has chosen.
 const MARK: i64 = 0x7a1e_5eed;
-const UNIFORM: &str =
-    "shiftrightunsigned(xxhash64($1, $2, monotonically_increasing_id()), 11) * 1.1102230246251565E-16";
+const UNIFORM: &str = "shiftrightunsigned(xxhash64($1, $2, lake_row_id()), 11) * 1.1102230246251565E-16";
 /// Box and Muller (1958).
 const NORMAL: &str = "coalesce(sqrt(-2 * ln(1 - $1)) * cos(2 * pi() * $2), 0)";
-const DIGITS: &str = "md5(concat($1, CAST(monotonically_increasing_id() AS STRING)))";
+const DIGITS: &str = "md5(concat($1, CAST(lake_row_id() AS STRING)))";
 const UUID: &str = "concat(substr($1, 1, 8), '-', substr($1, 9, 4), '-4', substr($1, 14, 3), '-a', substr($1, 18, 3), '-', substr($1, 21))";
 const DRAW: &str = "_lake_draw";
 

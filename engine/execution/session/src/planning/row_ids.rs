@@ -3,6 +3,7 @@
 //! Files count one after the other. A sort and a union keep the order of their inputs, and a join that of its
 //! left side. The rows of an aggregate have none, so they are sorted by all columns, also by those that this query does not read.
 
+mod buckets;
 pub(super) mod parallel;
 
 use std::sync::Arc;
@@ -29,11 +30,8 @@ use crate::planning::view::{PlannedView, reads_view};
 /// The position of the ids, if the node is the window that the resolver makes of `monotonically_increasing_id()`.
 pub(super) fn row_id_column(node: &LogicalPlan) -> Option<usize> {
     let LogicalPlan::Window(window) = node else { return None };
-    let is_id = |call: &Expr| {
-        matches!(call.clone().unalias(), Expr::WindowFunction(call)
-            if call.fun.name() == "row_number" && call.params.window_frame.end_bound.is_unbounded())
-    };
-    let position = window.window_expr.iter().position(is_id).filter(|_| window_keys(window).is_empty())?;
+
+    let position = window.window_expr.iter().position(is_row_id).filter(|_| window_keys(window).is_empty())?;
     // No projection may name this column: the analyzer takes it away when it resolves `grouping(…)`.
     let has_grouping_id = node.schema().has_column_with_unqualified_name(Aggregate::INTERNAL_GROUPING_ID);
     (!has_grouping_id).then(|| window.input.schema().fields().len() + position)
@@ -47,8 +45,14 @@ pub(super) fn stabilize(extractor: &mut Extractor, window: LogicalPlan, id: usiz
     if window.inputs().pop().map(with_sort_keys).transpose()?.flatten().is_some() {
         return break_ties(extractor, window).map(Transformed::yes);
     }
+    if let Some(numbered) = with_one_call(extractor, &window, id)? {
+        return Ok(Transformed::yes(numbered));
+    }
     if let Some(reused) = reuse_ids(&window)? {
         return Ok(Transformed::yes(reused));
+    }
+    if let Some(numbered) = buckets::number(&extractor.session, &window)? {
+        return Ok(Transformed::yes(numbered));
     }
     as_subplan(extractor, window, id).map(Transformed::yes)
 }
@@ -71,6 +75,25 @@ pub(super) fn seeded_column(node: &LogicalPlan) -> Option<usize> {
 /// Whether the node computes row ids and nothing else.
 pub(super) fn has_only_ids(node: &LogicalPlan) -> bool {
     row_id_column(node).is_some() && node.expressions().len() == 1
+}
+
+fn is_row_id(call: &Expr) -> bool {
+    matches!(call.clone().unalias(), Expr::WindowFunction(call)
+        if call.fun.name() == "row_number" && call.params.window_frame.end_bound.is_unbounded())
+}
+
+/// The columns of the window, if it has several calls, and the ids of one serve for all.
+fn with_one_call(extractor: &mut Extractor, window: &LogicalPlan, id: usize) -> Result<Option<LogicalPlan>> {
+    let LogicalPlan::Window(Window { input, window_expr: calls, schema }) = window else { return Ok(None) };
+    if calls.len() < 2 || !calls.iter().all(is_row_id) {
+        return Ok(None);
+    }
+    let strictest = calls.iter().min_by_key(|call| buckets::allows_gaps(call)).cloned();
+    let single = LogicalPlan::Window(Window::try_new(Vec::from_iter(strictest), input.clone())?);
+    let rows = stabilize(extractor, single, id)?.data;
+    let ids = Expr::from(rows.schema().qualified_field(id));
+    let copies = (0..calls.len()).map(|copy| ids.clone().alias(format!("__copy_{copy}")));
+    renamed(project(input.schema().iter().map(Expr::from).chain(copies).collect(), rows)?, schema).map(Some)
 }
 
 /// The columns of the window, if only projections are between it and the same ids.

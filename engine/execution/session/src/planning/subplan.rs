@@ -42,7 +42,7 @@ use crate::subplan_exec::SubplanExec;
 pub(super) struct Subplan {
     pub(super) kind: SubplanKind,
     session: SessionContext,
-    plan: LogicalPlan,
+    pub(super) plan: LogicalPlan,
     schema: SchemaRef,
     demands: Mutex<Vec<Demand>>,
     reader: OnceLock<Arc<dyn ExecutionPlan>>,

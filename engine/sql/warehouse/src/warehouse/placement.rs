@@ -6,6 +6,7 @@
 
 mod dispatch;
 mod fallback;
+mod single_task;
 
 use std::sync::Arc;
 
@@ -180,7 +181,11 @@ impl Placer {
         let plan = opened(Box::pin(physical_plan(&placement.context, query)).await?)?;
         Ok(Some(match Box::pin(placement.local_reason(&plan)).await? {
             Some(reason) => format!("one host, because {reason}"),
-            None => format!("workers, partitions={}", plan.output_partitioning().partition_count()),
+            None => {
+                let exception =
+                    single_task::query_reason(self, &plan).map(|reason| format!(", but {reason}")).unwrap_or_default();
+                format!("workers, partitions={}{exception}", plan.output_partitioning().partition_count())
+            }
         }))
     }
 
@@ -191,16 +196,19 @@ impl Placer {
         Ok(self.work_bytes(&opened(Box::pin(physical_plan(context, query)).await?)?))
     }
 
-    /// Bytes that a plan is expected to read. Only a shared gateway itself may read the files and databases of its users.
+    /// Bytes that a plan is expected to read.
     fn work_bytes(&self, plan: &Plan) -> u64 {
-        let is_external = || scan_location(plan).is_some() || is_database_scan(plan);
-        if plan.is::<DeltaFilesScanExec>()
-            || plan.is::<RowFilesScanExec>()
-            || (self.warehouse.policy().has_process_rights && is_external())
-        {
-            return estimated_scan_bytes(plan);
-        }
-        plan.children().into_iter().map(|child| self.work_bytes(child)).fold(0, u64::saturating_add)
+        let below = || plan.children().into_iter().map(|child| self.work_bytes(child)).fold(0, u64::saturating_add);
+        self.scan_bytes(plan).unwrap_or_else(below)
+    }
+
+    /// `None` unless workers may run the node as a scan. Only a shared gateway itself may read the files and databases of its users.
+    fn scan_bytes(&self, node: &Plan) -> Option<u64> {
+        let is_external = || scan_location(node).is_some() || is_database_scan(node);
+        let is_scan = node.is::<DeltaFilesScanExec>()
+            || node.is::<RowFilesScanExec>()
+            || (self.warehouse.policy().has_process_rights && is_external());
+        is_scan.then(|| estimated_scan_bytes(node))
     }
 
     fn is_large(&self, bytes: u64) -> bool {

@@ -31,6 +31,11 @@ impl Resolver<'_> {
             // Box and Muller (1958). 0 has no logarithm.
             ("randn", []) => sqrt(lit(-2.0_f64) * ln(lit(1.0_f64) - random())) * cos(lit(TAU) * random()),
             ("uniform", [min, max]) => self.uniform(at, [min.clone(), max.clone()], random())?,
+            // It is unique and the same in each query, but may have gaps and any order.
+            ("lake_row_id", []) => cast(
+                self.window_udf_call(at, "row_number", Vec::new(), WindowSpec::later_rows(), None)?,
+                DataType::Int64,
+            ),
             ("monotonically_increasing_id", []) => {
                 let number = self.window_udf_call(at, "row_number", Vec::new(), WindowSpec::all_rows(), None)?;
                 cast(number, DataType::Int64) - lit(1_i64)

@@ -18,7 +18,7 @@ pub(super) const NILADIC: [&str; 6] =
 
 /// Functions that only the resolver knows, because it replaces their calls.
 const REPLACED: &str = "assert_true bigint binary boolean collate collation curdate current_catalog current_database current_schema \
-    date decimal div double extract float forall ilike int java_method like localtimestamp make_map mod \
+    date decimal div double extract float forall ilike int java_method lake_row_id like localtimestamp make_map mod \
     monotonically_increasing_id randn reflect smallint spark_partition_id string time time_bucket timestamp tinyint \
     try_divide try_mod try_reflect uniform";
 
@@ -33,7 +33,7 @@ const INTERNAL: &str = "add_interval array_sort_by arrays_zip_named cast_interva
     collation_key comparison_key converted decode_charset divide_interval drop_field encode_charset \
     explicit_collation fields_by_name fields_by_position file_row_index filter_numbered fit_blanks floor_to \
     from_ticks get_fields get_item get_json_objects implicit_collation in_days input_file_metadata interval_part \
-    items_by_keys lake_ml_aggregate lake_ml_array lake_ml_number lake_ml_vector like_pattern mode_from_above \
+    items_by_keys lake_ml_aggregate lake_ml_array lake_ml_number lake_ml_vector lake_row_id like_pattern mode_from_above \
     multiply_interval percentile_cont_from_above percentile_disc_from_above poisson_by_seed rand_by_seed \
     randn_by_seed randstr_by_seed shuffle_by_seed split_entries time_floor timestamp_at timestamp_ntz_at \
     timestamp_seconds_exact to_ticks transform_numbered try_add_interval try_cast_interval try_converted \
@@ -106,7 +106,9 @@ pub(crate) fn is_deterministic(session: &SessionState, tree: &Tree, root: NodeId
 fn may_change(session: &SessionState, name: &str, arguments: usize) -> bool {
     match name {
         _ if has_seed(name, arguments) => false,
-        "curdate" | "localtimestamp" | "monotonically_increasing_id" | "rand" | "randn" | "uniform" => true,
+        "curdate" | "lake_row_id" | "localtimestamp" | "monotonically_increasing_id" | "rand" | "randn" | "uniform" => {
+            true
+        }
         "unix_timestamp" => arguments == 0,
         "java_method" | "reflect" | "try_reflect" => arguments == 2,
         _ => {

@@ -35,6 +35,13 @@ impl WindowSpec {
         Self { partition_by: Vec::new(), order_by: Vec::new(), frame: WindowFrame::new(None) }
     }
 
+    /// `OVER (ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING)`.
+    pub(super) fn later_rows() -> Self {
+        let mut window = Self::all_rows();
+        window.frame.start_bound = WindowFrameBound::CurrentRow;
+        window
+    }
+
     /// With a frame that starts at the current row, the key of a random function is the number of the row's partition in Spark.
     pub(super) fn take_partition_id(&mut self) -> Option<Expr> {
         let is_id = self.frame.start_bound == WindowFrameBound::CurrentRow && self.order_by.is_empty();

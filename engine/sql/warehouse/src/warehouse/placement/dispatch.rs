@@ -36,7 +36,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use url::Url;
 
-use super::{Placer, Plan, fallback};
+use super::{Placer, Plan, fallback, single_task};
 
 /// Data files that are looked for at once.
 const PARALLEL_CHECKS: usize = 32;
@@ -174,6 +174,7 @@ impl Placement {
         let Some(rows) = self.placer.recover(workers.run(sent, progress).await, Some(&query.plan))? else {
             return Ok(None);
         };
+        self.report_single_task(single_task::write_reason(&self.placer, &query.plan));
         // A worker may succeed in writing to a disk of its own.
         let warehouse = &self.placer.warehouse;
         if let Some(target) = write_location(&query.plan)
@@ -207,6 +208,7 @@ impl Placement {
         if !uploaded.is_empty() {
             sent.estimated_scan_bytes = estimated_scan_bytes(&sent.plan);
         }
+        self.report_single_task(single_task::query_reason(&self.placer, &query.plan));
         Ok(Some((workers.with_connections(connections), sent)))
     }
 
@@ -237,6 +239,13 @@ impl Placement {
             if workers.sends_secrets() { local_sources::detach_connections(plan, &mut connections)? } else { plan },
             connections,
         ))
+    }
+
+    /// Where each stage has one task, that is no news.
+    fn report_single_task(&self, reason: Option<&str>) {
+        if let Some(reason) = reason.filter(|_| self.cores() > 1) {
+            self.placer.report(reason, reason);
+        }
     }
 
     fn stay<T>(&self, reason: &str) -> Option<T> {
