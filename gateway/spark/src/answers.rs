@@ -22,7 +22,7 @@ use lake_proto::v1::RowChanges;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::command::CommandType;
 use lake_syntax::{
-    AccessStatement, CacheCommand, CreateMode, CreateView, ExplainOptions, Expr, NodeId, Plan, Statement,
+    AccessStatement, CacheCommand, CreateMode, CreateView, ExplainOptions, Expr, NodeId, Plan, Show, Statement,
     StatementKind, quote_name,
 };
 
@@ -31,6 +31,7 @@ use self::views::view_of_plan;
 pub(super) use self::views::{make_again, run_in_engine};
 use super::client::{Client, Lent};
 use super::columns::plain_columns;
+use super::describe::{self, rows, texts};
 use super::lending::{affected, collect, columns_of_query, lend};
 use super::merges::Change;
 use super::observed::{self, Observations};
@@ -40,8 +41,7 @@ use super::plan::{self, Form, Frame, Print, Source, Work};
 use super::problem::unsupported;
 use super::python::{self, Function, Kind};
 use super::rows::Rows;
-use super::shown::{self, rows, texts};
-use super::{catalog, pipelines, writing};
+use super::{catalog, partitions, pipelines, writing};
 use lake_engine_connectors::export::printed::Printed;
 
 /// Rows that are on their way.
@@ -382,7 +382,10 @@ async fn run_single(client: &Client, mut statement: Statement, lent: Vec<Lent>) 
         return Ok(rows);
     }
     match statement.kind.clone() {
-        StatementKind::Show(show) => Box::pin(shown::answer(client, &show, statement)).await,
+        StatementKind::Show(Show::Partitions(table, wanted)) => {
+            Box::pin(partitions::list(client, &table, &wanted)).await
+        }
+        StatementKind::Show(_) => Box::pin(describe::show(client, statement)).await,
         StatementKind::Setting(command) => client.run_setting_command(command),
         StatementKind::Cache(mut command) => {
             if let CacheCommand::Cache { table, query, is_lazy: _ } = &mut command

@@ -17,11 +17,11 @@ use lake_syntax::{CacheCommand, split_name};
 
 use crate::answers::{make_again, run};
 use crate::client::{CachedFrame, Client, FrameKey, PersistedFrame};
+use crate::describe::description;
 use crate::lending::lend;
 use crate::messages::decode;
 use crate::names::{joined, table};
 use crate::plan::number_of;
-use crate::shown::columns;
 use crate::translator::Translator;
 
 /// Persisted data frames of a session. One more takes the place of the oldest.
@@ -197,7 +197,7 @@ impl Client {
     }
 
     async fn existing_table(&self, parts: &[String]) -> Result<TableName, Fault> {
-        Box::pin(columns(self, parts)).await?;
+        Box::pin(description(self, parts)).await?;
         Ok(table(parts, &self.schema()))
     }
 }

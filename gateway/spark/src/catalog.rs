@@ -5,23 +5,24 @@ use std::sync::Arc;
 use arrow::array::{ArrayRef, ListBuilder, StringBuilder};
 use bytes::Bytes;
 use lake_engine_warehouse::EntryKind;
+use lake_engine_warehouse::spark::{ListedTable, column_type, comment, no_schema, schema_location, table_type};
 use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_spark_proto::catalog::CatType;
 use lake_spark_proto::data_type::Kind;
 use lake_spark_proto::{CreateTable, DataType};
 use lake_syntax::{
-    CacheCommand, CreateSchema, DropRelations, DropSchema, Listing, Maintenance, Name, RelationKind, Statement,
+    CacheCommand, CreateSchema, DropRelations, DropSchema, Maintenance, Name, RelationKind, Show, Statement,
     StatementKind, Tree, quote_name, quote_parts,
 };
 
 use super::answers::{run, run_in_engine};
 use super::client::Client;
 use super::delta::maintenance;
+use super::describe::{self, CATALOG, description, entry, flags, list, rows, schemas, show_call, texts};
 use super::messages::decode;
 use super::names::{DEFAULT, GLOBAL, fits, root_schema, unquoted};
-use super::problem::{no_schema, unsupported};
+use super::problem::unsupported;
 use super::rows::Rows;
-use super::shown::{self, CATALOG, Listed, columns, comment, entry, flags, rows, schemas, texts, visible};
 use super::tables::dotted;
 use super::types::{column_definition, create_statement};
 use crate::tables::name_parts;
@@ -48,23 +49,12 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             databases(client, &[if root_schema(&schema).is_empty() { DEFAULT.to_owned() } else { schema }]).await
         }
         CatType::DatabaseExists(asked) => one_flag(was_found(known(client, &asked.db_name).await)?),
-        CatType::ListTables(asked) => {
-            tables(
-                client,
-                &visible(
-                    client,
-                    &Listing { namespace: asked.db_name.as_deref().map(name_parts), pattern: asked.pattern },
-                )
-                .await?,
-            )
-            .await
-        }
+        CatType::ListTables(asked) => tables(client, &list(client, asked.db_name, asked.pattern).await?).await,
         CatType::GetTable(asked) => {
             let parts = named(&asked.table_name, asked.db_name.as_deref());
-            columns(client, &parts).await?;
-            let found = entry(client, &parts).await?;
-            let name = parts.last().cloned().unwrap_or_default();
-            tables(client, &[found.as_ref().map_or_else(|| Listed::temporary(name), Listed::of)]).await
+            let entry = description(client, &parts).await?.entry;
+            let name = entry.as_ref().map(|entry| &entry.name.table).or(parts.last()).cloned().unwrap_or_default();
+            tables(client, &[ListedTable { name, entry }]).await
         }
         CatType::TableExists(asked) => {
             let parts = named(&asked.table_name, asked.db_name.as_deref());
@@ -87,11 +77,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             rows([("name", texts(names().map(Some))), ("description", texts(names().map(|_| None)))])
         }
         CatType::ListViews(asked) => {
-            let mut found = visible(
-                client,
-                &Listing { namespace: asked.db_name.as_deref().map(name_parts), pattern: asked.pattern },
-            )
-            .await?;
+            let mut found = list(client, asked.db_name, asked.pattern).await?;
             found.retain(|table| table.entry.as_ref().is_none_or(|entry| entry.kind == EntryKind::View));
             tables(client, &found).await
         }
@@ -119,10 +105,17 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         }
         CatType::GetTableProperties(asked) => {
             let table = named(&asked.table_name, None);
-            Box::pin(shown::properties(client, &table, None)).await
+            show_call(
+                client,
+                Show::Properties(table, None),
+                &format!("SHOW TBLPROPERTIES {}", dotted(&asked.table_name)),
+            )
+            .await
         }
         CatType::GetCreateTableString(asked) => {
-            Box::pin(shown::definition(client, &named(&asked.table_name, None))).await
+            let table = named(&asked.table_name, None);
+            show_call(client, Show::CreateTable(table), &format!("SHOW CREATE TABLE {}", dotted(&asked.table_name)))
+                .await
         }
         CatType::ListPartitions(asked) => {
             Box::pin(super::partitions::list(client, &named(&asked.table_name, None), &[])).await
@@ -216,7 +209,7 @@ pub(super) fn not_here() -> Fault {
 pub(super) async fn known(client: &Client, called: &str) -> Result<String, Fault> {
     let schema = name_parts(called).pop().unwrap_or_default().to_lowercase();
     let is_known = root_schema(&schema).is_empty() || schemas(client).await?.contains(&schema);
-    if is_known && !schema.is_empty() { Ok(schema) } else { Err(no_schema(called)) }
+    if is_known && !schema.is_empty() { Ok(schema) } else { Err(no_schema(called).into()) }
 }
 
 /// Whether a schema was found. Any other failure says nothing about it.
@@ -310,7 +303,7 @@ fn one_flag(value: bool) -> Result<Rows, Fault> {
 }
 
 async fn databases(client: &Client, names: &[String]) -> Result<Rows, Fault> {
-    let catalog = shown::catalog(client).await?;
+    let catalog = describe::catalog(client).await?;
     let comment = |name: &String| {
         catalog
             .schemas
@@ -323,22 +316,22 @@ async fn databases(client: &Client, names: &[String]) -> Result<Rows, Fault> {
         ("name", texts(names.iter().cloned().map(Some))),
         ("catalog", texts(names.iter().map(|_| Some(CATALOG.to_owned())))),
         ("description", texts(names.iter().map(comment))),
-        ("locationUri", texts(names.iter().map(|name| Some(shown::schema_location(client, &catalog, name))))),
+        ("locationUri", texts(names.iter().map(|name| Some(schema_location(&client.warehouse, &catalog, name))))),
     ])
 }
 
-async fn tables(client: &Client, found: &[Listed]) -> Result<Rows, Fault> {
-    let catalog = shown::catalog(client).await?;
+async fn tables(client: &Client, found: &[ListedTable]) -> Result<Rows, Fault> {
+    let catalog = describe::catalog(client).await?;
     let mut namespaces = ListBuilder::new(StringBuilder::new());
     for table in found {
         if table.entry.is_some() {
-            namespaces.values().append_value(&table.namespace);
+            namespaces.values().append_value(table.namespace());
         }
         namespaces.append(true);
     }
     let namespaces: ArrayRef = Arc::new(namespaces.finish());
-    let kind = |table: &Listed| table.entry.as_ref().map_or("TEMPORARY", |entry| shown::table_type(entry, &catalog));
-    let comment = |table: &Listed| table.entry.as_ref().and_then(|entry| entry.comment.clone());
+    let kind = |table: &ListedTable| table.entry.as_ref().map_or("TEMPORARY", |entry| table_type(entry, &catalog));
+    let comment = |table: &ListedTable| table.entry.as_ref().and_then(|entry| entry.comment.clone());
     rows([
         ("name", texts(found.iter().map(|table| Some(table.name.clone())))),
         ("catalog", texts(found.iter().map(|table| table.entry.as_ref().map(|_| CATALOG.to_owned())))),
@@ -350,13 +343,13 @@ async fn tables(client: &Client, found: &[Listed]) -> Result<Rows, Fault> {
 }
 
 async fn of_columns(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
-    let columns = columns(client, parts).await?;
-    let partitions = shown::partition_columns(client, entry(client, parts).await?.as_ref()).await?;
-    let fields = columns.fields();
+    let table = description(client, parts).await?;
+    let partitions = table.partition_columns();
+    let fields = table.columns.fields();
     rows([
         ("name", texts(fields.iter().map(|field| Some(field.name().clone())))),
         ("description", texts(fields.iter().map(|field| comment(field)))),
-        ("dataType", texts(fields.iter().map(|field| Some(shown::column_type(field, None))))),
+        ("dataType", texts(fields.iter().map(|field| Some(column_type(field, None))))),
         ("nullable", flags(fields.iter().map(|field| field.is_nullable()))),
         ("isPartition", flags(fields.iter().map(|field| partitions.contains(field.name())))),
         ("isBucket", flags(fields.iter().map(|_| false))),
@@ -371,7 +364,7 @@ mod tests {
     #[test]
     fn a_schema_is_missing_only_where_that_was_found_out() {
         assert!(was_found(Ok("gold".to_owned())).unwrap());
-        assert!(!was_found(Err(no_schema("gold"))).unwrap());
+        assert!(!was_found(Err(no_schema("gold").into())).unwrap());
         let fault = Fault::new(ErrorClass::Unavailable, "store", "the store does not answer");
         assert_eq!(was_found(Err(fault)).unwrap_err().code, "store");
     }

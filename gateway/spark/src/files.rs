@@ -17,7 +17,7 @@ use lake_gateway_base::apart::apart;
 use lake_gateway_base::config::Config;
 use lake_proto::places::Right;
 use lake_proto::store_url::Cloud;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_settings::{invalid, listed};
 
 pub(crate) use self::reading::{Listings, Reading};
@@ -275,7 +275,7 @@ mod tests {
             let target =
                 FolderTarget { url, format: Format::Json, options: Options::default(), partition_by: Vec::new() };
             let outcome = files.write(target, found, rows).await;
-            let has_refused = outcome.as_ref().is_err_and(|fault| fault.code == "spark-unsupported");
+            let has_refused = outcome.as_ref().is_err_and(|fault| fault.kind() == ErrorCode::SparkUnsupported);
             assert!(has_refused == is_refused && outcome.is_err() == is_refused, "{folder} {found:?}: {outcome:?}");
             assert!(log.exists(), "{folder} {found:?}");
         }
@@ -309,7 +309,7 @@ mod tests {
             (reading("/a.csv", &[("samplingRatio", "0.5")]), "samplingRatio"),
         ] {
             let fault = Files::default().job_sources(&reading.unwrap(), None).await.unwrap_err();
-            assert!(fault.code == "spark-unsupported" && fault.message.contains(named), "{fault}");
+            assert!(fault.kind() == ErrorCode::SparkUnsupported && fault.message.contains(named), "{fault}");
         }
     }
 

@@ -14,12 +14,12 @@ use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_syntax::{Expr, Literal, Plan, PlanId, Statement, TableVersion, Tree, VersionSpec, split_name};
 
 use crate::client::Client;
+use crate::describe::{CATALOG, entry};
 use crate::iceberg::catalogs::{Catalog, Catalogs, RestOptions};
 use crate::iceberg::options::{self, FORMAT, TimeTravel};
 use crate::iceberg::provider::{IcebergProvider, Source};
 use crate::options::{Direction, check};
 use crate::problem::unsupported;
-use crate::shown::{CATALOG, entry};
 
 /// What a query reads of a table with Iceberg metadata.
 #[derive(Debug, Clone)]

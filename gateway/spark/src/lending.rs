@@ -17,7 +17,7 @@ use crate::client::{Client, Lent};
 use crate::part::{Lendable, Query};
 use crate::rows::Rows;
 use crate::topics;
-use crate::{known, python, shown};
+use crate::{describe, python};
 
 /// Rows of the client and files become tables of its session, for as long as what is returned lives.
 ///
@@ -54,7 +54,7 @@ pub(super) async fn lend(client: &Client, lendable: &[(String, Lendable)]) -> Re
             Lendable::Mapped(mapped) => Box::pin(mapped.table(client)).await?,
             Lendable::Iceberg(read) => Box::pin(read.provider(client)).await?,
             Lendable::Known(asked) => {
-                let Rows { columns, batches } = Box::pin(known::answer(client, &asked)).await?;
+                let Rows { columns, batches } = Box::pin(describe::delta_table(client, &asked)).await?;
                 Arc::new(MemTable::try_new(columns, vec![batches]).map_err(EngineError::from)?)
             }
         };
@@ -95,9 +95,9 @@ pub(super) fn affected(command: &str, changes: RowChanges) -> Result<Rows, Fault
     let count = |rows: u64| -> ArrayRef { Arc::new(Int64Array::from(vec![i64::try_from(rows).unwrap_or(i64::MAX)])) };
     let all = ("num_affected_rows", count(inserted + updated + deleted));
     if command != "MERGE" {
-        return shown::rows([all]);
+        return describe::rows([all]);
     }
-    shown::rows([
+    describe::rows([
         all,
         ("num_updated_rows", count(updated)),
         ("num_deleted_rows", count(deleted)),

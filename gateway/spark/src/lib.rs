@@ -4,9 +4,9 @@
 //! of one execution. `plan` says what a request wants, and `messages` opens the messages within it. `translator` turns data frames
 //! into the tree that the resolver takes, `types` names their types, and `part` is such a query with what it reads. `files` opens
 //! those of `spark.read` and writes those of `df.write`, `databases` has `spark.read.jdbc`. `saved` says where rows are written, and
-//! `writing` writes them. `merges` translates changes of tables, `delta` reads them from the messages of `DeltaTable`, `known` says
-//! what is known of a table, `tables` finds it by its path. `answers` gives the rows of a plan, and `observed` what else is asked
-//! about them. `shown` and `catalog` answer SHOW and `spark.catalog` as Spark
+//! `writing` writes them. `merges` translates changes of tables, `delta` reads them from the messages of `DeltaTable`,
+//! `tables` finds a table by its path. `answers` gives the rows of a plan, and `observed` what else is asked
+//! about them. `describe` and `catalog` answer SHOW and `spark.catalog` as Spark
 //! does, and `analysis` says what a plan would give. `rows` and `columns` are the forms of rows and types, `settings`
 //! the keys that clients ask for, `parcels` rows that are sent ahead, `problem` the exceptions of Spark. `python` runs functions that
 //! programs send along, `pipelines` makes jobs of pipelines, and `streams` runs the streams of a private gateway.
@@ -31,10 +31,10 @@ mod client;
 mod columns;
 mod databases;
 mod delta;
+mod describe;
 mod files;
 mod iceberg;
 mod iceberg_reads;
-mod known;
 mod lending;
 mod merges;
 mod messages;
@@ -59,7 +59,6 @@ mod saved;
 mod service;
 mod sessions;
 pub mod settings;
-mod shown;
 mod stream_limits;
 mod stream_sources;
 mod streams;

@@ -1,13 +1,11 @@
 //! What Spark calls schemas, tables and temporary views. Pure.
 
 pub(super) use lake_engine_warehouse::matches_pattern as fits;
+pub(super) use lake_engine_warehouse::spark::DEFAULT;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_job::TableName;
 pub(super) use lake_syntax::GLOBAL_TEMP as GLOBAL;
 use lake_syntax::{ColumnType, quote_name, split_name};
-
-/// What Spark calls the schema of tables without one.
-pub(super) const DEFAULT: &str = "default";
 
 /// A table by the parts of its name, for a session whose schema is `schema`.
 pub(super) fn table(parts: &[String], schema: &str) -> TableName {

@@ -12,8 +12,8 @@ use lake_syntax::quote_name;
 
 use super::answers::run;
 use super::client::Client;
+use super::describe::{description, rows, texts};
 use super::rows::Rows;
-use super::shown::{columns, entry, partition_columns, rows, texts};
 use crate::names::joined;
 
 /// `wanted` has columns with their values in SQL.
@@ -21,8 +21,7 @@ use crate::names::joined;
 /// # Errors
 /// `invalid-job` (code `sql-plan`) for a table without partitions, or without these; those of reading it.
 pub(super) async fn list(client: &Client, table: &[String], wanted: &[(String, String)]) -> Result<Rows, Fault> {
-    columns(client, table).await?;
-    let (keys, table) = (partition_columns(client, entry(client, table).await?.as_ref()).await?, joined(table, "."));
+    let (keys, table) = (description(client, table).await?.partition_columns(), joined(table, "."));
     let invalid = |message: String| Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlPlan, message);
     if keys.is_empty() {
         client.tolerate(invalid(format!("table {table} is not partitioned: DESCRIBE shows its columns")))?;

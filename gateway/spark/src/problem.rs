@@ -93,12 +93,6 @@ fn status((exception, class, state): Thrown<'_>, message: &str) -> Status {
     Status::with_details(Code::Internal, message, Bytes::from(details.encode_to_vec()))
 }
 
-/// The refusal of a schema that is not there.
-pub(super) fn no_schema(name: &str) -> Fault {
-    let message = format!("there is no schema {name}: SHOW SCHEMAS lists them; tables without one are in {DEFAULT}");
-    Fault::new(ErrorClass::NotFound, ErrorCode::Schema, message)
-}
-
 #[cfg(test)]
 mod tests {
     use lake_engine_warehouse::conditions::{ANALYSIS, PARSE, UNSUPPORTED};

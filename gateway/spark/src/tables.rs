@@ -12,7 +12,7 @@ use lake_syntax::{Literal, Name, TableVersion, Tree, path_name, quote_name, quot
 
 use super::names::DEFAULT;
 use super::problem::unsupported;
-use crate::shown::CATALOG;
+use crate::describe::CATALOG;
 
 /// Spark keeps the table `gold.sales` in the folder `gold.db/sales` of its warehouse.
 pub(super) const DATABASE_FOLDER: &str = ".db/";

@@ -39,7 +39,6 @@ use crate::commands::dml::{insert_all, insert_into, truncate};
 use crate::commands::maintenance::delta::run_delta_command;
 use crate::commands::maintenance::maintain_table;
 use crate::commands::maintenance::spark::maintain_as_delta;
-use crate::commands::show::{columns_of, describe_detail, describe_history, show_create_table};
 use crate::planner::view::{Planned, as_stored};
 use crate::session::Session;
 use crate::statement::bound::{BoundStatement, in_names, refused};
@@ -69,10 +68,7 @@ pub(super) fn done(command: &str) -> Answer {
 }
 
 pub(crate) async fn run_planned(session: &Session, statement: &BoundStatement, mut planned: Planned) -> Result<Answer> {
-    if matches!(
-        statement,
-        BoundStatement::DescribeQuery(_) | BoundStatement::CreateTable { .. } | BoundStatement::AlterTable { .. }
-    ) {
+    if matches!(statement, BoundStatement::CreateTable { .. } | BoundStatement::AlterTable { .. }) {
         planned.plan = as_stored(planned.plan, session.language)?;
     }
     match statement {
@@ -80,9 +76,7 @@ pub(crate) async fn run_planned(session: &Session, statement: &BoundStatement, m
             let options = ExplainOption::default().with_verbose(*verbose).with_analyze(*analyze);
             Box::pin(session.explain(planned, options.with_format(format.clone()))).await
         }
-        BoundStatement::DescribeQuery(_) => {
-            stream(output::columns(planning::columns(&planned.context, &planned.plan)?.as_ref())?)
-        }
+        BoundStatement::DescribeQuery(_) => stream(show::describe_query(session, planned)?),
         BoundStatement::CreateView { name, query, clauses, mode, .. } if clauses.is_materialized => {
             Box::pin(create_materialized(session, name, query, planned, clauses, *mode)).await
         }
@@ -124,26 +118,7 @@ pub(crate) async fn run_planned(session: &Session, statement: &BoundStatement, m
 
 pub(crate) async fn run_command(session: &Session, statement: &BoundStatement) -> Result<Answer> {
     let batch = match statement {
-        BoundStatement::ShowTables { schema } => {
-            output::tables(&session.entries().await?, schema.as_deref().map(in_names))?
-        }
-        BoundStatement::ShowViews { schema } => {
-            output::views(&session.entries().await?, schema.as_deref().map(in_names))?
-        }
-        BoundStatement::ShowCreate(name) => Box::pin(show_create_table(session, name)).await?,
-        BoundStatement::DescribeDetail(name) => Box::pin(describe_detail(session, name)).await?,
-        BoundStatement::ShowSchemas => output::schemas(&session.warehouse.schemas().await?)?,
-        BoundStatement::ShowCatalogs(pattern) => output::catalogs(session.language, pattern.as_deref())?,
-        BoundStatement::ShowGrants { grantee, scopes } => {
-            let sight = session.sight().await?;
-            Box::pin(check_scopes(session, &sight, scopes)).await?;
-            roles::show_grants(&sight.objects.grants, &session.user(), grantee.as_ref(), scopes)?
-        }
-        BoundStatement::DescribeTable(name) => output::columns(&*columns_of(session, name).await?)?,
-        BoundStatement::DescribeColumn(name, column) => {
-            output::columns(&Schema::new([output::find_column(&*columns_of(session, name).await?, column)?]))?
-        }
-        BoundStatement::DescribeHistory { table, most } => describe_history(session, table, *most).await?,
+        BoundStatement::Show(asked, spark) => Box::pin(show::run(session, asked, spark.as_deref())).await?,
         BoundStatement::Delta(command) => return Box::pin(run_delta_command(session, command)).await,
         BoundStatement::Maintenance(upkeep) if session.answers_as_delta() => {
             Box::pin(maintain_as_delta(session, upkeep)).await?

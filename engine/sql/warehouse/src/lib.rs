@@ -7,7 +7,7 @@
 //! 3. `planner` plans a query over tables and views.
 //! 4. `session` is the state of one client, with its rights.
 //! 5. `commands` has DDL, DML, maintenance and SHOW, as functions over a session.
-//! 6. `execute` takes a statement through all of these. COPY and scripts call back into it.
+//! 6. `execute` takes a statement through all of these. COPY, DESCRIBE and scripts call back into it.
 //!
 //! Never here: the grammar, protocols of clients, how an answer is printed.
 
@@ -44,7 +44,8 @@ use lake_job::{Language, StorageProfile, TableName};
 pub use self::commands::char_types::string_type;
 pub use self::commands::copy::CopyTarget;
 pub use self::commands::routines::{Interpretation, ResultSet};
-pub use self::commands::show::output::{SPARK_CATALOG, find_column, matches_pattern};
+pub use self::commands::show::output::{SPARK_CATALOG, matches_pattern};
+pub use self::commands::show::spark;
 pub use self::planner::cache::ORDER_SENSITIVE;
 pub use self::planner::routines::LocalVariables;
 pub use self::session::parts::Part;

@@ -19,13 +19,13 @@ use lake_syntax::{
 
 use crate::client::Client;
 use crate::delta::{alter_table, maintenance};
+use crate::describe::rows;
 use crate::iceberg::provider::{Source, own_table};
 use crate::iceberg_reads::stored_name;
 use crate::lending::collect;
 use crate::names::joined;
 use crate::problem::{syntax_error, unsupported};
 use crate::rows::Rows;
-use crate::shown::rows;
 
 /// With their parameters in their order.
 const PROCEDURES: [(&str, &str); 7] = [

@@ -15,12 +15,12 @@ use url::Url;
 
 use super::iceberg_procedures as procedures;
 use crate::client::Client;
+use crate::describe::{flags, rows, texts};
 use crate::iceberg::catalogs::{Catalog, Catalogs, RestOptions, only_read, refused};
 use crate::iceberg::options::FORMAT;
 use crate::names::fits;
 use crate::problem::unsupported;
 use crate::rows::Rows;
-use crate::shown::{flags, rows, texts};
 
 /// Object stores have no empty folders, so a namespace has this file.
 const MARKER: &str = ".namespace";

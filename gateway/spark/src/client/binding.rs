@@ -11,10 +11,10 @@ use lake_syntax::{
 };
 
 use super::Client;
+use crate::describe::CATALOG;
 use crate::iceberg::Catalogs;
 use crate::names::DEFAULT;
 use crate::problem::unsupported;
-use crate::shown::CATALOG;
 use crate::tables::{DATABASE_FOLDER, delta_path, in_public, name_or_path, private_name, shared_name, split_version};
 
 const CHANGES: &str = "table_changes";

@@ -14,6 +14,7 @@ use lake_spark_proto::config_request::operation::OpType;
 use lake_syntax::{SettingCommand, quote_name};
 
 use super::Client;
+use crate::describe::{rows, texts};
 use crate::iceberg::Catalogs;
 use crate::problem::unsupported;
 use crate::rows::Rows;
@@ -21,7 +22,6 @@ use crate::settings::{
     OLD_DATES, PATH_WITHOUT_FORMAT, RANDOM_AGGREGATE, READS_PARTITION_ID, REPARTITION, Setting, TIME_ZONE, Triggers,
     Variables, Verdict, is_secret, triggers,
 };
-use crate::shown::{rows, texts};
 
 /// Spark's words for a value that it does not show, and for none.
 const REDACTED: &str = "*********(redacted)";

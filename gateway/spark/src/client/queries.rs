@@ -154,7 +154,7 @@ impl Client {
         self.start(&Box::pin(apart::apart(prepare)).await?).await.map(drop)
     }
 
-    async fn start(&self, prepared: &Held<Prepared>) -> Result<Answer, Fault> {
+    pub(crate) async fn start(&self, prepared: &Held<Prepared>) -> Result<Answer, Fault> {
         let answer = Box::pin(apart::run(&self.session, prepared, Vec::new())).await;
         Ok(self.deliver(answer.inspect_err(|_| drop(self.session.take_warning()))?))
     }

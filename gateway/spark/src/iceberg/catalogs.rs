@@ -7,8 +7,8 @@ use std::path::Path;
 use lake_engine_warehouse::table_url;
 use lake_proto::Fault;
 
+use crate::describe::CATALOG;
 use crate::problem::unsupported;
-use crate::shown::CATALOG;
 
 const PREFIX: &str = "spark.sql.catalog.";
 const DEFAULT_CATALOG: &str = "spark.sql.defaultCatalog";

@@ -202,7 +202,7 @@ async fn permitted(client: &Client, pipeline: &Pipeline) -> Result<Vec<TableName
     };
     let mut used = read_besides(pipeline);
     used.extend(pipeline.tables.iter().map(|table| table.name.clone()));
-    let catalog = crate::shown::catalog(client).await?;
+    let catalog = crate::describe::catalog(client).await?;
     // Others may write the log of such a table, and a job would open any file that it names.
     if let Some(table) =
         used.iter().find(|table| catalog.location(table).is_some() && !client.warehouse.policy().has_process_rights)

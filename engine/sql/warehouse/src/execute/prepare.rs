@@ -23,7 +23,7 @@ use crate::planner::result_key::fingerprint;
 use crate::planner::view::Planned;
 use crate::session::Session;
 use crate::statement::bind::{self, Binder};
-use crate::statement::bound::BoundStatement;
+use crate::statement::bound::{BoundStatement, SparkNames};
 use crate::statement::maintenance::Work;
 use crate::{Prepared, Upkeep, execute};
 
@@ -63,6 +63,19 @@ impl Session {
         self.prepare_bound(statement, &text).await
     }
 
+    /// The same for SHOW or DESCRIBE with the columns of Spark. It counts as a command, whose [`Prepared::columns`] are none.
+    ///
+    /// # Errors
+    /// What is wrong with it.
+    pub async fn prepare_show(&self, statement: Statement, names: SparkNames) -> Result<Prepared> {
+        let text = statement.text.clone();
+        let mut statement = self.bind(statement)?;
+        if let BoundStatement::Show(_, spark) = &mut statement {
+            *spark = Some(Box::new(names));
+        }
+        self.prepare_bound(statement, &text).await
+    }
+
     /// Binds a statement in the schema and the time zone of the session.
     pub(crate) fn bind(&self, statement: Statement) -> Result<BoundStatement> {
         let mut statement = Binder { language: self.language, schema: &self.schema() }.bind(statement)?;
@@ -93,19 +106,8 @@ impl Session {
             }
             (BoundStatement::Query(_), Some(planned)) => columns(planned, &parameters)?,
             (BoundStatement::Explain { .. }, _) => LogicalPlan::explain_schema(),
-            (BoundStatement::ShowTables { .. } | BoundStatement::ShowViews { .. }, _) => output::texts(output::TABLES),
-            (BoundStatement::ShowCreate(_), _) => output::texts(output::DEFINITION),
-            (BoundStatement::ShowSchemas, _) => output::texts(output::SCHEMAS),
-            (BoundStatement::ShowCatalogs(_), _) => output::texts(output::CATALOGS),
-            (BoundStatement::ShowGrants { .. }, _) => output::texts(roles::GRANT_COLUMNS),
-            (
-                BoundStatement::DescribeTable(_)
-                | BoundStatement::DescribeColumn(..)
-                | BoundStatement::DescribeQuery(_),
-                _,
-            ) => output::texts(output::COLUMNS),
-            (BoundStatement::DescribeHistory { .. }, _) => output::history_columns(),
-            (BoundStatement::DescribeDetail(_), _) => output::detail_columns(),
+            (BoundStatement::Show(show, None), _) => output::schema(show),
+            (BoundStatement::DescribeQuery(_), _) if !self.answers_as_delta() => output::texts(output::COLUMNS),
             (BoundStatement::Maintenance(Upkeep { is_dry_run: true, .. }), _) if !self.answers_as_delta() => {
                 output::texts(output::TRIAL)
             }

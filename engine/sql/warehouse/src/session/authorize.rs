@@ -35,20 +35,11 @@ impl BoundStatement {
         match self {
             Self::Query(_)
             | Self::Explain { .. }
-            | Self::ShowTables { .. }
-            | Self::ShowSchemas
-            | Self::ShowCatalogs(_)
-            | Self::ShowGrants { .. }
-            | Self::DescribeColumn(..)
             | Self::UseCatalog(_)
             | Self::SetRole(_)
-            | Self::ShowViews { .. }
-            | Self::DescribeTable(_)
             | Self::DescribeQuery(_)
             // Each of them is permitted by itself.
             | Self::MultiInsert(_)
-            | Self::ShowCreate(_)
-            | Self::DescribeDetail(_)
             | Self::Refresh(_)
             | Self::UseSchema(_)
             | Self::SetTimeZone(_)
@@ -57,7 +48,7 @@ impl BoundStatement {
             | Self::CreateTable { is_temporary: true, .. }
             // The warehouse looks itself.
             | Self::Function(..)
-            | Self::DescribeHistory { .. }
+            | Self::Show(..)
             | Self::Maintenance(_) => Vec::new(),
             Self::CreateView { name, mode, .. } | Self::CreateTable { name, mode, .. } => {
                 let replaced = (*mode == CreateMode::OrReplace).then(|| (Right::Own, table(name)));

@@ -14,19 +14,14 @@ mod version1;
 use datafusion::logical_expr::ExplainFormat;
 use lake_engine_base::{EngineError, Result};
 use lake_job::{Language, TableName};
-use lake_syntax::{
-    self as ast, ConnectionCommand, ExplainOptions, Listing, ParseError, Show, Statement, StatementKind,
-};
+use lake_syntax::{self as ast, ConnectionCommand, ExplainOptions, Listing, ParseError, Statement, StatementKind};
 
 pub(crate) use self::maintenance::parse_timestamp;
 pub(crate) use self::tables::{column_metadata, hidden_field};
 pub(crate) use self::version1::folded;
-use super::bound::{BoundStatement, PUBLIC, Verb, refused};
+use super::bound::{BoundStatement, PUBLIC, Show, TableAspect, TableList, Verb, refused};
 use super::diagnostics;
 use super::query::Query;
-
-/// Each commit is a file of the log.
-const MAX_HISTORY_COMMITS: usize = 1_000;
 
 /// The one statement in `text`.
 ///
@@ -132,38 +127,40 @@ impl Binder<'_> {
             .collect())
     }
 
-    fn show(self, show: Show, tree: ast::Tree) -> Result<BoundStatement> {
-        Ok(match show {
-            Show::Catalogs(pattern) => BoundStatement::ShowCatalogs(pattern),
-            Show::Schemas(listing) => self.listed_schema(listing).map(|_| BoundStatement::ShowSchemas)?,
-            Show::Tables(listing) => BoundStatement::ShowTables { schema: self.listed_schema(listing)? },
-            Show::Views(listing) => BoundStatement::ShowViews { schema: self.listed_schema(listing)? },
-            Show::Columns(table) | Show::DescribeTable { table, is_extended: _ } => {
-                BoundStatement::DescribeTable(self.table(&table)?)
+    fn show(self, show: ast::Show, tree: ast::Tree) -> Result<BoundStatement> {
+        let table = |name: &[String], aspect| self.table(name).map(|name| Show::Table(name, aspect));
+        let tables = |kind, Listing { namespace, pattern }| {
+            namespace.map(|name| self.schema_name(&name)).transpose().map(|schema| Show::Tables {
+                kind,
+                schema,
+                pattern,
+            })
+        };
+        let show = match show {
+            ast::Show::Catalogs(pattern) => Show::Catalogs(pattern),
+            // Any catalogue is the warehouse by another name.
+            ast::Show::Schemas(Listing { namespace: _, pattern }) => Show::Schemas(pattern),
+            ast::Show::Tables(listing) => tables(TableList::All, listing)?,
+            ast::Show::Views(listing) => tables(TableList::Views, listing)?,
+            ast::Show::TablesExtended(listing) => tables(TableList::Extended, listing)?,
+            ast::Show::DescribeSchema(name) => Show::Schema(self.schema_name(&name)?),
+            ast::Show::Columns(name) => table(&name, TableAspect::ColumnNames)?,
+            ast::Show::DescribeTable { table: name, is_extended } => {
+                table(&name, TableAspect::Columns { is_extended })?
             }
-            Show::DescribeColumn { table, column, is_extended: _ } => {
-                BoundStatement::DescribeColumn(self.table(&table)?, column)
+            ast::Show::DescribeColumn { table: name, column: path, is_extended } => {
+                table(&name, TableAspect::Column { path, is_extended })?
             }
-            Show::CreateTable(name) | Show::CreateView(name) => BoundStatement::ShowCreate(self.table(&name)?),
-            Show::Grants { grantee, objects } => self.show_grants(grantee, objects)?,
-            Show::DescribeQuery(root) => BoundStatement::DescribeQuery(Query::tree(tree, root)),
-            Show::History(table, limit) => BoundStatement::DescribeHistory {
-                table: self.table(&table)?,
-                most: limit.unwrap_or(usize::MAX).min(MAX_HISTORY_COMMITS),
-            },
-            Show::Detail(table) => BoundStatement::DescribeDetail(self.table(&table)?),
-            Show::TablesExtended(_) => return Err(needs_spark("SHOW TABLE EXTENDED")),
-            Show::Partitions(_, _) => return Err(needs_spark("SHOW PARTITIONS")),
-            Show::Properties(_, _) => return Err(needs_spark("SHOW TBLPROPERTIES")),
-            Show::DescribeSchema(_) => return Err(needs_spark("DESCRIBE SCHEMA")),
-        })
-    }
-
-    fn listed_schema(self, Listing { namespace, pattern }: Listing) -> Result<Option<String>> {
-        if pattern.is_some() {
-            return Err(refused("SHOW takes IN and a schema, and no pattern"));
-        }
-        namespace.map(|name| self.schema_name(&name)).transpose()
+            ast::Show::CreateTable(name) => table(&name, TableAspect::CreateTable)?,
+            ast::Show::CreateView(name) => table(&name, TableAspect::CreateView)?,
+            ast::Show::Properties(name, key) => table(&name, TableAspect::Properties(key))?,
+            ast::Show::History(name, limit) => table(&name, TableAspect::History(limit))?,
+            ast::Show::Detail(name) => table(&name, TableAspect::Detail)?,
+            ast::Show::Grants { grantee, objects } => return self.show_grants(grantee, objects),
+            ast::Show::DescribeQuery(root) => return Ok(BoundStatement::DescribeQuery(Query::tree(tree, root))),
+            ast::Show::Partitions(_, _) => return Err(needs_spark("SHOW PARTITIONS")),
+        };
+        Ok(BoundStatement::Show(show, None))
     }
 }
 
@@ -176,6 +173,6 @@ fn explain(query: Query, ExplainOptions { analyze, verbose, format }: ExplainOpt
     BoundStatement::Explain { query, verbose, analyze, format }
 }
 
-fn needs_spark(statement: &str) -> EngineError {
+pub(crate) fn needs_spark(statement: &str) -> EngineError {
     refused(&format!("{statement} is not supported here: run it with spark.sql(…)"))
 }

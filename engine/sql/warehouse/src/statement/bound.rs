@@ -1,6 +1,7 @@
 //! A statement whose names have their schemas, as sessions authorize and run it. Pure.
 
 mod clauses;
+mod show;
 
 use std::sync::Arc;
 
@@ -13,6 +14,8 @@ use lake_syntax as ast;
 use lake_syntax::Alteration;
 
 pub(crate) use self::clauses::*;
+pub use self::show::SparkNames;
+pub(crate) use self::show::{Show, TableAspect, TableList};
 use super::changes::RowChange;
 use super::delta::DeltaCommand;
 use super::inserts::Insert;
@@ -34,31 +37,9 @@ pub(crate) enum BoundStatement {
         analyze: bool,
         format: ExplainFormat,
     },
-    ShowTables {
-        schema: Option<String>,
-    },
-    ShowViews {
-        schema: Option<String>,
-    },
-    ShowSchemas,
-    /// With its pattern.
-    ShowCatalogs(Option<String>),
-    ShowGrants {
-        grantee: Option<Grantee>,
-        scopes: Vec<Scope>,
-    },
-    DescribeColumn(TableName, Vec<String>),
-    DescribeTable(TableName),
+    /// With names, it has the columns of Spark.
+    Show(Show, Option<Box<SparkNames>>),
     DescribeQuery(Query),
-    /// The statement that makes a table or view.
-    ShowCreate(TableName),
-    /// The place and the size of a table.
-    DescribeDetail(TableName),
-    /// The last commits of a table.
-    DescribeHistory {
-        table: TableName,
-        most: usize,
-    },
     Maintenance(Upkeep),
     Delta(Box<DeltaCommand>),
     CreateView {

@@ -1,4 +1,4 @@
-//! The answers of SHOW and DESCRIBE as rows. Pure.
+//! The answers of SHOW and DESCRIBE as rows, for all clients but those of Spark. Pure.
 
 use std::sync::Arc;
 
@@ -14,7 +14,8 @@ use lake_job::Language;
 use lake_job::TableName;
 
 use crate::commands::char_types::string_type;
-use crate::statement::bound::refused;
+use crate::commands::roles::GRANT_COLUMNS;
+use crate::statement::bound::{Show, TableAspect, refused};
 use crate::{Entry, EntryKind};
 
 /// Columns of SHOW TABLES.
@@ -32,9 +33,28 @@ pub(crate) const DEFINITION: &[&str] = &["statement"];
 /// Of a DRY RUN.
 pub(crate) const TRIAL: &[&str] = &["result"];
 
-/// The tables and views, of one schema or of all.
-pub(crate) fn tables(entries: &[Entry], schema: Option<&str>) -> Result<RecordBatch> {
-    let wanted = entries.iter().filter(|entry| schema.is_none_or(|schema| entry.name.schema == schema));
+/// The columns of an answer.
+pub(crate) fn schema(show: &Show) -> SchemaRef {
+    texts(match show {
+        Show::Catalogs(_) => CATALOGS,
+        Show::Schemas(_) => SCHEMAS,
+        Show::Tables { .. } => TABLES,
+        Show::Grants { .. } => GRANT_COLUMNS,
+        Show::Table(_, TableAspect::ColumnNames | TableAspect::Columns { .. } | TableAspect::Column { .. }) => COLUMNS,
+        Show::Table(_, TableAspect::CreateTable | TableAspect::CreateView) => DEFINITION,
+        Show::Table(_, TableAspect::History(_)) => return history_columns(),
+        Show::Table(_, TableAspect::Detail) => return detail_columns(),
+        Show::Schema(_) | Show::Table(_, TableAspect::Properties(_)) => &[],
+    })
+}
+
+/// One column with the names that fit a pattern.
+pub(crate) fn names(column: &[&str], names: &[String], pattern: Option<&str>) -> Result<RecordBatch> {
+    let wanted = names.iter().filter(|name| matches_pattern(name, pattern));
+    rows(column, &wanted.map(|name| vec![Some(name.clone())]).collect::<Vec<_>>())
+}
+
+pub(crate) fn tables<'a>(wanted: impl Iterator<Item = &'a Entry>) -> Result<RecordBatch> {
     let row = |entry: &Entry| {
         let kind = match entry.kind {
             EntryKind::Table => "table",
@@ -48,12 +68,6 @@ pub(crate) fn tables(entries: &[Entry], schema: Option<&str>) -> Result<RecordBa
         ]
     };
     rows(TABLES, &wanted.map(row).collect::<Vec<_>>())
-}
-
-/// The views alone.
-pub(crate) fn views(entries: &[Entry], schema: Option<&str>) -> Result<RecordBatch> {
-    let views: Vec<Entry> = entries.iter().filter(|entry| entry.kind == EntryKind::View).cloned().collect();
-    tables(&views, schema)
 }
 
 pub(crate) fn definition(statement: String) -> Result<RecordBatch> {
@@ -86,9 +100,7 @@ pub(crate) fn detail_columns() -> SchemaRef {
 pub(crate) fn detail(
     name: &TableName,
     table: &Snapshot,
-    files: usize,
-    bytes: u64,
-    modified_ms: Option<i64>,
+    (files, bytes, modified_ms): (usize, u64, Option<i64>),
 ) -> Result<RecordBatch> {
     let time = |ms: Option<i64>| -> ArrayRef {
         Arc::new(TimestampMicrosecondArray::from(vec![ms.map(|ms| ms.saturating_mul(1_000))]).with_timezone("UTC"))
@@ -114,10 +126,6 @@ pub(crate) fn detail(
         text(&table.features().join(", ")),
     ];
     Ok(RecordBatch::try_new(detail_columns(), columns)?)
-}
-
-pub(crate) fn schemas(names: &[String]) -> Result<RecordBatch> {
-    rows(SCHEMAS, &names.iter().map(|name| vec![Some(name.clone())]).collect::<Vec<_>>())
 }
 
 /// Whether a name fits a pattern of SHOW: `*` is any text, `|` separates patterns, and case does not count.
@@ -152,7 +160,7 @@ pub(crate) fn columns(table: &Schema) -> Result<RecordBatch> {
 ///
 /// # Errors
 /// `invalid-job` for one that is not there, and for a field of a struct, which Spark refuses too.
-pub fn find_column(table: &Schema, path: &[String]) -> Result<FieldRef> {
+pub(crate) fn find_column(table: &Schema, path: &[String]) -> Result<FieldRef> {
     let [name] = path else { return Err(refused("DESCRIBE takes a whole column, and no field or qualifier")) };
     let missing = || {
         EngineError::invalid(
@@ -166,11 +174,6 @@ pub fn find_column(table: &Schema, path: &[String]) -> Result<FieldRef> {
 /// The name of the only catalogue.
 pub(crate) fn catalog_name(language: Language) -> &'static str {
     if language == Language::Spark { SPARK_CATALOG } else { "lake" }
-}
-
-pub(crate) fn catalogs(language: Language, pattern: Option<&str>) -> Result<RecordBatch> {
-    let name = Some(catalog_name(language)).filter(|name| matches_pattern(name, pattern));
-    rows(CATALOGS, name.map(|name| vec![Some(name.to_owned())]).as_slice())
 }
 
 /// What would be done, line by line: clients of some protocols get nothing of a command but its end.

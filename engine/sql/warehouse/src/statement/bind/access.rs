@@ -11,7 +11,7 @@ use lake_syntax::{
 };
 
 use super::Binder;
-use crate::statement::bound::{BoundStatement, PUBLIC, in_names, refused};
+use crate::statement::bound::{BoundStatement, PUBLIC, Show, in_names, refused};
 
 impl Binder<'_> {
     pub(super) fn access(self, access: AccessStatement, statement: &Statement) -> Result<BoundStatement> {
@@ -49,7 +49,7 @@ impl Binder<'_> {
         if !within.is_empty() {
             return Err(refused("SHOW GRANTS takes ON and a TABLE, SCHEMA or DATABASE"));
         }
-        Ok(BoundStatement::ShowGrants { grantee, scopes })
+        Ok(BoundStatement::Show(Show::Grants { grantee, scopes }, None))
     }
 
     pub(super) fn rule(self, rule: RuleAction, statement: &Statement) -> Result<RuleEdit> {

@@ -10,10 +10,16 @@ fn all_languages_have_the_statements_about_tables_and_views() {
         for (text, expected) in [
             ("SELECT 1", "Query"),
             ("EXPLAIN SELECT 1", "Explain"),
-            ("SHOW TABLES IN gold", "ShowTables { schema: Some(\"gold\") }"),
-            ("SHOW SCHEMAS", "ShowSchemas"),
-            ("SHOW COLUMNS FROM gold.Sales", "DescribeTable(TableName { schema: \"gold\", table: \"sales\" })"),
-            ("DESCRIBE sales", "DescribeTable(TableName { schema: \"\", table: \"sales\" })"),
+            ("SHOW TABLES IN gold", "Show(Tables { kind: All, schema: Some(\"gold\"), pattern: None }, None)"),
+            ("SHOW SCHEMAS", "Show(Schemas(None), None)"),
+            (
+                "SHOW COLUMNS FROM gold.Sales",
+                "Show(Table(TableName { schema: \"gold\", table: \"sales\" }, ColumnNames), None)",
+            ),
+            (
+                "DESCRIBE sales",
+                "Show(Table(TableName { schema: \"\", table: \"sales\" }, Columns { is_extended: false }), None)",
+            ),
             ("CREATE OR REPLACE VIEW gold.v AS SELECT 1 AS a", "CreateView"),
             ("CREATE TABLE gold.t AS SELECT 1 AS a", "CreateTable"),
             ("CREATE TABLE gold.t (a INT, b DECIMAL(10, 2))", "CreateTable"),

@@ -13,7 +13,7 @@ use lake_job::TableName;
 use lake_syntax::{ColumnDefinition, ColumnType, ExplainOptions, INSERT_USAGE, PARTITION_USAGE};
 
 use super::{Binder, explain};
-use crate::statement::bound::{BoundStatement, ViewClauses, refused};
+use crate::statement::bound::{BoundStatement, Show, TableAspect, ViewClauses, refused};
 use crate::statement::diagnostics;
 use crate::statement::inserts::Insert;
 use crate::statement::query::Query;
@@ -29,9 +29,10 @@ impl Binder<'_> {
                 }
                 _ => return Err(refused("EXPLAIN takes a SELECT")),
             },
-            Statement::ExplainTable { table_name, .. } => {
-                BoundStatement::DescribeTable(self.object_table(&table_name)?)
-            }
+            Statement::ExplainTable { table_name, .. } => BoundStatement::Show(
+                Show::Table(self.object_table(&table_name)?, TableAspect::Columns { is_extended: false }),
+                None,
+            ),
             Statement::CreateView(view) if !view.materialized => self.version1_view(view, text)?,
             Statement::Insert(insert) => self.version1_insert(insert)?,
             Statement::Delete(delete) => BoundStatement::ChangeRows(Box::new(self.delete(delete)?)),

@@ -4,16 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::{
-    ArrayRef, BooleanArray, Int64Array, MapBuilder, StringBuilder, StructArray, TimestampMicrosecondArray,
+    ArrayRef, BooleanArray, Int64Array, MapBuilder, RecordBatch, StringBuilder, StructArray, TimestampMicrosecondArray,
 };
 use arrow::datatypes::{DataType, Field, Fields};
-use lake_engine_base::EngineError;
+use lake_engine_base::Result;
 use lake_engine_tables::maintain::Commit;
-use lake_proto::Fault;
 use serde_json::{Value, json};
 
-use crate::rows::Rows;
-use crate::shown::{rows, texts};
+use super::{batch, texts};
 
 const JOB: [&str; 6] = ["jobId", "jobName", "jobRunId", "runId", "jobOwnerId", "triggerType"];
 
@@ -22,12 +20,12 @@ pub(super) struct History(pub(super) Vec<(Commit, Value)>);
 
 impl History {
     /// As Delta Lake has it.
-    pub(super) fn private_rows(&self) -> Result<Rows, Fault> {
+    pub(super) fn private_rows(&self) -> Result<RecordBatch> {
         let job = |(commit, written): &(Commit, Value)| match &commit.job {
             Some(job) => json!({ "jobName": job, "runId": commit.run }),
             None => written.get("job").cloned().unwrap_or_default(),
         };
-        rows([
+        batch([
             ("version", self.versions()),
             ("timestamp", self.timestamps()),
             ("userId", self.strings("userId")),
@@ -47,7 +45,7 @@ impl History {
     }
 
     /// Clients of a shared gateway rely on the first seven columns, on `job` as a string, and on counts of files for each commit.
-    pub(super) fn shared_rows(&self) -> Result<Rows, Fault> {
+    pub(super) fn shared_rows(&self) -> Result<RecordBatch> {
         let metrics = |(commit, written): &(Commit, Value)| {
             let mut metrics = entries(written.get("operationMetrics"));
             for (key, count) in [("numFiles", commit.files_added), ("numRemovedFiles", commit.files_removed)] {
@@ -55,7 +53,7 @@ impl History {
             }
             metrics
         };
-        rows([
+        batch([
             ("version", self.versions()),
             ("timestamp", self.timestamps()),
             ("operation", self.strings("operation")),
@@ -91,7 +89,7 @@ impl History {
         Arc::new(TimestampMicrosecondArray::from_iter_values(micros).with_timezone("UTC"))
     }
 
-    fn notebooks(&self) -> Result<ArrayRef, EngineError> {
+    fn notebooks(&self) -> Result<ArrayRef> {
         structs(
             &["notebookId"],
             &self.values("notebook").map(|value| value.cloned().unwrap_or_default()).collect::<Vec<_>>(),
@@ -120,7 +118,7 @@ fn entries(object: Option<&Value>) -> BTreeMap<String, Option<String>> {
     object.and_then(Value::as_object).into_iter().flatten().map(|(key, value)| (key.clone(), string(value))).collect()
 }
 
-fn maps(rows: impl Iterator<Item = BTreeMap<String, Option<String>>>) -> Result<ArrayRef, EngineError> {
+fn maps(rows: impl Iterator<Item = BTreeMap<String, Option<String>>>) -> Result<ArrayRef> {
     let mut maps = MapBuilder::new(None, StringBuilder::new(), StringBuilder::new());
     for row in rows {
         for (key, value) in row {
@@ -132,7 +130,7 @@ fn maps(rows: impl Iterator<Item = BTreeMap<String, Option<String>>>) -> Result<
     Ok(Arc::new(maps.finish()))
 }
 
-fn structs(names: &[&str], objects: &[Value]) -> Result<ArrayRef, EngineError> {
+fn structs(names: &[&str], objects: &[Value]) -> Result<ArrayRef> {
     let fields: Fields = names.iter().map(|name| Field::new(*name, DataType::Utf8, true)).collect();
     let columns = names.iter().map(|name| texts(objects.iter().map(|object| object.get(*name).and_then(string))));
     let are_there: Vec<bool> = objects.iter().map(Value::is_object).collect();

@@ -1,0 +1,61 @@
+//! The row of Delta Lake's DESCRIBE DETAIL. Pure.
+
+use std::sync::Arc;
+
+use arrow::array::{
+    ArrayRef, Int32Array, Int64Array, ListBuilder, MapBuilder, RecordBatch, StringBuilder, TimestampMicrosecondArray,
+};
+use lake_engine_base::Result;
+use lake_engine_delta::Snapshot;
+
+use super::{batch, texts};
+
+/// With Spark's columns in their order. `modified_ms` is the time of the last commit.
+pub(super) fn detail(
+    name: Option<String>,
+    table: &Snapshot,
+    (files, bytes, modified_ms): (usize, u64, Option<i64>),
+) -> Result<RecordBatch> {
+    let mut properties = MapBuilder::new(None, StringBuilder::new(), StringBuilder::new());
+    for (key, value) in table.properties() {
+        properties.keys().append_value(key);
+        properties.values().append_value(value);
+    }
+    properties.append(true)?;
+    let properties: ArrayRef = Arc::new(properties.finish());
+    let time = |ms: Option<i64>| -> ArrayRef {
+        Arc::new(TimestampMicrosecondArray::from(vec![ms.map(|ms| ms.saturating_mul(1_000))]).with_timezone("UTC"))
+    };
+    let version = |version: i32| -> ArrayRef { Arc::new(Int32Array::from(vec![version])) };
+    let ((reader, writer), features) = (table.protocol_versions(), table.features());
+    let partitions: Vec<&str> = table.partition_columns().iter().map(String::as_str).collect();
+    // The columns of liquid clustering are not read, so they are unknown where a table has some.
+    let clustering = (!features.contains(&"clustering")).then(|| table.cluster_columns());
+    let text = |text: &str| texts([Some(text.to_owned())].into_iter());
+    let number = |number: u64| -> ArrayRef { Arc::new(Int64Array::from(vec![i64::try_from(number).ok()])) };
+    batch([
+        ("format", text("delta")),
+        ("id", text(table.id())),
+        ("name", texts([name].into_iter())),
+        ("description", texts([table.description().map(str::to_owned)].into_iter())),
+        ("location", text(table.location().as_str())),
+        ("createdAt", time(table.created_at_ms())),
+        ("lastModified", time(modified_ms)),
+        ("partitionColumns", list(Some(partitions))),
+        ("clusteringColumns", list(clustering)),
+        ("numFiles", number(u64::try_from(files).unwrap_or(u64::MAX))),
+        ("sizeInBytes", number(bytes)),
+        ("properties", properties),
+        ("minReaderVersion", version(reader)),
+        ("minWriterVersion", version(writer)),
+        ("tableFeatures", list(Some(features))),
+    ])
+}
+
+/// One row with a list of names, or with NULL.
+fn list(names: Option<Vec<&str>>) -> ArrayRef {
+    let mut list = ListBuilder::new(StringBuilder::new());
+    names.iter().flatten().for_each(|name| list.values().append_value(name));
+    list.append(names.is_some());
+    Arc::new(list.finish())
+}
