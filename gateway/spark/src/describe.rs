@@ -10,7 +10,7 @@ pub(super) use lake_engine_warehouse::spark::{flags, texts};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
 use lake_proto::{ErrorClass, ErrorCode, Fault};
-use lake_syntax::{Show, Statement, StatementKind, Tree};
+use lake_syntax::{Show, Statement, StatementKind, Tree, quote_parts};
 
 use super::client::Client;
 use super::lending::collect;
@@ -80,7 +80,7 @@ pub(super) async fn list(
 /// As [`spark::describe`].
 pub(super) async fn description(client: &Client, parts: &[String]) -> Result<TableDescription, Fault> {
     let names = spark_names(client, parts).await?;
-    let (session, name) = (client.session.clone(), table(&names.bound, &client.schema()));
+    let (session, name) = (client.session.clone(), table(&client.bind_name(parts).await?, &client.schema()));
     Ok(Box::pin(apart::apart(move || async move { spark::describe(&session, &name, &names).await })).await?)
 }
 
@@ -102,8 +102,12 @@ pub(super) fn rows<const N: usize>(columns: [(&str, ArrayRef); N]) -> Result<Row
 }
 
 async fn spark_names(client: &Client, written: &[String]) -> Result<SparkNames, Fault> {
-    let bound = if written.is_empty() { Vec::new() } else { client.bind_name(written).await? };
-    Ok(SparkNames { written: written.to_vec(), bound, is_path: delta_path(written).is_some(), views: client.views() })
+    let mut query = None;
+    if !written.is_empty() {
+        Box::pin(client.bind_tables(query.insert(client.parse(&format!("SELECT * FROM {}", quote_parts(written)))?)))
+            .await?;
+    }
+    Ok(SparkNames { written: written.to_vec(), query, is_path: delta_path(written).is_some(), views: client.views() })
 }
 
 async fn is_delta_table(client: &Client, name: &[String]) -> Result<bool, Fault> {

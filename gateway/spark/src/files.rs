@@ -17,7 +17,7 @@ use lake_gateway_base::apart::apart;
 use lake_gateway_base::config::Config;
 use lake_proto::places::Right;
 use lake_proto::store_url::Cloud;
-use lake_proto::{ErrorClass, ErrorCode, Fault};
+use lake_proto::{ErrorClass, Fault};
 use lake_settings::{invalid, listed};
 
 pub(crate) use self::reading::{Listings, Reading};

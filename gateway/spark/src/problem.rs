@@ -10,8 +10,6 @@ use prost::Message;
 use serde_json::json;
 use tonic::{Code, Status};
 
-use super::names::DEFAULT;
-
 const INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
 const DOMAIN: &str = "org.apache.spark";
 /// Message and details travel in headers, which clients bound to some thousand bytes.

@@ -78,6 +78,14 @@ def test_logins_refusals_and_grants_are_there(gateway):
     assert events(gateway, "user_name, statement", "event = 'grant' AND outcome = 'succeeded'")[0] == ("root", "GRANT ALL ON hr.people, hr.names TO ann")
 
 
+def test_describe_of_a_spark_client_is_one_event(gateway):
+    doors.spark(gateway, "root").sql("DESCRIBE HISTORY hr.closed").collect()
+    with pytest.raises(PySparkException):
+        doors.spark(gateway, "ann").sql("DESCRIBE hr.closed").collect()
+    found = events(gateway, "statement, outcome", "protocol = 'spark-connect' AND user_name <> 'bob' AND strpos(statement, 'closed') > 0")
+    assert found == [("DESCRIBE HISTORY hr.closed", "succeeded"), ("DESCRIBE hr.closed", "refused")]
+
+
 def test_each_commit_names_its_user(gateway, folder):
     with doors.postgres(gateway, "ann") as ann:
         ann.execute("INSERT INTO hr.people VALUES (0, 'y', 2)")

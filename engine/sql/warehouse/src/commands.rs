@@ -1,4 +1,6 @@
-//! Statements other than queries, as functions over a [`Session`]. They are authorized before this file chooses the function. Edge.
+//! Statements other than queries, as functions over a [`Session`] or the part of it that they need. Edge.
+//!
+//! They are authorized before this file chooses the function.
 
 pub(crate) mod access;
 pub(crate) mod char_types;
@@ -34,14 +36,14 @@ use crate::commands::ddl::relations::run_relation_command;
 use crate::commands::ddl::views::{
     check_replacement, create_temporary_view, create_view, define_view, rename_temporary_view,
 };
-use crate::commands::ddl::{check_scopes, edit_catalog, refresh_table, rename_table};
+use crate::commands::ddl::{edit_catalog, refresh_table, rename_table};
 use crate::commands::dml::{insert_all, insert_into, truncate};
 use crate::commands::maintenance::delta::run_delta_command;
 use crate::commands::maintenance::maintain_table;
 use crate::commands::maintenance::spark::maintain_as_delta;
 use crate::planner::view::{Planned, as_stored};
 use crate::session::Session;
-use crate::statement::bound::{BoundStatement, in_names, refused};
+use crate::statement::bound::{BoundStatement, refused};
 
 pub(super) fn no_schema(name: &str) -> EngineError {
     EngineError::not_found(ErrorCode::Schema, format!("there is no schema {name}: SHOW SCHEMAS lists them"))
@@ -72,20 +74,20 @@ pub(crate) async fn run_planned(session: &Session, statement: &BoundStatement, m
         planned.plan = as_stored(planned.plan, session.language)?;
     }
     match statement {
-        BoundStatement::Explain { verbose, analyze, format, .. } => {
+        BoundStatement::Explain { verbose, analyze, format, query: _ } => {
             let options = ExplainOption::default().with_verbose(*verbose).with_analyze(*analyze);
             Box::pin(session.explain(planned, options.with_format(format.clone()))).await
         }
         BoundStatement::DescribeQuery(_) => stream(show::describe_query(session, planned)?),
-        BoundStatement::CreateView { name, query, clauses, mode, .. } if clauses.is_materialized => {
+        BoundStatement::CreateView { name, query, clauses, mode, is_temporary: _ } if clauses.is_materialized => {
             Box::pin(create_materialized(session, name, query, planned, clauses, *mode)).await
         }
-        BoundStatement::CreateView { name, query, clauses, mode, is_temporary, .. } => {
+        BoundStatement::CreateView { name, query, clauses, mode, is_temporary } => {
             if !is_temporary {
                 Box::pin(session.check_stored_query(query)).await?;
             }
             Box::pin(check_replacement(session, statement, &planned.plan)).await?;
-            let view = define_view(session, planned, clauses, *is_temporary)?;
+            let view = define_view(session.language, planned, clauses, *is_temporary)?;
             match is_temporary {
                 true => create_temporary_view(session, name, view, *mode),
                 false => Box::pin(create_view(session, name, view, clauses, *mode)).await,
@@ -107,11 +109,11 @@ pub(crate) async fn run_planned(session: &Session, statement: &BoundStatement, m
                 false => Box::pin(create_table(session, name, planned, clauses, *mode, command)).await,
             }
         }
-        BoundStatement::AlterTable { name, alteration, if_exists, .. } => {
+        BoundStatement::AlterTable { name, alteration, if_exists, query: _ } => {
             let added = planning::columns(&planned.context, &planned.plan)?;
             Box::pin(alter_table(session, name, alteration, &added, *if_exists)).await
         }
-        BoundStatement::Insert { insert, .. } => Box::pin(insert_into(session, insert, planned)).await,
+        BoundStatement::Insert { insert, query: _ } => Box::pin(insert_into(session, insert, planned)).await,
         _ => Err(EngineError::internal("a command was planned")),
     }
 }
@@ -139,11 +141,13 @@ pub(crate) async fn run_command(session: &Session, statement: &BoundStatement) -
         BoundStatement::DropTable { name, if_exists, is_purge } => {
             return Box::pin(drop_table(session, name, *if_exists, *is_purge)).await;
         }
-        BoundStatement::Rename { from, to, is_temporary: true, .. } => return rename_temporary_view(session, from, to),
-        BoundStatement::Rename { from, to, if_exists, .. } => {
+        BoundStatement::Rename { from, to, is_temporary: true, if_exists: _ } => {
+            return rename_temporary_view(session, from, to);
+        }
+        BoundStatement::Rename { from, to, if_exists, is_temporary: false } => {
             return Box::pin(rename_table(session, from, to, *if_exists)).await;
         }
-        BoundStatement::AlterTable { name, alteration, if_exists, .. } => {
+        BoundStatement::AlterTable { name, alteration, if_exists, query: _ } => {
             return Box::pin(alter_table(session, name, alteration, &Schema::empty(), *if_exists)).await;
         }
         BoundStatement::RegisterTable { name, clauses, mode } => {

@@ -67,7 +67,9 @@ impl Session {
             (prepared, parameters)
         };
         Box::pin(self.permit(&prepared.statement)).await?;
-        if prepared.statement.is_work() || (prepared.statement.query().is_some() && self.has_pending_cache()) {
+        let reads_rows =
+            prepared.statement.query().is_some() && !matches!(*prepared.statement, BoundStatement::DescribeQuery(_));
+        if prepared.statement.is_work() || (reads_rows && self.has_pending_cache()) {
             self.take_place(watch, Size::Large, self.shared_place.get()).await?;
         }
         let _held = Box::pin(self.hold(&prepared.statement)).await?;

@@ -17,6 +17,7 @@ use crate::planner::transaction::Sight;
 use crate::planner::view;
 use crate::session::Session;
 use crate::statement::bound::refused;
+use crate::warehouse::Warehouse;
 use crate::{Answer, Entry, EntryKind};
 
 pub(crate) const JOBS_WARNING: &str =
@@ -37,7 +38,7 @@ pub(crate) async fn check_rule(session: &Session, name: &TableName, edit: &RuleE
         return Err(refused(&format!("{name} is no Delta table of the warehouse: only those have policies and masks")));
     }
     let Some(table) = names.sight.open(&session.warehouse.tables, name).await? else {
-        return Err(table_not_found(session, name).await);
+        return Err(table_not_found(&session.warehouse, name).await);
     };
     let mut restriction = Restriction::default();
     match edit {
@@ -51,12 +52,12 @@ pub(crate) async fn check_rule(session: &Session, name: &TableName, edit: &RuleE
 
 /// Refuses columns that a table or view does not have.
 pub(crate) async fn check_columns(
-    session: &Session,
+    warehouse: &Warehouse,
     sight: &Sight,
     name: &TableName,
     columns: &BTreeSet<String>,
 ) -> Result<()> {
-    let table = sight.open(&session.warehouse.tables, name).await?.map(|table| table.schema().clone());
+    let table = sight.open(&warehouse.tables, name).await?.map(|table| table.schema().clone());
     let schema = table.or_else(|| sight.objects.views.get(name).map(|view| view.columns.clone()));
     let schema = schema.unwrap_or_else(|| Arc::new(Schema::empty()));
     let known: Vec<String> = schema.fields().iter().map(|field| field.name().to_lowercase()).collect();
@@ -107,7 +108,7 @@ pub(crate) async fn grant_rights(session: &Session, grant: &Grant, within: &[Str
     if !within.is_empty() {
         let sight = session.sight().await?;
         for schema in within {
-            check_schema(session, &sight, schema).await?;
+            check_schema(&session.warehouse, &sight, schema).await?;
         }
         // Temporary tables have no place.
         let is_there = |entry: &&Entry| entry.kind == EntryKind::View || !entry.location.is_empty();

@@ -64,7 +64,7 @@ impl Session {
         }
         drop(turn);
         if edits.iter().any(|edit| matches!(edit, Edit::DropTable { .. })) {
-            Box::pin(remove_dropped(self)).await;
+            Box::pin(remove_dropped(&self.warehouse)).await;
         }
         self.warehouse.forget_names().await;
         Ok(())

@@ -25,6 +25,7 @@ use crate::planner::transaction::Sight;
 use crate::session::Session;
 use crate::statement::bound::refused;
 use crate::statement::diagnostics;
+use crate::warehouse::Warehouse;
 use crate::warehouse::file_storage::FileStorage;
 
 /// Gives a table or a view another name. No file moves.
@@ -63,7 +64,7 @@ pub(crate) async fn rename_table(
     } else if if_exists {
         return Ok(done("ALTER TABLE"));
     } else {
-        return Err(table_not_found(session, &from).await);
+        return Err(table_not_found(&session.warehouse, &from).await);
     };
     edit_catalog(session, &edit, "ALTER TABLE").await
 }
@@ -72,7 +73,7 @@ pub(crate) async fn rename_table(
 pub(crate) async fn refresh_table(session: &Session, name: &TableName) -> Result<Answer> {
     session.warehouse.forget_names().await;
     if !session.has_temporary(&name.table) {
-        check_exists(session, &session.sight().await?, name).await?;
+        check_exists(&session.warehouse, &session.sight().await?, name).await?;
     }
     Ok(done("REFRESH"))
 }
@@ -112,13 +113,13 @@ fn drop_temporary_view(session: &Session, edit: &Edit) -> bool {
 async fn check_edit(session: &Session, sight: &Sight, edit: &Edit) -> Result<()> {
     match edit {
         Edit::CommentOnTable { name, .. } if sight.open(&session.warehouse.tables, name).await?.is_none() => {
-            Err(table_not_found(session, name).await)
+            Err(table_not_found(&session.warehouse, name).await)
         }
         Edit::CommentOnColumn { name, column, .. } => {
             let table = sight.open(&session.warehouse.tables, name).await?;
             let of_view = sight.objects.views.get(name).map(|view| view.columns.clone());
             let Some(columns) = table.map(|table| table.schema().clone()).or(of_view) else {
-                return Err(table_not_found(session, name).await);
+                return Err(table_not_found(&session.warehouse, name).await);
             };
             if columns.field_with_name(column).is_ok() {
                 return Ok(());
@@ -129,10 +130,10 @@ async fn check_edit(session: &Session, sight: &Sight, edit: &Edit) -> Result<()>
         }
         Edit::Rule { table, edit } => Box::pin(check_rule(session, table, edit)).await,
         Edit::Grant(Grant { scopes, columns, is_revoked: false, .. }) => {
-            check_scopes(session, sight, scopes).await?;
+            check_scopes(&session.warehouse, sight, scopes).await?;
             for scope in scopes {
                 if let Scope::Table(name) = scope {
-                    check_columns(session, sight, name, columns).await?;
+                    check_columns(&session.warehouse, sight, name, columns).await?;
                 }
             }
             Ok(())
@@ -140,9 +141,9 @@ async fn check_edit(session: &Session, sight: &Sight, edit: &Edit) -> Result<()>
         Edit::DropView { name, .. } if FileStorage::find(&sight.objects, name).is_some() => {
             Err(refused(&format!("{name} is a table: write DROP TABLE")))
         }
-        Edit::Own { name, .. } => check_exists(session, sight, name).await,
+        Edit::Own { name, .. } => check_exists(&session.warehouse, sight, name).await,
         Edit::CommentOnSchema { name, .. } | Edit::SetSchemaOptions { name, .. }
-            if !has_schema(session, sight, name).await? =>
+            if !has_schema(&session.warehouse, sight, name).await? =>
         {
             Err(no_schema(name))
         }
@@ -151,11 +152,11 @@ async fn check_edit(session: &Session, sight: &Sight, edit: &Edit) -> Result<()>
 }
 
 /// Refuses tables and schemas that are not there.
-pub(crate) async fn check_scopes(session: &Session, sight: &Sight, scopes: &[Scope]) -> Result<()> {
+pub(crate) async fn check_scopes(warehouse: &Warehouse, sight: &Sight, scopes: &[Scope]) -> Result<()> {
     for scope in scopes {
         match scope {
-            Scope::Table(name) => check_exists(session, sight, name).await?,
-            Scope::Schema(name) => check_schema(session, sight, name).await?,
+            Scope::Table(name) => check_exists(warehouse, sight, name).await?,
+            Scope::Schema(name) => check_schema(warehouse, sight, name).await?,
             Scope::Warehouse | Scope::Role(_) => {}
         }
     }
@@ -163,24 +164,23 @@ pub(crate) async fn check_scopes(session: &Session, sight: &Sight, scopes: &[Sco
 }
 
 /// Refuses what is neither a table nor a view.
-pub(crate) async fn check_exists(session: &Session, sight: &Sight, name: &TableName) -> Result<()> {
-    let is_there =
-        sight.objects.views.contains_key(name) || sight.open(&session.warehouse.tables, name).await?.is_some();
-    if is_there { Ok(()) } else { Err(table_not_found(session, name).await) }
+pub(crate) async fn check_exists(warehouse: &Warehouse, sight: &Sight, name: &TableName) -> Result<()> {
+    let is_there = sight.objects.views.contains_key(name) || sight.open(&warehouse.tables, name).await?.is_some();
+    if is_there { Ok(()) } else { Err(table_not_found(warehouse, name).await) }
 }
 
 /// Refuses a schema that is not there. That of tables without one has no name.
-pub(crate) async fn check_schema(session: &Session, sight: &Sight, name: &str) -> Result<()> {
-    if name.is_empty() || has_schema(session, sight, name).await? { Ok(()) } else { Err(no_schema(name)) }
+pub(crate) async fn check_schema(warehouse: &Warehouse, sight: &Sight, name: &str) -> Result<()> {
+    if name.is_empty() || has_schema(warehouse, sight, name).await? { Ok(()) } else { Err(no_schema(name)) }
 }
 
-pub(crate) async fn table_not_found(session: &Session, name: &TableName) -> EngineError {
-    let entries = session.warehouse.entries().await.unwrap_or_default();
+pub(crate) async fn table_not_found(warehouse: &Warehouse, name: &TableName) -> EngineError {
+    let entries = warehouse.entries().await.unwrap_or_default();
     EngineError::not_found(ErrorCode::Table, diagnostics::no_table(&name.to_string(), &entries))
 }
 
-pub(crate) async fn has_schema(session: &Session, sight: &Sight, name: &str) -> Result<bool> {
+pub(crate) async fn has_schema(warehouse: &Warehouse, sight: &Sight, name: &str) -> Result<bool> {
     // The transaction may have made it.
     let is_kept = sight.objects.schemas.contains_key(name);
-    Ok(is_kept || session.warehouse.schemas().await?.iter().any(|schema| schema == name))
+    Ok(is_kept || warehouse.schemas().await?.iter().any(|schema| schema == name))
 }

@@ -57,7 +57,7 @@ pub(crate) async fn insert_all(session: &Session, inserts: &[BoundStatement]) ->
     for statement in inserts {
         let BoundStatement::Insert { insert, query } = statement else { continue };
         Box::pin(session.permit(statement)).await?;
-        check_exists(session, &session.sight().await?, &insert.table).await?;
+        check_exists(&session.warehouse, &session.sight().await?, &insert.table).await?;
         let query = Box::pin(source.bind(insert, query)).await?;
         let planned = Box::pin(session.plan_statement(statement, &query)).await?;
         // It would conflict with the earlier INSERT, after that has committed.

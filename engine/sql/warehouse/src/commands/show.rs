@@ -38,7 +38,7 @@ pub(crate) async fn run(session: &Session, show: &Show, names: Option<&SparkName
         }
         (Show::Grants { grantee, scopes }, _) => {
             let sight = session.sight().await?;
-            Box::pin(check_scopes(session, &sight, scopes)).await?;
+            Box::pin(check_scopes(&session.warehouse, &sight, scopes)).await?;
             show_grants(&sight.objects.grants, &session.user(), grantee.as_ref(), scopes)
         }
         (Show::Schemas(None), None) => output::names(output::SCHEMAS, &warehouse.schemas().await?, None),
@@ -103,7 +103,7 @@ async fn show_table(session: &Session, name: &TableName, aspect: &TableAspect) -
 async fn columns_of(session: &Session, name: &TableName) -> Result<SchemaRef> {
     match session.names().await?.find(name).await? {
         Some(table) => Ok(table.schema()),
-        None => Err(table_not_found(session, name).await),
+        None => Err(table_not_found(&session.warehouse, name).await),
     }
 }
 
@@ -126,7 +126,7 @@ async fn show_create_table(session: &Session, name: &TableName) -> Result<Record
             if names.sight.objects.is_external(name) { format!("{text} LOCATION '{url}'") } else { text }
         }
         (None, Some(view)) => of_view(name, view),
-        (None, None) => return Err(table_not_found(session, name).await),
+        (None, None) => return Err(table_not_found(&session.warehouse, name).await),
     };
     names.check(name)?;
     output::definition(text)
@@ -144,11 +144,10 @@ async fn open_table(session: &Session, name: &TableName) -> Result<Snapshot> {
     Ok(table)
 }
 
-/// The number and the bytes of the live files, and the timestamp of the last commit in milliseconds.
-async fn measure(table: &Snapshot) -> Result<(usize, u64, Option<i64>)> {
+async fn measure(table: &Snapshot) -> Result<output::TableSize> {
     let files = Box::pin(table.live_files()).await?;
     let modified_ms = Box::pin(describe(table, table.version())).await?.map(|commit| commit.committed_at_ms);
-    Ok((files.len(), files.iter().map(|file| file.size).sum(), modified_ms))
+    Ok(output::TableSize { files: files.len(), bytes: files.iter().map(|file| file.size).sum(), modified_ms })
 }
 
 /// In Spark's SQL, which has a name for each type of a table.

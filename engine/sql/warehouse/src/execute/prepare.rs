@@ -16,7 +16,6 @@ use lake_syntax::{Statement, StatementKind, Tree};
 use super::parameters;
 use crate::commands::ddl::views::find_altered_view;
 use crate::commands::dml::plan_change;
-use crate::commands::roles;
 use crate::commands::show::output;
 use crate::planner::column_metadata::annotated;
 use crate::planner::result_key::fingerprint;

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use datafusion::logical_expr::ExplainFormat;
 use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_tables::catalog::{CreateMode, Edit, Grant};
-use lake_engine_tables::catalog::{Grantee, Scope};
 use lake_job::TableName;
 use lake_syntax as ast;
 use lake_syntax::Alteration;

@@ -143,7 +143,7 @@ async fn commit_alteration(
     }
     for part in alteration.parts() {
         if let Alteration::SetDefault { column, value: Some(value) } = part {
-            check_default(session, table, column, value)?;
+            check_default(&session.context, table, column, value)?;
         }
     }
     let rewrites = session.language == Language::Postgres && needs_rewrite(table, alteration, added);
@@ -162,11 +162,11 @@ async fn commit_alteration(
         let whole = columns.iter().zip(own.fields()).filter(|(column, _)| column.parent.is_empty());
         let whole = whole.map(|(column, field)| (&column.name, field.as_ref()));
         if matches!(part, Alteration::ChangeColumn(_)) && !rewrites {
-            keep_types(session, &mut definition, whole)?;
+            keep_types(session.language, &mut definition, whole)?;
         } else {
-            declare_types(session, &mut definition, whole)?;
+            declare_types(session.language, &mut definition, whole)?;
         }
-        declare_modifiers(session, &columns, &mut definition)?;
+        declare_modifiers(session.language, &columns, &mut definition)?;
         declare_lengths(session, &columns, &mut definition)?;
     }
     check_mapping(table.columns().mapping, definition.mapping()?)?;
@@ -198,7 +198,7 @@ async fn commit_metadata(
         if let Some(constraint) = key.strip_prefix(CONSTRAINT)
             && table.properties().get(key) != Some(condition)
         {
-            let checked = Box::pin(check_rows(session, sight, table, condition)).await;
+            let checked = Box::pin(check_rows(&session.context, sight, table, condition)).await;
             checked.map_err(|error| error.within(format!("constraint '{constraint}' of table {name}")))?;
             // Rows that others add meanwhile were not compared with it.
             reads = Reads::Everything;
@@ -209,10 +209,10 @@ async fn commit_metadata(
     Box::pin(table_writer(session, name, &session.context, sight).finish(table.redefined(definition)?, &nothing)).await
 }
 
-fn check_default(session: &Session, table: &Snapshot, column: &[String], value: &str) -> Result<()> {
+fn check_default(context: &SessionContext, table: &Snapshot, column: &[String], value: &str) -> Result<()> {
     let is_generated = find(table.schema().fields(), &column.concat())
         .is_some_and(|field| table.generation_expression(field.name()).is_some());
-    let is_volatile = spark_sql::expression(&session.context.state(), value, &DFSchema::empty())?.is_volatile();
+    let is_volatile = spark_sql::expression(&context.state(), value, &DFSchema::empty())?.is_volatile();
     if is_generated || is_volatile || column.len() > 1 {
         return Err(refused("SET DEFAULT takes a whole column that is not generated, and a value that is not random"));
     }
@@ -220,9 +220,9 @@ fn check_default(session: &Session, table: &Snapshot, column: &[String], value: 
 }
 
 /// Refuses a constraint that rows of the table violate.
-async fn check_rows(session: &Session, sight: &Sight, table: &Snapshot, text: &str) -> Result<()> {
-    let rows = session.context.read_table(Arc::new(sight.rows(table)))?;
-    let context = SessionContext::new_with_state(session.context.state());
+async fn check_rows(context: &SessionContext, sight: &Sight, table: &Snapshot, text: &str) -> Result<()> {
+    let rows = context.read_table(Arc::new(sight.rows(table)))?;
+    let context = SessionContext::new_with_state(context.state());
     Moment(chrono::Utc::now()).set_for_expressions(&context);
     let holds = constraints::condition(&context.state(), rows.schema(), &table.ignore_padding(text))?;
     let violating = rows.filter(Expr::IsNotTrue(Box::new(holds)))?.count().await?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{FieldRef, Schema};
 use datafusion::common::DFSchema;
+use datafusion::prelude::SessionContext;
 use lake_engine_base::sql_type::{self, sql_type};
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::definition::{CLUSTER_BY, TableDefinition, is_protocol_property};
@@ -100,7 +101,7 @@ pub(crate) async fn create_table(
         (Some(_), Some(_)) => return Err(refused("LIKE replaces no table: DROP TABLE first")),
         (None, _) => define_table(session, &columns, clauses, found.as_ref())?,
     };
-    Box::pin(copy_columns(session, &placement.sight, clauses, &mut definition)).await?;
+    Box::pin(copy_columns(&session.warehouse, &placement.sight, clauses, &mut definition)).await?;
     if has_query {
         sensitive::mark(&mut definition.properties, sensitive::output_columns(&planned.plan, view_plan));
     }
@@ -243,10 +244,14 @@ pub(crate) fn define_table(
     for column in &clauses.columns {
         describe_column(column, &mut definition)?;
     }
-    declare_types(session, &mut definition, given.fields().iter().map(|field| (field.name(), field.as_ref())))?;
-    declare_modifiers(session, &clauses.columns, &mut definition)?;
+    declare_types(
+        session.language,
+        &mut definition,
+        given.fields().iter().map(|field| (field.name(), field.as_ref())),
+    )?;
+    declare_modifiers(session.language, &clauses.columns, &mut definition)?;
     declare_lengths(session, &clauses.columns, &mut definition)?;
-    check_expressions(session, &columns, clauses)?;
+    check_expressions(&session.context, &columns, clauses)?;
     definition.partition_by = writes::spelled(&clauses.partition_by, definition.schema()?.fields());
     definition.description = clauses.comment.clone().or(definition.description);
     definition.properties.remove(HIDDEN_PARTITIONING);
@@ -271,14 +276,14 @@ pub(crate) fn reset_properties(session: &Session, definition: &mut TableDefiniti
 }
 
 /// Refuses defaults that read a column, and formulas that read a generated one.
-fn check_expressions(session: &Session, columns: &Schema, clauses: &TableClauses) -> Result<()> {
+fn check_expressions(context: &SessionContext, columns: &Schema, clauses: &TableClauses) -> Result<()> {
     let given = columns.fields().iter().zip(&clauses.columns).filter(|(_, column)| column.generated.is_none());
     let given: Vec<FieldRef> = given.map(|(field, _)| Arc::clone(field)).collect();
     let inputs = DFSchema::try_from(Schema::new(given))?;
     for column in &clauses.columns {
         for (text, scope) in [(&column.generated, &inputs), (&column.default, &DFSchema::empty())] {
             let Some(text) = text else { continue };
-            if spark_sql::expression(&session.context.state(), text, scope)?.is_volatile() {
+            if spark_sql::expression(&context.state(), text, scope)?.is_volatile() {
                 return Err(refused(&format!(
                     "column {} would get other values each time: compute it in the query",
                     column.name

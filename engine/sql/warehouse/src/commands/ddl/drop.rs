@@ -13,6 +13,7 @@ use crate::commands::{done, is_elsewhere, no_schema};
 use crate::planner::transaction::Sight;
 use crate::session::Session;
 use crate::statement::bound::refused;
+use crate::warehouse::Warehouse;
 use crate::warehouse::file_storage::FileStorage;
 use crate::{Answer, EntryKind};
 
@@ -33,12 +34,12 @@ pub(crate) async fn drop_table(session: &Session, name: &TableName, if_exists: b
             let folder = folder_of_files(session, &sight, name)?;
             Box::pin(session.edit(Edit::DropView { name: name.clone(), if_exists })).await?;
             session.warehouse.forget_names().await;
-            return Box::pin(remove_folders(session, folder.as_slice())).await.map(|()| done("DROP TABLE"));
+            return Box::pin(remove_folders(&session.warehouse, folder.as_slice())).await.map(|()| done("DROP TABLE"));
         }
         if sight.objects.views.contains_key(name) {
             return Err(refused(&format!("{name} is a view: write DROP VIEW")));
         }
-        return if if_exists { Ok(done("DROP TABLE")) } else { Err(table_not_found(session, name).await) };
+        return if if_exists { Ok(done("DROP TABLE")) } else { Err(table_not_found(&session.warehouse, name).await) };
     }
     let (edit, folder) = find_dropped_tables(session, &sight, name).await?;
     let answer = edit_catalog(session, &edit, "DROP TABLE").await?;
@@ -48,19 +49,19 @@ pub(crate) async fn drop_table(session: &Session, name: &TableName, if_exists: b
         _ => None,
     };
     let folder = folder.or(purged);
-    Box::pin(remove_folders(session, folder.as_slice())).await?;
+    Box::pin(remove_folders(&session.warehouse, folder.as_slice())).await?;
     if is_purge && is_in_transaction {
         *session.warning.lock() = Some("PURGE has no effect in a transaction: the files go after a week".to_owned());
     }
     if !is_in_transaction {
-        Box::pin(remove_dropped(session)).await;
+        Box::pin(remove_dropped(&session.warehouse)).await;
     }
     Ok(answer)
 }
 
 /// Removes the files of tables that were dropped a week ago. What is left then is removed after a later DROP TABLE.
-pub(crate) async fn remove_dropped(session: &Session) {
-    let removing = catalog::remove_files(&session.warehouse.stored, Utc::now().timestamp_millis());
+pub(crate) async fn remove_dropped(warehouse: &Warehouse) {
+    let removing = catalog::remove_files(&warehouse.stored, Utc::now().timestamp_millis());
     match tokio::time::timeout(LONGEST_REMOVAL, Box::pin(removing)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::warn!("files of dropped tables could not be removed: {error}"),
@@ -76,7 +77,7 @@ pub(crate) async fn remove_dropped(session: &Session) {
 pub(crate) async fn drop_schema(session: &Session, name: &str, if_exists: bool, cascade: bool) -> Result<Answer> {
     session.warehouse.forget_names().await;
     let sight = session.sight().await?;
-    if !has_schema(session, &sight, name).await? {
+    if !has_schema(&session.warehouse, &sight, name).await? {
         return if if_exists { Ok(done("DROP SCHEMA")) } else { Err(no_schema(name)) };
     }
     let tables = tables_in(session, &sight, name).await?;
@@ -107,11 +108,11 @@ pub(crate) async fn drop_schema(session: &Session, name: &str, if_exists: bool, 
     // In a transaction a mistake is found now, and not at its end.
     sight.objects.after_all(&edits)?;
     Box::pin(session.edit_all(edits)).await?;
-    Box::pin(remove_folders(session, &folders)).await?;
+    Box::pin(remove_folders(&session.warehouse, &folders)).await?;
     session.warehouse.forget_names().await;
     let is_in_transaction = session.transaction().is_some();
     if !is_in_transaction && !tables.is_empty() {
-        Box::pin(remove_dropped(session)).await;
+        Box::pin(remove_dropped(&session.warehouse)).await;
     }
     Ok(done("DROP SCHEMA"))
 }
@@ -179,9 +180,9 @@ pub(crate) async fn find_dropped_tables(
     Ok((Edit::DropTable { name: name.clone(), path, at_ms: Utc::now().timestamp_millis() }, None))
 }
 
-pub(crate) async fn remove_folders(session: &Session, folders: &[Url]) -> Result<()> {
+pub(crate) async fn remove_folders(warehouse: &Warehouse, folders: &[Url]) -> Result<()> {
     for folder in folders {
-        let removed = catalog::remove_table(&session.warehouse.stores, folder).await;
+        let removed = catalog::remove_table(&warehouse.stores, folder).await;
         removed.map_err(|error| error.within(format!("the table was dropped, but files are left in '{folder}'")))?;
     }
     Ok(())

@@ -8,18 +8,18 @@ use lake_engine_tables::unique_keys::UNIQUE;
 
 use super::alter_table::not_null_key;
 use crate::planner::transaction::Sight;
-use crate::session::Session;
 use crate::statement::bound::TableClauses;
+use crate::warehouse::Warehouse;
 
 /// Gives the columns of a new table what those of its model have besides their types. A view has nothing more.
 pub(crate) async fn copy_columns(
-    session: &Session,
+    warehouse: &Warehouse,
     sight: &Sight,
     clauses: &TableClauses,
     definition: &mut TableDefinition,
 ) -> Result<()> {
     let (Some(name), Some(included)) = (&clauses.like, &clauses.included) else { return Ok(()) };
-    let Some(model) = sight.target(&session.warehouse.tables, name).await? else { return Ok(()) };
+    let Some(model) = sight.target(&warehouse.tables, name).await? else { return Ok(()) };
     let optional = [("COMMENTS", COMMENT), ("DEFAULTS", DEFAULT), ("GENERATED", GENERATED)];
     let keys = optional.into_iter().filter(|(option, _)| included.contains(option)).map(|(_, key)| key);
     let keys: Vec<&str> = keys.chain([CHAR_TYPE]).collect();

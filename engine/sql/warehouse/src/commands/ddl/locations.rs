@@ -20,6 +20,7 @@ use crate::commands::done;
 use crate::planner::transaction::Sight;
 use crate::session::Session;
 use crate::statement::bound::{CreateSchema, refused};
+use crate::warehouse::Warehouse;
 
 /// The place of a table that a statement makes or writes.
 pub(crate) struct Placement {
@@ -51,7 +52,7 @@ pub(crate) async fn place_table(
     }
     let current = tables.location_by(&sight.objects, name);
     let url = match location {
-        Some(location) => Some(table_location(session, location).await?),
+        Some(location) => Some(table_location(&session.warehouse, location).await?),
         None => None,
     };
     match url {
@@ -62,7 +63,7 @@ pub(crate) async fn place_table(
                     sight.objects.grants.check(&session.user(), Right::Own, &Scope::Table(name.clone()))?;
                 }
                 tables.check_location(&url)?;
-                edits.push(registration_edit(session, name, &url, false));
+                edits.push(registration_edit(&session.warehouse, name, &url, false));
             }
         }
         Some(url) if is_taken || tables.is_elsewhere(name) => {
@@ -85,7 +86,7 @@ pub(crate) async fn place_table(
             if let Some(Place::At(path) | Place::Located { url: path, .. }) = sight.objects.places.get(name) {
                 edits.push(Edit::UnregisterTable { name: name.clone(), path: path.clone() });
             }
-            edits.push(registration_edit(session, name, &url, false));
+            edits.push(registration_edit(&session.warehouse, name, &url, false));
         }
         None if is_taken || tables.is_elsewhere(name) => {}
         None => edits.extend(default_place(session, &sight, name).await?),
@@ -126,14 +127,17 @@ pub(crate) async fn create_schema(session: &Session, schema: &CreateSchema) -> R
     let (CreateSchema { name, mode, comment, location, properties }, sight) = (schema, session.sight().await?);
     // For a program, a folder that it has written by a path is no schema yet.
     let is_there = sight.objects.schemas.contains_key(name)
-        || (!session.warehouse.policy().follows_spark && has_schema(session, &sight, name).await?);
+        || (!session.warehouse.policy().follows_spark && has_schema(&session.warehouse, &sight, name).await?);
     if is_there && *mode == CreateMode::Create {
         return Err(schema_exists(name));
     }
     let mut edits = vec![Edit::CreateSchema { name: name.clone(), mode: *mode }];
     if !is_there {
-        let location =
-            location.as_deref().map(|location| schema_location(session, name, location)).transpose()?.flatten();
+        let location = location
+            .as_deref()
+            .map(|location| schema_location(&session.warehouse, name, location))
+            .transpose()?
+            .flatten();
         let options = SchemaOptions { location, properties: properties.clone() };
         edits.extend(
             (options != SchemaOptions::default()).then(|| Edit::SetSchemaOptions { name: name.clone(), options }),
@@ -165,7 +169,7 @@ async fn default_place(session: &Session, sight: &Sight, name: &TableName) -> Re
         if tables.is_occupied(&url).await? {
             return Err(not_empty(name, &url));
         }
-        return Ok(Some(registration_edit(session, name, &url, true)));
+        return Ok(Some(registration_edit(&session.warehouse, name, &url, true)));
     }
     // Programs read a table by the folder of its name, also after they have dropped it and made it again.
     let path = folder_path(name);
@@ -195,12 +199,12 @@ async fn claim_folder(session: &Session, name: &TableName, folder: &Url) -> Resu
         return Ok(None);
     }
     session.tolerate(not_empty(name, folder), "DROP TABLE leaves all files there")?;
-    Ok(Some(registration_edit(session, name, folder, false)))
+    Ok(Some(registration_edit(&session.warehouse, name, folder, false)))
 }
 
 /// `None` for the folder that the schema has anyway.
-fn schema_location(session: &Session, name: &str, location: &str) -> Result<Option<String>> {
-    let (url, tables) = (relative_to_warehouse(session, location)?, &session.warehouse.tables);
+fn schema_location(warehouse: &Warehouse, name: &str, location: &str) -> Result<Option<String>> {
+    let (url, tables) = (relative_to_warehouse(warehouse, location)?, &warehouse.tables);
     match tables.path_below_root(&url) {
         Some(path) if path == name => Ok(None),
         Some(_) if !tables.allows_all_locations() => {
@@ -212,8 +216,8 @@ fn schema_location(session: &Session, name: &str, location: &str) -> Result<Opti
 
 /// A relative one begins in the working directory, as the paths of `save` do. Spark 3 begins in the warehouse, so a table that
 /// is only there is found, too.
-pub(crate) async fn table_location(session: &Session, location: &str) -> Result<Url> {
-    let (stores, in_warehouse) = (&session.warehouse.stores, relative_to_warehouse(session, location)?);
+pub(crate) async fn table_location(warehouse: &Warehouse, location: &str) -> Result<Url> {
+    let (stores, in_warehouse) = (&warehouse.stores, relative_to_warehouse(warehouse, location)?);
     let url = table_url(location, &std::env::current_dir().unwrap_or_default())?;
     let is_only_there = url != in_warehouse
         && !DeltaTable::is_at(stores, &url).await?
@@ -221,20 +225,20 @@ pub(crate) async fn table_location(session: &Session, location: &str) -> Result<
     Ok(if is_only_there { in_warehouse } else { url })
 }
 
-fn relative_to_warehouse(session: &Session, location: &str) -> Result<Url> {
+fn relative_to_warehouse(warehouse: &Warehouse, location: &str) -> Result<Url> {
     if location.trim().is_empty() || location.starts_with('/') || location.contains(":/") {
         return table_url(location, Path::new("/"));
     }
-    if !session.warehouse.tables.allows_all_locations() {
+    if !warehouse.tables.allows_all_locations() {
         return Err(refused(&format!(
             "the LOCATION '{location}' is relative: a shared gateway takes URLs and absolute paths"
         )));
     }
-    table_url(&format!("{}/{location}", session.warehouse.root()), Path::new("/"))
+    table_url(&format!("{}/{location}", warehouse.root()), Path::new("/"))
 }
 
-fn registration_edit(session: &Session, name: &TableName, url: &Url, is_managed: bool) -> Edit {
-    let path = session.warehouse.tables.path_below_root(url).map(str::to_owned);
+fn registration_edit(warehouse: &Warehouse, name: &TableName, url: &Url, is_managed: bool) -> Edit {
+    let path = warehouse.tables.path_below_root(url).map(str::to_owned);
     Edit::RegisterTable { name: name.clone(), url: url.to_string(), is_managed, path }
 }
 

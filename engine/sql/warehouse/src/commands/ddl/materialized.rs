@@ -40,8 +40,12 @@ pub(crate) async fn create_materialized(
         return Err(refused("materialized views must not use temporary tables or views"));
     }
     let Planned { context, plan, has_time } = planned;
-    let view =
-        define_view(session, Planned { context: context.clone(), plan: plan.clone(), has_time }, clauses, false)?;
+    let view = define_view(
+        session.language,
+        Planned { context: context.clone(), plan: plan.clone(), has_time },
+        clauses,
+        false,
+    )?;
     let metadata: BTreeMap<_, _> = view.columns.metadata().iter().collect();
     let definition = serde_json::json!([view.definition, metadata]).to_string();
     let edits = vec![edit(name, DEFINITION, Some(definition)), populated(name, !clauses.has_no_data)];
@@ -76,7 +80,7 @@ async fn replace_rows(session: &Session, name: &TableName, has_data: bool) -> Re
     let table = names.sight.open(&session.warehouse.tables, name).await?;
     let (Some(table), Some(view)) = (table.clone(), find(&names.sight.objects, name)) else {
         if table.is_none() && !names.is_own(name) && !names.sight.objects.views.contains_key(name) {
-            return Err(table_not_found(session, name).await);
+            return Err(table_not_found(&session.warehouse, name).await);
         }
         return Err(refused(&format!("{name} is not a materialized view")));
     };

@@ -9,18 +9,17 @@ use lake_job::Language;
 use lake_pg_values::{Modifier, Type};
 use lake_syntax::{ColumnDefinition, ColumnType, DataType};
 
-use crate::session::Session;
 use crate::statement::bound::refused;
 
 /// Notes the types of new columns, which are given by their names. A replaced table may have had others.
 pub(crate) fn declare_types<'a>(
-    session: &Session,
+    language: Language,
     definition: &mut TableDefinition,
     columns: impl Iterator<Item = (&'a String, &'a Field)>,
 ) -> Result<()> {
     for (name, field) in columns {
         for key in [PG_TYPE, PG_MODIFIER] {
-            let value = field.metadata().get(key).filter(|_| session.language == Language::Postgres);
+            let value = field.metadata().get(key).filter(|_| language == Language::Postgres);
             definition.set_column_metadata(std::slice::from_ref(name), key, value.map(String::as_str))?;
         }
     }
@@ -29,12 +28,12 @@ pub(crate) fn declare_types<'a>(
 
 /// Notes the modifiers of columns whose types are written.
 pub(crate) fn declare_modifiers(
-    session: &Session,
+    language: Language,
     columns: &[ColumnDefinition],
     definition: &mut TableDefinition,
 ) -> Result<()> {
     for column in columns.iter().filter(|column| column.parent.is_empty()) {
-        let modifier = declared_modifier(column).filter(|_| session.language == Language::Postgres);
+        let modifier = declared_modifier(column).filter(|_| language == Language::Postgres);
         let encoded = modifier.map(|modifier| Conversion::from(Some(modifier)).encode());
         definition.set_column_metadata(&column.path(), PG_MODIFIER, encoded.as_deref())?;
     }
@@ -43,12 +42,12 @@ pub(crate) fn declare_modifiers(
 
 /// Gives stored columns these types, unless their strings would have to be checked or rewritten.
 pub(crate) fn keep_types<'a>(
-    session: &Session,
+    language: Language,
     definition: &mut TableDefinition,
     columns: impl Iterator<Item = (&'a String, &'a Field)>,
 ) -> Result<()> {
     let stored = definition.schema()?;
-    for (name, field) in columns.filter(|_| session.language == Language::Postgres) {
+    for (name, field) in columns.filter(|_| language == Language::Postgres) {
         let before = find(stored.fields(), name).and_then(|field| field.metadata().get(PG_TYPE));
         match field.metadata().get(PG_TYPE) {
             None => definition.set_column_metadata(std::slice::from_ref(name), PG_TYPE, None)?,

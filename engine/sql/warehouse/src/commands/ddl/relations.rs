@@ -38,7 +38,7 @@ pub(crate) async fn run_relation_command(session: &Session, command: &RelationCo
         (Verb::Analyze | Verb::Refresh { .. }, _) => {
             for name in targets {
                 if find_relation(session, &sight, name).await?.is_none() {
-                    return Err(table_not_found(session, name).await);
+                    return Err(table_not_found(&session.warehouse, name).await);
                 }
             }
             Ok(done("ANALYZE"))
@@ -97,7 +97,7 @@ async fn find_dropped(
                 return Err(refused(&format!("{name} is a {}: write DROP {keyword} [42809]", keyword.to_lowercase())));
             }
             None if if_exists => None,
-            None => return Err(table_not_found(session, name).await),
+            None => return Err(table_not_found(&session.warehouse, name).await),
         };
     }
     Ok(dropped)
@@ -147,9 +147,9 @@ async fn drop_all(session: &Session, sight: &Sight, dropped: &Dropped) -> Result
         let mut stored = dropped.keys().filter(|(_, is_temporary)| !is_temporary);
         *session.warning.lock() = stored.find_map(|(name, _)| dependents::readers_warning(&left, name));
         session.warehouse.forget_names().await;
-        Box::pin(remove_folders(session, &folders)).await?;
+        Box::pin(remove_folders(&session.warehouse, &folders)).await?;
         if has_tables && !session.is_in_transaction() {
-            Box::pin(remove_dropped(session)).await;
+            Box::pin(remove_dropped(&session.warehouse)).await;
         }
     }
     let stays = |name: &TableName, kind| dropped.get(&(name.clone(), true)) != Some(&kind);

@@ -44,7 +44,7 @@ pub(crate) async fn create_temporary_table(
     }
     let columns = with_modifiers(planning::columns(&planned.context, &planned.plan)?, &planned.plan, session.language);
     let mut definition = define_table(session, &columns, clauses, None)?;
-    Box::pin(copy_columns(session, &sight, clauses, &mut definition)).await?;
+    Box::pin(copy_columns(&session.warehouse, &sight, clauses, &mut definition)).await?;
     let folder = Arc::new(session.new_temporary_folder()?);
     let (table, count) = Box::pin(writing.create_hidden(&planned.plan, &definition, &folder.location)).await?;
     let (files, is_dropped_at_commit) = (table.live_files().await?, clauses.is_dropped_at_commit);

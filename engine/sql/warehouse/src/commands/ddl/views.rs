@@ -26,25 +26,25 @@ use crate::warehouse::file_storage::FileStorage;
 
 /// The view that a statement describes.
 pub(crate) fn define_view(
-    session: &Session,
+    language: Language,
     planned: Planned,
     clauses: &ViewClauses,
     is_temporary: bool,
 ) -> Result<View> {
     check_properties(&clauses.properties)?;
     let query_columns: Vec<String> = planned.plan.schema().fields().iter().map(|field| field.name().clone()).collect();
-    let plan = as_stored(with_listed_columns(planned.plan, &clauses.columns, session.language)?, session.language)?;
+    let plan = as_stored(with_listed_columns(planned.plan, &clauses.columns, language)?, language)?;
     let mut columns = Schema::clone(&*planning::columns(&planned.context, &plan)?);
     columns.metadata.extend(clauses.properties.iter().map(|(key, value)| (format!("{PROPERTY}{key}"), value.clone())));
-    if session.language == Language::Postgres {
+    if language == Language::Postgres {
         columns.metadata.insert(TABLE_SCHEMAS.to_owned(), serde_json::json!(clauses.table_schemas).to_string());
     }
-    if session.language != Language::DataFusion {
+    if language != Language::DataFusion {
         columns.metadata.insert(QUERY_COLUMNS.to_owned(), serde_json::json!(query_columns).to_string());
     }
     Ok(View {
         definition: clauses.definition.clone(),
-        language: session.language,
+        language,
         columns: with_settings(&columns, &planned.context, is_temporary),
         comment: clauses.comment.clone(),
     })
@@ -135,7 +135,7 @@ pub(crate) async fn create_view(
     }
     let older = sight.objects.views.get(name);
     if clauses.must_exist {
-        let Some(older) = older else { return Err(table_not_found(session, name).await) };
+        let Some(older) = older else { return Err(table_not_found(&session.warehouse, name).await) };
         let properties = older.columns.metadata().clone().into_iter().filter(|(key, _)| key.starts_with(PROPERTY));
         Arc::make_mut(&mut view.columns).metadata.extend(properties);
     }

@@ -29,6 +29,7 @@ use crate::session::Session;
 use crate::statement::bound::{TableClauses, refused};
 use crate::statement::query::Query;
 use crate::statement::write::{Creation, Matching, SaveMode, TableWrite};
+use crate::warehouse::Warehouse;
 use crate::warehouse::file_storage::FileStorage;
 
 /// `planned` has the declared columns or the query. Without it the files give the columns.
@@ -44,7 +45,7 @@ pub(crate) async fn create_file_table(
     if sight.objects.views.contains_key(name) || sight.open(&session.warehouse.tables, name).await?.is_some() {
         return if mode == CreateMode::IfNotExists { Ok(done("CREATE TABLE")) } else { Err(name_taken("table", name)) };
     }
-    let url = table_location(session, clauses.location.as_deref().unwrap_or_default()).await?;
+    let url = table_location(&session.warehouse, clauses.location.as_deref().unwrap_or_default()).await?;
     let mut storage =
         file_storage(session, name, clauses.file_format.as_deref().unwrap_or_default(), &url, &clauses.options)?;
     storage.partition_by.clone_from(&clauses.partition_by);
@@ -58,7 +59,7 @@ pub(crate) async fn create_file_table(
             }
             Box::pin(fill_folder(session, &mut storage, planned, SaveMode::Append)).await?
         }
-        declared => Box::pin(discover_columns(session, &mut storage, declared)).await?,
+        declared => Box::pin(discover_columns(&session.warehouse, &mut storage, declared)).await?,
     };
     let mut edits = vec![catalog_edit(session, name, &storage, columns, clauses.comment.clone(), mode).await?];
     let comments = comment_edits(name, clauses, |comment| Some(comment.to_owned()));
@@ -102,7 +103,7 @@ pub(crate) async fn save_file_table(
             return Err(refused(&format!("{name} is a table of plain files, and no Delta table: DROP TABLE first")));
         }
         (Some((storage, columns)), mode) if mode == SaveMode::Append || write.creation == Creation::Never => {
-            check_append(session, name, storage, format, write).await?;
+            check_append(&session.warehouse, name, storage, format, write).await?;
             Box::pin(write_files(session, storage, columns, planned, write, None)).await?;
         }
         _ => Box::pin(replace_file_table(session, &sight.objects, name, format, planned, write)).await?,
@@ -116,7 +117,7 @@ pub(crate) fn warn_of_delta(session: &Session, name: &TableName, format: &str) {
 }
 
 async fn check_append(
-    session: &Session,
+    warehouse: &Warehouse,
     name: &TableName,
     storage: &FileStorage,
     format: &str,
@@ -125,7 +126,7 @@ async fn check_append(
     let (stored, given) = (storage.partition_by.join(", "), write.partition_by.join(", "));
     let mut fits = format == storage.format.name() && (given.is_empty() || given.eq_ignore_ascii_case(&stored));
     if let Some(location) = &write.location {
-        fits &= table_location(session, location).await?.as_str() == storage.location;
+        fits &= table_location(warehouse, location).await?.as_str() == storage.location;
     }
     if fits {
         return Ok(());
@@ -147,9 +148,9 @@ async fn replace_file_table(
 ) -> Result<()> {
     let old_folder = FileStorage::find(objects, name).and_then(|(old, _)| old.managed_folder());
     let url = match (&write.location, &old_folder) {
-        (Some(location), _) => table_location(session, location).await?,
+        (Some(location), _) => table_location(&session.warehouse, location).await?,
         (None, Some(folder)) => folder.clone(),
-        (None, None) => new_folder(session, objects, name)?,
+        (None, None) => new_folder(&session.warehouse, objects, name)?,
     };
     let mut storage = file_storage(session, name, format, &url, &write.file_options)?;
     (storage.partition_by, storage.is_managed) = (write.partition_by.clone(), write.location.is_none());
@@ -162,12 +163,12 @@ async fn replace_file_table(
     let edit = catalog_edit(session, name, &storage, columns, None, CreateMode::OrReplace).await?;
     Box::pin(edit_catalog(session, &edit, "CREATE TABLE")).await?;
     let is_left = |old: &Url| !format!("{url}/").starts_with(&format!("{old}/"));
-    Box::pin(remove_folders(session, old_folder.filter(is_left).as_slice())).await
+    Box::pin(remove_folders(&session.warehouse, old_folder.filter(is_left).as_slice())).await
 }
 
 /// The folder that Spark gives a managed table.
-fn new_folder(session: &Session, objects: &Objects, name: &TableName) -> Result<Url> {
-    let (TableName { schema, table }, root) = (name, session.warehouse.root().trim_end_matches('/'));
+fn new_folder(warehouse: &Warehouse, objects: &Objects, name: &TableName) -> Result<Url> {
+    let (TableName { schema, table }, root) = (name, warehouse.root().trim_end_matches('/'));
     let url = parse_url(&match objects.schema_options.get(schema).and_then(|options| options.location.as_ref()) {
         Some(folder) => format!("{folder}/{table}"),
         None if schema.is_empty() => format!("{root}/{table}"),
@@ -220,13 +221,13 @@ async fn fill_folder(
 
 /// Takes from the files what the statement does not declare, and returns the table's columns.
 async fn discover_columns(
-    session: &Session,
+    warehouse: &Warehouse,
     storage: &mut FileStorage,
     declared: Option<Planned>,
 ) -> Result<SchemaRef> {
     let declared = declared.map(|planned| planning::columns(&planned.context, &planned.plan)).transpose()?;
     let declared = declared.map(|columns| storage.arrange(&columns)).transpose()?;
-    let Some(files) = storage.open(&session.warehouse, declared.clone()).await? else {
+    let Some(files) = storage.open(warehouse, declared.clone()).await? else {
         let message =
             format!("Unable to infer schema, because nothing is at '{}': declare the columns", storage.location);
         return declared.ok_or_else(|| EngineError::invalid("file-schema", message));

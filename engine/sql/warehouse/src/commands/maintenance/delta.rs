@@ -87,7 +87,7 @@ async fn clone_table(
         }
         (Some(_), _) => return Err(name_taken("table", name)),
         (None, _) if sight.objects.views.contains_key(name) => return Err(name_taken("view", name)),
-        (None, _) if spec.needs_target => return Err(table_not_found(session, name).await),
+        (None, _) if spec.needs_target => return Err(table_not_found(&session.warehouse, name).await),
         (None, _) => Box::pin(check_spark_folder(&session.warehouse.stores, tables, &sight.objects, name)).await?,
     }
     let path = tables.path_apart(&sight.objects, name, false);
@@ -132,7 +132,7 @@ async fn convert_folder(
 ) -> Result<RecordBatch> {
     let tables = &session.warehouse.tables;
     let Some(location) = tables.location_by(&sight.objects, name) else {
-        return Err(table_not_found(session, name).await);
+        return Err(table_not_found(&session.warehouse, name).await);
     };
     if sight.open(tables, name).await?.is_none() {
         let partitions = match partitions {

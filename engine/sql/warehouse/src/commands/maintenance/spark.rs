@@ -18,6 +18,7 @@ use crate::commands::dml::check_not_temporary;
 use crate::commands::show::output;
 use crate::planner::target;
 use crate::session::Session;
+use crate::warehouse::Warehouse;
 use crate::{Upkeep, Work};
 
 const RETENTION_CHECK: &str = "spark.databricks.delta.retentionDurationCheck.enabled";
@@ -39,7 +40,7 @@ pub(crate) async fn maintain_as_delta(session: &Session, upkeep: &Upkeep) -> Res
             let options = VacuumOptions { dry_run: upkeep.is_dry_run, ..vacuum_options(session, &table, *retain)? };
             Box::pin(vacuum_table(session, name, &table, options)).await
         }
-        Work::Restore { then, .. } => Box::pin(restore_table(session, &table, *then)).await,
+        Work::Restore { then, .. } => Box::pin(restore_table(&session.warehouse, &table, *then)).await,
         Work::Undo { .. } | Work::Pin { .. } | Work::Unpin { .. } | Work::Bisect { .. } => {
             Err(EngineError::internal("no statement asks for this work"))
         }
@@ -79,7 +80,7 @@ async fn optimize_table(
         target_bytes,
         ..OptimizeOptions::default()
     };
-    let (tables, started_ms) = (maintained_tables(session), chrono::Utc::now().timestamp_millis());
+    let (tables, started_ms) = (maintained_tables(&session.warehouse), chrono::Utc::now().timestamp_millis());
     let done = Box::pin(super::optimize_table(&session.placer(), &tables, table.location().as_str(), options)).await?;
     let strategy = if follows_delta { "all" } else { "incremental" };
     metrics::optimized(
@@ -122,7 +123,7 @@ async fn vacuum_table(
     table: &Snapshot,
     options: VacuumOptions,
 ) -> Result<RecordBatch> {
-    let (tables, location) = (maintained_tables(session), table.location().as_str());
+    let (tables, location) = (maintained_tables(&session.warehouse), table.location().as_str());
     let is_logged =
         session.warehouse.policy().follows_spark && !options.dry_run && !is_switched_off(session, VACUUM_LOGGING);
     if is_logged {
@@ -149,17 +150,18 @@ async fn vacuum_table(
     }
 }
 
-async fn restore_table(session: &Session, table: &Snapshot, then: AsOf) -> Result<RecordBatch> {
-    let done = Box::pin(maintain::restore(&maintained_tables(session), table.location().as_str(), then, false)).await?;
-    if done.version.is_none() && session.warehouse.policy().follows_spark {
+async fn restore_table(warehouse: &Warehouse, table: &Snapshot, then: AsOf) -> Result<RecordBatch> {
+    let done =
+        Box::pin(maintain::restore(&maintained_tables(warehouse), table.location().as_str(), then, false)).await?;
+    if done.version.is_none() && warehouse.policy().follows_spark {
         let parameters = vec![("version", done.restored_version.to_string())];
         Box::pin(commit_operation(table, "RESTORE", parameters, &done.metrics)).await?;
     }
     metrics::in_snake_case(&done.metrics)
 }
 
-fn maintained_tables(session: &Session) -> maintain::Warehouse {
-    maintain::Warehouse::over(session.warehouse.tables.clone())
+fn maintained_tables(warehouse: &Warehouse) -> maintain::Warehouse {
+    maintain::Warehouse::over(warehouse.tables.clone())
 }
 
 fn is_switched_off(session: &Session, setting: &str) -> bool {

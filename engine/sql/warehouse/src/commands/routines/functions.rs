@@ -114,7 +114,7 @@ impl Session {
         if create.is_temporary {
             return Box::pin(self.create_temporary_function(create, function, sight)).await;
         }
-        if !name.schema.is_empty() && !Box::pin(has_schema(self, &sight, &name.schema)).await? {
+        if !name.schema.is_empty() && !Box::pin(has_schema(&self.warehouse, &sight, &name.schema)).await? {
             return Err(EngineError::not_found(ErrorCode::Schema, format!("there is no schema {}", name.schema)));
         }
         let (replaces, is_optional) = (create.replaces, create.if_not_exists);

@@ -96,11 +96,17 @@ pub(crate) fn detail_columns() -> SchemaRef {
     Arc::new(Schema::new(fields.map(|(name, kind)| Field::new(name, kind, true)).to_vec()))
 }
 
-/// One row for a table whose live files have so many bytes, and whose last commit is of `modified_ms`.
+/// The live files of a table, and the timestamp of its last commit.
+pub(crate) struct TableSize {
+    pub(crate) files: usize,
+    pub(crate) bytes: u64,
+    pub(crate) modified_ms: Option<i64>,
+}
+
 pub(crate) fn detail(
     name: &TableName,
     table: &Snapshot,
-    (files, bytes, modified_ms): (usize, u64, Option<i64>),
+    TableSize { files, bytes, modified_ms }: TableSize,
 ) -> Result<RecordBatch> {
     let time = |ms: Option<i64>| -> ArrayRef {
         Arc::new(TimestampMicrosecondArray::from(vec![ms.map(|ms| ms.saturating_mul(1_000))]).with_timezone("UTC"))

@@ -13,7 +13,7 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_tables::catalog::{Objects, User};
 use lake_engine_tables::maintain::commits_in_full;
 use lake_job::TableName;
-use lake_syntax::quote_parts;
+use lake_syntax::{Statement, quote_parts};
 
 use self::history::History;
 pub use self::schema_tree::{element, spark_type, tree};
@@ -81,7 +81,15 @@ pub async fn list(
 /// # Errors
 /// Those of a query that reads it.
 pub async fn describe(session: &Session, name: &TableName, names: &SparkNames) -> Result<TableDescription> {
-    let read = Box::pin(session.prepare(&format!("SELECT * FROM {}", quote_parts(&names.bound)))).await?.columns;
+    let read = Box::pin(session.prepare_statement(table_query(names)?)).await?.columns;
+    look_up(session, name, names, read).await
+}
+
+fn table_query(names: &SparkNames) -> Result<Statement> {
+    names.query.clone().ok_or_else(|| EngineError::internal("a described table has no query"))
+}
+
+async fn look_up(session: &Session, name: &TableName, names: &SparkNames, read: SchemaRef) -> Result<TableDescription> {
     let is_temporary = matches!(names.written.as_slice(), [view] if names.views.contains(&view.to_lowercase()));
     let entry = if is_temporary { None } else { session.warehouse.entry(name).await? };
     let snapshot = match entry.as_ref().filter(|entry| entry.kind == EntryKind::Table) {
@@ -170,7 +178,13 @@ pub(super) async fn show_table(
     names: &SparkNames,
 ) -> Result<RecordBatch> {
     let warehouse = &session.warehouse;
-    let table = || Box::pin(describe(session, name, names));
+    // The audit has this statement, so a refusal of the query is not recorded again.
+    let table = || {
+        Box::pin(async move {
+            let read = Box::pin(session.plan_bound(Arc::new(session.bind(table_query(names)?)?), "")).await?.columns;
+            look_up(session, name, names, read).await
+        })
+    };
     // Commits and sizes say something about all rows.
     let unrestricted = |wanted: &'static str| {
         Box::pin(async move {

@@ -2,7 +2,7 @@
 
 use lake_engine_tables::catalog::{Grantee, Scope};
 use lake_job::TableName;
-use lake_syntax::Name;
+use lake_syntax::{Name, Statement};
 
 #[derive(Debug, Clone)]
 pub(crate) enum Show {
@@ -55,8 +55,8 @@ pub(crate) enum TableAspect {
 pub struct SparkNames {
     /// The table as the client has written it.
     pub written: Name,
-    /// The same as a query of the engine names it.
-    pub bound: Name,
+    /// A query of all its columns, with the name and the version that the engine has for it.
+    pub query: Option<Statement>,
     /// Whether it is written as a path.
     pub is_path: bool,
     /// Its temporary views, in lower case.

@@ -9,7 +9,7 @@ use super::{Placer, Plan};
 
 const WINDOW: &str =
     "one task gets all rows of a window without PARTITION BY, of a seed, or of row ids after a shuffle";
-const SORTED_WRITE: &str = "one task writes sorted rows: leave out the sort, or partition the files";
+const SORTED_WRITE: &str = "one task writes sorted rows, to keep their order";
 
 pub(super) fn query_reason(placer: &Placer, plan: &Plan) -> Option<&'static str> {
     // The sides of a union run in tasks of their own.

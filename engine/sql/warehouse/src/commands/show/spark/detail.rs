@@ -9,12 +9,13 @@ use lake_engine_base::Result;
 use lake_engine_delta::Snapshot;
 
 use super::{batch, texts};
+use crate::commands::show::output::TableSize;
 
 /// With Spark's columns in their order. `modified_ms` is the time of the last commit.
 pub(super) fn detail(
     name: Option<String>,
     table: &Snapshot,
-    (files, bytes, modified_ms): (usize, u64, Option<i64>),
+    TableSize { files, bytes, modified_ms }: TableSize,
 ) -> Result<RecordBatch> {
     let mut properties = MapBuilder::new(None, StringBuilder::new(), StringBuilder::new());
     for (key, value) in table.properties() {
