@@ -8,6 +8,7 @@
 //! Only programs call [`set_limit`]. Without it, as in tests that share a process, memory pools alone bound queries.
 
 mod account;
+mod children;
 mod limit;
 mod policy;
 mod query_pool;
@@ -23,6 +24,7 @@ use lake_proto::{heap, host, quantity};
 
 pub use self::account::{Account, charge};
 pub(crate) use self::account::{discharge, unaccounted};
+pub use self::children::LimitedChild;
 pub(crate) use self::limit::{Cache, Limit};
 pub use self::query_pool::QueryPool;
 pub use self::quota::Quota;

@@ -148,7 +148,7 @@ def test_functions_of_arrow_arrays_and_of_partitioned_tables_run_on_workers(spar
     assert rows(Total(orders.asTable().partitionBy("k"))) == [(*pair, worker) for pair in test_workers.TOTALS.items()]
 
 
-@pytest.mark.parametrize(("crash", "cause"), [(lambda _: os._exit(3), r"exit (code|status):? 3"), (lambda _: ctypes.string_at(0), "SIGSEGV")],
+@pytest.mark.parametrize(("crash", "cause"), [(lambda _: os._exit(3), "exit code 3"), (lambda _: ctypes.string_at(0), r"(?s)SIGSEGV.* in parse")],
                          ids=["exit", "segfault"])
 def test_a_crash_fails_the_query_with_its_cause(orders, cluster, crash, cause):
     def parse(number):

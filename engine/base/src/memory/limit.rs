@@ -10,7 +10,7 @@ use parking_lot::{Condvar, Mutex};
 
 use super::account::{Balance, unaccounted};
 use super::policy::{self, Load};
-use super::{Usage, exhausted, size};
+use super::{Usage, children, exhausted, size};
 
 const BUSY_INTERVAL: Duration = Duration::from_millis(10);
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -110,6 +110,7 @@ impl Limit {
     /// Finds the growth that no query reports in time. Never returns.
     pub(super) fn monitor(&self) {
         loop {
+            children::measure();
             self.enforce(0);
             let mut accounts = self.accounts.lock();
             if accounts.is_empty() {
@@ -126,8 +127,15 @@ impl Limit {
         let mut state = self.state.lock();
         // Before the measurement: a query that ends in between must not leave its excess to the next one.
         let (killed, running): (Vec<_>, Vec<_>) = self.balances().into_iter().partition(|balance| balance.is_killed());
-        let sizes = running.iter().map(|balance| balance.bytes()).collect();
-        let used = unaccounted(|| self.reclaim(&mut state, wanted));
+        let sizes: Vec<usize> = running.iter().map(|balance| balance.bytes()).collect();
+        let mut used = unaccounted(|| self.reclaim(&mut state, wanted));
+        let is_freeing = !killed.is_empty() || state.freeing.is_some_and(|at| at.elapsed() < FREEING_TIME);
+        while used > policy::tolerated(self.bytes, is_freeing)
+            && children::end_larger_than(sizes.iter().copied().max().unwrap_or(0))
+        {
+            used = (self.measure)();
+            state.purged = None;
+        }
         self.used.store(used, Relaxed);
         if used <= self.bytes {
             state.freeing = None;
@@ -175,6 +183,9 @@ impl Limit {
             {
                 used = self.purged_bytes();
             }
+        }
+        while used.saturating_add(wanted) > mark && children::end_unused() {
+            used = (self.measure)();
         }
         state.purged = Some((Instant::now(), used));
         used

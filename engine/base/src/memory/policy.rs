@@ -50,11 +50,14 @@ pub(super) struct Load {
     pub(super) is_freeing: bool,
 }
 
+/// Above it, a query or a child must end. While the last victim frees its memory, the excess may be all its own.
+pub(super) const fn tolerated(limit: usize, is_freeing: bool) -> usize {
+    if is_freeing { limit + limit / 8 } else { limit }
+}
+
 /// The place in `load.sizes` of the query that must end.
 pub(super) fn victim(limit: usize, used: usize, load: &Load) -> Option<usize> {
-    // The excess may be all that of the last victim.
-    let (tolerated, spared) =
-        if load.is_freeing { (limit + limit / 8, limit / 4) } else { (limit, minimum(limit, load.sizes.len())) };
+    let spared = if load.is_freeing { limit / 4 } else { minimum(limit, load.sizes.len()) };
     let (place, largest) = load.sizes.iter().enumerate().max_by_key(|(_, bytes)| **bytes)?;
-    (used > tolerated && *largest > spared).then_some(place)
+    (used > tolerated(limit, load.is_freeing) && *largest > spared).then_some(place)
 }

@@ -12,7 +12,7 @@ static CHILDREN_BYTES: AtomicUsize = AtomicUsize::new(0);
 #[derive(Debug)]
 pub struct ChildMemory {
     status: Option<File>,
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 impl ChildMemory {

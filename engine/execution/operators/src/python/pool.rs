@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use lake_engine_base::memory::LimitedChild;
 use lake_engine_base::{EngineError, Result};
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
@@ -187,7 +188,10 @@ impl Pool {
             tokio::pin!(changed);
             changed.as_mut().enable();
             match shared.free(owner, function) {
-                Free::Process(process) => return Ok(*process),
+                Free::Process(process) if process.limited.as_ref().is_none_or(LimitedChild::claim) => {
+                    return Ok(*process);
+                }
+                Free::Process(_) => continue,
                 Free::Place(place) => {
                     let variables = shared.kept.lock().variables.clone();
                     let Shared { host, program, work, .. } = shared.as_ref();
@@ -210,6 +214,7 @@ impl Pool {
 
     /// Keeps a process that waits for a next function. One that has failed is dropped instead.
     pub(super) fn give_back(&self, process: Process) {
+        process.limited.iter().for_each(LimitedChild::mark_idle);
         self.0.kept.lock().idle.push((Instant::now(), process));
         self.0.changed.notify_waiters();
     }

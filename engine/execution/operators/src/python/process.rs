@@ -4,22 +4,23 @@
 //! `worker.py` bounds its memory and describes the messages. What it answers is not trusted: functions of users can write it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::DirBuilder;
+use std::fs::{DirBuilder, File};
 use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf, absolute};
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::SchemaRef;
 use arrow::ipc::reader::StreamReader;
 use bytes::Bytes;
-use datafusion::common::runtime::SpawnedTask;
 use lake_engine_base::batches::{begins_well, shaped, stream};
-use lake_engine_base::memory::ChildMemory;
+use lake_engine_base::memory::LimitedChild;
 use lake_engine_base::{EngineError, Result};
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::fs::{Mode, OFlags};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
@@ -28,7 +29,12 @@ use super::pool::{Host, Place};
 use super::refusal;
 
 const TASK_MODULE: &str = include_str!("task.py");
-const MEASURE_EVERY: Duration = Duration::from_millis(200);
+/// Python writes into it where a signal has ended it.
+const TRACEBACK_FILE: &str = ".traceback";
+const MAX_TRACEBACK_BYTES: u64 = 600;
+/// A process closes its pipes shortly before it has a status.
+const EXIT_POLL: Duration = Duration::from_millis(10);
+const MAX_EXIT_POLLS: usize = 200;
 const WORKER: &str = include_str!("worker.py");
 /// To import pandas and Arrow takes a second, or several on a busy host.
 const LONGEST_START: Duration = Duration::from_secs(60);
@@ -41,8 +47,8 @@ pub(super) type Message = (u8, Bytes);
 #[derive(Debug)]
 pub(super) struct Process {
     input: ChildStdin,
-    output: BufReader<ChildStdout>,
-    child: Child,
+    output: Output,
+    _child: Child,
     folder: PathBuf,
     /// Such as `3.11`.
     pub(super) version: String,
@@ -52,7 +58,8 @@ pub(super) struct Process {
     pub(super) functions: BTreeSet<String>,
     /// That of the program whose files it has unpacked.
     pub(super) environment: Bytes,
-    _memory_watch: Option<SpawnedTask<()>>,
+    /// On a worker.
+    pub(super) limited: Option<LimitedChild>,
     _place: Place,
 }
 
@@ -96,6 +103,7 @@ impl Process {
             .args(["-c", WORKER])
             .arg(memory_bytes.to_string())
             .arg(std::process::id().to_string())
+            .arg(folder.join(TRACEBACK_FILE))
             .arg(TASK_MODULE)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -109,22 +117,21 @@ impl Process {
                 return Err(failed(&error));
             }
         };
-        let (Some(input), Some(output)) = (child.stdin.take(), child.stdout.take()) else {
+        let (Some(input), Some(output), Some(pid)) = (child.stdin.take(), child.stdout.take(), child.id()) else {
             return Err(EngineError::internal("a process was started without pipes"));
         };
-        let _memory_watch =
-            child.id().filter(|_| host == Host::Worker).map(|pid| SpawnedTask::spawn(count_memory(pid)));
-        let output = BufReader::new(output);
+        let limited = (host == Host::Worker).then(|| LimitedChild::new(pid, kill_group));
+        let output = Output { pipe: BufReader::new(output), pid, traceback: folder.join(TRACEBACK_FILE) };
         let mut process = Self {
             input,
             output,
-            child,
+            _child: child,
             folder,
             version: String::new(),
             owner: owner.to_owned(),
             functions: BTreeSet::new(),
             environment: Bytes::new(),
-            _memory_watch,
+            limited,
             _place: place,
         };
         let first = timeout(LONGEST_START, read(&mut process.output)).await;
@@ -138,31 +145,69 @@ impl Process {
     }
 
     /// What goes to it, and what comes from it.
-    pub(super) const fn ends(&mut self) -> (&mut ChildStdin, &mut BufReader<ChildStdout>) {
+    pub(super) const fn ends(&mut self) -> (&mut ChildStdin, &mut Output) {
         (&mut self.input, &mut self.output)
+    }
+}
+
+/// What comes from a process.
+#[derive(Debug)]
+pub(super) struct Output {
+    pipe: BufReader<ChildStdout>,
+    pid: u32,
+    traceback: PathBuf,
+}
+
+impl Output {
+    /// Why a process has ended whose pipe has failed.
+    pub(super) async fn cause_of_end(&self) -> String {
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        for _ in 0..MAX_EXIT_POLLS {
+            let status = as_pid(self.pid)
+                .and_then(|pid| waitid(WaitId::Pid(pid), options).ok().flatten())
+                .map(|status| (status.exit_status(), status.terminating_signal()));
+            match status {
+                Some((Some(code), _)) => return format!("exit code {code}"),
+                Some((_, Some(signal))) if signal == Signal::KILL.as_raw() => {
+                    return "it was killed, probably for its memory, which counts against the --memory of a worker"
+                        .to_owned();
+                }
+                Some((_, Some(signal))) => {
+                    return format!("{}\n{}", ExitStatus::from_raw(signal), self.read_traceback().unwrap_or_default());
+                }
+                _ => tokio::time::sleep(EXIT_POLL).await,
+            }
+        }
+        "its answer cannot be read".to_owned()
+    }
+
+    /// The function may have put a link or a pipe in the place of the file.
+    fn read_traceback(&self) -> io::Result<String> {
+        let file =
+            rustix::fs::open(&self.traceback, OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?;
+        io::read_to_string(io::Read::take(File::from(file), MAX_TRACEBACK_BYTES))
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
         // The id is its own until it is waited for, which tokio does after this.
-        let group = self.child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-        if let Some(Err(error)) = group.map(|group| kill_process_group(group, Signal::KILL))
-            && error != rustix::io::Errno::SRCH
-        {
-            tracing::warn!("a Python process could not be ended: {error}");
-        }
+        self.limited = None;
+        kill_group(self.output.pid);
         remove(&self.folder);
     }
 }
 
-/// Counts the memory of a process against the limit of this one.
-async fn count_memory(pid: u32) {
-    let mut memory = ChildMemory::new(pid);
-    loop {
-        memory.measure();
-        tokio::time::sleep(MEASURE_EVERY).await;
+fn kill_group(pid: u32) {
+    if let Some(Err(error)) = as_pid(pid).map(|group| kill_process_group(group, Signal::KILL))
+        && error != rustix::io::Errno::SRCH
+    {
+        tracing::warn!("a Python process could not be ended: {error}");
     }
+}
+
+fn as_pid(id: u32) -> Option<Pid> {
+    i32::try_from(id).ok().and_then(Pid::from_raw)
 }
 
 /// Gives the process nothing of its daemon.
@@ -200,7 +245,8 @@ pub(super) async fn write(input: &mut ChildStdin, letter: u8, body: &[u8]) -> io
 
 /// # Errors
 /// When the process has ended, or sends more than a message may have.
-pub(super) async fn read(output: &mut BufReader<ChildStdout>) -> io::Result<Message> {
+pub(super) async fn read(output: &mut Output) -> io::Result<Message> {
+    let output = &mut output.pipe;
     let letter = output.read_u8().await?;
     let length = output.read_u32_le().await?;
     if length > MOST_BYTES {

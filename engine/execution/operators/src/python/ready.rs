@@ -11,12 +11,10 @@ use bytes::Bytes;
 use lake_engine_base::batches::stream;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
-use tokio::io::BufReader;
-use tokio::process::ChildStdout;
 use tokio::time::timeout;
 
 use super::pool::Pool;
-use super::process::{Process, decoded, encoded, read, write};
+use super::process::{Output, Process, decoded, encoded, read, write};
 use super::{Task, refusal};
 
 /// A process forgets its functions when it has so many.
@@ -173,7 +171,9 @@ impl Ready {
                 refusal(message)
             });
         }
-        self.instruct(&mut process, partition).await.map_err(|_| self.lost())?;
+        if self.instruct(&mut process, partition).await.is_err() {
+            return Err(self.lost(&process.ends().1.cause_of_end().await));
+        }
         Ok(process)
     }
 
@@ -202,9 +202,10 @@ impl Ready {
     }
 
     /// The next rows that a process gives; `None` behind the last ones.
-    pub(super) async fn answer(&self, output: &mut BufReader<ChildStdout>) -> Result<Option<RecordBatch>> {
+    pub(super) async fn answer(&self, output: &mut Output) -> Result<Option<RecordBatch>> {
         loop {
-            match read(output).await.map_err(|_| self.lost())? {
+            let Ok(message) = read(output).await else { return Err(self.lost(&output.cause_of_end().await)) };
+            match message {
                 (b'B', body) => return decoded(&body, &self.columns).map(Some),
                 (b'E', _) => return Ok(None),
                 (b'U', updates) => self.add_accumulator_updates(&updates)?,
@@ -263,7 +264,7 @@ impl Ready {
             self.answer(output).await
         };
         let answer = timeout(self.longest_call(), exchange).await.map_err(|_| self.too_long())?;
-        let found = answer?.ok_or_else(|| self.lost())?;
+        let found = answer?.ok_or_else(|| self.lost("it gave no values"))?;
         self.give_back(process);
         match found.columns() {
             [values] if values.len() == rows.num_rows() => Ok(values.clone()),
@@ -276,11 +277,8 @@ impl Ready {
         EngineError::invalid(ErrorCode::PythonException, message)
     }
 
-    fn lost(&self) -> EngineError {
-        let message = format!(
-            "the Python process of the function {} has ended while it ran: it may have used more memory than there is",
-            self.name
-        );
+    fn lost(&self, cause: &str) -> EngineError {
+        let message = format!("the Python process of the function {} has ended while it ran: {cause}", self.name);
         EngineError::new(ErrorClass::Resource, "python-lost", message)
     }
 

@@ -6,6 +6,7 @@ known), B (rows) and E (no more rows). The answers are R (ready), B (rows), E (n
 failure) and M (one that another host may not have). A call is
 followed by rows: for a function of columns each B has its answer, else the rows come and go as the function takes and gives them."""
 import contextlib
+import faulthandler
 import fcntl
 import importlib.util
 import inspect
@@ -37,6 +38,7 @@ for pipe in (RECEIVED, SENT):
 
 # The client and the gateway cut longer messages, at the end, where the exception is.
 MOST_LETTERS = 700
+MEMORY_BYTES = int(sys.argv[1])
 # How Spark numbers the kinds of functions.
 ROWS, PANDAS, PANDAS_ITERATOR, ARROW, ARROW_ITERATOR = (100, 101), 200, 204, 250, 251
 PANDAS_TOTAL, ARROW_TOTAL = 202, 252
@@ -419,6 +421,8 @@ def failure(error: BaseException) -> bytes:
     while place and place.tb_frame.f_globals is globals():
         place = place.tb_next
     text = "".join(traceback.format_exception(type(error), error, place)).rstrip()
+    if isinstance(error, MemoryError) and MEMORY_BYTES <= sys.maxsize:
+        text += f"\nA function may take {MEMORY_BYTES >> 20} MiB: use smaller groups, or raise --memory of workers or --python-memory of the gateway"
     return (text if len(text) <= MOST_LETTERS else "…" + text[-MOST_LETTERS:]).encode(errors="replace")
 
 
@@ -447,7 +451,8 @@ def map_rows(function: Function) -> None:
 
 def main() -> None:
     threading.Thread(target=end_with, args=(int(sys.argv[2]),), daemon=True).start()
-    limit(int(sys.argv[1]))
+    faulthandler.enable(open(sys.argv[3], "w"), all_threads=False)
+    limit(MEMORY_BYTES)
     send(b"R", "{}.{}".format(*sys.version_info).encode())
     functions: dict[bytes, Function] = {}
     called = b""

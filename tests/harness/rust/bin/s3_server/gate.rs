@@ -96,6 +96,10 @@ impl S3 for Gate {
     }
 
     async fn head_object(&self, request: S3Request<HeadObjectInput>) -> S3Result<S3Response<HeadObjectOutput>> {
+        // s3s-fs would answer 500.
+        if self.root.join(&request.input.bucket).join(&request.input.key).is_dir() {
+            return Err(s3_error!(NoSuchKey));
+        }
         self.files.head_object(request).await
     }
 
