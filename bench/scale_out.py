@@ -28,6 +28,7 @@ SHARE = 0.2
 CLUSTER_ABOVE = "8m"
 QUERIES = {"join": JOIN, "self_join": SELF_JOIN, "window": WINDOW}
 RATIOS = {**{f"{name}_speedup": (f"{name}_on_1_s", f"{name}_on_4_s") for name in ["csv", "program", "dbt", *QUERIES]},
+          "dbt_models_speedup": ("dbt_on_1_models_s", "dbt_on_4_models_s"),
           **{f"{name}_ratio_to_spark": (f"warm_{name}_s", f"spark_warm_{name}_s") for name in [*QUERIES, "program"]},
           **{f"{name}_memory_growth": (f"{name}_tenfold_peak_mb", f"{name}_onefold_peak_mb") for name in ("program", "dbt")},
           **{f"{name}_state_ratio": (f"{name}_against_10000000_s", f"{name}_against_100000_s") for name in ("deduplicate", "count")},
@@ -150,7 +151,7 @@ def pipeline(options: argparse.Namespace, cluster: HostCluster, parquet: pathlib
 
 
 def dbt(options: argparse.Namespace, cluster: HostCluster, parquet: pathlib.Path, name: str, runs: int) -> Samples:
-    """The first run makes the incremental model. The time is that of the whole command."""
+    """The first run makes the incremental model. The time is that of the whole command, and `models_s` leaves out dbt's start."""
     project, warehouse = shutil.copytree(HERE / "hosts_dbt", cluster.folder / "dbt"), cluster.folder / "warehouse"
     for table in ("lineitem", "orders"):
         convert_to_deltalake(shutil.copytree(parquet / table, warehouse / "raw" / table, copy_function=os.link))
@@ -164,6 +165,8 @@ def dbt(options: argparse.Namespace, cluster: HostCluster, parquet: pathlib.Path
             run([options.dbt, "run", "--quiet"], cwd=project, env=environment, stdout=sys.stderr)
             seconds, own, others = (now - then for now, then in zip(clocks(), before))
             if number:
+                models = json.loads((project / "target/run_results.json").read_text())["results"]
+                yield f"{name}_models_s", sum(model["execution_time"] for model in models)
                 yield from {f"{name}_s": seconds, f"{name}_cpu_share": own / (own + others), f"{name}_peak_mb": peak_mb(gateway.process.pid)}.items()
 
 

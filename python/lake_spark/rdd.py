@@ -73,7 +73,10 @@ class RDD(Substitute, Generic[T]):
 
     def _stored(self) -> RDD[T]:
         """The same items, which workers compute once, for a call that reads them twice."""
-        return self.mapPartitions(iter).cache() if self._partition_count > 1 and not self.is_cached else self
+        # The engine would divide the only partition of a checkpoint, and so lose the order of sorted rows.
+        if self._partition_count == 1 or not (stage := self._stage()):
+            return self
+        return RDD(self.context, self._partitions, self._partition_count, lambda: Stage(stage.chunks().localCheckpoint()))
 
     def _numbered(self, numbering: Callable[[list[int]], Function]) -> Stage | None:
         """Pairs of items and numbers on workers. From the sizes of all partitions, `numbering` makes a function of index and position."""

@@ -1,7 +1,6 @@
 """What the tasks of an RDD run. It is pickled by value, so this module imports nothing of the package."""
 from __future__ import annotations
 
-import dataclasses
 import datetime
 import enum
 import importlib.util
@@ -69,7 +68,7 @@ def verify_rows(schema: StructType, rows: Iterable[Any]) -> Iterator[Any]:
 def distinct_shapes(are_dicts_structs: bool, items: Iterable[Any]) -> list[Any]:
     """The items that add to what PySpark infers: each has a new type in some place. It stops beyond `MAX_SHAPES`."""
     def types(path: tuple[Any, ...], value: Any) -> Iterator[Any]:
-        yield path, type(value), isinstance(value, datetime.datetime) and value.tzinfo is None
+        yield path, type(value), getattr(value, "typecode", None), isinstance(value, datetime.datetime) and value.tzinfo is None
         parts: Iterable[tuple[Any, Any]] = ()
         if isinstance(value, dict):
             parts = value.items() if are_dicts_structs or not path else (part for pair in value.items() for part in enumerate(pair))
@@ -77,8 +76,8 @@ def distinct_shapes(are_dicts_structs: bool, items: Iterable[Any]) -> list[Any]:
             parts = zip(itertools.repeat(0), value)
         elif isinstance(value, (tuple, list)):
             parts = zip(getattr(value, "__fields__", None) or itertools.count(), value)
-        elif dataclasses.is_dataclass(value):
-            parts = ((field.name, getattr(value, field.name)) for field in dataclasses.fields(value))
+        elif hasattr(value, "__dict__") and not isinstance(value, enum.Enum):
+            parts = vars(value).items()
         for name, part in parts:
             yield from types((*path, name), part)
 

@@ -190,7 +190,7 @@ class SparkSession(ConnectSession):
 
     def _frame_on_workers(self, rdd: RDD[Any], schema: Any) -> Any:
         """Infers the types from one item of each shape. None where these give no schema of rows."""
-        examples = functools.partial(distinct_shapes, self._client.chosen.get(DICT_AS_STRUCT, "").lower() == "true")
+        examples = functools.partial(distinct_shapes, (self._client.chosen.get(DICT_AS_STRUCT) or "").lower() == "true")
         found = examples(rdd._partials(examples))
         are_rows = all(isinstance(item, (tuple, list)) or (isinstance(item, dict) and not schema) for item in found)
         if are_rows and len(found) <= MAX_SHAPES and not isinstance(schema, DataType) and (stage := rdd._stage()):

@@ -86,6 +86,11 @@ def rows(frame):
     return sorted(map(tuple, frame.collect()))
 
 
+def assert_only_single_tasks(spark):
+    log = spark.log.read()
+    assert log.count(ONE_HOST) == log.count("because one task")
+
+
 def pids(cluster):
     return {worker.process.pid for worker in cluster.workers if worker.process.poll() is None}
 
@@ -219,9 +224,12 @@ def test_the_types_of_an_rdd_are_those_of_all_its_items(spark, orders):
 
 def test_workers_number_the_items_of_an_rdd(orders):
     numbers = orders.rdd.map(lambda row: row.id)
-    assert [sorted(side) for side in zip(*numbers.zipWithIndex().collect())] == [list(range(6000))] * 2
+    indexed = numbers.zipWithIndex()
+    assert [sorted(side) for side in zip(*indexed.collect())] == [list(range(6000))] * 2
     assert len(set(numbers.zipWithUniqueId().values().collect())) == 6000
     assert orders.orderBy(F.desc("id")).rdd.zipWithIndex().map(lambda pair: pair[0].id + pair[1]).countByValue() == {5999: 6000}
+    orders.write.save("orders", "delta", "append")
+    assert sorted(indexed.values().collect()) == list(range(indexed.count()))
 
 
 def test_a_view_that_is_replaced_loses_its_partitions(spark, orders):
@@ -242,7 +250,7 @@ def test_a_cache_keeps_its_rows_and_their_order_without_its_worker(spark, orders
     assert rows(cached.select("id", "at")) == sorted((row.id, row.at) for row in first)
     drawn = cached.select("id", F.rand(7).alias("r"))
     assert rows(drawn) == rows(drawn) and rows(drawn.select("r")) == rows(spark.range(0, 6000, 1, 1).select(F.rand(7)))
-    assert "one task gets all rows" in spark.log.read()
+    assert_only_single_tasks(spark)
 
 
 @pytest.mark.parametrize("width", [400, 8000])
@@ -268,6 +276,7 @@ def test_writes_of_tasks_keep_modes_partitions_and_order(spark, orders, tmp_path
         failing.write.parquet("out")
     orders.orderBy(F.desc("id")).write.partitionBy("k").parquet("out")
     assert pq.read_table(tmp_path / "out/k=3")["id"].to_pylist() == list(range(3, 6000, 7))[::-1]
+    assert_only_single_tasks(spark)
     with pytest.raises(Exception, match="no"):
         failing.write.parquet("out", "overwrite")
     orders.where("id IN (1, 5993)").write.option("partitionOverwriteMode", "dynamic").parquet("out", "overwrite", "k")
@@ -296,6 +305,7 @@ def test_workers_optimize(spark, orders, tmp_path, lose_worker):
     lose_worker()
     assert spark.sql(f"OPTIMIZE delta.`{tmp_path}/orders` ZORDER BY (k, id)").first().metrics.numFilesRemoved == 4
     assert rows(orders) == ROWS
+    assert_only_single_tasks(spark)
 
 
 def test_row_ids_and_random_values_are_the_same_in_each_action(spark, orders, lose_worker):
@@ -318,8 +328,9 @@ def test_row_ids_and_random_values_are_the_same_in_each_action(spark, orders, lo
                                      lambda frame: frame.where("id < 3000").union(frame.where("id < 3000"))], ids=["groups", "join", "union"])
 def test_all_tasks_draw_random_values_after_a_shuffle(spark, orders, lose_worker, shuffle):
     shuffled = shuffle(orders).withColumn("at", F.current_timestamp()).withColumn("bad", F.expr("cast(s AS int)"))
-    drawn = shuffled.select("s", F.expr("uuid()").alias("u"), F.randn().alias("n"))
-    assert "SortPreservingMergeExec" not in drawn._explain_string()
+    drawn = shuffled.select("s", F.expr("uuid()").alias("u"), F.randn().alias("n")).withColumn("r", F.rand())
+    plan = drawn._explain_string()
+    assert "SortPreservingMergeExec" not in plan and plan.count("SortExec") == 1
     lose_worker()
     drawn.write.save("drawn", "delta")
     found = rows(spark.read.load("drawn", "delta"))
@@ -337,7 +348,7 @@ def test_the_seed_of_python_fixes_a_split(spark, orders):
         assert split() == split()
     finally:
         random.seed()
-    spark.log.read()
+    assert_only_single_tasks(spark)
 
 
 def test_a_step_in_one_task_is_reported(spark, orders):

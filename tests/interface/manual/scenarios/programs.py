@@ -44,6 +44,12 @@ def page_pyspark_cluster(reader: Reader) -> None:
     reader.before("--logs", find_driver)
 
 
+def page_pyspark_workers(reader: Reader) -> None:
+    reader.write("daily.py", f"{PROGRAM}    import shop\n")
+    reader.sh("touch shop.py; python -m zipfile -c shop.zip shop.py; rm shop.py")
+    start_master(reader)
+
+
 def page_pyspark_delta(reader: Reader) -> None:
     on_private_gateway(reader, """
         spark.sql("CREATE TABLE rooms (id BIGINT) USING delta LOCATION 'silver/rooms' TBLPROPERTIES (delta.enableChangeDataFeed = true)")

@@ -2,6 +2,7 @@
 //!
 //! Files count one after the other. A sort and a union keep the order of their inputs, and a join that of its
 //! left side. The rows of an aggregate have none, so they are sorted by all columns, also by those that this query does not read.
+//! Random values need no such order, so `buckets` numbers shuffled rows for them.
 
 mod buckets;
 pub(super) mod parallel;
@@ -30,7 +31,6 @@ use crate::planning::view::{PlannedView, reads_view};
 /// The position of the ids, if the node is the window that the resolver makes of `monotonically_increasing_id()`.
 pub(super) fn row_id_column(node: &LogicalPlan) -> Option<usize> {
     let LogicalPlan::Window(window) = node else { return None };
-
     let position = window.window_expr.iter().position(is_row_id).filter(|_| window_keys(window).is_empty())?;
     // No projection may name this column: the analyzer takes it away when it resolves `grouping(…)`.
     let has_grouping_id = node.schema().has_column_with_unqualified_name(Aggregate::INTERNAL_GROUPING_ID);
@@ -98,16 +98,26 @@ fn with_one_call(extractor: &mut Extractor, window: &LogicalPlan, id: usize) -> 
 
 /// The columns of the window, if only projections are between it and the same ids.
 fn reuse_ids(window: &LogicalPlan) -> Result<Option<LogicalPlan>> {
-    let input = window.inputs().pop().filter(|_| has_only_ids(window)).map(with_ids).transpose()?.flatten();
+    let allows_gaps = window.expressions().iter().all(buckets::allows_gaps);
+    let input = window
+        .inputs()
+        .pop()
+        .filter(|_| has_only_ids(window))
+        .map(|input| with_ids(input, allows_gaps))
+        .transpose()?
+        .flatten();
     input.map(|input| renamed(input, window.schema())).transpose()
 }
 
 /// The plan with the ids that a subplan below it has, as a further column.
-fn with_ids(plan: &LogicalPlan) -> Result<Option<LogicalPlan>> {
+fn with_ids(plan: &LogicalPlan, allows_gaps: bool) -> Result<Option<LogicalPlan>> {
     let LogicalPlan::Projection(projection) = plan else { return Ok(None) };
     let input = match scanned::<Subplan>(&projection.input).map(|subplan| &subplan.kind) {
         Some(SubplanKind::RowIds { ordered, .. }) if has_only_ids(ordered) => Some(projection.input.as_ref().clone()),
-        _ => with_ids(&projection.input)?,
+        _ if allows_gaps && projection.input.schema().has_column_with_unqualified_name(buckets::ID) => {
+            Some(projection.input.as_ref().clone())
+        }
+        _ => with_ids(&projection.input, allows_gaps)?,
     };
     let Some(input) = input else { return Ok(None) };
     let name = format!("__id_{}", projection.expr.len());

@@ -9,6 +9,7 @@ use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, LogicalPlanBuilder,
 use lake_engine_base::Result;
 
 use super::relations::{extend, filter, join, named, number_rows, numbered, or_never, project, rename, select, union};
+use super::state_tables::Compact;
 use super::{BatchExecution, MaterializedRows};
 use crate::plan::{Aggregation, OutputMode, Partial, micros};
 use crate::progress::OperatorProgress;
@@ -65,13 +66,14 @@ impl BatchExecution<'_> {
             (Some(_), Some(_)) => None,
         };
         let (before, compact) = (state.rows + updated, |rows| compact(step, rows, &types));
+        let compact: Compact<'_> = if step.partials.is_some() { Some(&compact) } else { None };
         let open = |rows| match closed_sessions.clone() {
             Some((closed, end)) => after_sessions(step, rows, closed, end),
             None => Ok(filter(rows, !is_expired.clone())?),
         };
         let total = match removed {
-            Some(0) => self.add_state(state, new, Some(&compact)).await?,
-            _ => Box::pin(self.evict_state(expiring, new.plan, &open, Some(&compact))).await?,
+            Some(0) => self.add_state(state, new, compact).await?,
+            _ => Box::pin(self.evict_state(expiring, new.plan, &open, compact)).await?,
         };
         let removed = removed.unwrap_or(before.saturating_sub(total));
         let name = if step.session.is_some() { "sessionWindowStateStoreSaveExec" } else { "stateStoreSave" };

@@ -21,7 +21,6 @@ struct Side {
     has_expiry: bool,
     new: MaterializedRows,
     state: OpenState,
-
     late: u64,
 }
 
@@ -119,7 +118,6 @@ impl BatchExecution<'_> {
         let rows = self.store(rows).await?;
         let (new, late) = self.drop_late(rows, side.time.clone(), lag_us).await?;
         let state = self.open_state(&format!("the {name} side of a {} join", step.kind), &new).await?;
-
         let [expiry, is_matched] = [expiry, is_matched].map(Column::new_unqualified);
         Ok(Side { columns, expiry, is_matched, has_expiry: side.expiry.is_some(), new, state, late })
     }

@@ -3,7 +3,7 @@
 //! A small table is written anew by each batch. A large one gets a file with the new rows, and files of like size are merged.
 
 use arrow::datatypes::SchemaRef;
-use datafusion::logical_expr::{Expr, LogicalPlan, lit};
+use datafusion::logical_expr::{LogicalPlan, lit};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 

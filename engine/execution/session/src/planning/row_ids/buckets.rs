@@ -30,6 +30,7 @@ use crate::planning::view::PlannedView;
 /// A power of two.
 const BUCKETS: i64 = 4096;
 const BUCKET: &str = "__bucket";
+pub(super) const ID: &str = "__bucket_id";
 const NUMBER: &str = "__number";
 
 /// The columns of the window; `None` unless it computes only `lake_row_id()`, over shuffled rows that have a stable column.
@@ -39,7 +40,9 @@ pub(super) fn number(session: &SessionContext, window: &LogicalPlan) -> Result<O
         return Ok(None);
     }
     let LiftedPlan { plan, values } = lift(input, &mut 0)?;
-    let order = value_keys(&plan, &|column| !values.contains_key(column))?;
+    let mut order = value_keys(&plan, &|column| !values.contains_key(column))?;
+    let stable = stable_columns(&plan, is_immutable);
+    order.sort_by_key(|key| !key.expr.try_as_col().is_some_and(|column| is_among(column, plan.schema(), &stable)));
     let mut keys = Vec::new();
     for (column, is_stable) in input.schema().iter().zip(stable_columns(input, is_column)) {
         if is_stable && is_hashable(column.1.data_type()) {
@@ -55,7 +58,7 @@ pub(super) fn number(session: &SessionContext, window: &LogicalPlan) -> Result<O
         row_number().partition_by(vec![ident(BUCKET)]).order_by(order).window_frame(WindowFrame::new(Some(true)));
     let rows = LogicalPlan::Window(Window::try_new(vec![number.build()?.alias(NUMBER)], Arc::new(rows))?);
     let id = cast(cast(ident(NUMBER), DataType::Int64) * lit(BUCKETS) + ident(BUCKET), DataType::UInt64);
-    let items = input.schema().iter().map(Expr::from).chain([id.alias("__id")]).collect();
+    let items = input.schema().iter().map(Expr::from).chain([id.alias(ID)]).collect();
     renamed(project(items, rows)?, schema).map(Some)
 }
 
