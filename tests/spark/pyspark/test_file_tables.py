@@ -124,5 +124,6 @@ def test_a_path_may_end_in_a_version(spark):
         spark.range(count).write.format("delta").mode("overwrite").save(path)
     assert [spark.read.format("delta").load(path).count() for path in ("t@v0", "t", "t@v1")] == [1, 2, 3]
     assert rows(spark.sql("SELECT old.id FROM delta.`./t@v0` AS old")) == [(0,)]
+    assert rows(spark.sql("SHOW COLUMNS IN delta.`./t@v0`")) == [("id",)]
     written = spark.sql("DESCRIBE HISTORY './t'").where("version = 0").first().timestamp
     assert spark.read.format("delta").load(f"t@{written:%Y%m%d%H%M%S%f}"[:-3]).count() == 1
