@@ -21,6 +21,7 @@ from lake_spark.client import Client
 from lake_spark.errors import Substitute, unsupported
 from lake_spark.gateway import Gateway, exit_code_for
 from lake_spark.rdd import RDD, split_evenly
+from lake_spark.rdd_stage import cluster_above_bytes, warn_of_one_host
 from lake_spark.spark_files import SparkFiles
 from lake_spark.variables import Accumulator, AccumulatorUpdates, Broadcast
 
@@ -233,7 +234,9 @@ class SparkContext(Substitute):
 
     def _input_files(self, patterns: str) -> RDD[str]:
         files = hadoop.input_files(patterns, self._hadoop)
-        return self.parallelize(files, max(len(files), 1))
+        if self._has_cluster and sum(file.getLen() for file in files) > cluster_above_bytes(self._settings):
+            warn_of_one_host("the program itself reads the files of an RDD: use spark.read.text(…).rdd")
+        return self.parallelize([str(file.getPath()) for file in files], max(len(files), 1))
 
     def __enter__(self) -> SparkContext:
         return self

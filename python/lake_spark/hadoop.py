@@ -281,16 +281,16 @@ class FileUtil:
         return source_system.delete(source) if delete_source else True
 
 
-def input_files(patterns: str, configuration: Configuration) -> list[str]:
+def input_files(patterns: str, configuration: Configuration) -> list[FileStatus]:
     """The files that `textFile` reads for patterns that are separated by commas."""
-    files: list[Path] = []
+    files: list[FileStatus] = []
     for pattern in map(Path, re.split(r",(?![^{]*\})", patterns)):
         system = configuration.file_system(pattern)
         if not (matches := system.globStatus(pattern)):
             raise JavaError("org.apache.hadoop.mapred.InvalidInputException", f"Input path does not exist: {pattern}")
         visible = (match.getPath() for match in matches if not match.getPath().getName().startswith(("_", ".")))
-        files += (entry.getPath() for path in visible for entry in system.listStatus(path))
-    return [str(file) for file in files if not file.getName().startswith(("_", "."))]
+        files += (entry for path in visible for entry in system.listStatus(path))
+    return [file for file in files if not file.getPath().getName().startswith(("_", "."))]
 
 
 def read_bytes(location: str, configuration: Configuration, compression: str | None) -> bytes:

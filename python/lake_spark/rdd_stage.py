@@ -97,6 +97,12 @@ def partitions_on_workers(frame: Any) -> int | None:
     return None
 
 
+def cluster_above_bytes(chosen: dict[str, str]) -> float:
+    """For work that the gateway never sees. The gateway refuses a value that is no size."""
+    size = re.match(r"(\d+\.?\d*) *([kmgt]?)", chosen.get("spark.lake.clusterAbove", "64m").strip().lower())
+    return float(size[1]) * 1024 ** " kmgt".index(size[2]) if size else float("inf")
+
+
 def send_new_variables(session: Any) -> None:
     """The functions of a small RDD see what the program has set since its gateway started, as by `load_dotenv()`."""
     known = session.sparkContext._variables

@@ -232,6 +232,14 @@ def test_workers_number_the_items_of_an_rdd(orders):
     assert sorted(indexed.values().collect()) == list(range(indexed.count()))
 
 
+def test_large_files_of_an_rdd_are_reported(spark, tmp_path):
+    for name in ("lines.txt", "odd [1].gz"):
+        (tmp_path / name).write_text("a\nb\n")
+    with pytest.warns(UserWarning, match=ONE_HOST):
+        assert spark.sparkContext.binaryFiles("odd*").values().collect() == [b"a\nb\n"]
+        assert spark.sparkContext.textFile("lines.txt").collect() == ["a", "b"]
+
+
 def test_a_view_that_is_replaced_loses_its_partitions(spark, orders):
     orders.coalesce(1).createTempView("v")
     orders.createTempView("all_orders")
