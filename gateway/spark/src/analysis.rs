@@ -16,7 +16,7 @@ use lake_spark_proto::analyze_plan_response::{
 
 use super::answers::{columns, explanation, semantic_key};
 use super::client::Client;
-use super::columns::{of_field, of_row, tree, unreadable};
+use super::columns::{of_field, of_row, tree};
 use super::lending::lend;
 use super::names::columns_of;
 use super::plan::{is_local, is_streaming, query_of};
@@ -186,9 +186,7 @@ async fn parsed(client: &Client, text: &str) -> Result<Bytes, Fault> {
     {
         return Ok(of_row(&columns));
     }
-    let columns = client.columns(&format!("SELECT CAST(NULL AS {text}) AS value")).await?;
-    let field = columns.fields().first().ok_or_else(|| unreadable(format!("'{text}' is no type")))?;
-    Ok(of_field(field))
+    Ok(of_field(Box::pin(client.field_of_type(text)).await?.as_ref()))
 }
 
 #[cfg(test)]

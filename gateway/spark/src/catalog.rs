@@ -185,7 +185,7 @@ pub(super) fn statement(call: CatType) -> Option<Statement> {
 
 fn drop_statement(kind: RelationKind, name: Name, if_exists: bool) -> Statement {
     let description = format!("DROP {} {}", kind.keyword(), quote_parts(&name));
-    let drop = DropRelations { kind, names: vec![name], if_exists, is_cascade: false, is_purge: false };
+    let drop = DropRelations { kind, names: vec![name], if_exists, behavior: None, is_purge: false };
     Statement::new(StatementKind::Drop(drop), Tree::default(), &description)
 }
 

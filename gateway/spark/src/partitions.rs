@@ -32,7 +32,7 @@ pub(super) async fn list(client: &Client, table: &[String], wanted: &[(String, S
         if !keys.iter().any(|key| key.eq_ignore_ascii_case(column)) {
             return Err(invalid(format!("'{column}' is no partition column: {table} has {}", keys.join(", "))));
         }
-        condition.push_str(&format!(" AND ({} <=> {value})", quote_name(column)));
+        condition.push_str(&format!(" AND ({} <=> ({value}))", quote_name(column)));
     }
     let values: Vec<String> = keys.iter().map(|key| format!("CAST({0} AS STRING) AS {0}", quote_name(key))).collect();
     let distinct = format!("SELECT DISTINCT {} FROM {table} WHERE {condition}", joined(&keys, ", "));

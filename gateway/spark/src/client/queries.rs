@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{FieldRef, SchemaRef};
 use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchReceiverStreamBuilder;
 use futures::StreamExt as _;
@@ -10,7 +10,9 @@ use lake_engine_warehouse::{Answer, Prepared, TableWrite};
 use lake_gateway_base::apart;
 use lake_gateway_base::held::Held;
 use lake_proto::{ErrorCode, Fault};
-use lake_syntax::{DataType, Expr, Literal, Parser, PlanId, Statement, StatementKind, Tree, split_name};
+use lake_syntax::{
+    DataType, Expr, Literal, Parser, PlanId, Statement, StatementKind, Tree, parse_data_type, split_name,
+};
 
 use super::Client;
 use crate::columns::unreadable;
@@ -44,6 +46,14 @@ impl Client {
     /// The columns of a query that the gateway asks itself.
     pub(crate) async fn columns(&self, text: &str) -> Result<SchemaRef, Fault> {
         Box::pin(self.statement_columns(self.parse(text)?)).await
+    }
+
+    /// A column of the type that a client has written.
+    pub(crate) async fn field_of_type(&self, text: &str) -> Result<FieldRef, Fault> {
+        // Any other text could end the cast.
+        parse_data_type(text).map_err(syntax_error)?;
+        let columns = self.columns(&format!("SELECT CAST(NULL AS {text}\n) AS value")).await?;
+        columns.fields().first().cloned().ok_or_else(|| unreadable(format!("'{text}' is no type")))
     }
 
     /// The columns of a query. A command has none, and is only checked.
@@ -180,11 +190,14 @@ fn in_own_task(mut rows: SendableRecordBatchStream) -> SendableRecordBatchStream
     builder.build()
 }
 
-/// dbt writes a missing value of a seed as the string None, in a cast to the type of its column. Only a string can be None.
+/// dbt writes a missing value of a seed as the string None, in a cast to the type of its column. Only a string or bytes can be None.
 fn replace_missing_values(tree: &mut Tree) {
     for id in tree.expr_ids() {
         if let Expr::Cast { value, ref data_type, is_try: false } = tree[id]
-            && !matches!(data_type, DataType::String { .. } | DataType::Char(_) | DataType::Varchar(_))
+            && !matches!(
+                data_type,
+                DataType::String { .. } | DataType::Char(_) | DataType::Varchar(_) | DataType::Binary
+            )
             && matches!(&tree[value], Expr::Literal(Literal::String(string)) if string == "None")
         {
             tree[value] = Expr::Literal(Literal::Null);

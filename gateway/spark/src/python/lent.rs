@@ -126,8 +126,5 @@ fn pool(client: &Client, function: &Function) -> Result<Pool, Fault> {
 /// `invalid-job` for what is no type.
 async fn returned(client: &Client, function: &Function) -> Result<DataType, Fault> {
     refuse_collations(&function.returns, "the type of a Python function")?;
-    let columns = client.columns(&format!("SELECT CAST(NULL AS {}) AS value", function.returns)).await?;
-    let value = columns.fields().first();
-    let value = value.ok_or_else(|| unreadable(format!("'{}' is no type", function.returns)))?;
-    Ok(value.data_type().clone())
+    Ok(Box::pin(client.field_of_type(&function.returns)).await?.data_type().clone())
 }

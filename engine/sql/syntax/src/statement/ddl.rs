@@ -230,8 +230,14 @@ pub struct DropRelations {
     pub kind: RelationKind,
     pub names: Vec<Name>,
     pub if_exists: bool,
-    pub is_cascade: bool,
+    pub behavior: Option<DropBehavior>,
     pub is_purge: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DropBehavior {
+    Restrict,
+    Cascade,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -190,8 +190,7 @@ impl Partition {
             match value {
                 Some(Constant::Text(text)) => {
                     let kind = sql_type(table.field_with_name(column)?.data_type());
-                    let text = text.replace('\\', r"\\").replace('\'', r"\'");
-                    values.push((column.clone(), Some(format!("CAST('{text}' AS {kind})"))));
+                    values.push((column.clone(), Some(format!("CAST({} AS {kind})", ast::quote_string(text)))));
                 }
                 Some(Constant::Null) => values.push((column.clone(), None)),
                 None => {}
@@ -212,6 +211,11 @@ fn constant(value: &Expr, written: &str) -> Option<Constant> {
         Literal::Boolean(flag) => Constant::Text(flag.to_string()),
         Literal::Binary(_) | Literal::Interval { .. } => return None,
         // A number keeps its zeros, for a column of strings.
-        _ => Constant::Text(written.replace([' ', '(', ')'], "").trim_end_matches(char::is_alphabetic).to_owned()),
+        _ => {
+            let tokens =
+                ast::token_ranges(ast::Dialect::Spark, written).into_iter().filter_map(|bytes| written.get(bytes));
+            let number: String = tokens.filter(|token| !["(", ")"].contains(token)).collect();
+            Constant::Text(number.trim_end_matches(char::is_alphabetic).to_owned())
+        }
     })
 }

@@ -183,7 +183,9 @@ impl Parser<'_> {
                     if clause == "ROW FORMAT" {
                         table.format.get_or_insert_with(|| "textfile".to_owned());
                     }
-                    self.skip_until(&[CLAUSES.as_slice(), &LAYOUT_CLAUSES, &QUERY_STARTS].concat());
+                    self.skip_until(
+                        &[CLAUSES.as_slice(), &LAYOUT_CLAUSES, &QUERY_STARTS, &["DEFAULT COLLATION"]].concat(),
+                    );
                     table.layout_clauses.push(clause);
                 }
             }

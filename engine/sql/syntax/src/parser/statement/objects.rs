@@ -2,7 +2,7 @@
 
 use super::{Parser, SCHEMA_WORDS};
 use crate::error::Result;
-use crate::{CommentTarget, CreateSchema, DropRelations, DropSchema, RelationKind, StatementKind};
+use crate::{CommentTarget, CreateSchema, DropBehavior, DropRelations, DropSchema, RelationKind, StatementKind};
 
 impl Parser<'_> {
     /// What follows DROP; `None` for a kind of object that there is none of.
@@ -32,7 +32,7 @@ impl Parser<'_> {
             kind,
             if_exists: self.accept("IF EXISTS"),
             names: self.items(Self::table_name)?,
-            is_cascade: self.cascades(),
+            behavior: self.choose(&[("RESTRICT", DropBehavior::Restrict), ("CASCADE", DropBehavior::Cascade)]),
             is_purge: self.accept("PURGE"),
         })))
     }

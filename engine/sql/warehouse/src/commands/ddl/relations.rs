@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lake_engine_base::Result;
 use lake_engine_tables::catalog::{Edit, Right, Scope};
 use lake_job::TableName;
-use lake_syntax::RelationKind;
+use lake_syntax::{DropBehavior, RelationKind};
 
 use super::dependents;
 use crate::Answer;
@@ -43,9 +43,13 @@ pub(crate) async fn run_relation_command(session: &Session, command: &RelationCo
             }
             Ok(done("ANALYZE"))
         }
-        (Verb::Drop { kind, if_exists, is_cascade }, _) => {
+        (Verb::Drop { kind, if_exists, behavior }, _) => {
             let mut dropped = Box::pin(find_dropped(session, &sight, targets, kind, if_exists)).await?;
-            let cascaded = if is_cascade { add_dependents(session, &sight, &mut dropped) } else { Vec::new() };
+            let cascaded = if behavior.is_some() { add_dependents(session, &sight, &mut dropped) } else { Vec::new() };
+            if behavior == Some(DropBehavior::Restrict) && !cascaded.is_empty() {
+                let readers = dependents::listed(cascaded);
+                return Err(refused(&format!("RESTRICT keeps what is read by {readers}: drop these first [2BP01]")));
+            }
             Box::pin(drop_all(session, &sight, &dropped)).await?;
             if !cascaded.is_empty() {
                 *session.warning.lock() = Some(format!("drop cascades to {}", dependents::listed(cascaded)));

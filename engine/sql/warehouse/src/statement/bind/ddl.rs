@@ -6,8 +6,8 @@ use lake_engine_tables::catalog::{CreateMode, Edit, SchemaOptions, User};
 use lake_job::{Language, TableName};
 use lake_syntax as ast;
 use lake_syntax::{
-    AlterAction, AlterTable, Alteration, CommentTarget, CreateView, DropRelations, GLOBAL_TEMP, Name, Properties,
-    RelationKind, Statement, ViewBody, ViewOptions,
+    AlterAction, AlterTable, Alteration, CommentTarget, CreateView, DropBehavior, DropRelations, GLOBAL_TEMP, Name,
+    Properties, RelationKind, Statement, ViewBody, ViewOptions,
 };
 
 use super::maintenance::{protocol_change, protocol_upgrade};
@@ -103,10 +103,15 @@ impl Binder<'_> {
 
     pub(super) fn drop(
         self,
-        DropRelations { kind, names, if_exists, is_cascade, is_purge }: DropRelations,
+        DropRelations { kind, names, if_exists, behavior, is_purge }: DropRelations,
     ) -> Result<BoundStatement> {
-        if self.language == Language::Postgres && !(is_purge && kind == RelationKind::Table) {
-            return self.relation_command(Verb::Drop { kind, if_exists, is_cascade }, &names);
+        let (is_purge, is_restrict) =
+            (is_purge && kind == RelationKind::Table, behavior == Some(DropBehavior::Restrict));
+        if is_purge && is_restrict {
+            return Err(refused("DROP TABLE takes RESTRICT or PURGE: leave one out"));
+        }
+        if is_restrict || (self.language == Language::Postgres && !is_purge) {
+            return self.relation_command(Verb::Drop { kind, if_exists, behavior }, &names);
         }
         let [name] = names.as_slice() else { return Err(refused("DROP takes one name at a time")) };
         let name = self.table(name)?;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use lake_engine_tables::catalog::{CreateMode, Edit};
 use lake_job::TableName;
 use lake_job_sql::Unnamed;
-use lake_syntax::{ColumnDefinition, RelationKind};
+use lake_syntax::{ColumnDefinition, DropBehavior, RelationKind};
 
 /// What CREATE TABLE says besides the name and the types of columns.
 #[derive(Debug, Clone, Default)]
@@ -91,7 +91,7 @@ pub(crate) struct RelationCommand {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Verb {
     Analyze,
-    Drop { kind: RelationKind, if_exists: bool, is_cascade: bool },
+    Drop { kind: RelationKind, if_exists: bool, behavior: Option<DropBehavior> },
     Refresh { has_data: bool },
 }
 
