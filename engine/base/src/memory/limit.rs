@@ -130,9 +130,9 @@ impl Limit {
         let sizes: Vec<usize> = running.iter().map(|balance| balance.bytes()).collect();
         let mut used = unaccounted(|| self.reclaim(&mut state, wanted));
         let is_freeing = !killed.is_empty() || state.freeing.is_some_and(|at| at.elapsed() < FREEING_TIME);
-        while used > policy::tolerated(self.bytes, is_freeing)
-            && children::end_larger_than(sizes.iter().copied().max().unwrap_or(0))
-        {
+        let spared = sizes.iter().copied().fold(policy::minimum(self.bytes, sizes.len()), usize::max);
+        while used > policy::tolerated(self.bytes, is_freeing) && children::end_larger_than(spared) {
+            self.kills.fetch_add(1, Relaxed);
             used = (self.measure)();
             state.purged = None;
         }

@@ -19,6 +19,7 @@ use bytes::Bytes;
 use lake_engine_base::batches::{begins_well, shaped, stream};
 use lake_engine_base::memory::LimitedChild;
 use lake_engine_base::{EngineError, Result};
+use lake_proto::ErrorClass;
 use rustix::fs::{Mode, OFlags};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufReader};
@@ -138,6 +139,10 @@ impl Process {
         match first {
             Ok(Ok((b'R', version))) => process.version = String::from_utf8_lossy(&version).into_owned(),
             Ok(Ok((_, why))) => return Err(failed(&String::from_utf8_lossy(&why))),
+            Ok(Err(_)) if process.limited.as_ref().is_some_and(|child| !child.claim()) => {
+                let message = "a Python process reached the --memory of its worker while it started: raise that";
+                return Err(EngineError::new(ErrorClass::Resource, "python-lost", message));
+            }
             Ok(Err(_)) => return Err(failed(&"it ended at once, so it may not be a Python")),
             Err(_) => return Err(failed(&format!("it was not ready within {} s", LONGEST_START.as_secs()))),
         }
