@@ -29,6 +29,8 @@ class Names:
         # By name, what frames have read since the last USE. A table's definition becomes its full name at the next one.
         self._tables: dict[str, View] = {}
         self._global_views: dict[str, View] = {}
+        # A checkpoint is dropped with the last plan that reads it.
+        self._global_plans: dict[str, Any] = {}
 
     @contextlib.contextmanager
     def running(self, statement: str) -> Iterator[None]:
@@ -61,6 +63,7 @@ class Names:
         client = self._session._client
         client.execute_command(plans.CreateView(plan, name, is_global=True, replace=replace).command(client))
         self._outdate(name)
+        self._global_plans[key_of(name)] = plan
 
     def _outdate(self, name: str) -> None:
         if view := self._global_views.pop(key_of(name), None):

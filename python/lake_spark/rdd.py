@@ -67,23 +67,27 @@ class RDD(Substitute, Generic[T]):
         if not self._planned or not self.is_cached:
             return self._planned
         # The engine would divide the only partition of a cache.
-        if not self._cached_stage and self._partition_count > 1:
+        if self._partition_count == 1:
+            warn_of_one_host("a cached RDD of one partition is kept in the program")
+        elif not self._cached_stage:
             self._cached_stage = Stage(self._planned.chunks().cache())
         return self._cached_stage
 
     def _stored(self) -> RDD[T]:
         """The same items, which workers compute once, for a call that reads them twice."""
-        # The engine would divide the only partition of a checkpoint, and so lose the order of sorted rows.
-        if self._partition_count == 1 or not (stage := self._stage()):
-            return self
-        return RDD(self.context, self._partitions, self._partition_count, lambda: Stage(stage.chunks().localCheckpoint()))
+        stage = self._stage()
+        return RDD(self.context, self._partitions, self._partition_count, stage.checkpoint) if stage else self
 
     def _numbered(self, numbering: Callable[[list[int]], Function]) -> Stage | None:
         """Pairs of items and numbers on workers. From the sizes of all partitions, `numbering` makes a function of index and position."""
-        placed = self.mapPartitionsWithIndex(lambda index, items: ((index, *pair) for pair in enumerate(items)))._stored()
+        placed = self.mapPartitionsWithIndex(lambda index, items: ((index, *pair) for pair in enumerate(items)))
         if not placed._stage():
             return None
-        sizes = placed.countByKey()
+        sizes: dict[int, int] = collections.Counter()
+        # The numbers of the only partition begin at 0, whatever its size.
+        if self._partition_count > 1:
+            placed = placed._stored()
+            sizes = placed.countByKey()
         number = numbering([sizes[index] for index in range(max([self._partition_count - 1, *sizes]) + 1)])
         return placed.map(lambda entry: (entry[2], number(*entry[:2])))._stage()
 

@@ -35,7 +35,7 @@ class Stage:
 
     @staticmethod
     def from_rows(frame: Any) -> Stage:
-        return Stage(frame, functools.partial(read_rows, frame.schema))
+        return Stage(with_unique_names(frame), functools.partial(read_rows, frame.schema))
 
     def then(self, f: Function) -> Stage | None:
         """With a further function of a partition's index and items. None if it cannot travel."""
@@ -49,6 +49,10 @@ class Stage:
 
     def chunks(self) -> Any:
         return self._map(functools.partial(write_chunks, by_partition), CHUNKS)
+
+    def checkpoint(self) -> Stage:
+        # A column without a type keeps the rows out of a Delta table, whose scan would mix the partitions.
+        return Stage(self.chunks().selectExpr("*", "NULL").localCheckpoint().select("number", "items"))
 
     def shuffle(self, key: Function | None, count: int) -> Stage:
         """Items with equal keys come into one of so many partitions."""
@@ -88,13 +92,19 @@ class Stage:
 def partitions_on_workers(frame: Any) -> int | None:
     """None for a data frame that is small, or that workers cannot compute. What is wrong with it is for its actions to report."""
     with contextlib.suppress(PySparkException):
-        if frame.sparkSession.sparkContext._has_cluster and len(set(map(str.lower, frame.columns))) == len(frame.columns):
-            found = PLACEMENT.search(frame.mapInArrow(lambda batches: batches, CHUNKS)._explain_string())
+        if frame.sparkSession.sparkContext._has_cluster:
+            found = PLACEMENT.search(with_unique_names(frame).mapInArrow(lambda batches: batches, CHUNKS)._explain_string())
             if found and found["count"]:
                 return int(found["count"])
             if found:
                 warn_of_one_host(found["reason"])
     return None
+
+
+def with_unique_names(frame: Any) -> Any:
+    """A function takes no two columns of one name, as a join may have them."""
+    names = frame.columns
+    return frame if len(set(map(str.lower, names))) == len(names) else frame.toDF(*(f"_{number}" for number in range(len(names))))
 
 
 def cluster_above_bytes(chosen: dict[str, str]) -> float:

@@ -24,6 +24,8 @@ FUNCTION_FORMATS = ("foreachBatch", "foreach")
 RULE = "-" * 43
 # Has the `run_id` of the query whose function this thread runs.
 CURRENT = threading.local()
+# By the id of its query. A checkpoint is dropped with the last plan that reads it.
+PLANS: dict[str, Any] = {}
 
 
 class Batch(plans.LogicalPlan):
@@ -62,6 +64,7 @@ class DataStreamWriter(readwriter.DataStreamWriter):
         elif function is None and chosen.lower() in map(str.lower, FUNCTION_FORMATS):
             raise IllegalArgumentException(f"the format '{chosen}' has no function: call {chosen}() with one")
         query = super()._start_internal(*arguments, **options)
+        PLANS[query.id] = self._write_stream
         if function:
             # A daemon, because a query ends with its program.
             threading.Thread(target=run_batches, args=(self._session, query.runId, function), name=f"stream-{query.runId}", daemon=True).start()

@@ -50,7 +50,7 @@ pub(super) async fn lend(client: &Client, lendable: &[(String, Lendable)]) -> Re
                 continue;
             }
             Lendable::Stream(read) => Box::pin(read.empty(client)).await?,
-            Lendable::Topics(options) => Box::pin(topics::read(options)).await?,
+            Lendable::Topics(options) => Box::pin(topics::read(client, options)).await?,
             Lendable::Mapped(mapped) => Box::pin(mapped.table(client)).await?,
             Lendable::Iceberg(read) => Box::pin(read.provider(client)).await?,
             Lendable::Known(asked) => {

@@ -230,7 +230,8 @@ async fn save(
 ) -> Result<Save, Fault> {
     let Some(input) = input else { return Err(unsupported("writing nothing", INSTEAD)) };
     let mut rows = translator.relation(Some(input)).await?;
-    let (unsorted, mut partitioning) = (rows.plan, translator.requested_partitioning(rows.plan));
+    let unsorted = rows.plan;
+    let (keyed, mut partitioning) = translator.with_partition_key(unsorted);
     match &mut target {
         Target::Table(write) => {
             if let Some((count, keys)) = translator.file_layout(rows.plan) {
@@ -250,8 +251,7 @@ async fn save(
     }
     let mut for_workers = None;
     if !matches!(target, Target::Table(_)) {
-        let query =
-            translator.subtree(if keeps_order || partitioning == ONE_TASK { rows.plan } else { unsorted }).await?;
+        let query = translator.subtree(if keeps_order || partitioning == ONE_TASK { rows.plan } else { keyed }).await?;
         for_workers = Some(Box::new(ExportRows { query, partitioning, text: rows.description.clone() }));
     }
     Ok(Save { query: translator.finish(rows).await?, table, target, buckets: None, for_workers })

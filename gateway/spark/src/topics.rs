@@ -35,8 +35,10 @@ pub(crate) fn options(
 
 /// # Errors
 /// Those of the options and of the brokers.
-pub(crate) async fn read(options: Options) -> Result<Arc<dyn TableProvider>, Fault> {
-    Ok(Arc::new(apart(move || KafkaTable::open(options)).await?))
+pub(crate) async fn read(client: &Client, options: Options) -> Result<Arc<dyn TableProvider>, Fault> {
+    let table = apart(move || KafkaTable::open(options)).await?;
+    client.session.warn_of_topic_read(table.offsets);
+    Ok(Arc::new(table))
 }
 
 /// # Errors

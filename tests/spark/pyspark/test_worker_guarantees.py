@@ -145,6 +145,7 @@ def test_functions_of_arrow_arrays_and_of_partitioned_tables_run_on_workers(spar
     (worker,) = pids(cluster)
     shift = F.arrow_udf(lambda numbers: pc.add(numbers, os.getppid()), "long")
     assert rows(orders.select(shift("id"))) == rows(Shifted(orders.asTable())) == [(row[0] + worker,) for row in ROWS]
+    test_workers.assert_only_single_tasks(spark)
     assert rows(Total(orders.asTable().partitionBy("k"))) == [(*pair, worker) for pair in test_workers.TOTALS.items()]
 
 

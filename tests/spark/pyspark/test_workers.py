@@ -1,9 +1,13 @@
 """Large work of a program runs on its workers, and gives the rows that plain Python computes, also when a worker is killed."""
 import collections
+import configparser
 import functools
+import gc
+import glob
 import os
 import pathlib
 import random
+import sqlite3
 import statistics
 import subprocess
 import sys
@@ -152,6 +156,17 @@ def test_functions_of_groups_get_whole_groups(orders, cluster):
                   orders.repartition("k").join(F.broadcast(orders.select("id")), "id"), orders.sparkSession.table("by_key"),
                   orders.coalesce(1).localCheckpoint()):
         assert rows(frame.mapInPandas(keys, "k long")) == [(key,) for key in range(7)]
+    assert_only_single_tasks(orders.sparkSession)
+
+
+@pytest.mark.parametrize("key", [lambda: F.col("k"), lambda: F.col("k") * 2], ids=["column", "expression"])
+def test_each_task_sorts_the_rows_of_its_keys(orders, tmp_path, key):
+    frame = orders.repartition(40, key()).sortWithinPartitions(F.desc("id"))
+    frame.write.parquet("out")
+    files = [[tuple(row.values()) for row in pq.read_table(file).to_pylist()] for file in (tmp_path / "out").glob("*.parquet")]
+    for parts in (files, frame.rdd.map(tuple).glom().collect()):
+        assert sorted(row for part in parts for row in part) == ROWS and all(part == sorted(part, reverse=True) for part in parts)
+        assert sum(len({row[1] for row in part}) for part in parts) == 7 and sum(map(bool, parts)) > 1
 
 
 def test_a_function_outlives_its_worker_and_counts_once(spark, orders, cluster, tmp_path, lose_worker):
@@ -193,6 +208,21 @@ def test_a_function_that_needs_the_variables_or_the_folder_of_its_program_runs_t
     assert name in spark.log.read() and (tmp_path / "notes.txt").exists() == (name == "notes.txt")
 
 
+@pytest.mark.parametrize("call", ["open", "glob", "configparser", "sqlite3"])
+def test_a_function_misses_no_file_of_its_program(spark, orders, tmp_path, call):
+    def finds(_):
+        calls = {"open": open, "glob": lambda _: glob.glob("*.ini"), "configparser": configparser.ConfigParser().read,
+                 "sqlite3": lambda name: sqlite3.connect(f"file:{name}?mode=ro", uri=True)}
+        try:
+            return bool(calls[call]("rates.ini"))
+        except FileNotFoundError:
+            return False
+
+    (tmp_path / "rates.ini").write_text("[rates]")
+    assert rows(orders.where("id = 1").select(F.udf(finds, "boolean")("id"))) == [(True,)]
+    assert ONE_HOST in spark.log.read()
+
+
 def test_rdds_have_real_partitions_and_shuffles(spark, orders, cluster, tmp_path, lose_worker, monkeypatch):
     monkeypatch.setenv("LATE", "set")
     assert orders.rdd.map(lambda _: os.getenv("LATE")).first() == "set"
@@ -225,11 +255,35 @@ def test_the_types_of_an_rdd_are_those_of_all_its_items(spark, orders):
 def test_workers_number_the_items_of_an_rdd(orders):
     numbers = orders.rdd.map(lambda row: row.id)
     indexed = numbers.zipWithIndex()
-    assert [sorted(side) for side in zip(*indexed.collect())] == [list(range(6000))] * 2
+    assert indexed.values().collect() == sorted(indexed.keys().collect()) == list(range(6000))
+    assert numbers.repartition(9).zipWithIndex().values().collect() == list(range(6000))
     assert len(set(numbers.zipWithUniqueId().values().collect())) == 6000
     assert orders.orderBy(F.desc("id")).rdd.zipWithIndex().map(lambda pair: pair[0].id + pair[1]).countByValue() == {5999: 6000}
     orders.write.save("orders", "delta", "append")
-    assert sorted(indexed.values().collect()) == list(range(indexed.count()))
+    assert indexed.values().collect() == list(range(indexed.count()))
+    assert_only_single_tasks(orders.sparkSession)
+
+
+def test_the_lines_of_one_file_have_their_numbers(spark, tmp_path):
+    # The size is odd, so the last piece is the largest.
+    (tmp_path / "lines.txt").write_text("".join(f"{number:0200}\n" for number in range(60_001)))
+    lines = spark.read.text("lines.txt").rdd
+    assert lines.getNumPartitions() > 1
+    assert lines.zipWithIndex().map(lambda pair: int(pair[0].value) - pair[1]).countByValue() == {0: 60_001}
+
+
+def test_an_rdd_with_two_columns_of_one_name_runs_on_workers(orders, cluster):
+    joined = orders.alias("a").join(orders.alias("b"), F.col("a.id") == F.col("b.id") + 1)
+    found = joined.rdd.map(lambda row: (row[0] - row[3], tuple(row.__fields__), os.getppid())).distinct().collect()
+    assert {item[:2] for item in found} == {(1, ("id", "k", "s") * 2)} and {item[2] for item in found} <= pids(cluster)
+
+
+def test_a_global_view_keeps_the_items_of_an_rdd(spark, orders):
+    calls = spark.sparkContext.accumulator(0)
+    orders.orderBy("id").rdd.map(lambda row: calls.add(1) or (row.id,)).toDF(["n"]).createOrReplaceGlobalTempView("numbers")
+    gc.collect()
+    assert [row.n for row in spark.table("global_temp.numbers").collect()] == list(range(6000)) and calls.value == 6000
+    assert_only_single_tasks(spark)
 
 
 def test_large_files_of_an_rdd_are_reported(spark, tmp_path):
@@ -246,6 +300,13 @@ def test_a_view_that_is_replaced_loses_its_partitions(spark, orders):
     assert spark.table("v").rdd.getNumPartitions() == 1
     spark.sql("CREATE OR REPLACE TEMPORARY VIEW v AS SELECT * FROM all_orders")
     assert spark.table("v").rdd.getNumPartitions() > 1
+
+
+def test_a_large_range_is_reported(spark):
+    assert spark.range(10**9).limit(1).collect() == [(0,)] and ONE_HOST not in spark.log.read()
+    total = spark.range(9_000_000).agg(F.max("id"))
+    assert "one host, because workers do not read range()" in total._explain_string()
+    assert rows(total) == [(8_999_999,)] and "range()" in spark.log.read()
 
 
 def test_a_cache_keeps_its_rows_and_their_order_without_its_worker(spark, orders, tmp_path, lose_worker):
@@ -292,6 +353,7 @@ def test_writes_of_tasks_keep_modes_partitions_and_order(spark, orders, tmp_path
     for name, frame, count in (("one", orders.coalesce(1), 6000), ("none", orders.where("length(s) > 9"), 0)):
         frame.write.parquet(name)
         assert [pq.read_table(file).shape for file in (tmp_path / name).glob("*.parquet")] == [(count, 3)]
+    assert_only_single_tasks(spark)
 
 
 def test_tasks_read_and_write_a_database(spark, orders, cluster, lose_worker):
@@ -347,6 +409,12 @@ def test_all_tasks_draw_random_values_after_a_shuffle(spark, orders, lose_worker
     assert sorted(parts[0] + parts[1]) == [row[:1] for row in found] and 1300 < len(parts[0]) < 1700
 
 
+def test_a_split_has_the_same_rows_beside_the_rows_of_a_function(orders):
+    part = orders.randomSplit([0.5, 0.5])[0]
+    nothing = orders.where("id < 0").mapInArrow(lambda batches: batches, orders.schema)
+    assert rows(nothing.union(part)) == rows(part)
+
+
 def test_the_seed_of_python_fixes_a_split(spark, orders):
     def split():
         random.seed(7)
@@ -361,10 +429,14 @@ def test_the_seed_of_python_fixes_a_split(spark, orders):
 
 def test_a_step_in_one_task_is_reported(spark, orders):
     ranked = orders.selectExpr("sum(id) OVER (ORDER BY id) AS total")
-    assert "but one task gets all rows" in ranked._explain_string()
+    assert all("but one task gets all rows" in frame._explain_string() for frame in (ranked, orders.select("id").union(ranked)))
     assert rows(ranked) == rows(ranked) and spark.log.read().count("one task gets all rows") == 1
     orders.orderBy("s").write.parquet("sorted")
     assert "one task writes sorted rows" in spark.log.read()
+    orders.repartition(40).sortWithinPartitions("s").drop("s").write.parquet("dropped")
+    assert "one task merges sorted rows" in spark.log.read()
+    orders.repartitionByRange(40, "k").write.parquet("ranges")
+    assert "repartitionByRange" in spark.log.read()
 
 
 def test_a_stream_with_state_merges_its_batches_on_workers(spark, orders, lose_worker):

@@ -51,7 +51,7 @@ fn input_bytes(plan: &Arc<dyn ExecutionPlan>) -> u64 {
 }
 
 /// The size of a `range()`, which has no statistics.
-fn range_bytes(plan: &Arc<dyn ExecutionPlan>) -> Option<u64> {
+pub fn range_bytes(plan: &Arc<dyn ExecutionPlan>) -> Option<u64> {
     let generator = plan.downcast_ref::<LazyMemoryExec>()?.generators().first()?.read();
     let range = generator.as_any().downcast_ref::<GenericSeriesState<i64>>()?;
     let rows = range.end().abs_diff(*range.start()).checked_div(range.step().unsigned_abs())?;

@@ -193,6 +193,9 @@ impl MicroBatches {
         // Before the sink, whose function may move the files away.
         for input in &mut batch.inputs {
             input.count_rows(&context).await;
+            if let Input::Records(records) = input {
+                session.warn_of_topic_read(records.offsets);
+            }
         }
         let mut execution = BatchExecution {
             session,

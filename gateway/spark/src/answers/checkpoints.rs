@@ -1,12 +1,17 @@
 //! `df.checkpoint()` and `df.localCheckpoint()`. Edge.
 //!
-//! The rows go into a temporary Delta table, which is read in parallel. Those that no such table takes are kept as a cache's are.
+//! The rows go into a temporary Delta table, which is read in parallel. Those that no such table takes are kept as a cache's are,
+//! with their partitions and their order.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Fields, Schema};
+use chrono::Utc;
+use datafusion::catalog::TableProvider;
 use lake_engine_sql::variant_type;
 use lake_engine_warehouse::Answer;
+use lake_gateway_base::apart::apart;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_proto::Fault;
 use lake_spark_proto::execute_plan_response::ResponseType;
@@ -33,7 +38,7 @@ pub(super) async fn create(client: &Client, operation: &Operation, mut query: Qu
             |root| StatementKind::CreateTable(Box::new(CreateTable { source: TableSource::Query(root), ..table }));
         client.run_frame(&query, create, &query.text).await?;
     } else {
-        Box::pin(store_locally(client, &relation_id, query, &columns)).await?;
+        Box::pin(store_as_cache(client, &relation_id, query, &columns)).await?;
     }
     client.tables().insert(table_name(&relation_id), "the rows of checkpoints".to_owned());
     let relation = Some(CachedRemoteRelation { relation_id });
@@ -52,20 +57,38 @@ pub(super) async fn remove(client: &Client, relation_id: &str) -> Result<(), Fau
     client.run(&format!("DROP TABLE IF EXISTS {table}")).await.map(drop)
 }
 
-async fn store_locally(client: &Client, relation_id: &str, mut query: Query, columns: &Schema) -> Result<(), Fault> {
+async fn store_as_cache(client: &Client, relation_id: &str, mut query: Query, columns: &Schema) -> Result<(), Fault> {
     let names: Vec<String> = columns.fields().iter().map(|field| field.name().clone()).collect();
     if let Some(rows) = &mut query.tree {
         let transform = Box::new(Transform::ToDf(numbered_names(names.len())));
         rows.root = rows.tree.add_plan(Plan::Transform { input: rows.root, transform }, Origin::Unknown);
     }
-    let numbered = client.query_columns(&query).await?;
-    let Answer::Rows(rows) = client.run_query(&query).await? else {
-        return Err(Fault::internal("a data frame has given no rows"));
+    let table = match Box::pin(store_on_workers(client, &query)).await? {
+        Some(table) => table,
+        None => {
+            let numbered = client.query_columns(&query).await?;
+            let Answer::Rows(rows) = client.run_query(&query).await? else {
+                return Err(Fault::internal("a data frame has given no rows"));
+            };
+            client.session.store_rows(rows, numbered).await?
+        }
     };
-    let table = client.session.store_rows(rows, numbered).await?;
     let checkpoint = LocalCheckpoint { names, _table: client.lend(relation_id, table)? };
     client.local_checkpoints.lock().insert(relation_id.to_owned(), checkpoint);
     Ok(())
+}
+
+async fn store_on_workers(client: &Client, query: &Query) -> Result<Option<Arc<dyn TableProvider>>, Fault> {
+    if !client.session.has_own_workers() {
+        return Ok(None);
+    }
+    client.check_statement(&query.text)?;
+    let (session, rows, label) = (client.session.clone(), query.to_tree()?, query.text.clone());
+    let stored = apart(move || async move {
+        let (context, plan) = Box::pin(session.resolve(&session.pin(rows), Utc::now())).await?;
+        Box::pin(session.store_on_workers(&context, &plan, &label)).await
+    });
+    Ok(stored.await?.map(|(table, _)| table))
 }
 
 fn table_name(relation_id: &str) -> String {

@@ -78,8 +78,9 @@ impl Translator<'_> {
 
     /// `df.mapInPandas(…)` and `df.mapInArrow(…)`
     pub(super) async fn map_partitions(&mut self, map: &MapPartitions, input: PlanId) -> Result<PlanId, Fault> {
-        let (function, query) = (function_of_kind(Kind::Parts, map.func.as_ref())?, self.subtree(input).await?);
-        let partitioning = self.requested_partitioning(input);
+        let function = function_of_kind(Kind::Parts, map.func.as_ref())?;
+        let (input, partitioning) = self.with_partition_key(input);
+        let query = self.subtree(input).await?;
         Ok(self.lend(Lendable::Mapped(Box::new(Mapped { function, query, keys: 0, partitioning }))))
     }
 

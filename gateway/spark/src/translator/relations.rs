@@ -137,7 +137,7 @@ impl Translator<'_> {
                 return Ok(self.repartition(input, Scheme::RoundRobin, Some(step.num_partitions)));
             }
             RelType::RepartitionByExpression(step) => return self.repartition_by(step, input),
-            RelType::Sample(step) if self.is_unseeded(step) => return self.unseeded_sample(step, input),
+            RelType::Sample(step) if self.is_unseeded(step, input) => return self.unseeded_sample(step, input),
             RelType::Sample(step) if self.samples_partitions(step, input) => {
                 let share = self.double(step.upper_bound);
                 return self.bernoulli_sample(share, step.seed, input).await;

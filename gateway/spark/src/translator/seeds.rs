@@ -28,7 +28,7 @@ impl Translator<'_> {
     /// Seeds the random values of new columns. Rows that come in one order get the numbers that they get in Spark.
     pub(super) async fn seed_columns(&mut self, items: &[ExprId], input: PlanId) -> Result<(), Fault> {
         let calls = self.add_seeds(items);
-        let calls = self.replace_unseeded(calls)?;
+        let calls = self.replace_unseeded(calls, input)?;
         if calls.is_empty() || self.seed_by_partition(&calls, input).await? || self.has_fixed_order(input) {
             return Ok(());
         }
@@ -38,7 +38,7 @@ impl Translator<'_> {
     /// Seeds those that choose or order rows.
     pub(super) async fn seed_by_values(&mut self, values: &[ExprId], input: PlanId) -> Result<(), Fault> {
         let calls = self.add_seeds(values);
-        let calls = self.replace_unseeded(calls)?;
+        let calls = self.replace_unseeded(calls, input)?;
         if calls.is_empty() || self.seed_by_partition(&calls, input).await? {
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! Which rows a program expects in one task, where workers call its functions or write its files. Pure.
 
-use lake_engine_base::partitioning::RequestedPartitioning;
+use lake_engine_base::partitioning::{PARTITION_KEY, RequestedPartitioning};
 use lake_gateway_base::schemas::PUBLIC;
 use lake_syntax::{Expr, ExprId, NodeId, Plan, PlanId, Transform};
 
@@ -12,6 +12,17 @@ use crate::names::view_key;
 pub(crate) const ONE_TASK: RequestedPartitioning = RequestedPartitioning::AtMost(1);
 
 impl Translator<'_> {
+    /// The plan that workers divide, and how. Keys that are expressions become its last column.
+    pub(crate) fn with_partition_key(&mut self, plan: PlanId) -> (PlanId, RequestedPartitioning) {
+        let requested = self.requested_partitioning(plan);
+        let needs_key = requested == ONE_TASK && self.client.session.has_own_workers();
+        let Some((keys, count)) = self.computable_keys(plan).filter(|_| needs_key) else { return (plan, requested) };
+        let key = self.call("xxhash64", keys);
+        let key = self.alias(key, PARTITION_KEY);
+        let by_key = RequestedPartitioning::Hash { count, keys: vec![PARTITION_KEY.to_owned()] };
+        (self.transform(plan, Transform::WithColumns(vec![key])), by_key)
+    }
+
     /// By the last `repartition` or `coalesce` of a plan, unless a later step shuffles the rows.
     pub(crate) fn requested_partitioning(&self, mut plan: PlanId) -> RequestedPartitioning {
         let (mut max_count, mut later) = (None::<usize>, Vec::new());
@@ -57,6 +68,31 @@ impl Translator<'_> {
             later.push(std::mem::replace(&mut plan, input));
         }
         max_count.map_or(RequestedPartitioning::Any, RequestedPartitioning::AtMost)
+    }
+
+    /// The keys and the count of the last `repartition`, if the steps after it keep the columns that the keys read.
+    fn computable_keys(&self, mut plan: PlanId) -> Option<(Vec<ExprId>, Option<usize>)> {
+        let mut later = Vec::new();
+        let (keys, count) = loop {
+            let input = match &self.tree[plan] {
+                Plan::Frame { input, .. } | Plan::Filter { input, .. } => input,
+                Plan::Sort { input, order } if !order.is_global => input,
+                Plan::Transform { input, transform } => match &**transform {
+                    Transform::WithColumns(_) => input,
+                    Transform::Repartition { partitions, keys, shuffles: true } => break (keys, *partitions),
+                    _ => return None,
+                },
+                _ => return None,
+            };
+            later.push(std::mem::replace(&mut plan, *input));
+        };
+        let is_redefined = |node: NodeId| {
+            let NodeId::Expr(id) = node else { return true };
+            let Expr::Column { parts, .. } = &self.tree[id] else { return false };
+            parts.iter().any(|part| later.iter().any(|step| self.may_define(*step, part)))
+        };
+        let is_kept = !keys.iter().flat_map(|key| self.tree.descendants(*key)).any(is_redefined);
+        (is_kept && !keys.is_empty() && count != Some(1)).then(|| (keys.clone(), count))
     }
 
     /// That of a temporary view or a checkpoint. A table of another schema may have the same name.

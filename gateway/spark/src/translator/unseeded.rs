@@ -21,12 +21,12 @@ const DRAW: &str = "_lake_draw";
 
 impl Translator<'_> {
     /// Replaces those of the random calls whose seeds are marked, and returns the others.
-    pub(super) fn replace_unseeded(&mut self, calls: Vec<ExprId>) -> Result<Vec<ExprId>, Fault> {
+    pub(super) fn replace_unseeded(&mut self, calls: Vec<ExprId>, input: PlanId) -> Result<Vec<ExprId>, Fault> {
         let mut seeded = Vec::new();
         for id in calls {
             let Expr::Call(call) = self.tree[id].clone() else { continue };
             let seed = match call.arguments.first().map(|seed| &self.tree[*seed]) {
-                Some(Expr::Literal(Literal::BigInt(seed))) if is_marked(*seed) && self.has_stable_ids() => *seed,
+                Some(Expr::Literal(Literal::BigInt(seed))) if is_marked(*seed) && self.has_stable_ids(input) => *seed,
                 _ => {
                     seeded.push(id);
                     continue;
@@ -52,13 +52,13 @@ impl Translator<'_> {
     }
 
     /// Whether it is a `sample` or a part of `randomSplit` that [`Self::unseeded_sample`] takes.
-    pub(super) fn is_unseeded(&self, sample: &Sample) -> bool {
+    pub(super) fn is_unseeded(&self, sample: &Sample, input: PlanId) -> bool {
         // The bounds of `randomSplit` are sums, which may be rounded up.
         let is_share = (0.0..1.000_001).contains(&sample.upper_bound);
         self.sample_seed(sample).is_some_and(is_marked)
             && !sample.with_replacement()
             && is_share
-            && self.has_stable_ids()
+            && self.has_stable_ids(input)
     }
 
     pub(super) fn unseeded_sample(&mut self, sample: &Sample, input: PlanId) -> Result<PlanId, Fault> {
@@ -71,12 +71,16 @@ impl Translator<'_> {
         Ok(self.transform(kept, Transform::Drop { names: vec![DRAW.to_owned()], columns: Vec::new() }))
     }
 
-    /// These sources give their rows in another order each time.
-    fn has_stable_ids(&self) -> bool {
-        !self
-            .lent
-            .iter()
-            .any(|(_, lent)| matches!(lent, Lendable::Database(_) | Lendable::Mapped(_) | Lendable::Topics(_)))
+    /// Some sources give their rows in another order each time. Only those below `input` count, because a data frame must draw
+    /// in the same way whatever else a query reads.
+    fn has_stable_ids(&self, input: PlanId) -> bool {
+        let is_unordered = |name: &[String]| {
+            self.lent.iter().any(|(table, lent)| {
+                name.last() == Some(table)
+                    && matches!(lent, Lendable::Database(_) | Lendable::Mapped(_) | Lendable::Topics(_))
+            })
+        };
+        !self.has_plan(input, |plan| matches!(plan, Plan::Table { name, .. } if is_unordered(name)))
     }
 
     fn uniform(&mut self, seed: i64, draw: i32) -> Result<ExprId, Fault> {

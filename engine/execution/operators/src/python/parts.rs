@@ -22,7 +22,7 @@ use datafusion::physical_plan::{
 use futures::{StreamExt as _, TryStreamExt, stream};
 use lake_engine_base::batches::{plain_columns, shaped};
 use lake_engine_base::config::is_for_cluster;
-use lake_engine_base::partitioning::{RequestedPartitioning, single_partition};
+use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, properties};
 use lake_engine_base::{EngineError, Result, plan_methods};
 use lake_macros::async_impl;
@@ -83,7 +83,7 @@ impl TableProvider for Table {
         // A session for one core also serves row ids, which need the rows in their order.
         let input = match is_for_cluster(session.config()) && session.config().target_partitions() > 1 {
             true => self.partitioning.apply(input, session.config().target_partitions())?,
-            false => single_partition(input),
+            false => RequestedPartitioning::AtMost(1).apply(input, 1)?,
         };
         let projection = projection.cloned().unwrap_or_else(|| (0..self.function.columns.fields().len()).collect());
         Ok(Arc::new(PythonMapExec::closed(self.function.clone(), projection, input)?))

@@ -1,7 +1,9 @@
 """What a function finds around it: its program's files and variables, `TaskContext` and accumulators.
 
 `worker.py` loads this text as the module `lake_task`, by which name pickled accumulators find it."""
+import builtins
 import copy
+import functools
 import importlib
 import io
 import os
@@ -19,7 +21,10 @@ LIBRARIES = ("<frozen", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib"
 Environment: Any = type(os.environ)
 get_variable, variable_names = Environment.__getitem__, Environment.__iter__
 LOOKS = {name: getattr(os, name) for name in ("stat", "lstat", "scandir", "listdir")}
-WRAPPERS = (__name__, "os", "collections", "genericpath", "posixpath", "glob", "pathlib")
+OPEN = open
+WRAPPERS = (__name__, "os", "collections", "genericpath", "posixpath", "glob", "pathlib", "configparser")
+# Of database drivers, boto and NLTK, for a server, keys or data that they do not find.
+LIBRARY_ERRORS = ("OperationalError", "NoCredentialsError", "LookupError")
 # By working directory, the names of the program's files.
 unpacked: dict[str, set[str]] = {}
 pyspark: Any = importlib.import_module("pyspark")
@@ -86,7 +91,8 @@ def install(declared: "dict[str, str | None]", inherited: list[str], archive: by
             for member in files.infolist():
                 os.chmod(files.extract(member, root), 0o700)
             sys.path[:0] = [os.path.join(root, name) for name in ["", *files.comment.decode().splitlines()]]
-    vars(os).update({name: watch_paths(look) for name, look in LOOKS.items()})
+    vars(os).update({name: functools.partial(watch_path, name, look) for name, look in LOOKS.items()})
+    vars(builtins)["open"] = vars(io)["open"] = functools.update_wrapper(functools.partial(watch_path, "open", OPEN), OPEN)
     unpacked[root] = set(os.listdir(root))
     # For modules that import it themselves. pyspark-client has none, and Spark's asks a JVM.
     pyspark.SparkFiles = SimpleNamespace(get=lambda name: os.path.join(root, name), getRootDirectory=lambda: root)
@@ -110,17 +116,16 @@ def watch_variables(for_all: set[str], for_own_code: set[str]) -> None:
     Environment.__getitem__, Environment.__iter__ = get, names
 
 
-def watch_paths(look: Callable[..., Any]) -> Callable[..., Any]:
-    """`exists()` and `glob()` must not silently miss what is in the program's working directory."""
-    def watched(*arguments: Any, **options: Any) -> Any:
-        try:
-            return look(*arguments, **options)
-        except FileNotFoundError as error:
-            if not os.path.isabs(error.filename) and is_own_call():
-                raise NeedsProgramHost(f"it looks for {error.filename} in the working directory") from None
-            raise
-
-    return watched
+def watch_path(name: str, look: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+    """`exists()`, `glob()` and a guarded `open()` must not silently miss what is in the program's working directory."""
+    if name in ("scandir", "listdir") and str(arguments[0] if arguments else options.get("path", ".")) in (".", "./") and is_own_call():
+        raise NeedsProgramHost("it lists the working directory")
+    try:
+        return look(*arguments, **options)
+    except FileNotFoundError as error:
+        if error.filename and not os.path.isabs(error.filename) and is_own_call():
+            raise NeedsProgramHost(f"it looks for {error.filename} in the working directory") from None
+        raise
 
 
 def is_own_call() -> bool:
@@ -140,5 +145,5 @@ def check_host() -> None:
 
 def lacks_something(error: BaseException) -> bool:
     """Whether a module, a file or a server is missing, which the program's own host may have."""
-    kinds = (ImportError, FileNotFoundError, PermissionError, ConnectionRefusedError)
-    return bool(NeedsProgramHost.raised) or isinstance(error, kinds) or (error.__context__ is not None and lacks_something(error.__context__))
+    is_missing = isinstance(error, (ImportError, OSError)) or type(error).__name__ in LIBRARY_ERRORS
+    return bool(NeedsProgramHost.raised) or is_missing or (error.__context__ is not None and lacks_something(error.__context__))

@@ -82,7 +82,7 @@ impl KafkaSource {
     ///
     /// # Errors
     /// `not-found` for a missing topic, and for records that are gone; `invalid-job` for the bounds; those of the brokers.
-    pub async fn read_bounded(mut self) -> Result<Arc<dyn TableProvider>> {
+    pub async fn read_bounded(mut self) -> Result<RecordTable> {
         let (from, to) =
             (Bound::parse(&self.options, "starting", EARLIEST)?, Bound::parse(&self.options, "ending", LATEST)?);
         if matches!(from, Bound::All(LATEST)) || matches!(to, Bound::All(EARLIEST)) {
@@ -96,7 +96,7 @@ impl KafkaSource {
         }
         let waits = self.options.get("startingOffsetsByTimestampStrategy").is_some_and(|how| how == "latest");
         let (from, to) = (self.resolve(&from, waits).await?, self.resolve(&to, true).await?);
-        Ok(self.table(&from, &to).await?.provider)
+        self.table(&from, &to).await
     }
 
     async fn connect(&mut self) -> Result<Connection> {

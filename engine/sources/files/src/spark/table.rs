@@ -200,11 +200,15 @@ impl TableProvider for FileTable {
         };
         let partitions = state.config().target_partitions();
         let mut scans: Vec<Arc<dyn ExecutionPlan>> = Vec::new();
-        for (scheme, pieces) in self.pieces(&self.wanted_files(state, filters)?, partitions)? {
+        let wanted = self.wanted_files(state, filters)?;
+        // As in Spark, the partitions of one file follow each other, so `zipWithIndex` gives the numbers of its lines.
+        let is_one_file = wanted.iter().filter(|is_wanted| **is_wanted).count() == 1;
+        for (scheme, pieces) in self.pieces(&wanted, partitions)? {
             let location = self.locations.iter().find(|location| location.url.starts_with(scheme));
             let location = location.ok_or_else(|| EngineError::internal("a file is at none of the paths"))?;
             let stores = self.is_confined.then(|| location.stores.clone());
-            let packed = worklist::pack(pieces, partitions, |piece: &FilePiece| piece.piece.bytes());
+            let divide = if is_one_file { worklist::split_in_order } else { worklist::pack };
+            let packed = divide(pieces, partitions, |piece: &FilePiece| piece.piece.bytes());
             let scan = Scan { spec: spec.clone(), table: self.schema.clone(), predicate: predicate.clone(), stores };
             let work = worklist::sized_leaf(&packed, |piece| piece.piece.bytes())?;
             scans.push(Arc::new(FilesScanExec::try_new(Arc::new(scan), work)?));

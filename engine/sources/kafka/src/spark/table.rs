@@ -41,6 +41,8 @@ pub fn columns(has_headers: bool) -> SchemaRef {
 pub struct RecordTable {
     /// Their rows.
     pub provider: Arc<dyn TableProvider>,
+    /// The offsets that it spans, which are at least as many as its records.
+    pub offsets: u64,
     counts: Vec<Arc<AtomicU64>>,
 }
 
@@ -57,7 +59,7 @@ impl RecordTable {
         };
         let pieces: Vec<_> = ranges.iter().flat_map(split).collect();
         if pieces.is_empty() {
-            return Ok(Self { provider: Arc::new(EmptyTable::new(columns)), counts: Vec::new() });
+            return Ok(Self { provider: Arc::new(EmptyTable::new(columns)), offsets: records, counts: Vec::new() });
         }
         let (mut partitions, mut counts) = (Vec::<Arc<dyn PartitionStream>>::new(), Vec::new());
         // Neighbours stay together, so that the partitions of the scan have the records in their order.
@@ -66,7 +68,7 @@ impl RecordTable {
             counts.push(count.clone());
             partitions.push(Arc::new(Pieces { connection, pieces: pieces.to_vec(), columns, count }));
         }
-        Ok(Self { provider: Arc::new(StreamingTable::try_new(columns, partitions)?), counts })
+        Ok(Self { provider: Arc::new(StreamingTable::try_new(columns, partitions)?), offsets: records, counts })
     }
 
     /// The records that scans have read so far, each once. Offsets do not tell, because some have no record.

@@ -73,6 +73,11 @@ impl Session {
         Ok(())
     }
 
+    /// Warns if this process is about to read many records of topics.
+    pub fn warn_of_topic_read(&self, records: u64) {
+        self.placer().report_topic_read(records);
+    }
+
     /// Returns whether workers have written the folder.
     ///
     /// # Errors

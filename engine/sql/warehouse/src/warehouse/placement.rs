@@ -21,6 +21,7 @@ use lake_engine_base::sink::SinkExec;
 use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_operators::python::opened;
 use lake_engine_session::effects::calls_python;
+use lake_engine_session::partition_order::range_bytes;
 use lake_engine_session::planning::{estimated_scan_bytes, physical_plan};
 use lake_engine_session::row_files::{RowFiles, RowFilesScanExec, RowFilesWrite};
 use lake_engine_session::runner::offload::{Trial, can_travel};
@@ -34,6 +35,11 @@ use parking_lot::Mutex;
 pub(crate) use self::dispatch::Placement;
 pub(crate) use self::fallback::Fallback;
 use crate::warehouse::Warehouse;
+
+/// A source that only this process reads is reported from this size on, however little the cluster is to take.
+const MIN_REPORTED_BYTES: u64 = 64 << 20;
+/// Brokers do not say how large their records are.
+const RECORD_BYTES: u64 = 100;
 
 type Plan = Arc<dyn ExecutionPlan>;
 
@@ -80,7 +86,8 @@ impl Placer {
     /// # Errors
     /// `invalid-job` when the query does not plan; as [`Self::place`].
     pub(crate) async fn place_query(&self, context: &SessionContext, query: &LogicalPlan) -> Result<Placement> {
-        Box::pin(self.place(context, self.query_bytes(context, query).await?)).await
+        let bytes = self.local_plan(context, query).await?.map_or(0, |plan| self.measure(&plan));
+        Box::pin(self.place(context, bytes)).await
     }
 
     /// The rows of a query from workers; `None` when all of it is to run in this process, as `here`.
@@ -99,7 +106,7 @@ impl Placer {
             self.warehouse.program.record_query(text, &here);
         }
         let Some(cluster) = self.warehouse.cluster.get() else { return Ok(None) };
-        let bytes = self.work_bytes(&here);
+        let bytes = self.measure(&here);
         if self.is_large(bytes) && !self.warehouse.policy().is_single_program {
             let plan = match &trial {
                 Some(trial) => trial.plan.clone(),
@@ -173,9 +180,12 @@ impl Placer {
     /// # Errors
     /// As [`Self::place_query`].
     pub(crate) async fn explain(&self, context: &SessionContext, query: &LogicalPlan) -> Result<Option<String>> {
-        let bytes = self.query_bytes(context, query).await?;
+        let Some(plan) = self.local_plan(context, query).await? else { return Ok(None) };
+        let bytes = self.work_bytes(&plan);
         if !self.is_large(bytes) {
-            return Ok(None);
+            return Ok(self
+                .is_reported(local_bytes(&plan))
+                .then(|| format!("one host, because {}", fallback::LOCAL_SOURCE)));
         }
         let placement = Box::pin(self.place(context, bytes)).await?;
         let plan = opened(Box::pin(physical_plan(&placement.context, query)).await?)?;
@@ -189,11 +199,32 @@ impl Placer {
         }))
     }
 
-    async fn query_bytes(&self, context: &SessionContext, query: &LogicalPlan) -> Result<u64> {
-        if self.warehouse.cluster.get().is_none() {
-            return Ok(0);
+    /// Reports it if this process is about to read many records of topics.
+    pub(crate) fn report_topic_read(&self, records: u64) {
+        if self.is_reported(records.saturating_mul(RECORD_BYTES)) {
+            self.report(fallback::TOPIC_READ, fallback::TOPIC_READ);
         }
-        Ok(self.work_bytes(&opened(Box::pin(physical_plan(context, query)).await?)?))
+    }
+
+    /// `None` without a cluster, where no size matters.
+    async fn local_plan(&self, context: &SessionContext, query: &LogicalPlan) -> Result<Option<Plan>> {
+        if self.warehouse.cluster.get().is_none() {
+            return Ok(None);
+        }
+        opened(Box::pin(physical_plan(context, query)).await?).map(Some)
+    }
+
+    /// The [`Self::work_bytes`] of a plan that is about to run. Reports it if its large sources are not among them.
+    fn measure(&self, plan: &Plan) -> u64 {
+        let bytes = self.work_bytes(plan);
+        if !self.is_large(bytes) && self.is_reported(local_bytes(plan)) {
+            self.report(fallback::LOCAL_SOURCE, fallback::LOCAL_SOURCE);
+        }
+        bytes
+    }
+
+    fn is_reported(&self, bytes: u64) -> bool {
+        bytes > MIN_REPORTED_BYTES && self.is_large(bytes)
     }
 
     /// Bytes that a plan is expected to read.
@@ -255,4 +286,13 @@ impl Placer {
     fn fallback(&self) -> &Fallback {
         &self.warehouse.fallback
     }
+}
+
+/// Bytes of the ranges and files that a plan reads to their end.
+fn local_bytes(plan: &Plan) -> u64 {
+    if plan.fetch().is_some() {
+        return 0;
+    }
+    let own = range_bytes(plan).or_else(|| scan_location(plan).map(|_| estimated_scan_bytes(plan)));
+    own.unwrap_or_else(|| plan.children().into_iter().map(local_bytes).fold(0, u64::saturating_add))
 }

@@ -54,6 +54,11 @@ pub(in crate::planning) fn split(rows: &Plan, ids: &Plan, cores: usize) -> Resul
     Ok(Some((in_runs(rows, &runs)?, in_runs(ids, &runs)?)))
 }
 
+/// Whether the node is the union of the runs, each of which is a task.
+pub fn is_union_of_runs(node: &Plan) -> bool {
+    node.is::<UnionExec>() && node.schema().fields().last().is_some_and(|field| field.name() == RUN)
+}
+
 /// For each run, how many rows those before it have. `runs` has the run of each row as its last column.
 pub(in crate::planning) fn offsets(runs: LogicalPlan) -> Result<LogicalPlan> {
     let run = runs.schema().columns().pop().map(|column| Expr::Column(column).alias(RUN));

@@ -16,14 +16,16 @@ use super::{KafkaSource, Options};
 pub struct KafkaTable {
     options: Options,
     schema: SchemaRef,
+    /// How many it spanned when it was opened.
+    pub offsets: u64,
 }
 
 impl KafkaTable {
     /// # Errors
     /// Those of the options and of the brokers.
     pub async fn open(options: Options) -> Result<Self> {
-        let schema = Box::pin(KafkaSource::new(&options)?.read_bounded()).await?.schema();
-        Ok(Self { options, schema })
+        let records = Box::pin(KafkaSource::new(&options)?.read_bounded()).await?;
+        Ok(Self { options, schema: records.provider.schema(), offsets: records.offsets })
     }
 }
 
@@ -53,6 +55,6 @@ impl TableProvider for KafkaTable {
         limit: Option<usize>,
     ) -> datafusion::error::Result<Arc<dyn ExecutionPlan>> {
         let records = Box::pin(KafkaSource::new(&self.options)?.read_bounded()).await?;
-        records.scan(session, projection, &[], limit).await
+        records.provider.scan(session, projection, &[], limit).await
     }
 }

@@ -15,6 +15,9 @@ pub(super) const LARGE_FUNCTION: &str =
 pub(super) const NO_PASSWORDS: &str =
     "passwords of databases reach workers only over TLS, or with spark.lake.sendKeysInClear=true";
 pub(super) const OWN_OPERATOR: &str = "it has functions or tables that only this process has";
+pub(super) const LOCAL_SOURCE: &str =
+    "workers do not read range(), or the plain files of a shared gateway: write these rows into a table first";
+pub(super) const TOPIC_READ: &str = "the program itself reads the records of a topic";
 pub(super) const NO_SCRATCH: &str = "workers cannot use the warehouse for caches and local rows: set spark.sql.warehouse.dir to a place that all hosts share";
 pub(super) const UNSHARED: &str = "workers wrote files that this host does not have: use a path that all hosts share, and remove the table's folder from the workers";
 /// A cluster that was unavailable is left alone for so long, because each try waits for it.

@@ -1,30 +1,50 @@
 //! Finds the step of a plan in which one task of a worker gets all rows. Pure.
 
+use datafusion::common::tree_node::TreeNode;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::aggregates::AggregateExec;
-use datafusion::physical_plan::union::UnionExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use lake_engine_base::sink::is_sink;
 use lake_engine_base::volatile::windows;
+use lake_engine_operators::python::PythonMapExec;
+use lake_engine_session::planning::is_union_of_runs;
 
 use super::{Placer, Plan};
 
 const WINDOW: &str =
     "one task gets all rows of a window without PARTITION BY, of a seed, or of row ids after a shuffle";
 const SORTED_WRITE: &str = "one task writes sorted rows, to keep their order";
+const SORTED_SHUFFLE: &str = "one task merges sorted rows before they are divided: keep the columns of the sort";
+const ONE_PARTITION: &str = "one task gets all rows of a function or a write: repartition by columns that it \
+                             gets, in the place of a sort, coalesce(1) or repartitionByRange";
 
 pub(super) fn query_reason(placer: &Placer, plan: &Plan) -> Option<&'static str> {
-    // The sides of a union run in tasks of their own.
-    if plan.is::<UnionExec>() {
+    if is_union_of_runs(plan) {
         return None;
     }
     if windows(plan).is_some() && is_large_task(placer, plan) {
         return Some(WINDOW);
     }
-    plan.children().into_iter().find_map(|child| query_reason(placer, child))
+    let below = plan.children().into_iter().find_map(|child| query_reason(placer, child));
+    let own = match plan.downcast_ref::<RepartitionExec>() {
+        Some(shuffle) => shuffle.input().output_ordering().map(|_| SORTED_SHUFFLE),
+        None => plan.is::<PythonMapExec>().then_some(ONE_PARTITION),
+    };
+    below.or_else(|| own.filter(|_| reads_merged_rows(placer, plan)))
 }
 
 pub(super) fn write_reason(placer: &Placer, write: &Plan) -> Option<&'static str> {
     let is_sorted = |rows: &Plan| rows.output_ordering().is_some() && is_large_task(placer, rows);
-    write.children().into_iter().any(is_sorted).then_some(SORTED_WRITE)
+    if write.children().into_iter().any(is_sorted) {
+        return Some(SORTED_WRITE);
+    }
+    (is_sink(write) && reads_merged_rows(placer, write)).then_some(ONE_PARTITION)
+}
+
+/// A scan that cannot be divided, as that of one compressed file, does not count.
+fn reads_merged_rows(placer: &Placer, plan: &Plan) -> bool {
+    let is_divided = |node: &Plan| Ok(node.output_partitioning().partition_count() > 1);
+    plan.children().into_iter().any(|rows| is_large_task(placer, rows) && rows.exists(is_divided).unwrap_or(false))
 }
 
 fn is_large_task(placer: &Placer, plan: &Plan) -> bool {
