@@ -206,6 +206,8 @@ fn real(path: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use lake_proto::ErrorCode;
+
     use arrow::array::{ArrayRef, Int64Array, RecordBatch};
     use arrow::datatypes::DataType;
     use datafusion::catalog::TableProvider as _;

@@ -119,6 +119,7 @@ impl Session {
             | BoundStatement::Refresh(name)
             | BoundStatement::Rename { from: name, .. }
             | BoundStatement::Maintenance(Upkeep { table: name, work: Work::Restore { .. }, .. }) => name,
+            BoundStatement::Relations(command) if let Some(name) = command.dropped() => name,
             _ => statement.written_table()?,
         };
         Box::pin(self.location_for_caches(name)).await
@@ -129,6 +130,11 @@ impl Session {
         if let BoundStatement::CreateView { name, .. }
         | BoundStatement::DropTable { name, .. }
         | BoundStatement::EditCatalog { edit: Edit::DropView { name, .. }, .. } = statement
+        {
+            self.uncache(name);
+        }
+        if let BoundStatement::Relations(command) = statement
+            && let Some(name) = command.dropped()
         {
             self.uncache(name);
         }

@@ -45,6 +45,8 @@ pub(crate) async fn run_relation_command(session: &Session, command: &RelationCo
         }
         (Verb::Drop { kind, if_exists, behavior }, _) => {
             let mut dropped = Box::pin(find_dropped(session, &sight, targets, kind, if_exists)).await?;
+            // Before any message names a view that reads them.
+            check_owner(session, &sight, &dropped)?;
             let cascaded = if behavior.is_some() { add_dependents(session, &sight, &mut dropped) } else { Vec::new() };
             if behavior == Some(DropBehavior::Restrict) && !cascaded.is_empty() {
                 let readers = dependents::listed(cascaded);
@@ -130,11 +132,18 @@ fn add_dependents(session: &Session, sight: &Sight, dropped: &mut Dropped) -> Ve
     added
 }
 
+fn check_owner(session: &Session, sight: &Sight, dropped: &Dropped) -> Result<()> {
+    for (name, _) in dropped.keys().filter(|(_, is_temporary)| !is_temporary) {
+        sight.objects.grants.check(&session.user(), Right::Own, &Scope::Table(name.clone()))?;
+    }
+    Ok(())
+}
+
 /// Takes all names in one change of the catalogue, or none.
 async fn drop_all(session: &Session, sight: &Sight, dropped: &Dropped) -> Result<()> {
+    check_owner(session, sight, dropped)?;
     let (mut edits, mut folders, objects) = (Vec::new(), Vec::new(), &sight.objects);
     for ((name, _), kind) in dropped.iter().filter(|((_, is_temporary), _)| !is_temporary) {
-        objects.grants.check(&session.user(), Right::Own, &Scope::Table(name.clone()))?;
         let (edit, folder) = if *kind == RelationKind::View || FileStorage::find(objects, name).is_some() {
             (Edit::DropView { name: name.clone(), if_exists: true }, folder_of_files(session, sight, name)?)
         } else {

@@ -110,7 +110,7 @@ impl Binder<'_> {
         if is_purge && is_restrict {
             return Err(refused("DROP TABLE takes RESTRICT or PURGE: leave one out"));
         }
-        if is_restrict || (self.language == Language::Postgres && !is_purge) {
+        if (is_restrict && names.len() == 1) || (self.language == Language::Postgres && !is_purge) {
             return self.relation_command(Verb::Drop { kind, if_exists, behavior }, &names);
         }
         let [name] = names.as_slice() else { return Err(refused("DROP takes one name at a time")) };

@@ -96,6 +96,11 @@ pub(crate) enum Verb {
 }
 
 impl RelationCommand {
+    /// What it drops. Where sessions have caches, a statement drops only one name.
+    pub(crate) fn dropped(&self) -> Option<&TableName> {
+        self.targets.first().filter(|_| matches!(self.verb, Verb::Drop { .. }))
+    }
+
     /// The materialized view whose rows it replaces.
     pub(crate) fn refreshed(&self) -> Option<&TableName> {
         self.targets.first().filter(|_| matches!(self.verb, Verb::Refresh { .. }))
