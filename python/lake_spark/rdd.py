@@ -75,8 +75,10 @@ class RDD(Substitute, Generic[T]):
 
     def _stored(self) -> RDD[T]:
         """The same items, which workers compute once, for a call that reads them twice."""
-        stage = self._stage()
-        return RDD(self.context, self._partitions, self._partition_count, stage.checkpoint) if stage else self
+        if not (stage := self._stage()):
+            return self
+        is_whole = self._partition_count == 1
+        return RDD(self.context, self._partitions, self._partition_count, lambda: stage.checkpoint().merged() if is_whole else stage.checkpoint())
 
     def _numbered(self, numbering: Callable[[list[int]], Function]) -> Stage | None:
         """Pairs of items and numbers on workers. From the sizes of all partitions, `numbering` makes a function of index and position."""
@@ -88,8 +90,16 @@ class RDD(Substitute, Generic[T]):
         if self._partition_count > 1:
             placed = placed._stored()
             sizes = placed.countByKey()
-        number = numbering([sizes[index] for index in range(max([self._partition_count - 1, *sizes]) + 1)])
-        return placed.map(lambda entry: (entry[2], number(*entry[:2])))._stage()
+        count = max([self._partition_count - 1, *sizes]) + 1
+        number = numbering([sizes[index] for index in range(count)])
+
+        def pair(entry: Any) -> tuple[Any, int]:
+            index, position, item = entry
+            if index >= count:
+                raise RuntimeError("the data frame of a numbered RDD has more partitions by now: call its .rdd again")
+            return item, number(index, position)
+
+        return placed.map(pair)._stage()
 
     def _partials(self, f: Function) -> Iterable[Any]:
         """What `f` gives for the items of each task. In this process all items are one task."""

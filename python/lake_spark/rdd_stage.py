@@ -54,6 +54,10 @@ class Stage:
         # A column without a type keeps the rows out of a Delta table, whose scan would mix the partitions.
         return Stage(self.chunks().selectExpr("*", "NULL").localCheckpoint().select("number", "items"))
 
+    def merged(self) -> Stage:
+        """A checkpoint in one partition, which the engine would divide."""
+        return Stage(self.frame.selectExpr("*", "monotonically_increasing_id() AS position").orderBy("position"))
+
     def shuffle(self, key: Function | None, count: int) -> Stage:
         """Items with equal keys come into one of so many partitions."""
         divide = functools.partial(by_bucket, key, count * BUCKETS_PER_PARTITION)

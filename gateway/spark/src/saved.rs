@@ -231,7 +231,7 @@ async fn save(
     let Some(input) = input else { return Err(unsupported("writing nothing", INSTEAD)) };
     let mut rows = translator.relation(Some(input)).await?;
     let unsorted = rows.plan;
-    let (keyed, mut partitioning) = translator.with_partition_key(unsorted);
+    let (keyed, mut partitioning) = Box::pin(translator.with_partition_key(unsorted)).await;
     match &mut target {
         Target::Table(write) => {
             if let Some((count, keys)) = translator.file_layout(rows.plan) {

@@ -4,6 +4,7 @@ import configparser
 import functools
 import gc
 import glob
+import gzip
 import os
 import pathlib
 import random
@@ -136,6 +137,9 @@ def test_functions_have_the_files_and_variables_of_their_program(spark, orders, 
     assert {row.task for row in found} >= {0, 1}
     with pytest.raises(Exception, match=r"(?s)test_workers.py.*ZeroDivisionError"):
         orders.select(F.udf(lambda number: 1 / number)("id")).collect()
+    with pytest.raises(Exception, match="BadGzipFile"):
+        orders.select(F.udf(lambda _: gzip.decompress(b"plain"))("id")).collect()
+    assert orders.rdd.map(lambda _: open).first() is open
 
 
 def test_functions_of_groups_get_whole_groups(orders, cluster):
@@ -167,6 +171,15 @@ def test_each_task_sorts_the_rows_of_its_keys(orders, tmp_path, key):
     for parts in (files, frame.rdd.map(tuple).glom().collect()):
         assert sorted(row for part in parts for row in part) == ROWS and all(part == sorted(part, reverse=True) for part in parts)
         assert sum(len({row[1] for row in part}) for part in parts) == 7 and sum(map(bool, parts)) > 1
+
+
+def test_a_key_of_repartition_may_be_random_or_left_out(spark, orders, tmp_path, lose_worker):
+    lose_worker()
+    orders.repartition(40, F.rand()).write.parquet("salted")
+    assert len(list((tmp_path / "salted").glob("*.parquet"))) == 40 and rows(spark.read.parquet("salted")) == ROWS
+    assert ONE_HOST not in spark.log.read()
+    assert orders.select("id").repartition(40, F.col("k") % 4).rdd.map(lambda row: row.id).sum() == sum(TOTALS.values())
+    assert_only_single_tasks(spark)
 
 
 def test_a_function_outlives_its_worker_and_counts_once(spark, orders, cluster, tmp_path, lose_worker):
@@ -283,6 +296,8 @@ def test_a_global_view_keeps_the_items_of_an_rdd(spark, orders):
     orders.orderBy("id").rdd.map(lambda row: calls.add(1) or (row.id,)).toDF(["n"]).createOrReplaceGlobalTempView("numbers")
     gc.collect()
     assert [row.n for row in spark.table("global_temp.numbers").collect()] == list(range(6000)) and calls.value == 6000
+    orders.coalesce(1).rdd.map(lambda row: (row.id, row.s * 2000)).toDF().write.parquet("one")
+    assert [pq.read_metadata(file).num_rows for file in pathlib.Path("one").glob("*.parquet")] == [6000]
     assert_only_single_tasks(spark)
 
 

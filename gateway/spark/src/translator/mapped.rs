@@ -79,7 +79,7 @@ impl Translator<'_> {
     /// `df.mapInPandas(…)` and `df.mapInArrow(…)`
     pub(super) async fn map_partitions(&mut self, map: &MapPartitions, input: PlanId) -> Result<PlanId, Fault> {
         let function = function_of_kind(Kind::Parts, map.func.as_ref())?;
-        let (input, partitioning) = self.with_partition_key(input);
+        let (input, partitioning) = Box::pin(self.with_partition_key(input)).await;
         let query = self.subtree(input).await?;
         Ok(self.lend(Lendable::Mapped(Box::new(Mapped { function, query, keys: 0, partitioning }))))
     }

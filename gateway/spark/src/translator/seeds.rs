@@ -93,7 +93,7 @@ impl Translator<'_> {
         }
     }
 
-    fn is_random(&self, id: ExprId) -> bool {
+    pub(super) fn is_random(&self, id: ExprId) -> bool {
         matches!(&self.tree[id], Expr::Call(call) if RANDOM.contains(&call.name.as_str()) && call.window.is_none())
     }
 

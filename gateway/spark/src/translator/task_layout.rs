@@ -13,14 +13,23 @@ pub(crate) const ONE_TASK: RequestedPartitioning = RequestedPartitioning::AtMost
 
 impl Translator<'_> {
     /// The plan that workers divide, and how. Keys that are expressions become its last column.
-    pub(crate) fn with_partition_key(&mut self, plan: PlanId) -> (PlanId, RequestedPartitioning) {
+    pub(crate) async fn with_partition_key(&mut self, plan: PlanId) -> (PlanId, RequestedPartitioning) {
         let requested = self.requested_partitioning(plan);
         let needs_key = requested == ONE_TASK && self.client.session.has_own_workers();
         let Some((keys, count)) = self.computable_keys(plan).filter(|_| needs_key) else { return (plan, requested) };
+        let is_random = |node| matches!(node, NodeId::Expr(id) if self.is_random(id));
+        // Such a key keeps no rows together, and a task that runs again would draw other ones.
+        if keys.iter().flat_map(|key| self.tree.descendants(*key)).any(is_random) {
+            return (plan, RequestedPartitioning::Hash { count, keys: Vec::new() });
+        }
         let key = self.call("xxhash64", keys);
         let key = self.alias(key, PARTITION_KEY);
-        let by_key = RequestedPartitioning::Hash { count, keys: vec![PARTITION_KEY.to_owned()] };
-        (self.transform(plan, Transform::WithColumns(vec![key])), by_key)
+        let keyed = self.transform(plan, Transform::WithColumns(vec![key]));
+        // A key may name a column that an earlier step has left out.
+        match Box::pin(self.columns(keyed)).await {
+            Ok(_) => (keyed, RequestedPartitioning::Hash { count, keys: vec![PARTITION_KEY.to_owned()] }),
+            Err(_) => (plan, requested),
+        }
     }
 
     /// By the last `repartition` or `coalesce` of a plan, unless a later step shuffles the rows.

@@ -3,10 +3,12 @@
 `worker.py` loads this text as the module `lake_task`, by which name pickled accumulators find it."""
 import builtins
 import copy
-import functools
+import errno
 import importlib
 import io
 import os
+import re
+import socket
 import sys
 import sysconfig
 import tempfile
@@ -23,8 +25,10 @@ get_variable, variable_names = Environment.__getitem__, Environment.__iter__
 LOOKS = {name: getattr(os, name) for name in ("stat", "lstat", "scandir", "listdir")}
 OPEN = open
 WRAPPERS = (__name__, "os", "collections", "genericpath", "posixpath", "glob", "pathlib", "configparser")
-# Of database drivers, boto and NLTK, for a server, keys or data that they do not find.
-LIBRARY_ERRORS = ("OperationalError", "NoCredentialsError", "LookupError")
+UNREACHABLE = (errno.ENETUNREACH, errno.EHOSTUNREACH, errno.ETIMEDOUT)
+# What database drivers, boto, NLTK and spaCy say of a server, keys or data that they do not find.
+LIBRARY_ERRORS = re.compile(r"OperationalError.*(connection to server|connect to|translate host|unable to open)|NoCredentialsError|"
+                            r"LookupError.*NLTK|OSError.*\[E050\]")
 # By working directory, the names of the program's files.
 unpacked: dict[str, set[str]] = {}
 pyspark: Any = importlib.import_module("pyspark")
@@ -91,8 +95,8 @@ def install(declared: "dict[str, str | None]", inherited: list[str], archive: by
             for member in files.infolist():
                 os.chmod(files.extract(member, root), 0o700)
             sys.path[:0] = [os.path.join(root, name) for name in ["", *files.comment.decode().splitlines()]]
-    vars(os).update({name: functools.partial(watch_path, name, look) for name, look in LOOKS.items()})
-    vars(builtins)["open"] = vars(io)["open"] = functools.update_wrapper(functools.partial(watch_path, "open", OPEN), OPEN)
+    vars(os).update({name: PathWatch(os.__name__, name, look) for name, look in LOOKS.items()})
+    vars(builtins)["open"] = vars(io)["open"] = PathWatch(io.__name__, "open", OPEN)
     unpacked[root] = set(os.listdir(root))
     # For modules that import it themselves. pyspark-client has none, and Spark's asks a JVM.
     pyspark.SparkFiles = SimpleNamespace(get=lambda name: os.path.join(root, name), getRootDirectory=lambda: root)
@@ -116,16 +120,26 @@ def watch_variables(for_all: set[str], for_own_code: set[str]) -> None:
     Environment.__getitem__, Environment.__iter__ = get, names
 
 
-def watch_path(name: str, look: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+class PathWatch:
     """`exists()`, `glob()` and a guarded `open()` must not silently miss what is in the program's working directory."""
-    if name in ("scandir", "listdir") and str(arguments[0] if arguments else options.get("path", ".")) in (".", "./") and is_own_call():
-        raise NeedsProgramHost("it lists the working directory")
-    try:
-        return look(*arguments, **options)
-    except FileNotFoundError as error:
-        if error.filename and not os.path.isabs(error.filename) and is_own_call():
-            raise NeedsProgramHost(f"it looks for {error.filename} in the working directory") from None
-        raise
+
+    def __init__(self, module: str, name: str, look: Callable[..., Any]) -> None:
+        self.__module__, self.__name__, self.__qualname__, self.__wrapped__ = module, name, name, look
+
+    def __call__(self, *arguments: Any, **options: Any) -> Any:
+        is_listing = self.__name__ in ("scandir", "listdir")
+        if is_listing and str(arguments[0] if arguments else options.get("path", ".")) in (".", "./") and is_own_call():
+            raise NeedsProgramHost("it lists the working directory")
+        try:
+            return self.__wrapped__(*arguments, **options)
+        except FileNotFoundError as error:
+            if error.filename and not os.path.isabs(error.filename) and is_own_call():
+                raise NeedsProgramHost(f"it looks for {error.filename} in the working directory") from None
+            raise
+
+    def __reduce__(self) -> str:
+        """It is pickled by name, as the function that it stands for."""
+        return self.__name__
 
 
 def is_own_call() -> bool:
@@ -145,5 +159,6 @@ def check_host() -> None:
 
 def lacks_something(error: BaseException) -> bool:
     """Whether a module, a file or a server is missing, which the program's own host may have."""
-    is_missing = isinstance(error, (ImportError, OSError)) or type(error).__name__ in LIBRARY_ERRORS
+    kinds = (ImportError, FileNotFoundError, PermissionError, ConnectionRefusedError, socket.gaierror)
+    is_missing = isinstance(error, kinds) or (isinstance(error, OSError) and error.errno in UNREACHABLE) or bool(LIBRARY_ERRORS.match(repr(error)))
     return bool(NeedsProgramHost.raised) or is_missing or (error.__context__ is not None and lacks_something(error.__context__))
