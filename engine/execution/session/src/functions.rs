@@ -35,6 +35,7 @@ fn create_all() -> BallistaFunctionRegistry {
     let ours =
         ours.chain(overflow::functions()).chain([clock_changes::function()]).chain(avro_functions().map(Arc::new));
     let ours = ours.chain([padded_constants::function(), struct_fields::function(), null_xor::function()]);
+    let ours = ours.chain([Arc::new(crate::upsert_guard::function())]);
     for function in all_default_nested_functions().into_iter().chain(ours) {
         functions.scalar_functions.insert(function.name().to_owned(), function);
     }

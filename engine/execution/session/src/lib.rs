@@ -30,4 +30,5 @@ pub mod subplan_exec;
 #[cfg(test)]
 mod tests;
 pub mod unread;
+pub mod upsert_guard;
 mod worker_cores;

@@ -19,6 +19,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::log::stats;
 use lake_engine_delta::{Change, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written};
 use lake_engine_keyed::decision::{OUTCOME, ROWS};
+use lake_engine_session::upsert_guard;
 use lake_engine_session::{planning, sensitive};
 use lake_engine_sql::rounding::rounded;
 use lake_engine_sql::spark_sql;
@@ -40,7 +41,7 @@ use crate::planner::view::{Planned, as_stored, plan, view_plan};
 use crate::session::Session;
 use crate::session::write_settings::is_applied;
 use crate::statement::bound::refused;
-use crate::statement::changes::{NUMBERED, RowChange, Upsert};
+use crate::statement::changes::{NUMBERED, RowChange};
 use crate::statement::column_types::table_fields;
 use crate::statement::{assignment, diagnostics};
 
@@ -198,7 +199,7 @@ async fn complete_upsert(
     context: &SessionContext,
     names: &Arc<Names>,
 ) -> Result<()> {
-    context.register_udf(Upsert::guard_function());
+    context.register_udf(upsert_guard::function());
     change.fit_new_rows(table)?;
     let Some(query) = change.source_query("*")? else { return Ok(()) };
     let rows = Box::pin(plan(context.clone(), names, &query)).await?.plan;

@@ -5,13 +5,12 @@
 
 use std::sync::Arc;
 
-use arrow::array::AsArray as _;
-use arrow::datatypes::{DataType, FieldRef, Fields};
-use datafusion::common::{ScalarValue, exec_err};
+use arrow::datatypes::{FieldRef, Fields};
 use datafusion::execution::session_state::SessionState;
-use datafusion::logical_expr::{ColumnarValue, ScalarUDF, Volatility, create_udf, ident};
+use datafusion::logical_expr::ident;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{FILE, Snapshot};
+use lake_engine_session::upsert_guard;
 use lake_engine_tables::schema_merge::find;
 use lake_syntax::{
     self as ast, BinaryOp, Call, Expr, ExprId, Literal, Plan, PlanId, Select, SortKey, Tree, UnaryOp, Window,
@@ -27,7 +26,6 @@ const EXCLUDED: &str = "excluded";
 const POSITION: &str = "_lake_position";
 /// Whether a new row is the one of its key that may change the table. Keys with NULL equal no other.
 const IS_CHOSEN: &str = "_lake_chosen";
-const GUARD: &str = "_lake_affects_once";
 
 /// What the statement says besides its clauses.
 #[derive(Debug, Clone)]
@@ -42,20 +40,6 @@ pub(crate) struct Upsert {
 impl Upsert {
     pub(crate) const fn new(columns: Vec<String>, keys: Vec<String>) -> Self {
         Self { columns, keys, guard: None }
-    }
-
-    /// The function that the query of the statement needs in its session.
-    pub(crate) fn guard_function() -> ScalarUDF {
-        let check = |arguments: &[ColumnarValue]| {
-            let repeats = ColumnarValue::values_to_arrays(arguments)?;
-            if repeats.iter().filter_map(|flags| flags.as_boolean_opt()).any(|flags| flags.true_count() > 0) {
-                return exec_err!(
-                    "ON CONFLICT DO UPDATE command cannot affect row a second time: insert each key once [21000]"
-                );
-            }
-            Ok(ColumnarValue::Scalar(ScalarValue::from(true)))
-        };
-        create_udf(GUARD, vec![DataType::Boolean], DataType::Boolean, Volatility::Immutable, Arc::new(check))
     }
 }
 
@@ -181,7 +165,7 @@ fn guard(tree: &mut Tree, is_chosen: ExprId, condition: Option<&Predicate>) -> E
         let changes = binary(tree, is_new, BinaryOp::Or, updates);
         is_repeated = binary(tree, is_repeated, BinaryOp::And, changes);
     }
-    tree.new_expr(Expr::Call(Box::new(Call::new(GUARD, vec![is_repeated]))))
+    tree.new_expr(Expr::Call(Box::new(Call::new(upsert_guard::NAME, vec![is_repeated]))))
 }
 
 fn excluded(tree: &mut Tree, input: PlanId, items: Vec<ExprId>) -> PlanId {
