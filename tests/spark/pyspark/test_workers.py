@@ -399,11 +399,13 @@ def test_row_ids_and_random_values_are_the_same_in_each_action(spark, orders, lo
     assert sorted(parts[0] + parts[1]) == ROWS and 1300 < len(parts[0]) < 1700
     assert 0.9 < statistics.stdev(row[0] for row in orders.select(F.randn()).collect()) < 1.1
     assert "SortExec" not in drawn._explain_string()
+    # Before the loss, after which one core may be all that is left.
+    drawn.write.save("spread", "delta")
+    assert len(spark.read.load("spread", "delta").inputFiles()) > 1
     lose_worker()
     drawn.write.save("drawn", "delta")
-    written = spark.read.load("drawn", "delta")
-    found = rows(written)
-    assert len(written.inputFiles()) > 1 and found == rows(drawn) and rows(drawn.where("n = 4000")) == [found[4000]]
+    found = rows(spark.read.load("drawn", "delta"))
+    assert found == rows(drawn) and rows(drawn.where("n = 4000")) == [found[4000]]
     assert [row[3] for row in found] == list(range(len(found))) and 0.47 < statistics.mean(row[4] for row in found) < 0.53
     assert collections.Counter(uuid.UUID(value).version for value in {row[5] for row in found}) == {4: len(found)}
 

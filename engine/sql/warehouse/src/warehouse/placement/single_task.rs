@@ -3,7 +3,9 @@
 use datafusion::common::tree_node::TreeNode;
 use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use lake_engine_base::sink::is_sink;
 use lake_engine_base::volatile::windows;
 use lake_engine_operators::python::PythonMapExec;
@@ -27,7 +29,7 @@ pub(super) fn query_reason(placer: &Placer, plan: &Plan) -> Option<&'static str>
     }
     let below = plan.children().into_iter().find_map(|child| query_reason(placer, child));
     let own = match plan.downcast_ref::<RepartitionExec>() {
-        Some(shuffle) => shuffle.input().output_ordering().map(|_| SORTED_SHUFFLE),
+        Some(shuffle) => is_merge(shuffle.input()).then_some(SORTED_SHUFFLE),
         None => plan.is::<PythonMapExec>().then_some(ONE_PARTITION),
     };
     below.or_else(|| own.filter(|_| reads_merged_rows(placer, plan)))
@@ -39,6 +41,11 @@ pub(super) fn write_reason(placer: &Placer, write: &Plan) -> Option<&'static str
         return Some(SORTED_WRITE);
     }
     (is_sink(write) && reads_merged_rows(placer, write)).then_some(ONE_PARTITION)
+}
+
+fn is_merge(plan: &Plan) -> bool {
+    plan.downcast_ref::<ProjectionExec>()
+        .map_or(plan.is::<SortPreservingMergeExec>(), |projection| is_merge(projection.input()))
 }
 
 /// A scan that cannot be divided, as that of one compressed file, does not count.
