@@ -8,6 +8,7 @@ use std::time::Duration;
 use datafusion::common::runtime::SpawnedTask;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Entry, Holders};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tracing::Instrument;
 
@@ -31,11 +32,11 @@ pub(super) struct Held {
     pub(super) process: i32,
 }
 
-/// An exported snapshot. It exists at the server until the last clone of its `Arc` is dropped.
+/// An exported snapshot. It exists at the server until it is released, or the last clone of its `Arc` is dropped.
 pub(super) struct Snapshot {
     held: Held,
     lost: Arc<OnceLock<EngineError>>,
-    _keeper: SpawnedTask<()>,
+    keeper: Mutex<Option<SpawnedTask<()>>>,
     _entry: Entry,
 }
 
@@ -68,7 +69,12 @@ impl Snapshot {
         // ends by itself, leaving the reason in `lost`.
         let keeper = SpawnedTask::spawn(keep(session, Arc::clone(&lost)).instrument(span));
         let entry = holders.enter(&held.started, held.process);
-        Arc::new(Self { held, lost, _keeper: keeper, _entry: entry })
+        Arc::new(Self { held, lost, keeper: Mutex::new(Some(keeper)), _entry: entry })
+    }
+
+    /// Ends its transaction, and with that its locks. No scan can begin afterwards.
+    pub(super) fn release(&self) {
+        self.keeper.lock().take();
     }
 
     /// What tasks need to know of it.

@@ -11,7 +11,7 @@ use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use futures::future::BoxFuture;
 use lake_engine_base::sink::{Offload, Sink, SinkExec, not_shared};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_postgres::identifier;
+use lake_engine_postgres::{PostgresScanExec, identifier};
 use lake_engine_stores::Stores;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -47,14 +47,23 @@ pub async fn save_table_in_tasks(
     let Some(sink) = Box::pin(DatabaseWrite::create(stores, to, found, &columns)).await? else { return Ok(true) };
     let mut guard = StagingGuard(Some((stores.clone(), sink.clone())));
     let write = async {
-        let plan = Arc::new(SinkExec::<DatabaseWrite>::new(sink.clone(), rows));
+        let plan = Arc::new(SinkExec::<DatabaseWrite>::new(sink.clone(), rows.clone()));
         let Some(answers) = offload(plan, bytes).await? else { return Ok(false) };
+        release_snapshots(&rows);
         sink.commit(stores, &columns, &SinkExec::<DatabaseWrite>::outputs(&answers)?).await.map(|()| true)
     };
     let outcome = Box::pin(write).await;
     Box::pin(sink.drop_staging(stores.clone())).await;
     guard.0 = None;
     outcome
+}
+
+/// The target may be among the sources, and TRUNCATE or DROP would wait for their locks for ever.
+fn release_snapshots(plan: &Arc<dyn ExecutionPlan>) {
+    if let Some(scan) = plan.downcast_ref::<PostgresScanExec>() {
+        scan.release_snapshot();
+    }
+    plan.children().into_iter().for_each(release_snapshots);
 }
 
 impl DatabaseWrite {
