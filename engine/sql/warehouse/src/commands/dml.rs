@@ -88,6 +88,10 @@ pub(crate) async fn change_rows(session: &Session, change: &RowChange, parameter
     let mut attempt = 0;
     loop {
         attempt += 1;
+        // The source may read the table, so each attempt has its own.
+        let source = SharedSource::new(session);
+        let cached = if parameters.is_empty() { Box::pin(source.bind_merge(change)).await? } else { None };
+        let change = cached.as_ref().unwrap_or(change);
         let found = Box::pin(plan_change(session, change)).await?;
         match Box::pin(found.apply(session, change, parameters)).await {
             Err(error) if error.kind() == ErrorCode::DeltaConflict && attempt < writes::ATTEMPTS => {}

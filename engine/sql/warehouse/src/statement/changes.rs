@@ -247,6 +247,11 @@ impl RowChange {
         Ok(Some(self.tree_query(tree, select)))
     }
 
+    /// The source of a MERGE, with the tree that has it and the CTEs that it may read.
+    pub(crate) fn source_mut(&mut self) -> Option<(&mut Tree, PlanId, &Ctes)> {
+        Some((&mut self.tree, self.source?, &self.ctes))
+    }
+
     fn tree_query(&self, mut tree: Tree, select: Select) -> Query {
         let body = tree.new_plan(Plan::Select(Box::new(select)));
         let root = tree.with(&self.ctes, body);
