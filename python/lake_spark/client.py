@@ -67,6 +67,13 @@ class Client(SparkConnectClient):
                     self._context_settings[f"spark.hadoop.{name}"] = value
         return result
 
+    def report_one_host(self, reason: str) -> None:
+        """Shows the reason on the run's page, at the program's current line, for work that the gateway never sees."""
+        request = self._execute_plan_request_with_metadata()
+        request.tags.append(f"lake.local={reason}".encode(errors="replace").decode())
+        request.plan.root.range.step = 1
+        self._execute_and_fetch(request, {})
+
     def _execute_plan_request_with_metadata(self, *arguments: Any, **options: Any) -> Any:
         self._send_folders()
         request = super()._execute_plan_request_with_metadata(*arguments, **options)

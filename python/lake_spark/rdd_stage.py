@@ -12,6 +12,7 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
+import pyspark
 from pyspark import cloudpickle
 from pyspark.errors import PySparkException
 from pyspark.sql.types import StructType
@@ -131,3 +132,6 @@ def upload(session: Any, items: Iterator[Any]) -> Any:
 
 def warn_of_one_host(reason: str) -> None:
     warnings.warn(f"large work runs on one host, because {reason}", stacklevel=1)
+    context: Any = pyspark.SparkContext._active_spark_context
+    client = next((client for client in context._clients if not client.is_closed), None) or context._connect()
+    client.report_one_host(reason)

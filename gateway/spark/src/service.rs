@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
+use lake_engine_base::program_activity::Action;
 use lake_gateway_base::compute;
 use lake_gateway_base::interrupts::{deadline, race, reached};
 use lake_proto::listener::SlotHandle;
@@ -37,6 +38,8 @@ use super::{analysis, answers, pipelines, streams};
 
 /// What a client may send ahead of a query at once.
 const MOST_WAITING_BYTES: usize = 1 << 30;
+/// How the tag begins by which `lake_spark` says why it does large work in its own process.
+const LOCAL_REASON_TAG: &str = "lake.local=";
 
 type Answer<T> = Result<Response<T>, Status>;
 type Responses = Pin<Box<dyn Stream<Item = Result<ExecutePlanResponse, Status>> + Send>>;
@@ -342,7 +345,14 @@ async fn answer(
         false => {
             let settings = client.session.statement_settings(&operation.tags);
             let answering = settings.scope(Box::pin(answers::answer(&client, &operation, plan)));
-            client.warehouse.program_activity().record(&operation.tags, answering).await
+            let reported = async {
+                let reason = operation.tags.iter().find_map(|tag| tag.strip_prefix(LOCAL_REASON_TAG));
+                if let Some((action, reason)) = Action::current().zip(reason) {
+                    action.set_local_reason(reason);
+                }
+                answering.await
+            };
+            client.warehouse.program_activity().record(&operation.tags, reported).await
         }
     }
 }

@@ -1,5 +1,6 @@
 """Large work of a program runs on its workers, and gives the rows that plain Python computes, also when a worker is killed."""
 import collections
+import concurrent.futures
 import configparser
 import functools
 import gc
@@ -13,6 +14,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import urllib.request
 import uuid
 
 import pandas as pd
@@ -308,6 +310,12 @@ def test_large_files_of_an_rdd_are_reported(spark, tmp_path):
         assert spark.sparkContext.binaryFiles("odd*").values().collect() == [b"a\nb\n"]
         assert spark.sparkContext.textFile("lines.txt").collect() == ["a", "b"]
 
+    def page():
+        with urllib.request.urlopen(spark.sparkContext.uiWebUrl) as answer:
+            return answer.read().decode()
+
+    processes.wait_for("the reason on the run's page", lambda: "ran on one host: the program itself reads the files of an RDD" in page())
+
 
 def test_a_view_that_is_replaced_loses_its_partitions(spark, orders):
     orders.coalesce(1).createTempView("v")
@@ -384,6 +392,49 @@ def test_tasks_read_and_write_a_database(spark, orders, cluster, lose_worker):
         assert "no staging table" in spark.log.read() and server.sql("SELECT count(*) FROM orders") == "12000"
         assert server.sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'") == "orders"
     assert subprocess.run(["grep", "-rqs", account["password"], cluster.folder]).returncode != 0
+
+
+@pytest.mark.parametrize("settings", [{}, {"spark.lake.clusterAbove": "1g"}], ids=["workers", "program"])
+def test_a_table_of_a_database_is_replaced_by_rows_that_were_read_from_it(spark):
+    with tempfile.TemporaryDirectory() as folder, processes.Postgres(pathlib.Path(folder) / "server") as server:
+        url, account = f"jdbc:postgresql://127.0.0.1:{server.port}/postgres", {"user": "lake"}
+        server.sql("CREATE TABLE t AS SELECT generate_series(0, 99) AS id; ANALYZE t")
+        steps = [("true", lambda frame: frame), ("false", lambda frame: frame), ("true", lambda frame: frame.cache()),
+                 ("true", lambda frame: frame.mapInPandas(lambda batches: batches, frame.schema))]
+        for first, (truncates, step) in enumerate(steps, 1):
+            kept = step(spark.read.jdbc(url, "t", "id", 0, 100, 2, properties=account).where(f"id >= {first}"))
+            with concurrent.futures.ThreadPoolExecutor() as threads:
+                try:
+                    threads.submit(kept.write.option("truncate", truncates).jdbc, url, "t", "overwrite", account).result(60)
+                finally:
+                    spark.interruptAll()
+            assert server.sql("ANALYZE t; SELECT min(id), count(*) FROM t") == f"{first}|{100 - first}"
+
+
+@pytest.mark.parametrize("settings", [{}, {"spark.lake.clusterAbove": "1g"}], ids=["workers", "program"])
+def test_a_merge_calls_the_functions_of_its_source_once(spark, orders):
+    from delta.tables import DeltaTable
+
+    seen = spark.sparkContext.accumulator(0)
+
+    def count_batches(batches):
+        for batch in batches:
+            seen.add(len(batch))
+            yield batch
+
+    is_kept = F.udf(lambda number: seen.add(1) or number < 4000, "boolean")
+    for source, count in ((orders.mapInPandas(count_batches, orders.schema), 6000), (orders.where(is_kept("id")), 4000)):
+        orders.where("id < 10").withColumn("s", F.lit("old")).write.save("target", "delta", "overwrite")
+        target, before = DeltaTable.forPath(spark, "target"), seen.value
+        target.alias("t").merge(source.alias("s"), F.col("t.id") == source.id).whenMatchedUpdateAll().whenNotMatchedInsertAll().execute()
+        assert seen.value - before == 6000 and rows(target.toDF()) == ROWS[:count]
+        assert target.history(1).first().operationMetrics["numSourceRows"] == str(count)
+
+
+def test_a_function_over_a_large_file_that_cannot_be_divided_is_reported(spark):
+    with gzip.open("lines.txt.gz", "wb", compresslevel=0) as file:
+        file.write((b"x" * 2**20 + b"\n") * 65)
+    assert "but one task calls a Python function" in spark.read.text("lines.txt.gz").select(F.udf(len)("value"))._explain_string()
 
 
 def test_workers_optimize(spark, orders, tmp_path, lose_worker):

@@ -10,8 +10,7 @@ use parking_lot::Mutex;
 pub(super) const UNAVAILABLE: &str = "the cluster is unavailable";
 pub(super) const NO_PYTHON: &str =
     "it has a Python function, and workers have no --python or the user may run no program there";
-pub(super) const LARGE_FUNCTION: &str =
-    "a Python function is the key of a window (make it a column first), or has too large broadcasts and files";
+pub(super) const LARGE_FUNCTION: &str = "a Python function has more than 32 MiB of broadcasts and files, or is the key of a window (make it a column first)";
 pub(super) const NO_PASSWORDS: &str =
     "passwords of databases reach workers only over TLS, or with spark.lake.sendKeysInClear=true";
 pub(super) const OWN_OPERATOR: &str = "it has functions or tables that only this process has";

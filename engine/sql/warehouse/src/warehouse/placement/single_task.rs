@@ -9,6 +9,7 @@ use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMerge
 use lake_engine_base::sink::is_sink;
 use lake_engine_base::volatile::windows;
 use lake_engine_operators::python::PythonMapExec;
+use lake_engine_session::effects::calls_python;
 use lake_engine_session::planning::is_union_of_runs;
 
 use super::{Placer, Plan};
@@ -19,6 +20,8 @@ const SORTED_WRITE: &str = "one task writes sorted rows, to keep their order";
 const SORTED_SHUFFLE: &str = "one task merges sorted rows before they are divided: keep the columns of the sort";
 const ONE_PARTITION: &str = "one task gets all rows of a function or a write: repartition by columns that it \
                              gets, in the place of a sort, coalesce(1) or repartitionByRange";
+const ONE_CALLER: &str = "one task calls a Python function for all rows: write a file that cannot be divided into a \
+                          table first, and sort after the function";
 
 pub(super) fn query_reason(placer: &Placer, plan: &Plan) -> Option<&'static str> {
     if is_union_of_runs(plan) {
@@ -32,7 +35,9 @@ pub(super) fn query_reason(placer: &Placer, plan: &Plan) -> Option<&'static str>
         Some(shuffle) => is_merge(shuffle.input()).then_some(SORTED_SHUFFLE),
         None => plan.is::<PythonMapExec>().then_some(ONE_PARTITION),
     };
-    below.or_else(|| own.filter(|_| reads_merged_rows(placer, plan)))
+    below
+        .or_else(|| own.filter(|_| reads_merged_rows(placer, plan)))
+        .or_else(|| is_large_python_call(placer, plan).then_some(ONE_CALLER))
 }
 
 pub(super) fn write_reason(placer: &Placer, write: &Plan) -> Option<&'static str> {
@@ -52,6 +57,13 @@ fn is_merge(plan: &Plan) -> bool {
 fn reads_merged_rows(placer: &Placer, plan: &Plan) -> bool {
     let is_divided = |node: &Plan| Ok(node.output_partitioning().partition_count() > 1);
     plan.children().into_iter().any(|rows| is_large_task(placer, rows) && rows.exists(is_divided).unwrap_or(false))
+}
+
+fn is_large_python_call(placer: &Placer, plan: &Plan) -> bool {
+    plan.output_partitioning().partition_count() == 1
+        && placer.is_reported(unreduced_bytes(placer, plan))
+        && calls_python(plan)
+        && !plan.children().into_iter().any(calls_python)
 }
 
 fn is_large_task(placer: &Placer, plan: &Plan) -> bool {
