@@ -15,7 +15,7 @@ use tracing_subscriber::EnvFilter;
 
 /// Where a master on this host listens without options.
 pub(crate) const DEFAULT_MASTER: &str = "lake://127.0.0.1:7077";
-const DEFAULT_WAREHOUSE: &str = "LAKE_DEFAULT_WAREHOUSE";
+pub(crate) const DEFAULT_WAREHOUSE: &str = "LAKE_DEFAULT_WAREHOUSE";
 
 /// Submits a job to a lake cluster and follows it to its end, or runs it in this process.
 ///

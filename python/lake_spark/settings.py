@@ -15,6 +15,7 @@ from lake_spark.iceberg import implied_settings
 
 SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*):")
 BRANCH = "spark.lake.branch"
+SPARK_WAREHOUSE = "spark-warehouse"
 SUBMIT_OPTIONS = {"--branch": BRANCH, "--master": "spark.master", "--name": "spark.app.name", "--py-files": "spark.submit.pyFiles",
                   "--files": "spark.files", "--packages": "spark.jars.packages", "--jars": "spark.jars",
                   "--driver-memory": "spark.driver.memory", "--driver-java-options": "spark.driver.extraJavaOptions"}
@@ -54,7 +55,32 @@ def warehouse_location(settings: dict[str, str]) -> str:
             return f"{scheme}://{rest.partition('/')[0]}{folder}"
         print(f"warning: the warehouse '{folder}' is on this host, and not in fs.defaultFS: give spark.sql.warehouse.dir a whole URL",
               file=sys.stderr)
-    return absolute_path(folder or "spark-warehouse")
+    return absolute_path(folder or default_warehouse(settings) or SPARK_WAREHOUSE)
+
+
+def default_warehouse(settings: dict[str, str]) -> str | None:
+    """That of the deployment, unless the program has tables of its own, or would not reach it with its own settings for stores."""
+    root = settings.get("spark.lake.defaultWarehouse") or os.environ.get("LAKE_DEFAULT_WAREHOUSE")
+    if not root:
+        return None
+    if os.path.isdir(SPARK_WAREHOUSE):
+        print(f"note: named tables stay in ./{SPARK_WAREHOUSE}, and not in the default warehouse {root}", file=sys.stderr)
+        return None
+    if root.partition(":")[0] in S3_SCHEMES and has_own_s3(settings):
+        print(f"note: the default warehouse {root} is not used, because the program has its own fs.s3a.endpoint or key", file=sys.stderr)
+        return None
+    print(f"note: named tables are in {root}, the default warehouse (LAKE_DEFAULT_WAREHOUSE)", file=sys.stderr)
+    return root
+
+
+def has_own_s3(settings: dict[str, str]) -> bool:
+    """Whether the settings name another server or account than the environment does."""
+    def host(endpoint: str) -> str:
+        return endpoint.rpartition("://")[2].rstrip("/")
+
+    endpoint, key = (settings.get(f"spark.hadoop.fs.s3a.{name}") for name in ("endpoint", "access.key"))
+    endpoints = [host(os.environ.get(name, "")) for name in ("AWS_ENDPOINT", "AWS_ENDPOINT_URL")]
+    return bool(endpoint and host(endpoint) not in endpoints or key and key != os.environ.get("AWS_ACCESS_KEY_ID"))
 
 
 def launch_settings() -> dict[str, str]:

@@ -118,6 +118,13 @@ pub(super) fn working_directory() -> Result<PathBuf, Fault> {
     })
 }
 
+/// A path or URL that the user has typed, as a URL.
+pub(crate) fn absolute(place: &str) -> Result<String, Fault> {
+    let url = lake_job::resolve_location(place, &working_directory()?);
+    let url = url.map_err(|message| Fault::new(ErrorClass::InvalidJob, "url", message))?;
+    Ok(url.trim_end_matches('/').to_owned())
+}
+
 fn load_options(options: &Options) -> Result<LoadOptions, Fault> {
     let trigger = options.trigger.iter().map(|when| ("job.trigger".to_owned(), when.clone()));
     Ok(LoadOptions {

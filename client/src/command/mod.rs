@@ -45,6 +45,7 @@ pub(crate) use init::run as init;
 pub use init::{InitOptions, in_shell};
 use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_security::source;
+pub(crate) use load::absolute;
 pub use login::LoginOptions;
 pub(crate) use login::run as login;
 #[cfg(feature = "local")]

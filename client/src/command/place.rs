@@ -6,7 +6,7 @@ use lake_engine_tables::maintain::Warehouse;
 use lake_job::Pipeline;
 use lake_proto::{ErrorClass, Fault};
 
-use super::load;
+use super::load::{self, absolute};
 use crate::report::Failed;
 
 /// The job that is meant when none is named.
@@ -61,13 +61,6 @@ impl Named<'_> {
                        --warehouse (LAKE_WAREHOUSE) is given";
         Err(Fault::new(ErrorClass::InvalidJob, "no-warehouse", message).into())
     }
-}
-
-/// A path or URL that the user has typed, as a URL.
-pub(super) fn absolute(place: &str) -> Result<String, Fault> {
-    let url = lake_job::resolve_location(place, &load::working_directory()?);
-    let url = url.map_err(|message| Fault::new(ErrorClass::InvalidJob, "url", message))?;
-    Ok(url.trim_end_matches('/').to_owned())
 }
 
 /// A table as the engine looks for it: by its name, or by a URL.

@@ -13,8 +13,9 @@ use tokio::signal::unix::SignalKind;
 
 use self::daemon::Daemon;
 pub(crate) use self::daemon::{AS_DAEMON, become_daemon};
+use super::load::absolute;
 use super::{print, report_failure, say};
-use crate::options::Output;
+use crate::options::{DEFAULT_WAREHOUSE, Output};
 
 const PAGES_PORT: u16 = 8080;
 const MASTER_PORT: u16 = 7077;
@@ -87,20 +88,21 @@ impl UpOptions {
         let mut words = self.arguments(&ports, ("--work-dir", "gateway"));
         words.extend(["--warehouse".into(), self.warehouse.as_str().into()]);
         words.extend(self.python());
-        let gateway = Daemon::start("gateway", words, &self.dir, daemons)?;
+        let gateway = Daemon::start("gateway", words, &[], &self.dir, daemons)?;
         let (postgres, http) = (gateway.line("listening postgres ").await?, gateway.line("listening http ").await?);
 
         let mut words = self.arguments(&[("--port", MASTER_PORT), ("--rest-port", 6066)], ("--data-dir", "master"));
         let pages_port = self.port.unwrap_or_else(|| self.free_port(PAGES_PORT)).to_string();
         words.extend(["--webui-port", &pages_port, "--gateway", &format!("http://{http}")].map(OsString::from));
-        let master = Daemon::start("master", words, &self.dir, daemons)?;
+        let master = Daemon::start("master", words, &[], &self.dir, daemons)?;
         let url = format!("lake://{}", master.line("listening grpc ").await?);
         let link = master.line("to see the pages, open within an hour ").await?;
 
         let ports = [("--port", 7078), ("--flight-port", 7079), ("--webui-port", 8081)];
         let mut words = self.arguments(&ports, ("--work-dir", "worker"));
         words.extend(self.python().chain([url.as_str().into()]));
-        Daemon::start("worker", words, &self.dir, daemons)?.line("listening grpc ").await?;
+        let variables = [(DEFAULT_WAREHOUSE, absolute(&self.warehouse)?)];
+        Daemon::start("worker", words, &variables, &self.dir, daemons)?.line("listening grpc ").await?;
 
         let master = if url.ends_with(&format!(":{MASTER_PORT}")) { String::new() } else { format!(" --master {url}") };
         print(&format!(

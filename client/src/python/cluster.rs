@@ -11,8 +11,8 @@ use lake_proto::v1::{Program, ProgramFile, Setting};
 
 use super::arguments::{MASTER, SUPERVISE, Submission, local_path, usage};
 use super::{Settings, missing};
-use crate::command::say;
-use crate::options::Options;
+use crate::command::{absolute, say};
+use crate::options::{Options, default_warehouse};
 use crate::spark;
 
 /// Settings that are options of a submission.
@@ -23,6 +23,8 @@ const OPTIONS: [(&str, &str); 4] = [
     (MEMORY, "--driver-memory"),
 ];
 const MEMORY: &str = "spark.driver.memory";
+/// `lake_spark` prefers it to the variable of the worker.
+const DEFAULT_WAREHOUSE_SETTING: &str = "spark.lake.defaultWarehouse";
 
 /// What `lake-submit`, which was called `command`, is to submit. Ends the process for a value that its options do not take.
 ///
@@ -58,14 +60,10 @@ pub(super) fn options(
             say(format_args!("note: {key} is left out, because the program runs in the --python of its worker"));
         }
     }
-    let has_warehouse =
-        settings.get("spark.sql.warehouse.dir").is_some_and(|root| root.starts_with('/') || root.contains(":/"));
-    options.program = Some(pack(&submission.program, settings, arguments)?);
-    if !has_warehouse {
-        say(
-            "note: relative paths, and named tables without spark.sql.warehouse.dir, are in a temporary folder of the worker",
-        );
+    if let Some(root) = default_warehouse() {
+        settings.entry(DEFAULT_WAREHOUSE_SETTING.to_owned()).or_insert(absolute(&root)?);
     }
+    options.program = Some(pack(&submission.program, settings, arguments)?);
     Ok(options)
 }
 

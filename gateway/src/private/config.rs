@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::env;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use lake_engine_warehouse::ProgramOptions;
 use lake_job::BranchName;
@@ -30,6 +30,8 @@ pub(super) struct Config {
     pub(super) python: PathBuf,
     pub(super) name: String,
     pub(super) warehouse: String,
+    /// The worker removes that folder after the program.
+    pub(super) has_temporary_warehouse: bool,
     pub(super) branch: Option<BranchName>,
     /// URL of the masters; `None` in local mode.
     pub(super) master: Option<String>,
@@ -70,7 +72,9 @@ impl Config {
         let (master, cores) = parse_master(get("spark.master").unwrap_or("local[*]"), host_cores)?;
         let memory = size("spark.lake.memory", memory_bytes().map_or(1 << 30, |total| total / 4 * 3))?;
         let max_cores = get("spark.cores.max").filter(|_| master.is_some()).map_or(Ok(0), str::parse::<u32>);
-        let driver = variable(DRIVER_FILE_VARIABLE).map(|path| read_driver_file(&path)).transpose()?;
+        let driver_path = variable(DRIVER_FILE_VARIABLE);
+        let driver = driver_path.as_deref().map(read_driver_file).transpose()?;
+        let warehouse = without_short_scheme(get("spark.sql.warehouse.dir").unwrap_or("spark-warehouse")).to_owned();
         let program = ProgramOptions {
             driver: driver.as_ref().map(|file| DriverIdentity { driver_id: file.driver_id.clone(), epoch: file.epoch }),
             max_cores: max_cores.map_err(|_| invalid("spark.cores.max: expected a number of cores"))?,
@@ -86,7 +90,8 @@ impl Config {
         Ok(Self {
             python,
             name: name.chars().take(MAX_NAME_CHARACTERS).collect(),
-            warehouse: without_short_scheme(get("spark.sql.warehouse.dir").unwrap_or("spark-warehouse")).to_owned(),
+            has_temporary_warehouse: driver_path.is_some_and(|file| is_in_driver_folder(&warehouse, &file)),
+            warehouse,
             branch: branch.map_err(|why| invalid(format!("{}: {why}", BranchName::SPARK_SETTING)))?,
             master,
             driver,
@@ -105,6 +110,14 @@ impl Config {
 fn read_driver_file(path: &str) -> Result<DriverFile, Fault> {
     let file = std::fs::read(path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
     file.ok_or_else(|| invalid(format!("{DRIVER_FILE_VARIABLE} names {path}, which is no file of a running driver")))
+}
+
+/// The driver's folder has the working directory of the program, and the folder of `driver_file`.
+fn is_in_driver_folder(location: &str, driver_file: &str) -> bool {
+    let Some(folder) = Path::new(driver_file).ancestors().nth(2) else { return false };
+    let path = Path::new(location.strip_prefix("file://").unwrap_or(location));
+    // The working directory that a program sees has no links in it.
+    path.starts_with(folder) || folder.canonicalize().is_ok_and(|folder| path.starts_with(folder))
 }
 
 fn variable(name: &str) -> Option<String> {

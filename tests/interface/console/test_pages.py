@@ -93,10 +93,10 @@ def test_a_program_lists_its_lines_its_output_and_its_tables(runs, open_window):
 
 
 def test_a_table_of_a_program_has_its_name_and_its_error_is_on_the_page(lake, open_window):
-    (lake.folder / "broken.py").write_text(f"""from pyspark.sql import SparkSession
-spark = SparkSession.builder.config("spark.sql.warehouse.dir", "{lake.folder}/warehouse").getOrCreate()
+    (lake.folder / "broken.py").write_text("""from pyspark.sql import SparkSession
+spark = SparkSession.builder.getOrCreate()
 spark.table("silver.stores").write.format("delta").saveAsTable("gold.of_program")
-{{}}["no such key"]
+{}["no such key"]
 """)
     window = open_window()
     page = window.open(lake.run("--deploy-mode", "cluster", "broken.py", exit_code=2))

@@ -24,6 +24,10 @@ WAITING = """
         print(os.getpid(), os.getppid(), file=file)
     signal.pause()
 """
+SAVING = """
+    from pyspark.sql import SparkSession
+    SparkSession.builder.getOrCreate().range(3).write.format("delta").saveAsTable("events")
+"""
 
 
 @pytest.fixture(scope="module")
@@ -89,6 +93,56 @@ def test_files_arguments_and_settings_travel_and_no_daemon_keeps_them(cluster, s
         page = answer.read().decode()
     assert f"{tmp_path}/second" in page and SECRET not in page
     assert subprocess.run(["grep", "-rls", SECRET, cluster.folder], capture_output=True).stdout == b""
+
+
+def test_named_tables_are_refused_in_the_temporary_folder_of_a_worker(send, logs, tmp_path):
+    done = send(*WAIT, f"""
+        import os, pytest
+        from pyspark.sql import SparkSession
+        spark = SparkSession.builder.getOrCreate()
+        rows = spark.range(3).localCheckpoint()
+        rows.write.saveAsTable("located", "delta", path="{tmp_path}/located")
+        spark.sql("CREATE SCHEMA outside LOCATION '{tmp_path}/outside'")
+        for form in ("delta", "parquet"):
+            rows.write.saveAsTable(f"outside.{{form}}", form)
+        stream = spark.readStream.table("located").writeStream.trigger(availableNow=True)
+        for write in (
+            *(lambda form=form: rows.write.saveAsTable("t", form) for form in (None, "delta", "parquet", "csv")),
+            rows.writeTo("t").createOrReplace,
+            lambda: spark.sql("CREATE TABLE t (n int)"),
+            lambda: spark.sql("CREATE TABLE t USING csv AS SELECT 1 AS n"),
+            lambda: spark.sql("CREATE TABLE t DEEP CLONE located"),
+            lambda: stream.toTable("t", checkpointLocation="{tmp_path}/checkpoint").awaitTermination(),
+        ):
+            with pytest.raises(Exception, match="would be lost.*spark.sql.warehouse.dir"):
+                write()
+        assert not spark.catalog.tableExists("t") and not os.path.exists("spark-warehouse/t")
+    """)
+    assert done.returncode == 0, logs(json.loads(done.stdout)["driver_id"])
+    assert delta_reader.rows(tmp_path / "located") == delta_reader.rows(tmp_path / "outside/delta") == [(0,), (1,), (2,)]
+
+
+@pytest.mark.parametrize(("options", "has_folder", "expected"), [
+    (["--deploy-mode", "cluster", *WAIT], False, "default"),
+    (["--deploy-mode", "cluster", *WAIT, "--conf", "spark.sql.warehouse.dir=HERE/own"], False, "own"),
+    ([], False, "default"),
+    ([], True, "spark-warehouse"),
+])
+def test_named_tables_are_in_the_default_warehouse_unless_the_program_has_one(cluster, submit, tmp_path, options, has_folder, expected):
+    if has_folder:
+        (tmp_path / "spark-warehouse").mkdir()
+    done = submit("--master", cluster.url, *(option.replace("HERE", str(tmp_path)) for option in options), SAVING,
+                  env={"LAKE_DEFAULT_WAREHOUSE": "default"})
+    assert done.returncode == 0, done.stderr
+    assert list(tmp_path.glob("*/events")) == [tmp_path / expected / "events"]
+    assert delta_reader.rows(tmp_path / expected / "events") == [(0,), (1,), (2,)]
+
+
+def test_a_program_with_another_s3_server_does_not_need_the_default_warehouse(submit, tmp_path):
+    done = submit("--conf", "spark.hadoop.fs.s3a.endpoint=http://127.0.0.1:2", SAVING,
+                  env={"LAKE_DEFAULT_WAREHOUSE": "s3://lakehouse", "AWS_ENDPOINT": "http://127.0.0.1:1"})
+    assert done.returncode == 0 and "is not used" in done.stderr, done.stderr
+    assert delta_reader.rows(tmp_path / "spark-warehouse/events") == [(0,), (1,), (2,)]
 
 
 def test_a_failure_has_its_exit_code_and_log_and_is_not_repeated(send, logs):

@@ -13,14 +13,15 @@ use tokio::process::Command;
 
 use super::options::Comparison;
 use super::{diff, verdict};
-use crate::command::place::{Named, Place, absolute};
+use crate::command::load::absolute;
+use crate::command::place::{Named, Place};
 use crate::command::{print_answer, say};
 use crate::command_line::find_program;
-use crate::options::Output;
+use crate::options::{Output, default_warehouse};
 use crate::report::Failed;
 
 /// Spark's, in the working directory.
-const DEFAULT_WAREHOUSE: &str = "spark-warehouse";
+const SPARK_WAREHOUSE: &str = "spark-warehouse";
 
 /// Returns the exit code: that of the run if it fails, else that of the comparison.
 pub(super) async fn run(
@@ -36,7 +37,8 @@ pub(super) async fn run(
         format!("prove-{}", chrono::Utc::now().timestamp_millis()).parse().map_err(Fault::internal)?;
     let mut arguments = vec![format!("--branch={name}")];
     let place = if find_program(&words).is_some() {
-        let root = absolute(named.warehouse.unwrap_or(DEFAULT_WAREHOUSE))?;
+        let default = default_warehouse().filter(|_| !Path::new(SPARK_WAREHOUSE).is_dir());
+        let root = absolute(named.warehouse.or(default.as_deref()).unwrap_or(SPARK_WAREHOUSE))?;
         arguments.push(format!("--conf=spark.sql.warehouse.dir={root}"));
         Place::Warehouse(root)
     } else {

@@ -41,6 +41,7 @@ impl Daemon {
     pub(super) fn start<'a>(
         name: &'static str,
         arguments: Vec<OsString>,
+        variables: &[(&str, String)],
         folder: &Path,
         all: &'a mut Vec<Self>,
     ) -> Result<&'a mut Self, Fault> {
@@ -52,6 +53,7 @@ impl Daemon {
         for variable in FOREIGN_VARIABLES {
             command.env_remove(variable);
         }
+        command.envs(variables.iter().cloned());
         let file = File::options().create(true).append(true).open(&log).map_err(failed)?;
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(file).spawn().map_err(failed)?;
         let stdout = child.stdout.take().ok_or_else(|| Fault::internal("a daemon has no output"))?;

@@ -21,8 +21,18 @@ use rustix::process::{Signal, getpid, kill_process_group};
 use tokio::process::{Child, Command};
 
 /// Variables of the worker that are no secrets, and that every program gets.
-const HOST_VARIABLES: [&str; 9] =
-    ["PATH", "LANG", "LC_ALL", "TZ", "TMPDIR", "SSL_CERT_FILE", "SSL_CERT_DIR", "NO_PROXY", "no_proxy"];
+const HOST_VARIABLES: [&str; 10] = [
+    "LAKE_DEFAULT_WAREHOUSE",
+    "PATH",
+    "LANG",
+    "LC_ALL",
+    "TZ",
+    "TMPDIR",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+    "NO_PROXY",
+    "no_proxy",
+];
 
 /// The folder with the files and the key of one launch. The worker removes it after a driver that was killed.
 pub fn program_directory(work_dir: &Path, epoch: u64) -> PathBuf {
@@ -128,8 +138,7 @@ impl Drop for Folders {
         remove_empty(&self.current);
         if self.current.exists() {
             tracing::warn!(
-                "the program has written into {}, which the worker removes with this log: use absolute paths or URLs, also for \
-                 spark.sql.warehouse.dir",
+                "the program has written into {}, which the worker removes with this log: use absolute paths or URLs",
                 self.current.display()
             );
         }

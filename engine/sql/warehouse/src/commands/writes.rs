@@ -166,7 +166,9 @@ impl Writing<'_> {
             Some(path) => tables.at(path),
             None => tables.location_by(objects, self.name),
         };
-        Ok((location.ok_or_else(|| EngineError::internal("a new table has no place"))?, path))
+        let location = location.ok_or_else(|| EngineError::internal("a new table has no place"))?;
+        self.session.warehouse.check_persistent(self.name, &location)?;
+        Ok((location, path))
     }
 
     /// Writes the files that change rows of `table`, whose live `files` are, as `decisions` say. `source_rows` counts the source of a

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use datafusion::physical_plan::ExecutionPlan;
@@ -12,7 +13,7 @@ use lake_engine_session::program_lineage::{ProgramLineage, Reads};
 use lake_engine_session::runner::ProgramOptions;
 use lake_engine_session::runner::offload::Cluster;
 use lake_engine_session::scan_location::scan_location;
-use lake_job::StorageProfile;
+use lake_job::{StorageProfile, TableName};
 use lake_proto::Fault;
 use lake_proto::host::now_ms;
 use parking_lot::Mutex;
@@ -30,6 +31,7 @@ const MAX_RECENT_QUERIES: usize = 64;
 #[derive(Default)]
 pub(crate) struct ProgramState {
     temporary: OnceLock<Url>,
+    has_temporary_root: AtomicBool,
     sends_secrets: OnceLock<bool>,
     lineage: Mutex<ProgramLineage>,
     activity: ProgramActivity,
@@ -51,6 +53,26 @@ impl Warehouse {
             warehouse.program.temporary.get_or_init(|| temporary);
         }
         Ok(warehouse)
+    }
+
+    /// Notes that its folder is removed after the program, so that no table is made there.
+    pub fn set_temporary(&self) {
+        self.program.has_temporary_root.store(true, Ordering::Relaxed);
+    }
+
+    /// Refuses a new table at a location that does not outlive the program.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `warehouse`).
+    pub(crate) fn check_persistent(&self, name: &TableName, location: &Url) -> Result<()> {
+        if !self.program.has_temporary_root.load(Ordering::Relaxed) || self.tables.path_below_root(location).is_none() {
+            return Ok(());
+        }
+        let message = format!(
+            "table {name} would be lost with the temporary folder of its worker: set spark.sql.warehouse.dir to a URL or an \
+             absolute path that all hosts share"
+        );
+        Err(EngineError::invalid("warehouse", message))
     }
 
     /// Opens buckets with these profiles from now on.

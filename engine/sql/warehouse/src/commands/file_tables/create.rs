@@ -152,6 +152,7 @@ async fn replace_file_table(
         (None, Some(folder)) => folder.clone(),
         (None, None) => new_folder(&session.warehouse, objects, name)?,
     };
+    session.warehouse.check_persistent(name, &url)?;
     let mut storage = file_storage(session, name, format, &url, &write.file_options)?;
     (storage.partition_by, storage.is_managed) = (write.partition_by.clone(), write.location.is_none());
     let replaces = write.mode == SaveMode::Overwrite && (write.location.is_some() || old_folder.is_some());

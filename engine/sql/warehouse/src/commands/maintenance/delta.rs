@@ -93,6 +93,7 @@ async fn clone_table(
     let path = tables.path_apart(&sight.objects, name, false);
     let location = path.as_ref().map_or_else(|| tables.location_by(&sight.objects, name), |path| tables.at(path));
     let location = location.ok_or_else(|| EngineError::internal("a new table has no place"))?;
+    session.warehouse.check_persistent(name, &location)?;
     let cloned = Box::pin(clone.create(&location)).await?;
     if let Some(path) = path {
         Box::pin(session.edit(Edit::PlaceTable { name: name.clone(), path })).await?;
