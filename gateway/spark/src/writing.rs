@@ -1,14 +1,12 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
 use datafusion::physical_plan::SendableRecordBatchStream;
-use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
-use futures::StreamExt as _;
 use lake_engine_warehouse::{Answer, ExportRows, Matching, TableWrite};
 use lake_gateway_base::apart::apart;
 use lake_proto::Fault;
 
 use super::buckets::MAX_BUCKETS_KEY;
-use super::client::{Client, Lent};
+use super::client::Client;
 use super::lending::lend;
 use super::part::Query;
 use super::problem::unsupported;
@@ -27,7 +25,7 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
     if !matches!(target, Target::Table(_)) {
         client.warehouse.stores().refuse_on_branch("a write to plain files, a database or a topic")?;
     }
-    let lent = lend(client, &query.lent).await?;
+    let _lent = lend(client, &query.lent).await?;
     if let Some(rows) = for_workers.filter(|_| client.session.has_own_workers())
         && Box::pin(write_on_workers(client, &target, *rows)).await?
     {
@@ -39,8 +37,7 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
             Box::pin(files.write(client, found, rows, &query.text)).await
         }
         Target::Database(database, found) => {
-            let rows = with_sources(query_rows(client, &query).await?, lent);
-            Box::pin(database.write(&client.files, found, rows)).await
+            Box::pin(database.write(&client.files, found, query_rows(client, &query).await?)).await
         }
         Target::Topic(options) => Box::pin(topics::write(options, query_rows(client, &query).await?)).await,
         Target::Table(write) => {
@@ -103,16 +100,6 @@ fn apply_default_format(client: &Client, write: &mut TableWrite) -> Result<(), F
         None => {}
     }
     Ok(())
-}
-
-/// Frees the sources together with the rows. A database keeps a source locked until then, and that may be the table to replace.
-fn with_sources(rows: SendableRecordBatchStream, sources: Vec<Lent>) -> SendableRecordBatchStream {
-    let schema = rows.schema();
-    let rows = rows.map(move |batch| {
-        let _held = &sources;
-        batch
-    });
-    Box::pin(RecordBatchStreamAdapter::new(schema, rows))
 }
 
 async fn query_rows(client: &Client, query: &Query) -> Result<SendableRecordBatchStream, Fault> {

@@ -47,6 +47,7 @@ pub use self::scan::PostgresScanExec;
 use self::scan::ScanSpec;
 pub use self::session::Session;
 use self::snapshot::Snapshot;
+pub use self::snapshot::release_snapshots;
 pub use self::sql::identifier;
 use self::types::Column;
 
@@ -57,7 +58,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(600);
 #[derive(Debug)]
 pub struct PostgresProvider {
     source: String,
-    connection: String,
+    spec: PostgresSource,
     relation: Described,
     schema: SchemaRef,
     pieces: Vec<Piece>,
@@ -120,7 +121,7 @@ async fn export(
     );
     Ok(PostgresProvider {
         source: source_name.to_owned(),
-        connection: spec.connection.clone(),
+        spec: spec.clone(),
         schema: types::schema(&relation.columns),
         relation,
         pieces,
@@ -182,9 +183,20 @@ fn key(relation: &Described, column: &str) -> Result<Key> {
 
 impl PostgresProvider {
     /// The same for sessions that do not know the connection: these stores have it. Only this process can read the rows then.
+    /// After [`release_snapshots`], each scan takes a snapshot of its own.
     #[must_use]
     pub fn opened_by(self, stores: Arc<Stores>) -> Self {
+        self.snapshot.make_releasable();
         Self { stores: Some(stores), ..self }
+    }
+
+    async fn reopen(&self, stores: &Arc<Stores>) -> Result<Self> {
+        let reopened = provider(stores.clone(), &self.source, &self.spec).await?;
+        if reopened.schema != self.schema {
+            let message = format!("{} has other columns since it was overwritten: read it again", self.relation.from);
+            return Err(EngineError::not_found("source-column", message));
+        }
+        Ok(reopened.opened_by(stores.clone()))
     }
 
     /// Whether it has the same rows each time it is read, because the database only looks them up.
@@ -195,7 +207,7 @@ impl PostgresProvider {
     /// What exactly it reads: a relation under a snapshot. A server gives no name twice until it is started anew.
     pub fn pinned(&self) -> String {
         let held = self.snapshot.held();
-        format!("postgres {} {} snapshot {} of {}", self.connection, self.relation.from, held.id, held.started)
+        format!("postgres {} {} snapshot {} of {}", self.spec.connection, self.relation.from, held.id, held.started)
     }
 }
 
@@ -216,6 +228,9 @@ impl TableProvider for PostgresProvider {
         filters: &[Expr],
         limit: Option<usize>,
     ) -> PlanResult<Arc<dyn ExecutionPlan>> {
+        if let Some(stores) = self.stores.as_ref().filter(|_| self.snapshot.is_released()) {
+            return Box::pin(self.reopen(stores)).await?.scan(state, projection, filters, limit).await;
+        }
         self.snapshot.check().map_err(|error| error.within(format!("source '{}'", self.source)))?;
         let relation = &self.relation;
         let columns: Vec<Column> = match projection {
@@ -229,7 +244,7 @@ impl TableProvider for PostgresProvider {
             |bytes: u64| bytes.saturating_mul((columns.len() as u64).max(1)) / (relation.columns.len() as u64).max(1);
         let spec = ScanSpec {
             source: self.source.clone(),
-            connection: self.connection.clone(),
+            connection: self.spec.connection.clone(),
             snapshot: self.snapshot.held().clone(),
             from: relation.from.clone(),
             filter: (!conditions.is_empty()).then(|| conditions.join(" AND ")),

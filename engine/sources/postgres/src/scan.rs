@@ -72,13 +72,6 @@ impl PostgresScanExec {
         Ok(Self::over(Arc::new(spec), worklist::leaf(lists)?, Some(snapshot)))
     }
 
-    /// Gives up the locks on its relation, which other copies of the plan would keep. For a scan that has run.
-    pub fn release_snapshot(&self) {
-        if let Some(snapshot) = &self.snapshot {
-            snapshot.release();
-        }
-    }
-
     /// The same with the connections of these stores.
     pub(super) fn opened_by(self, stores: Option<Arc<Stores>>) -> Self {
         Self { stores, ..self }

@@ -2,7 +2,7 @@
 //! Edge.
 
 use std::fmt;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use datafusion::common::runtime::SpawnedTask;
@@ -18,6 +18,9 @@ use super::errors;
 use super::session::Session;
 
 const PING_EVERY: Duration = Duration::from_secs(30);
+
+/// The snapshots of a program. Its views and caches keep them between its statements.
+static RELEASABLE: Mutex<Vec<Weak<Snapshot>>> = Mutex::new(Vec::new());
 
 /// An exported snapshot as tasks find it. Nothing of it is a secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,16 +68,22 @@ impl Snapshot {
     pub(super) fn hold(session: Session, held: Held, holders: &Holders) -> Arc<Self> {
         let lost = Arc::new(OnceLock::new());
         let span = tracing::info_span!("postgres_snapshot", snapshot = %held.id);
-        // It is aborted, and with it the session closed, when the snapshot is dropped. When the server goes away it
+        // It is aborted, and with it the session closed, when the snapshot is released or dropped. When the server goes away it
         // ends by itself, leaving the reason in `lost`.
         let keeper = SpawnedTask::spawn(keep(session, Arc::clone(&lost)).instrument(span));
         let entry = holders.enter(&held.started, held.process);
         Arc::new(Self { held, lost, keeper: Mutex::new(Some(keeper)), _entry: entry })
     }
 
-    /// Ends its transaction, and with that its locks. No scan can begin afterwards.
-    pub(super) fn release(&self) {
-        self.keeper.lock().take();
+    /// Lets [`release_snapshots`] end it.
+    pub(super) fn make_releasable(self: &Arc<Self>) {
+        let mut all = RELEASABLE.lock();
+        all.retain(|snapshot| snapshot.strong_count() > 0);
+        all.push(Arc::downgrade(self));
+    }
+
+    pub(super) fn is_released(&self) -> bool {
+        self.keeper.lock().is_none()
     }
 
     /// What tasks need to know of it.
@@ -95,6 +104,28 @@ impl Snapshot {
             )),
         }
     }
+}
+
+/// Ends the snapshots by which this program locks a table that `session` is about to empty or drop. `table` is its name in SQL.
+///
+/// # Errors
+/// The server's class.
+pub async fn release_snapshots(session: &Session, table: &str) -> Result<()> {
+    const LOCKERS: &str = "SELECT ARRAY(SELECT pid FROM pg_locks JOIN pg_database d ON d.oid = database \
+                           WHERE datname = current_database() AND relation = to_regclass($1::text) AND pid IS NOT NULL)";
+    let snapshots: Vec<Arc<Snapshot>> = RELEASABLE.lock().iter().filter_map(Weak::upgrade).collect();
+    if snapshots.is_empty() {
+        return Ok(());
+    }
+    let row = session.client().query_one(LOCKERS, &[&table]).await.map_err(|error| session.explain(&error, None))?;
+    let lockers: Vec<i32> = get(&row, 0)?;
+    let started = session.started().await?;
+    for snapshot in snapshots {
+        if snapshot.held.started == started && lockers.contains(&snapshot.held.process) {
+            snapshot.keeper.lock().take();
+        }
+    }
+    Ok(())
 }
 
 async fn keep(session: Session, lost: Arc<OnceLock<EngineError>>) {

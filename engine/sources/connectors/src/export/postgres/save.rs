@@ -3,7 +3,7 @@
 use arrow::datatypes::Schema;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_base::{EngineError, ErrorCode, Result};
-use lake_engine_postgres::{connected, identifier};
+use lake_engine_postgres::{connected, identifier, release_snapshots};
 use lake_engine_stores::Stores;
 use lake_job::PostgresTarget;
 use lake_proto::ErrorClass;
@@ -54,11 +54,20 @@ pub async fn save_table(
             .await?;
         // The table is locked only after the last row has arrived.
         Box::pin(transfer.stage(insert::STAGED, &prepared, rows)).await?;
+        unlock_target(&transfer, &prepared, found).await?;
         transfer.run(&statements).await?;
     }
     transfer.run("COMMIT").await?;
     session.close().await;
     Ok(())
+}
+
+/// The program may have read the table that it replaces. TRUNCATE and DROP would wait for the lock of that read.
+pub(super) async fn unlock_target(transfer: &Transfer<'_>, prepared: &Prepared, found: Found) -> Result<()> {
+    match found {
+        Found::Replace => Box::pin(release_snapshots(transfer.session, &prepared.target.name)).await,
+        Found::Keep | Found::Leave | Found::Refuse => Ok(()),
+    }
 }
 
 pub(super) const fn no_run() -> Run {

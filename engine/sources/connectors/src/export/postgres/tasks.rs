@@ -11,12 +11,12 @@ use datafusion::physical_plan::{ExecutionPlan, SendableRecordBatchStream};
 use futures::future::BoxFuture;
 use lake_engine_base::sink::{Offload, Sink, SinkExec, not_shared};
 use lake_engine_base::{EngineError, Result};
-use lake_engine_postgres::{PostgresScanExec, identifier};
+use lake_engine_postgres::identifier;
 use lake_engine_stores::Stores;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::save::{DatabaseTable, no_run, prepare};
+use super::save::{DatabaseTable, no_run, prepare, unlock_target};
 use super::{Transfer, connected, errors, get, insert};
 use crate::export::folder::Found;
 
@@ -47,23 +47,14 @@ pub async fn save_table_in_tasks(
     let Some(sink) = Box::pin(DatabaseWrite::create(stores, to, found, &columns)).await? else { return Ok(true) };
     let mut guard = StagingGuard(Some((stores.clone(), sink.clone())));
     let write = async {
-        let plan = Arc::new(SinkExec::<DatabaseWrite>::new(sink.clone(), rows.clone()));
+        let plan = Arc::new(SinkExec::<DatabaseWrite>::new(sink.clone(), rows));
         let Some(answers) = offload(plan, bytes).await? else { return Ok(false) };
-        release_snapshots(&rows);
         sink.commit(stores, &columns, &SinkExec::<DatabaseWrite>::outputs(&answers)?).await.map(|()| true)
     };
     let outcome = Box::pin(write).await;
     Box::pin(sink.drop_staging(stores.clone())).await;
     guard.0 = None;
     outcome
-}
-
-/// The target may be among the sources, and TRUNCATE or DROP would wait for their locks for ever.
-fn release_snapshots(plan: &Arc<dyn ExecutionPlan>) {
-    if let Some(scan) = plan.downcast_ref::<PostgresScanExec>() {
-        scan.release_snapshot();
-    }
-    plan.children().into_iter().for_each(release_snapshots);
 }
 
 impl DatabaseWrite {
@@ -89,7 +80,9 @@ impl DatabaseWrite {
         let session = connected(stores, &self.to.target.connection).await?;
         let transfer = Transfer { session: &session, to: &self.to.target, run: &no_run(), advance: None };
         transfer.begin().await?;
-        let Some((_, statements)) = prepare(&transfer, &self.to, self.found, columns).await? else { return Ok(()) };
+        let Some((prepared, statements)) = prepare(&transfer, &self.to, self.found, columns).await? else {
+            return Ok(());
+        };
         let ids = attempts.iter().map(|(id, _)| id.to_string()).collect::<Vec<_>>().join(", ");
         let view =
             format!("CREATE TEMPORARY VIEW lake_rows AS SELECT * FROM {} WHERE attempt IN ({ids})", self.staging);
@@ -100,6 +93,7 @@ impl DatabaseWrite {
         if count.unsigned_abs() != attempts.iter().map(|(_, rows)| rows).sum::<u64>() {
             return Err(not_shared("the database has lost rows of the staging table"));
         }
+        unlock_target(&transfer, &prepared, self.found).await?;
         transfer.run(&format!("{statements}; DROP VIEW {}; COMMIT", insert::STAGED)).await?;
         session.close().await;
         Ok(())
