@@ -35,9 +35,10 @@ use lake_syntax::When;
 
 use crate::commands::char_types::fit_lengths;
 use crate::commands::dml::table_writer;
+use crate::planner::cache::rows::source_plan;
 use crate::planner::names::Names;
 use crate::planner::target;
-use crate::planner::view::{Planned, as_stored, plan, view_plan};
+use crate::planner::view::{Planned, as_stored, plan};
 use crate::session::Session;
 use crate::session::write_settings::is_applied;
 use crate::statement::bound::refused;
@@ -175,7 +176,7 @@ impl PlannedChange {
                 Some(query) => Some(bound(Box::pin(plan(context.clone(), &names, &query)).await?.plan)?),
                 None => None,
             };
-            table = sensitive::with_marks(table, &decisions, view_plan)?;
+            table = sensitive::with_marks(table, &decisions, source_plan)?;
             Box::pin(writing.change(&table, &files, &decisions, source_rows, change.command())).await?
         };
         let changes = rows.changes.unwrap_or_default();

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
+use lake_engine_operators::python::opened;
 use lake_engine_session::effects::calls_python;
 use lake_engine_session::planning::physical_plan;
 use lake_engine_sql::resolver::ALL_COLUMNS;
 use lake_engine_unnest::determinism::is_deterministic;
 use lake_job::{Language, TableName};
 use lake_syntax::{self as ast, Ctes, Plan, PlanId, Transform};
+use parking_lot::Mutex;
 
 use crate::planner::view::{self, Planned};
 use crate::session::Session;
@@ -48,10 +50,17 @@ impl<'a> SharedSource<'a> {
         };
         // The statement itself reports what is wrong with its source.
         let Ok(Planned { context, plan, .. }) = Box::pin(self.plan(&count)).await else { return Ok(None) };
-        if is_deterministic(&plan)
-            || !Box::pin(physical_plan(&context, &plan)).await.is_ok_and(|plan| calls_python(&plan))
-        {
+        if is_deterministic(&plan) {
             return Ok(None);
+        }
+        let Some(plan) = Box::pin(physical_plan(&context, &plan)).await.ok().filter(calls_python) else {
+            return Ok(None);
+        };
+        let warehouse = &self.session.warehouse;
+        if warehouse.policy().is_single_program {
+            // The plan of the MERGE shows only the cache.
+            let target = warehouse.tables.location_by(&self.session.sight().await?.objects, &change.table);
+            warehouse.program.record_write(&opened(plan)?, target.as_ref(), &Mutex::default());
         }
         let mut change = change.clone();
         if let Some((tree, source, ctes)) = change.source_mut() {

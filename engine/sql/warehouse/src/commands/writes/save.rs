@@ -25,8 +25,8 @@ use crate::commands::ddl::locations::{name_table, place_table};
 use crate::commands::dml::{check_not_temporary, table_writer};
 use crate::commands::file_tables::create::save_file_table;
 use crate::conditions::MISMATCH;
+use crate::planner::cache::rows::source_plan;
 use crate::planner::target::open;
-use crate::planner::view::view_plan;
 use crate::session::Session;
 use crate::statement::bound::{BoundStatement, refused};
 use crate::statement::inserts::Partition;
@@ -120,7 +120,7 @@ impl Writing<'_> {
         definition.partition_by = spelled(&write.partition_by, &columns);
         declare(&mut definition, write)?;
         Box::pin(check_folder(&self.session.warehouse.stores, &location, &definition.properties)).await?;
-        sensitive::mark(&mut definition.properties, sensitive::output_columns(&plan, view_plan));
+        sensitive::mark(&mut definition.properties, sensitive::output_columns(&plan, source_plan));
         let step = Table {
             partition_by: definition.partition_by.clone(),
             properties: definition.properties.clone(),
@@ -178,7 +178,7 @@ impl Writing<'_> {
             *self.session.warning.lock() =
                 Some(format!("only a new table gets {key} from an option: use ALTER TABLE … SET TBLPROPERTIES"));
         }
-        let table = sensitive::with_marks(table, &input.plan, view_plan)?;
+        let table = sensitive::with_marks(table, &input.plan, source_plan)?;
         let written = Box::pin(self.write_over(&table, input, &overwritten)).await;
         let (target, mut rows) = written.map_err(|error| match &write.replace_where {
             Some(condition)

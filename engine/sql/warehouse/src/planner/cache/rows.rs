@@ -15,7 +15,7 @@ use datafusion::datasource::MemTable;
 use datafusion::error::Result;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::execution::{SendableRecordBatchStream, SpillFile, TaskContext};
-use datafusion::logical_expr::{Expr, TableType};
+use datafusion::logical_expr::{Expr, LogicalPlan, TableType};
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, SpillMetrics};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::PartitionStream;
@@ -25,7 +25,7 @@ use lake_engine_session::{operators, planning};
 use lake_macros::async_impl;
 use tokio::sync::OnceCell;
 
-use crate::planner::view::PlannedView;
+use crate::planner::view::{PlannedView, view_plan};
 use crate::warehouse::placement::Placer;
 
 /// Rows up to this size stay in memory, where no pool counts them.
@@ -95,6 +95,12 @@ impl CachedTable {
         };
         Ok(Self { tables, ..Self::from_rows(rows, self.schema(), runtime).await? })
     }
+}
+
+/// The plan behind a view, or behind a cache that is not filled yet.
+pub(crate) fn source_plan(provider: &dyn TableProvider) -> Option<&LogicalPlan> {
+    let pending = provider.downcast_ref::<CachedTable>().and_then(CachedTable::pending_query);
+    pending.map(|query| &query.plan).or_else(|| view_plan(provider))
 }
 
 impl fmt::Debug for CachedTable {
