@@ -326,8 +326,7 @@ impl Options {
     }
 }
 
-/// For commands that look at the tables of a job, which must find them where its runs write.
-#[cfg(feature = "local")]
+/// For programs, and for commands that must find the tables of a job where its runs write.
 pub(crate) fn default_warehouse() -> Option<String> {
     std::env::var(DEFAULT_WAREHOUSE).ok().filter(|place| !place.is_empty())
 }

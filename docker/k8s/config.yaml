@@ -27,7 +27,7 @@ data:
   LAKE_WORKER_ALLOW_SECRET: AWS_*,CRM_URL
   # Runs scripts of jobs and PySpark programs, which can use all that is in a worker's pod.
   #LAKE_WORKER_PYTHON: /opt/python/bin/python
-  # Of jobs whose warehouse.root is missing or a relative path.
+  # Of PySpark programs, and of jobs whose warehouse.root is missing or a relative path.
   LAKE_DEFAULT_WAREHOUSE: s3://lakehouse
   LAKE_GATEWAY_WAREHOUSE: s3://lakehouse
   LAKE_GATEWAY_MASTER: lake://master-0.master:7077,master-1.master:7077,master-2.master:7077

@@ -85,8 +85,8 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
     let (root, storage, spill_directory) = (config.warehouse.clone(), BTreeMap::new(), directory.clone());
     let warehouse = Warehouse::open_private(WarehouseOptions { root, storage, cores, memory_bytes, spill_directory });
     let warehouse = Held::new(warehouse.map_err(|error| error.within("spark.sql.warehouse.dir"))?);
-    if config.has_temporary_warehouse {
-        warehouse.set_temporary();
+    if let Some(folder) = &config.driver_folder {
+        warehouse.set_driver_folder(folder.clone());
     }
     if config.branch.is_some() {
         warehouse.set_program_storage(initial_storage(&config.settings));

@@ -88,6 +88,8 @@ class SparkContext(Substitute):
         self._has_cluster = self.master.startswith(("spark://", "lake://"))
         self._variables = dict(os.environ)
         self._modules: list[str] = []
+        # Lines of the program with the reasons why their work has stayed on this host.
+        self._reported: set[tuple[str, str]] = set()
         self._updates = AccumulatorUpdates(self._private_gateway.folder)
         self.uiWebUrl = self._private_gateway.ui_url
         self.defaultParallelism = int(self._settings.get("spark.default.parallelism", self._private_gateway.cores))

@@ -18,6 +18,7 @@ from pyspark.errors import PySparkException
 from pyspark.sql.types import StructType
 
 from lake_spark import rdd_tasks, settings
+from lake_spark.frames import call_site
 from lake_spark.rdd_tasks import CHUNKS, by_bucket, by_partition, partition_id, read_chunks, read_rows, set_zone, write_chunks, write_rows
 
 Function = Callable[..., Any]
@@ -133,5 +134,9 @@ def upload(session: Any, items: Iterator[Any]) -> Any:
 def warn_of_one_host(reason: str) -> None:
     warnings.warn(f"large work runs on one host, because {reason}", stacklevel=1)
     context: Any = pyspark.SparkContext._active_spark_context
-    client = next((client for client in context._clients if not client.is_closed), None) or context._connect()
-    client.report_one_host(reason)
+    if context and (report := (call_site(), reason)) not in context._reported:
+        context._reported.add(report)
+        # The page is no reason to fail.
+        with contextlib.suppress(PySparkException):
+            client = next((client for client in context._clients if not client.is_closed), None) or context._connect()
+            client.report_one_host(reason)

@@ -30,13 +30,13 @@ pub(super) struct Config {
     pub(super) python: PathBuf,
     pub(super) name: String,
     pub(super) warehouse: String,
-    /// The worker removes that folder after the program.
-    pub(super) has_temporary_warehouse: bool,
     pub(super) branch: Option<BranchName>,
     /// URL of the masters; `None` in local mode.
     pub(super) master: Option<String>,
     /// In cluster mode. Its masters take the place of those that the program names.
     pub(super) driver: Option<DriverFile>,
+    /// What the worker removes after the program.
+    pub(super) driver_folder: Option<PathBuf>,
     pub(super) cluster_above_bytes: u64,
     pub(super) program: ProgramOptions,
     pub(super) cores: usize,
@@ -74,7 +74,6 @@ impl Config {
         let max_cores = get("spark.cores.max").filter(|_| master.is_some()).map_or(Ok(0), str::parse::<u32>);
         let driver_path = variable(DRIVER_FILE_VARIABLE);
         let driver = driver_path.as_deref().map(read_driver_file).transpose()?;
-        let warehouse = without_short_scheme(get("spark.sql.warehouse.dir").unwrap_or("spark-warehouse")).to_owned();
         let program = ProgramOptions {
             driver: driver.as_ref().map(|file| DriverIdentity { driver_id: file.driver_id.clone(), epoch: file.epoch }),
             max_cores: max_cores.map_err(|_| invalid("spark.cores.max: expected a number of cores"))?,
@@ -90,11 +89,11 @@ impl Config {
         Ok(Self {
             python,
             name: name.chars().take(MAX_NAME_CHARACTERS).collect(),
-            has_temporary_warehouse: driver_path.is_some_and(|file| is_in_driver_folder(&warehouse, &file)),
-            warehouse,
+            warehouse: without_short_scheme(get("spark.sql.warehouse.dir").unwrap_or("spark-warehouse")).to_owned(),
             branch: branch.map_err(|why| invalid(format!("{}: {why}", BranchName::SPARK_SETTING)))?,
             master,
             driver,
+            driver_folder: driver_path.as_deref().and_then(driver_folder),
             cluster_above_bytes: size("spark.lake.clusterAbove", CLUSTER_ABOVE_BYTES)?,
             program,
             cores,
@@ -112,12 +111,9 @@ fn read_driver_file(path: &str) -> Result<DriverFile, Fault> {
     file.ok_or_else(|| invalid(format!("{DRIVER_FILE_VARIABLE} names {path}, which is no file of a running driver")))
 }
 
-/// The driver's folder has the working directory of the program, and the folder of `driver_file`.
-fn is_in_driver_folder(location: &str, driver_file: &str) -> bool {
-    let Some(folder) = Path::new(driver_file).ancestors().nth(2) else { return false };
-    let path = Path::new(location.strip_prefix("file://").unwrap_or(location));
-    // The working directory that a program sees has no links in it.
-    path.starts_with(folder) || folder.canonicalize().is_ok_and(|folder| path.starts_with(folder))
+/// It has the working directory of the program, and the folder of `driver_file`. A program sees it without links.
+fn driver_folder(driver_file: &str) -> Option<PathBuf> {
+    Path::new(driver_file).ancestors().nth(2)?.canonicalize().ok()
 }
 
 fn variable(name: &str) -> Option<String> {

@@ -108,6 +108,7 @@ def test_named_tables_are_refused_in_the_temporary_folder_of_a_worker(send, logs
         stream = spark.readStream.table("located").writeStream.trigger(availableNow=True)
         for write in (
             *(lambda form=form: rows.write.saveAsTable("t", form) for form in (None, "delta", "parquet", "csv")),
+            *(lambda form=form: rows.write.saveAsTable("t", form, path=os.path.abspath("out")) for form in ("delta", "parquet")),
             rows.writeTo("t").createOrReplace,
             lambda: spark.sql("CREATE TABLE t (n int)"),
             lambda: spark.sql("CREATE TABLE t USING csv AS SELECT 1 AS n"),

@@ -399,6 +399,7 @@ def test_a_table_of_a_database_is_replaced_by_rows_that_were_read_from_it(spark)
     with tempfile.TemporaryDirectory() as folder, processes.Postgres(pathlib.Path(folder) / "server") as server:
         url, account = f"jdbc:postgresql://127.0.0.1:{server.port}/postgres", {"user": "lake"}
         server.sql("CREATE TABLE t AS SELECT generate_series(0, 99) AS id; ANALYZE t")
+        spark.read.jdbc(url, "t", properties=account).createTempView("v")
         steps = [("true", lambda frame: frame), ("false", lambda frame: frame), ("true", lambda frame: frame.cache()),
                  ("true", lambda frame: frame.mapInPandas(lambda batches: batches, frame.schema))]
         for first, (truncates, step) in enumerate(steps, 1):
@@ -409,6 +410,7 @@ def test_a_table_of_a_database_is_replaced_by_rows_that_were_read_from_it(spark)
                 finally:
                     spark.interruptAll()
             assert server.sql("ANALYZE t; SELECT min(id), count(*) FROM t") == f"{first}|{100 - first}"
+            assert spark.table("v").count() == 100 - first
 
 
 @pytest.mark.parametrize("settings", [{}, {"spark.lake.clusterAbove": "1g"}], ids=["workers", "program"])
@@ -422,13 +424,16 @@ def test_a_merge_calls_the_functions_of_its_source_once(spark, orders):
             seen.add(len(batch))
             yield batch
 
+    spark.sql(f"ALTER TABLE delta.`{os.path.abspath('orders')}` SET TBLPROPERTIES ('lake.sensitive' = 's')")
+    orders = spark.read.load("orders", "delta")
     is_kept = F.udf(lambda number: seen.add(1) or number < 4000, "boolean")
     for source, count in ((orders.mapInPandas(count_batches, orders.schema), 6000), (orders.where(is_kept("id")), 4000)):
-        orders.where("id < 10").withColumn("s", F.lit("old")).write.save("target", "delta", "overwrite")
-        target, before = DeltaTable.forPath(spark, "target"), seen.value
+        spark.createDataFrame([(1, 0, "old")], orders.schema).write.save(f"target-{count}", "delta")
+        target, before = DeltaTable.forPath(spark, f"target-{count}"), seen.value
         target.alias("t").merge(source.alias("s"), F.col("t.id") == source.id).whenMatchedUpdateAll().whenNotMatchedInsertAll().execute()
         assert seen.value - before == 6000 and rows(target.toDF()) == ROWS[:count]
         assert target.history(1).first().operationMetrics["numSourceRows"] == str(count)
+    assert target.detail().first().properties["lake.sensitive"] == "s"
 
 
 def test_a_function_over_a_large_file_that_cannot_be_divided_is_reported(spark):

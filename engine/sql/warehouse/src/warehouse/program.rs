@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::physical_plan::ExecutionPlan;
@@ -13,6 +13,7 @@ use lake_engine_session::program_lineage::{ProgramLineage, Reads};
 use lake_engine_session::runner::ProgramOptions;
 use lake_engine_session::runner::offload::Cluster;
 use lake_engine_session::scan_location::scan_location;
+use lake_engine_tables::catalog::Outside;
 use lake_job::{StorageProfile, TableName};
 use lake_proto::Fault;
 use lake_proto::host::now_ms;
@@ -31,7 +32,7 @@ const MAX_RECENT_QUERIES: usize = 64;
 #[derive(Default)]
 pub(crate) struct ProgramState {
     temporary: OnceLock<Url>,
-    has_temporary_root: AtomicBool,
+    driver_folder: OnceLock<PathBuf>,
     sends_secrets: OnceLock<bool>,
     lineage: Mutex<ProgramLineage>,
     activity: ProgramActivity,
@@ -55,9 +56,9 @@ impl Warehouse {
         Ok(warehouse)
     }
 
-    /// Notes that its folder is removed after the program, so that no table is made there.
-    pub fn set_temporary(&self) {
-        self.program.has_temporary_root.store(true, Ordering::Relaxed);
+    /// Names the folder that a worker removes after the program, so that no table is made there.
+    pub fn set_driver_folder(&self, folder: PathBuf) {
+        self.program.driver_folder.get_or_init(|| folder);
     }
 
     /// Refuses a new table at a location that does not outlive the program.
@@ -65,12 +66,13 @@ impl Warehouse {
     /// # Errors
     /// `invalid-job` (code `warehouse`).
     pub(crate) fn check_persistent(&self, name: &TableName, location: &Url) -> Result<()> {
-        if !self.program.has_temporary_root.load(Ordering::Relaxed) || self.tables.path_below_root(location).is_none() {
+        let is_below = |folder: &PathBuf| location.to_file_path().is_ok_and(|path| path.starts_with(folder));
+        if Outside::location(name).is_some() || !self.program.driver_folder.get().is_some_and(is_below) {
             return Ok(());
         }
         let message = format!(
-            "table {name} would be lost with the temporary folder of its worker: set spark.sql.warehouse.dir to a URL or an \
-             absolute path that all hosts share"
+            "table {name} would be lost with the temporary folder of its worker: set its path or spark.sql.warehouse.dir to a URL \
+             or an absolute path that all hosts share"
         );
         Err(EngineError::invalid("warehouse", message))
     }

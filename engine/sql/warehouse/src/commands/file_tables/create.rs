@@ -54,6 +54,7 @@ pub(crate) async fn create_file_table(
     }
     let columns = match planned {
         Some(planned) if clauses.columns.is_empty() => {
+            session.warehouse.check_persistent(name, &url)?;
             if session.warehouse.tables.has_files(&url).await? {
                 return Err(not_empty(name, &url));
             }
