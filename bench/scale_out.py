@@ -107,6 +107,11 @@ def programs(options: argparse.Namespace) -> Samples:
     for count in (1, 4):
         with hosts(options, count) as cluster:
             yield from pipeline(options, cluster, options.parquet, f"program_on_{count}", options.runs)
+
+
+def dbt_project(options: argparse.Namespace) -> Samples:
+    for count in (1, 4):
+        with hosts(options, count) as cluster:
             yield from dbt(options, cluster, options.parquet, f"dbt_on_{count}", options.runs)
 
 
@@ -165,8 +170,7 @@ def dbt(options: argparse.Namespace, cluster: HostCluster, parquet: pathlib.Path
             run([options.dbt, "run", "--quiet"], cwd=project, env=environment, stdout=sys.stderr)
             seconds, own, others = (now - then for now, then in zip(clocks(), before))
             if number:
-                models = json.loads((project / "target/run_results.json").read_text())["results"]
-                yield f"{name}_models_s", sum(model["execution_time"] for model in models)
+                yield f"{name}_models_s", json.loads((project / "target/run_results.json").read_text())["elapsed_time"]
                 yield from {f"{name}_s": seconds, f"{name}_cpu_share": own / (own + others), f"{name}_peak_mb": peak_mb(gateway.process.pid)}.items()
 
 
@@ -192,7 +196,7 @@ def submit(options: argparse.Namespace, cluster: HostCluster, sql: str) -> Query
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (speedup, faults, growth, spark, programs, tenfold, spark_program, state)}
+    parts = {part.__name__: part for part in (speedup, faults, growth, spark, programs, dbt_project, tenfold, spark_program, state)}
     parser = argparse.ArgumentParser(description=__doc__)
     for folder in ("scratch", "parquet", "csv"):
         parser.add_argument(folder, type=pathlib.Path)

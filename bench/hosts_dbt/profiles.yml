@@ -9,4 +9,4 @@ hosts:
       password: ""
       dbname: lake
       schema: marts
-      threads: 1
+      threads: 4
