@@ -49,6 +49,8 @@ class Result:
     skipped: int = 0
     # What a suite says that it has left out.
     omissions: tuple[str, ...] = ()
+    # The failed tests of pytest, each with the first line of its reason.
+    failures: tuple[str, ...] = ()
 
 
 # The tests of one process.
@@ -105,4 +107,6 @@ def suite_result(test: Test, output: str, status: int, seconds: float) -> Result
     if status == 0 and not counts:
         has_only_omissions = omissions and all("NOT TESTED:" in line or line == "exit code 0" for line in output.splitlines() if line)
         counts = {"skipped" if has_only_omissions else "passed": 1}
-    return Result(test.name, seconds, counts.get("passed", 0), failed, counts.get("skipped", 0), tuple(omissions))
+    reasons = re.findall(r"^_+ (\S.*?) _+\n(?:(?!_+ \S).*\n)*?E +(.{0,200})", output, re.MULTILINE)
+    failures = [f"{name}: {reason}" for name, reason in reasons]
+    return Result(test.name, seconds, counts.get("passed", 0), failed, counts.get("skipped", 0), tuple(omissions), tuple(failures))

@@ -9,6 +9,7 @@ from .jobs import Result, Test
 PROGRESS_SECONDS = 30
 MAX_SHOWN_CHARACTERS = 30_000
 MAX_NAMED_TESTS = 3
+MAX_SHOWN_FAILURES = 8
 
 
 class Report:
@@ -54,7 +55,9 @@ class Report:
         not_run = {**self.not_run, "the run has ended early": list(self.pending.values())}
         lines += [f"not run: {describe(tests)}: {reason}" for reason, tests in not_run.items() if tests]
         lines += [f"not run: a part of {result.name}: {omission}" for result in self.results for omission in result.omissions]
-        lines += [f"FAILED {result.name}" for result in self.results if result.failed]
+        for result in self.results:
+            reasons = [f": {line}" for line in result.failures[:MAX_SHOWN_FAILURES]]
+            lines += [f"FAILED {result.name}{reason}" for reason in ["", *reasons] if result.failed]
         return "\n".join(["", "== summary", *lines, self.counts()])
 
 
