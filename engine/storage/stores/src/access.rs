@@ -21,7 +21,7 @@ pub struct Access(Option<Arc<Guard>>);
 
 impl Access {
     /// As a worker allows it.
-    pub(super) fn guarded(guard: &Guard) -> Self {
+    pub fn guarded(guard: &Guard) -> Self {
         Self(Some(Arc::new(guard.with_folders(|folder| followed(folder).0))))
     }
 

@@ -8,13 +8,14 @@
 //! ```
 //!
 //! Rooms: `forks` (where the log of each table forks), `overlay` (the store), `relocation` (copied warehouses),
-//! `routes` (what becomes of each path; pure).
+//! `run` (the branch of a program's run), `routes` (what becomes of each path; pure).
 //! Never here: what an entry says, and how it gets into production.
 
 mod forks;
 mod overlay;
 mod relocation;
 mod routes;
+mod run;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -35,6 +36,7 @@ use uuid::Uuid;
 use self::forks::ForkCache;
 pub use self::forks::{Fork, forks_at};
 use self::overlay::Overlay;
+pub use self::run::StagedRun;
 use super::{Stores, if_there};
 
 const SEAL: &str = "seal.json";
@@ -52,6 +54,9 @@ pub struct BranchRecord {
     pub base: Option<Base>,
     /// The root of the warehouse in which it was made; `None` in format 3.
     pub warehouse: Option<Url>,
+    /// Set when it holds the commits of a program until its run is published.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<StagedRun>,
 }
 
 /// Where a branch begins that begins in the past.
@@ -138,7 +143,7 @@ impl Branch {
     pub async fn open_or_create(stores: &Arc<Stores>, root: &Url, name: &BranchName) -> Result<Arc<Self>> {
         match Self::find(stores, root, name).await? {
             Some(branch) => Ok(branch),
-            None => Ok(Self::put_record(stores, root, name, None).await?.0),
+            None => Ok(Self::put_record(stores, root, name, None, None).await?.0),
         }
     }
 
@@ -147,7 +152,17 @@ impl Branch {
     /// # Errors
     /// `conflict` (code `branch`) when the name is taken; else the store's class.
     pub async fn create(stores: &Arc<Stores>, root: &Url, name: &BranchName, base: Option<Base>) -> Result<Arc<Self>> {
-        let (branch, is_new) = Self::put_record(stores, root, name, base).await?;
+        Self::create_with(stores, root, name, base, None).await
+    }
+
+    async fn create_with(
+        stores: &Arc<Stores>,
+        root: &Url,
+        name: &BranchName,
+        base: Option<Base>,
+        run: Option<StagedRun>,
+    ) -> Result<Arc<Self>> {
+        let (branch, is_new) = Self::put_record(stores, root, name, base, run).await?;
         let message = || format!("'{root}' has a branch '{name}' already: take another name, or run lake branch drop");
         if is_new { Ok(branch) } else { Err(EngineError::new(ErrorClass::Conflict, ErrorCode::Branch, message())) }
     }
@@ -157,9 +172,10 @@ impl Branch {
         root: &Url,
         name: &BranchName,
         base: Option<Base>,
+        run: Option<StagedRun>,
     ) -> Result<(Arc<Self>, bool)> {
         let (id, created_at_ms) = (Uuid::new_v4(), chrono::Utc::now().timestamp_millis());
-        let record = BranchRecord { name: name.clone(), id, created_at_ms, base, warehouse: Some(root.clone()) };
+        let record = BranchRecord { name: name.clone(), id, created_at_ms, base, warehouse: Some(root.clone()), run };
         stores.probe(root).await?;
         create(&*stores.production().rooted(&records_folder(root)?)?, &record_path(name), &record).await?;
         let branch = Self::open(stores, root, name).await?;
@@ -284,7 +300,10 @@ impl Branch {
 
     pub(super) fn refusal(&self, what: &str) -> EngineError {
         let name = &self.record.name;
-        let message = format!("{what} would change production: leave it out on branch '{name}'");
+        let message = match self.record.run {
+            Some(_) => format!("{what} cannot wait until the run is published: leave it out, or publish each write"),
+            None => format!("{what} would change production: leave it out on branch '{name}'"),
+        };
         EngineError::invalid("branch-refused", message)
     }
 

@@ -34,7 +34,7 @@ mod staging;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use datafusion::execution::object_store::ObjectStoreUrl;
@@ -42,6 +42,7 @@ use datafusion::execution::runtime_env::RuntimeEnv;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{ConnectionProfile, Setting, StorageProfile};
 use lake_proto::places::Places;
+use lake_proto::pyspark::RunLabel;
 use lake_proto::store_url::{self, Cloud, Container, FORMS};
 use object_store::ObjectStore;
 use object_store::path::Path;
@@ -85,6 +86,8 @@ pub struct Stores {
     cluster: Profiles,
     /// Those of a PySpark program, with its keys. Locked after `open`.
     program: Arc<Mutex<Profiles>>,
+    /// Set when the commits through these stores are those of a program's run.
+    run: Arc<OnceLock<RunLabel>>,
     retry_limit: RetryLimit,
     access: Access,
     places: Places,
@@ -218,11 +221,20 @@ impl Stores {
         self.branch.as_ref().map_or(Ok(()), |branch| Err(branch.refusal(what)))
     }
 
+    /// Refuses on a branch a write to a folder, a table of a database or a topic, unless its run allows one of these `names`.
+    ///
+    /// # Errors
+    /// As [`Self::refuse_on_branch`].
+    pub fn check_outside_write(&self, what: &str, names: &[&str]) -> Result<()> {
+        self.branch.as_ref().map_or(Ok(()), |branch| branch.check_outside_write(what, names))
+    }
+
     fn with_staged(&self, staged: Option<StagedLogs>) -> Self {
         Self {
             profiles: self.profiles.clone(),
             cluster: self.cluster.clone(),
             program: self.program.clone(),
+            run: self.run.clone(),
             retry_limit: self.retry_limit,
             access: self.access.clone(),
             places: self.places.clone(),

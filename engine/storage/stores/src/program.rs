@@ -1,12 +1,32 @@
-//! The storage profiles of a PySpark program, which have its keys and change while it runs. Pure.
+//! The run of a PySpark program, and its storage profiles, which have its keys and change while it runs. Edge: reads the
+//! environment.
 
 use std::collections::BTreeMap;
 
 use lake_job::{Setting, StorageProfile};
+use lake_proto::pyspark::RunLabel;
 
-use super::{Profiles, Stores};
+use super::{HadoopSettings, Profiles, Stores};
 
 impl Stores {
+    /// Has all commits name this run. Only the first call counts.
+    pub fn set_run(&self, run: RunLabel) {
+        self.run.get_or_init(|| run);
+    }
+
+    /// The run that commits name.
+    pub fn run(&self) -> Option<&RunLabel> {
+        self.run.get()
+    }
+
+    /// Opens buckets as a program does that starts with these settings, and with these variables over those of this process.
+    pub fn follow_settings(&self, settings: &BTreeMap<String, String>, variables: &BTreeMap<String, String>) {
+        let variable = |name: &str| variables.get(name).cloned().or_else(|| std::env::var(name).ok());
+        let mut storage = HadoopSettings::from_environment(variable);
+        settings.iter().for_each(|(key, value)| storage.set(key, Some(value)));
+        self.set_program_storage(storage.profiles());
+    }
+
     /// Replaces the profiles of the program, by URL prefix, and says whether they differ. Buckets are then opened anew.
     pub fn set_program_storage(&self, storage: BTreeMap<String, StorageProfile>) -> bool {
         let mut open = self.open.lock();

@@ -63,6 +63,9 @@ pub struct Way {
 }
 
 impl Back {
+    /// As [`Self::to`]: the table loses all rows, also those that it was made with.
+    pub const EMPTY: i64 = -1;
+
     /// The commit on top of `table`, its newest version. Nothing is written.
     ///
     /// # Errors
@@ -80,9 +83,12 @@ impl Back {
             );
             return Err(EngineError::new(ErrorClass::Conflict, ErrorCode::DeltaConflict, message));
         }
-        let before = opened(table, self.to).await?;
+        let before = opened(table, self.to.max(0)).await?;
         refuse_unlike(table, &before)?;
-        let (adds, removes) = Box::pin(difference(table, &before)).await?;
+        let (adds, removes) = match self.to {
+            Self::EMPTY => (Vec::new(), table.live_files().await?.to_vec()),
+            _ => Box::pin(difference(table, &before)).await?,
+        };
         if !removes.is_empty() && is_true(table.properties(), "delta.appendOnly") {
             let message = format!("table '{}' is append-only: it cannot lose rows by going back", table.location());
             return Err(EngineError::invalid("delta-append-only", message));
@@ -96,7 +102,7 @@ impl Back {
             reads: Reads::Everything,
             is_copying: true,
             operation: RESTORE,
-            parameters: vec![("version", self.to.to_string())],
+            parameters: vec![("version", before.version().to_string())],
             ..Change::append()
         };
         let (base, adds) = (table.shaped_as(&before)?, adds.iter().map(add_again).collect());

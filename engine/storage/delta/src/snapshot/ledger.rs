@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use deltalake_core::kernel::Add;
 use futures::TryStreamExt;
 use lake_engine_base::{EngineError, Result};
+use lake_proto::pyspark::RunLabel;
 use object_store::ObjectMeta;
 use object_store::path::Path;
 use serde::de::IgnoredAny;
@@ -28,6 +29,8 @@ pub struct Description {
     pub operation: Option<String>,
     /// What its writer has noted: for ours, the run.
     pub note: Option<String>,
+    /// The run of the PySpark program that has made it.
+    pub program: Option<RunLabel>,
     /// The program that wrote it.
     pub engine: Option<String>,
     pub transactions: Vec<(String, i64)>,
@@ -99,7 +102,7 @@ fn described(version: i64, head: &[u8], written_at_ms: i64, is_whole: bool) -> D
         let Some(info) = line.commit_info else { continue };
         found.committed_at_ms = info.in_commit_ms.unwrap_or(written_at_ms);
         found.operation = Some(info.operation).filter(|operation| !operation.is_empty());
-        (found.note, found.engine) = (info.note, info.engine);
+        (found.note, found.program, found.engine) = (info.note, info.program, info.engine);
         let metrics = info.metrics.into_iter();
         found.metrics = metrics.filter_map(|(name, value)| Some((name, value.parse().ok()?))).collect();
     }
@@ -136,6 +139,9 @@ pub struct History {
     /// What its writer has noted: for ours, the run.
     #[serde(rename = "userMetadata")]
     pub note: Option<String>,
+    /// The run of the PySpark program that has made it.
+    #[serde(rename = "lakeProgram")]
+    pub program: Option<RunLabel>,
     /// The program that wrote it.
     #[serde(rename = "engineInfo")]
     pub engine: Option<String>,
@@ -197,6 +203,7 @@ mod tests {
         );
         let found = described(4, text.as_bytes(), 9, true);
         let expected = Description {
+            program: None,
             version: 4,
             committed_at_ms: 9,
             operation: Some("WRITE".to_owned()),

@@ -20,7 +20,7 @@ use super::change::{Change, Reads, Removes};
 use super::conflict::{Conflict, Intent, Winner, check};
 use super::newest::outdated;
 use super::publication::{self, Lock};
-use super::{iceberg, receipts};
+use super::{iceberg, receipts, run};
 use crate::log::entry::{COMMIT_ID, Draft, ENGINE, Entry, Put, RESTORE, put_or_stage, read};
 use crate::log::files::{LiveFile, Removal, Return};
 use crate::log::{partition_zone, short_lived};
@@ -155,7 +155,11 @@ impl<'a> Attempt<'a> {
             app_ids: named.chain(&request.change.states).cloned().collect(),
         };
         let id = uuid::Uuid::new_v4().to_string();
-        let draft = draft(snapshot, &request, &removed, &id)?;
+        let mut draft = draft(snapshot, &request, &removed, &id)?;
+        run::check_publishable(snapshot.stores(), snapshot.location(), |key| {
+            snapshot.properties().get(key).map(String::as_str)
+        })?;
+        run::label(snapshot.stores(), snapshot.location(), &mut draft)?;
         Ok(Self { snapshot, request, intent, id, draft })
     }
 

@@ -32,7 +32,7 @@ pub(crate) async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTabl
     let id = uuid::Uuid::new_v4().to_string();
     warn_of_names(&schema, &table.name);
     Box::pin(iceberg::check_folder(stores, location, &table.properties)).await?;
-    let created = Box::pin(put_first(stores, location, &draft(&id, table, None)?)).await?;
+    let created = Box::pin(put_first(stores, location, draft(&id, table, None)?)).await?;
     // Others may have been first, or have committed since.
     let is_our_entry = created.version() == 0 && created.id() == id.as_str();
     agreeing(if is_our_entry { created.blank() } else { created }, &schema, table)
@@ -62,7 +62,7 @@ pub(crate) async fn create_with_rows(
         }
         Box::pin(iceberg::check_folder(stores, location, &table.properties)).await?;
         lake_proto::point::reached("commit-before-put");
-        let created = Box::pin(put_first(stores, location, &draft)).await?;
+        let created = Box::pin(put_first(stores, location, draft)).await?;
         if created.id() == id.as_str() {
             return Ok(created);
         }
@@ -72,7 +72,8 @@ pub(crate) async fn create_with_rows(
 }
 
 /// Writes version 0 unless there is one, and opens the table that is there afterwards.
-async fn put_first(stores: &Arc<Stores>, location: &Url, draft: &Draft) -> Result<Snapshot> {
+async fn put_first(stores: &Arc<Stores>, location: &Url, mut draft: Draft) -> Result<Snapshot> {
+    super::run::label(stores, location, &mut draft)?;
     stores.probe(location).await?;
     let body = draft.encode()?;
     Box::pin(branching::fork_new(stores, location)).await?;

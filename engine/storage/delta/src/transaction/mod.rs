@@ -15,3 +15,4 @@ pub(crate) mod open;
 pub mod publication;
 pub mod receipts;
 pub mod replace;
+pub(crate) mod run;

@@ -69,7 +69,7 @@ impl Overlay {
     /// Where a write goes. A log is written only behind its fork, by which the branch knows the table.
     async fn target(&self, path: &Path, is_allowed: fn(&Path) -> bool) -> Result<Path> {
         match self.route(path) {
-            Route::Shared if is_allowed(path) => return Ok(path.clone()),
+            Route::Shared if is_allowed(path) || self.branch.allows(&self.bucket, path) => return Ok(path.clone()),
             Route::Private(redirect) => return Ok(redirect.on_branch()),
             Route::Log(root, redirect) => {
                 let fork = self.branch.fork_in(&*self.store, &self.bucket, &root).await.map_err(failed)?;

@@ -116,7 +116,8 @@ impl Stored {
         let Some(branch) = self.tables.stores.branch() else {
             return Box::pin(self.replace(&|objects| objects.after_all(edits))).await;
         };
-        if edits.iter().any(|edit| matches!(edit, Edit::Grant(_))) {
+        // The rights that a run gives are published with its tables.
+        if branch.record().run.is_none() && edits.iter().any(|edit| matches!(edit, Edit::Grant(_))) {
             self.tables.stores.refuse_on_branch("GRANT or REVOKE")?;
         }
         if edits.iter().any(|edit| matches!(edit, Edit::Rule { .. })) {

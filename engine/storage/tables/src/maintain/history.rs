@@ -122,6 +122,10 @@ impl Commit {
         };
         let is_undo = found.note.as_deref().is_some_and(|note| note.starts_with(UNDO));
         let job = found.transactions.iter().find_map(|(id, _)| job(id)).filter(|_| !is_undo);
+        let (run, job) = match found.program.filter(|_| !is_undo) {
+            Some(label) => (Some(label.run), Some(label.job)),
+            None => (found.note.filter(|_| is_undo || job.is_some()), job),
+        };
         Self {
             version: found.version,
             committed_at_ms: found.committed_at_ms,
@@ -129,7 +133,7 @@ impl Commit {
             rows_deleted: DELETED.iter().find_map(|name| found.metrics.get(*name).copied()),
             files_added: added,
             files_removed: removed,
-            run: found.note.filter(|_| is_undo || job.is_some()),
+            run,
             job,
             operation: found.operation,
             engine: found.engine,

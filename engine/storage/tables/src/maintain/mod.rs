@@ -19,6 +19,7 @@ pub mod optimize;
 pub mod pins;
 pub mod restore;
 pub mod rewind;
+pub mod runs;
 pub mod show;
 pub mod undo;
 pub mod vacuum;

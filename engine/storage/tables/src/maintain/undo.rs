@@ -65,7 +65,7 @@ pub struct UndoneTable {
     pub location: String,
     /// The versions that the run has made.
     pub versions: Vec<i64>,
-    /// The version whose rows, columns and properties the table gets back.
+    /// The version whose rows, columns and properties the table gets back; -1 when the run has made it, and it loses all rows.
     pub restored_version: i64,
     /// The new version; null in a dry run.
     pub version: Option<i64>,
@@ -108,7 +108,7 @@ type MayChange<'a> = &'a (dyn Fn(&str) -> Result<()> + Send + Sync);
 /// # Errors
 /// As there; those of `may_change`.
 pub async fn undo_permitted(warehouse: &Warehouse, wanted: &UndoOptions, may_change: MayChange<'_>) -> Result<Undone> {
-    let tables = warehouse.tables().await?;
+    let tables = super::runs::tables_for(warehouse, &wanted.run).await?;
     Box::pin(take_back(&warehouse.tables.stores, &tables, wanted, may_change)).await
 }
 
@@ -144,6 +144,9 @@ async fn take_back(
             Written::Never => {}
             Written::TakenBack => undone.done_before.push(table.name.clone()),
             Written::As { versions, before } => {
+                // A program makes a table with its first rows.
+                let is_made = versions.first() == Some(&0);
+                let before = if is_made { Back::EMPTY } else { before };
                 let back = Back { to: before, from: table.table.version() };
                 written.push((&table.table, back));
                 undone.tables.push(UndoneTable {
@@ -254,10 +257,14 @@ impl fmt::Display for Undone {
             writeln!(f, "{}: run {run} was taken back before", one_line(name))?;
         }
         for table in &self.tables {
-            let (name, before) = (one_line(&table.name), table.restored_version);
+            let name = one_line(&table.name);
+            let state = match table.restored_version {
+                Back::EMPTY => "empty, because the run has made it".to_owned(),
+                before => format!("as version {before} was"),
+            };
             match table.version {
-                Some(version) => writeln!(f, "{name}: version {version} is as version {before} was")?,
-                None => writeln!(f, "{name}: would be as version {before} was")?,
+                Some(version) => writeln!(f, "{name}: version {version} is {state}")?,
+                None => writeln!(f, "{name}: would be {state}")?,
             }
             for (what, commits) in [("lost", &table.lost), ("made from the run's rows", &table.read_by)] {
                 for commit in commits {

@@ -9,8 +9,8 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::operations::pending::{self, Pending};
 use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_stores::branch::Branch;
-use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
-use lake_job::Pipeline;
+use lake_engine_stores::{Access, Profiles, RetryLimit, Stores, parse_url};
+use lake_job::{Pipeline, Setting};
 use lake_proto::Fault;
 use url::Url;
 
@@ -55,7 +55,16 @@ impl Warehouse {
     /// `invalid-job` when one of its places is no URL.
     pub fn of(pipeline: &Pipeline) -> Result<Self, Fault> {
         let profiles = Profiles { storage: pipeline.storage.clone(), connections: BTreeMap::new() };
-        Ok(Self::within(Arc::new(Stores::new(profiles).with_retry_limit(RetryLimit::Short)), pipeline)?)
+        let stores = Stores::new(profiles).with_retry_limit(RetryLimit::Short);
+        if let Some(program) = &pipeline.program {
+            // A reference may be to a secret that only the workers have, and that no store needs.
+            let resolve =
+                |(key, value): (&String, &Setting)| Some((key.clone(), Access::default().resolve(value, key).ok()?));
+            let [settings, variables] =
+                [&program.settings, &program.variables].map(|values| values.iter().filter_map(resolve).collect());
+            stores.follow_settings(&settings, &variables);
+        }
+        Ok(Self::within(Arc::new(stores), pipeline)?)
     }
 
     /// The same for a run, through its own stores.
@@ -80,7 +89,7 @@ impl Warehouse {
     ///
     /// # Errors
     /// `not-found` (code `table`) when there is none; as [`DeltaTable::open`].
-    pub(super) async fn open(&self, name: &str) -> Result<Snapshot> {
+    pub async fn open(&self, name: &str) -> Result<Snapshot> {
         if name.contains("://") {
             let found = Box::pin(DeltaTable::open(&self.tables.stores, &parse_url(name)?)).await?;
             let missing =

@@ -207,17 +207,9 @@ pub fn enforce(table: &Table, written: &Written) -> Result<()> {
     // All rows of a quarantine have violated an expectation before.
     let is_limited = !matches!(table.input, TableInput::Replay(_));
     let refused = |expectation: &Expectation| {
-        let Expectation { name, check, action, at_most, .. } = expectation;
-        let (violations, checked) = found(written, name);
-        let allowed = match at_most {
-            _ if *action == ExpectationAction::Fail && violations > 0 => String::new(),
-            Some(most) if is_limited && is_beyond(*most, violations, checked) => {
-                format!(", more than at_most = {} allows", as_written(*most))
-            }
-            _ => return None,
-        };
-        let (violations, checked) = (count(violations), counted(checked, "row"));
-        Some(format!("expectation '{name}' ({check}) is violated by {violations} of {checked}{allowed}"))
+        let (violations, checked) = found(written, &expectation.name);
+        refusal(expectation, violations, checked)
+            .filter(|_| is_limited || expectation.action == ExpectationAction::Fail)
     };
     let failed: Vec<String> = table.expectations.iter().filter_map(refused).collect();
     if failed.is_empty() {
@@ -225,6 +217,20 @@ pub fn enforce(table: &Table, written: &Written) -> Result<()> {
     }
     let message = format!("{}; this step committed nothing", failed.join("; "));
     Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::Expectation, message))
+}
+
+/// Why rows must not be committed of which so many violate an expectation; `None` when they may.
+pub fn refusal(expectation: &Expectation, violations: u64, checked: u64) -> Option<String> {
+    let Expectation { name, check, action, at_most, .. } = expectation;
+    let allowed = match at_most {
+        _ if *action == ExpectationAction::Fail && violations > 0 => String::new(),
+        Some(most) if is_beyond(*most, violations, checked) => {
+            format!(", more than at_most = {} allows", as_written(*most))
+        }
+        _ => return None,
+    };
+    let (violations, checked) = (count(violations), counted(checked, "row"));
+    Some(format!("expectation '{name}' ({check}) is violated by {violations} of {checked}{allowed}"))
 }
 
 fn is_beyond(most: MaxViolations, violations: u64, checked: u64) -> bool {

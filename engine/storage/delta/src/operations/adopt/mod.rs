@@ -35,6 +35,7 @@ fn commit_info(operation: &str, parameters: &[(&str, String)], metrics: &BTreeMa
 
 /// Writes version 0 of a table. After any doubt the log decides.
 async fn put_first(stores: &Arc<Stores>, location: &Url, mut draft: Draft) -> Result<()> {
+    crate::transaction::run::label(stores, location, &mut draft)?;
     stores.probe(location).await?;
     let (root, id) = (stores.rooted(location)?, uuid::Uuid::new_v4().to_string());
     draft.info.info.insert(COMMIT_ID.to_owned(), json!(id));

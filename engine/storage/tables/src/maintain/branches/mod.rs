@@ -25,7 +25,7 @@ use serde::Serialize;
 use url::Url;
 
 pub use self::diff::{BranchDiff, BranchDiffOptions, NamedDiff, TableState, diff};
-pub use self::publish::{PublishedBranch, check_publication, publish};
+pub use self::publish::{PublishedBranch, WrittenTable, check_publication, drop_published, publish, publish_commits};
 pub use self::remove::drop_branch;
 pub use self::reproduce::{EarlierRun, RunSettings, find_run, fork_at_run};
 use super::Warehouse;

@@ -5,17 +5,18 @@ use std::collections::BTreeMap;
 use chrono::NaiveDateTime;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::{EngineError, ErrorCode, Result};
-use lake_engine_delta::snapshot::ledger::{describe_in_full, log_of};
+use lake_engine_delta::snapshot::ledger::{Description, describe_in_full, log_of};
 use lake_engine_delta::{DeltaTable, Snapshot, Wanted, as_it_was, reads_of, written_since};
 use lake_engine_stores::branch::{Base, Branch};
 use lake_engine_stores::parse_url;
 use lake_job::{BranchName, Pipeline, SourceInput};
 use lake_proto::Fault;
+use lake_proto::pyspark::RunLabel;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
 use crate::catalog;
-use crate::maintain::Warehouse;
+use crate::maintain::{Warehouse, runs};
 
 /// Its name among the metrics of a commit.
 const SETTINGS: &str = "lakeRun";
@@ -79,18 +80,28 @@ pub async fn find_run(warehouse: &Warehouse, pipeline: &Pipeline, run: &str) -> 
     })?;
     let (stores, mut base) = (&warehouse.tables.stores, Base { run: Some(run.to_owned()), ..Base::default() });
     let (mut settings, mut reads, mut notes) = (None::<RunSettings>, Vec::new(), Vec::new());
-    for step in catalog::resolved(pipeline.clone(), stores).await?.tables {
-        for location in
-            std::iter::once(&step.location).chain(step.quarantine.iter().map(|quarantine| &quarantine.location))
-        {
-            let Some(table) = Box::pin(DeltaTable::open(stores, &parse_url(location)?)).await? else { continue };
-            for (version, metrics) in Box::pin(commits_of(&table, run, started_ms)).await? {
-                base.versions.entry(table.location().clone()).or_insert(version - 1);
-                base.results.insert(table.location().clone(), version);
-                settings = settings.or_else(|| serde_json::from_str(metrics.get(SETTINGS)?).ok());
-                reads.extend(reads_of(&metrics));
+    for location in Box::pin(candidates(warehouse, pipeline, run)).await? {
+        let Some(table) = Box::pin(DeltaTable::open(stores, &location)).await? else { continue };
+        for (commit, metrics) in Box::pin(commits_of(&table, run, started_ms)).await? {
+            // A program may have made the table, so the time of the branch decides.
+            if pipeline.program.is_none() {
+                base.versions.entry(table.location().clone()).or_insert(commit.version - 1);
             }
+            base.results.insert(table.location().clone(), commit.version);
+            let of_program = commit.program.map(|RunLabel { timestamp_us, params, .. }| RunSettings {
+                timestamp_us,
+                params,
+                ..RunSettings::default()
+            });
+            settings = settings.or(of_program).or_else(|| serde_json::from_str(metrics.get(SETTINGS)?).ok());
+            reads.extend(reads_of(&metrics));
         }
+    }
+    if pipeline.program.is_some() {
+        notes.push(
+            "the program reads tables as they were at the start of the run, and files and the clock as they are now"
+                .to_owned(),
+        );
     }
     for (location, version) in reads {
         notes.extend(Box::pin(add_input(warehouse, &mut base, parse_url(&location)?, version)).await?);
@@ -153,6 +164,18 @@ pub async fn fork_at_run(
     Ok(notes)
 }
 
+/// The tables that a run of the job may have written.
+async fn candidates(warehouse: &Warehouse, pipeline: &Pipeline, run: &str) -> Result<Vec<Url>> {
+    if pipeline.program.is_some() {
+        return Ok(runs::tables_for(warehouse, run).await?.into_values().collect());
+    }
+    let steps = catalog::resolved(pipeline.clone(), &warehouse.tables.stores).await?.tables;
+    let locations = steps.iter().flat_map(|step| {
+        std::iter::once(&step.location).chain(step.quarantine.iter().map(|quarantine| &quarantine.location))
+    });
+    locations.map(|location| parse_url(location)).collect()
+}
+
 /// Notes the version that a step has read of a table. Returns why the branch cannot have it.
 async fn add_input(warehouse: &Warehouse, base: &mut Base, location: Url, version: i64) -> Result<Option<String>> {
     let known = match base.results.get(&location) {
@@ -171,17 +194,22 @@ async fn add_input(warehouse: &Warehouse, base: &mut Base, location: Url, versio
 }
 
 /// The versions that a run has made of a table, each with its metrics.
-async fn commits_of(table: &Snapshot, run: &str, started_ms: i64) -> Result<Vec<(i64, BTreeMap<String, String>)>> {
+async fn commits_of(
+    table: &Snapshot,
+    run: &str,
+    started_ms: i64,
+) -> Result<Vec<(Description, BTreeMap<String, String>)>> {
     let log = log_of(table).await?;
     let since = log.times(0..table.version() + 1).filter(|(_, at_ms)| *at_ms >= started_ms - CLOCK_MARGIN_MS);
     let looks: Vec<_> = since.take(MAX_COMMITS).map(|(version, _)| describe_in_full(table, version)).collect();
     let (mut entries, mut commits) = (stream::iter(looks).buffered(ENTRIES_AT_ONCE), Vec::new());
     while let Some(entry) = entries.try_next().await? {
         let Some((description, said)) = entry else { continue };
-        if description.note.as_deref() == Some(run) {
+        let named = description.program.as_ref().map(|label| &label.run).or(description.note.as_ref());
+        if named.is_some_and(|named| named == run) {
             let metrics = said.get("operationMetrics").and_then(|metrics| BTreeMap::deserialize(metrics).ok());
-            commits.push((description.version, metrics.unwrap_or_default()));
-        } else if !commits.is_empty() && description.note.is_some() {
+            commits.push((description, metrics.unwrap_or_default()));
+        } else if !commits.is_empty() && named.is_some() {
             break;
         }
     }

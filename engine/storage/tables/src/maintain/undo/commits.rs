@@ -129,7 +129,9 @@ pub(super) async fn recent(table: &Snapshot, least: usize, run: &str) -> Result<
             match history(&table, version).await {
                 Ok(found) => {
                     let reads = reads_of(&found.metrics);
-                    Ok(Some(Commit { version, operation: found.operation, note: found.note, reads }))
+                    let is_undo = found.note.as_deref().is_some_and(|note| note.starts_with(UNDO));
+                    let note = found.program.filter(|_| !is_undo).map(|label| label.run).or(found.note);
+                    Ok(Some(Commit { version, operation: found.operation, note, reads }))
                 }
                 Err(error) if error.class() == ErrorClass::NotFound => Ok(None),
                 // Of another program, which does not say first what it did.

@@ -3,6 +3,7 @@
 //! `objects` decides by age and kind, `needed` finds out what is in use. The folder is listed piece by piece, and files are
 //! removed in batches, each after a look at what was committed meanwhile.
 
+pub(super) mod deferred;
 mod needed;
 mod objects;
 
@@ -25,7 +26,7 @@ use lake_proto::quantity::{bytes, counted, period};
 use lake_proto::visible::one_line;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use self::needed::{Needed, Others};
 use self::objects::{Ages, Object, YOUNG_MS, is_hidden, object};
@@ -40,7 +41,7 @@ const MAX_PATHS: usize = 1000;
 const REPORT_EVERY: u64 = 100_000;
 
 /// How a table is cleaned up.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub struct VacuumOptions {
     /// Versions that the table has had within this time stay readable; `None` = as long as the table says, a week by default
     /// and a day at least.
@@ -54,6 +55,7 @@ pub struct VacuumOptions {
     /// As in Delta Lake, files that are neither hidden nor of a kind that tables have go, too.
     pub removes_strays: bool,
     /// Gets now and then how many files of the table's folder were looked at.
+    #[serde(skip)]
     pub report: Option<fn(u64)>,
 }
 
@@ -90,6 +92,9 @@ pub struct Vacuumed {
 /// `invalid-job` (code `retention`) when versions would be lost that the table says it keeps; `not-found` (code `table`) when
 /// there is no such table; else the store's class.
 pub async fn vacuum(warehouse: &Warehouse, name: &str, options: VacuumOptions) -> Result<Vacuumed, Fault> {
+    if let Some(branch) = warehouse.tables.stores.branch().filter(|branch| branch.record().run.is_some()) {
+        return Ok(Box::pin(deferred::defer(warehouse, branch, name, options)).await?);
+    }
     warehouse.tables.stores.refuse_on_branch("VACUUM")?;
     let table = warehouse.open(name).await?;
     let others = Others::of(&table, warehouse).await?;
