@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::joined::JoinedWarehouse;
+use crate::code_store::CodeStore;
 use crate::config::Config;
 use crate::confirmation::Confirmation;
 use crate::fresh::Fresh;
@@ -68,6 +69,7 @@ pub(crate) struct Master {
     /// Host in URLs given to drivers; `None` when it is bound to every address.
     pub(crate) reachable_host: Option<String>,
     pub(crate) history: History,
+    pub(crate) code: CodeStore,
     pub(crate) fresh: Fresh,
     /// How the cluster was used while this master led.
     pub(crate) samples: Samples,
@@ -126,6 +128,7 @@ impl Master {
             starting: Mutex::new(()),
             reachable_host,
             history,
+            code: CodeStore::new(&config.data_dir),
             fresh: Fresh::default(),
             samples: Samples::default(),
             settings,

@@ -1,4 +1,6 @@
-//! The PySpark programs of applications that have not ended. In memory on the leader, never in the log. Edge.
+//! The programs without a job.toml that have not ended. Edge.
+//!
+//! Their arguments and settings may have secrets as plain values, so they are in the memory of the leader and on no disk.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

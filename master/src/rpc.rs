@@ -27,6 +27,7 @@ use lake_proto::v1::drivers_server::DriversServer;
 use lake_proto::v1::history_files_server::HistoryFilesServer;
 use lake_proto::v1::members_server::MembersServer;
 use lake_proto::v1::pages_server::PagesServer;
+use lake_proto::v1::program_files_server::ProgramFilesServer;
 use lake_proto::v1::raft_peers_server::RaftPeersServer;
 use lake_proto::v1::security_server::SecurityServer;
 use lake_proto::v1::submissions_server::SubmissionsServer;
@@ -57,7 +58,8 @@ const TRACED: [&str; 8] = [
 ];
 
 /// What masters say to each other has no protection yet, and is not counted.
-const OF_MASTERS: [&str; 3] = ["/lake.v1.RaftPeers/", "/lake.v1.HistoryFiles/", "/lake.v1.Pages/"];
+const OF_MASTERS: [&str; 4] =
+    ["/lake.v1.RaftPeers/", "/lake.v1.HistoryFiles/", "/lake.v1.ProgramFiles/", "/lake.v1.Pages/"];
 
 /// What services answer streams with.
 pub(crate) type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -91,6 +93,11 @@ pub(crate) fn services(master: &Arc<Master>, peers: PeersService, pages: Router)
     routes
         .add_service(peers.max_decoding_message_size(MAX_MESSAGE_BYTES).max_encoding_message_size(MAX_MESSAGE_BYTES))
         .add_service(HistoryFilesServer::new(service()).max_decoding_message_size(MAX_MESSAGE_BYTES))
+        .add_service(
+            ProgramFilesServer::new(service())
+                .max_decoding_message_size(MAX_MESSAGE_BYTES)
+                .max_encoding_message_size(MAX_MESSAGE_BYTES),
+        )
         .add_service(MembersServer::new(service()))
         .add_service(SecurityServer::new(service()))
         .add_service(pages.max_encoding_message_size(MAX_MESSAGE_BYTES));

@@ -57,6 +57,10 @@ pub fn by_code(fault: &Fault) -> Option<&'static str> {
         "undo-loss" => {
             "take back the later runs first, or accept the loss that the message describes with --allow-loss"
         }
+        "program-not-repeatable" => {
+            "look at its tables, or take the run back with 'lake table undo'; publish = \"together\" makes a retry safe"
+        }
+        "publish-in-doubt" => "finish the publication with the command in the message; a new run could double rows",
         "undo-waits" => "repeat the command",
         "branch" => "'lake branch list' shows the branches, and 'lake branch create' makes one",
         "branch-conflict" => "make a new branch, repeat the work there, and drop this one",

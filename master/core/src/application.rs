@@ -88,6 +88,12 @@ pub struct Options {
     /// What it is there for.
     #[serde(default, skip_serializing_if = "ApplicationKind::is_job")]
     pub kind: ApplicationKind,
+    /// Of a job that names a program: the digest of its files, which is empty when none travel.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
+    /// Of a program without a job.toml: the name by which schedules wait for it. Without it, it starts none of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
 }
 
 /// One submission and everything the masters keep of it.
@@ -259,9 +265,14 @@ pub struct Ended {
 }
 
 impl Application {
-    /// Whether it is a PySpark program in cluster mode.
+    /// Whether it is a PySpark program in cluster mode that has no job.toml.
     pub fn is_program(&self) -> bool {
         self.options.kind == ApplicationKind::Program
+    }
+
+    /// Whether its driver starts a PySpark program, with or without a job.toml.
+    pub fn runs_program(&self) -> bool {
+        self.is_program() || self.options.code.is_some()
     }
 
     /// Applications with the same key run one after the other.

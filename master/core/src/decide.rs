@@ -179,12 +179,12 @@ fn waiting(state: &State, observed: &Observed, largest_bytes: u64) -> impl Itera
         driver: application.driver.clone(),
         memory_bytes: application.driver_memory_bytes(),
         avoid: application.phase.worker().cloned(),
-        needs_python: application.is_program(),
+        needs_python: application.runs_program(),
     };
     let with_python = taking(state, observed).filter(|worker| has_python(worker, observed));
     let python_bytes = with_python.map(|worker| worker.registration.memory_bytes).max().unwrap_or(0);
     let fits = move |application: &&Application| {
-        !application.is_program() || application.driver_memory_bytes() <= python_bytes
+        !application.runs_program() || application.driver_memory_bytes() <= python_bytes
     };
     let is_ready = move |application: &&Application| is_due(application) && fits(application);
     pools::fair_order(state, &observed.pools, largest_bytes, is_ready, ASSIGNMENTS_AT_ONCE).into_iter().map(waiting)

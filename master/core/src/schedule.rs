@@ -141,7 +141,9 @@ impl Schedule {
         let (job, own) = (&run.options.job_name, self.plan.job_name());
         let ended_ms = if let Phase::Finished(ended) = &run.phase { Some(ended.at_ms) } else { None };
         let news: Vec<String> = match (&self.plan.when, ended_ms) {
-            (When::After(jobs), Some(_)) if jobs.contains(job) => vec![job.clone()],
+            (When::After(jobs), Some(_)) => {
+                Vec::from_iter(jobs.get(run.options.alias.as_ref().unwrap_or(job)).cloned())
+            }
             (When::FreshBy(_), Some(ended_ms)) if own == job => {
                 self.took_ms.push(ended_ms.saturating_sub(run.submitted_at_ms));
                 let surplus = self.took_ms.len().saturating_sub(MOST_TIMES);

@@ -72,6 +72,8 @@ fn submission(random: &mut Random) -> Submission {
         max_attempts: u32::try_from(random.below(4)).unwrap(),
         deploy_mode,
         kind: ApplicationKind::Job,
+        code: None,
+        alias: None,
     };
     // As leaders with different bounds propose it, and as it was before there was one.
     let bound = match random.below(3) {

@@ -190,7 +190,8 @@ impl State {
         }
         application.phase = phase;
         self.index.add(application);
-        if application.phase.ended().is_none() || application.options.kind != ApplicationKind::Job {
+        let is_followed = application.options.kind == ApplicationKind::Job || application.options.alias.is_some();
+        if application.phase.ended().is_none() || !is_followed {
             return Vec::new();
         }
         let causes = schedule::causes(self.schedules.get(&application.options.job_name), application);

@@ -4,6 +4,7 @@ mod page;
 
 use std::collections::BTreeMap;
 
+use lake_proto::pyspark::{MARKER_PREFIX, program_name};
 use lake_proto::{AppId, ApplicationState, ErrorClass, Fault, WorkerId, v1};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -173,9 +174,14 @@ impl ApplicationSummary {
         self.kind == ApplicationKind::Session.name()
     }
 
-    /// Whether it is a PySpark program, in either deploy mode. The name of no job.toml can have this suffix.
+    /// Whether it runs a PySpark program, in either deploy mode.
     pub fn is_program(&self) -> bool {
-        self.job_name.contains(" (PySpark")
+        self.kind == ApplicationKind::Program.name() || self.lacks_job_file()
+    }
+
+    /// Whether it is a program that was submitted as in Spark.
+    pub fn lacks_job_file(&self) -> bool {
+        program_name(&self.job_name).is_some()
     }
 
     /// Whether its commits go to a branch, and so say nothing of production's tables.
@@ -323,6 +329,7 @@ fn view_of(state: &State, application: &Application, room: &Room) -> Application
         is_paused: application.is_paused && application.phase.ended().is_none(),
         deploy_mode: application.options.deploy_mode.name().to_owned(),
         kind: match application.options.kind {
+            ApplicationKind::Job if application.runs_program() => ApplicationKind::Program.name().to_owned(),
             ApplicationKind::Job => String::new(),
             kind @ (ApplicationKind::Session | ApplicationKind::Program) => kind.name().to_owned(),
         },
@@ -346,7 +353,7 @@ fn view_of(state: &State, application: &Application, room: &Room) -> Application
     ApplicationView {
         summary,
         relaunch_reason: application.phase.relaunch_reason().cloned(),
-        steps: application.steps.values().cloned().collect(),
+        steps: application.steps.values().filter(|step| !step.table.starts_with(MARKER_PREFIX)).cloned().collect(),
     }
 }
 
@@ -360,7 +367,7 @@ fn waits_for(state: &State, application: &Application, room: &Room) -> Option<St
     }
     let wanted = application.driver_memory_bytes();
     let mib = |bytes: u64| bytes / (1024 * 1024);
-    if application.is_program() {
+    if application.runs_program() {
         // Only the leader knows which workers have one.
         return Some(format!("a worker with --python and {} MiB of free memory", mib(wanted)));
     }

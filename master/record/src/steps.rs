@@ -42,9 +42,10 @@ impl StepSources<'_> {
             if let Some(recorded) = recorded.get(step.table.as_str()) {
                 take_recorded(step, recorded);
             }
-            // Of a job that keeps running, the record has the rounds before the one that failed.
+            // The record has the rounds of a job, or the writes of a program, before the one that failed.
+            let has_earlier = |last: &v1::StepProgress| last.rounds.is_some() || last.record.is_some();
             if let Some(last) =
-                progress.get(step.table.as_str()).filter(|last| last.rounds.is_some() && last.failure.is_some())
+                progress.get(step.table.as_str()).filter(|last| has_earlier(last) && last.failure.is_some())
             {
                 (step.state, step.failure) = (StepState::named(&last.state), last.failure.clone().map(Fault::from));
             }

@@ -27,6 +27,7 @@ use crate::security::Admitted;
 /// How long a query that is attached waits for what workers have of it.
 const REPORTS_WITHIN: Duration = Duration::from_millis(RECOVERY_MS);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
+const HIDDEN: &str = "the output of the program has the reason";
 
 impl Service {
     /// Who calls, by the words of the request, when its sender may speak for that driver.
@@ -143,7 +144,7 @@ impl Drivers for Service {
         let largest = self.master.leadership().scheduler.largest_cores();
         let (app, is_on_worker, is_program, mut answer) = self.admitted(&driver, epoch, |application| {
             let is_on_worker = application.running().is_some_and(|attempt| attempt.worker.is_some());
-            (application.id.clone(), is_on_worker, application.is_program(), answer(application, total, largest))
+            (application.id.clone(), is_on_worker, application.runs_program(), answer(application, total, largest))
         })?;
         let submitter = self.submitter(&app);
         if let Some(Ok(job)) = self.master.has_joined().then(|| Pipeline::from_json(&answer.pipeline)) {
@@ -187,6 +188,8 @@ impl Drivers for Service {
                 .filter_map(|step| step.details.as_mut())
                 .for_each(|details| details.violating.clear());
             request.program.iter_mut().for_each(hide_messages);
+            let failures = request.steps.iter_mut().filter_map(|step| step.failure.as_mut());
+            failures.filter(|_| request.program.is_some()).for_each(|failure| HIDDEN.clone_into(&mut failure.message));
         }
         let (driver, epoch) = self.caller(&extensions, request.driver.as_ref())?;
         self.master.confirm().await?;
@@ -220,9 +223,8 @@ impl Drivers for Service {
 
     async fn fetch_program(&self, request: Request<v1::DriverIdentity>) -> Result<Response<v1::Program>, Status> {
         let (driver, epoch) = self.caller(request.extensions(), Some(request.get_ref()))?;
-        let (id, submitter) = self
-            .admitted(&driver, epoch, |application| (application.submission.clone(), application.submitter.clone()))?;
-        Ok(Response::new(self.stored_program(&id, submitter.as_deref())?))
+        let application = self.admitted(&driver, epoch, Application::clone)?;
+        Ok(Response::new(Box::pin(self.stored_program(&application)).await?))
     }
 
     async fn restore_program(&self, request: Request<v1::RestoreProgramRequest>) -> Result<Response<v1::Ack>, Status> {
@@ -259,7 +261,8 @@ impl Drivers for Service {
         // A driver that is to end may still record what it has committed, so only the state machine's fence counts.
         let command = Command::RecordStep { driver: driver.clone(), epoch, step: Step::from(step.clone()) };
         let events = self.master.raft.propose(command).await?;
-        if events.iter().any(|event| matches!(event, Event::StepRecorded { is_repeat: false, .. })) {
+        let is_news = events.iter().any(|event| matches!(event, Event::StepRecorded { is_repeat: false, .. }));
+        if is_news && !step.table.starts_with(lake_proto::pyspark::MARKER_PREFIX) {
             let job = |state: &State| state.application_of(&driver).map(|app| app.options.job_name.clone());
             self.master.tally.step_recorded(&self.master.raft.read(job).unwrap_or_default(), &step, now_ms());
             Box::pin(self.master.record_step(&driver, &step, request.read_tables, request.read_columns)).await;
@@ -435,7 +438,7 @@ fn hide_messages(program: &mut v1::ProgramActivity) {
     let of_streams = program.streams.iter_mut().map(|stream| &mut stream.last_error);
     for message in program.actions.iter_mut().map(|action| &mut action.failure).chain(of_streams) {
         if !message.is_empty() {
-            "the output of the program has the reason".clone_into(message);
+            HIDDEN.clone_into(message);
         }
     }
 }

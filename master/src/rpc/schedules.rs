@@ -17,7 +17,8 @@ impl Service {
         let submitter = Admitted::submitter(&request);
         let (_, extensions, request) = request.into_parts();
         let v1::PutScheduleRequest { job, cron, after, time_zone, skips_missed, fresh_by, changed } = request;
-        let job = job.ok_or_else(|| invalid("the schedule has no job".to_owned()))?;
+        let mut job = job.ok_or_else(|| invalid("the schedule has no job".to_owned()))?;
+        let program = job.program.take();
         let job = submission(job, self.master.queue)?;
         if job.options.deploy_mode != DeployMode::Cluster || job.options.kind != ApplicationKind::Job {
             return Err(invalid("only jobs in cluster mode have a schedule".to_owned()));
@@ -34,6 +35,7 @@ impl Service {
         self.master.raft.check_leader()?;
         self.check_places(&plan.job).await?;
         self.master.raft.read(|state| pools::check(state, &self.master.pools, &plan.job))?;
+        Box::pin(self.accept_program(&plan.job, program)).await?;
         self.master.raft.propose(Command::PutSchedule { plan, next_ms }).await?;
         self.master.raft.read(|state| state.schedule(&name).map(shown)).ok_or_else(|| unknown(&name))
     }

@@ -11,7 +11,7 @@ use lake_master_core::{
 };
 use lake_proto::host::now_ms;
 use lake_proto::v1::submissions_server::Submissions;
-use lake_proto::{AlertSettings, AppId, ErrorClass, Fault, SubmissionId, WorkerId, app_name, point, v1};
+use lake_proto::{AlertSettings, AppId, ErrorClass, Fault, SubmissionId, WorkerId, app_name, point, pyspark, v1};
 use lake_record::Pipeline;
 use lake_security::listener::Peer;
 use lake_telemetry::trace;
@@ -176,7 +176,7 @@ impl Submissions for Service {
             }
             return Err(fault.into());
         }
-        self.accept_program(&submission, program)?;
+        Box::pin(self.accept_program(&submission, program)).await?;
         point::reached("submit-before-propose");
         let audited = self.master.has_joined().then(|| submission.clone());
         let proposed = self.master.raft.propose(Command::Submit(submission)).await;
@@ -420,7 +420,18 @@ pub(super) fn submission(request: v1::SubmitRequest, queue: QueueBound) -> Resul
     if options.job_name.is_empty() {
         return Err(invalid(format!("submission {id} has no job name; it is the identity for exactly-once")));
     }
+    let ForMasters { alert, program, .. } = serde_json::from_str(&pipeline).unwrap_or_default();
+    let code = match program.map(|program| (program.has_files(), program.code)).filter(|_| kind == ApplicationKind::Job)
+    {
+        Some((true, None)) if deploy_mode == DeployMode::Cluster => {
+            return Err(invalid("the job names a program, whose files only 'lake submit job.toml' sends".to_owned()));
+        }
+        Some((has_files, code)) => Some(code.filter(|_| has_files).map(|code| code.digest).unwrap_or_default()),
+        None => None,
+    };
     let options = Options {
+        code,
+        alias: pyspark::program_name(&options.job_name).map(str::to_owned),
         name: if options.name.is_empty() { options.job_name.clone() } else { options.name },
         job_name: options.job_name,
         total_executor_cores: options.total_executor_cores,
@@ -432,13 +443,15 @@ pub(super) fn submission(request: v1::SubmitRequest, queue: QueueBound) -> Resul
     };
     // A submitter that tells no trace has its work in the one that this request begins.
     let traceparent = trace::accepted(&request.traceparent);
-    let alert = alert(&pipeline);
+    let alert = alert.filter(is_allowed);
     Ok(Submission { id, pipeline, options, bound: Some(queue), traceparent, submitter: None, alert })
 }
 
 /// The part of a pipeline that masters read.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct ForMasters {
+    #[serde(default)]
+    program: Option<lake_job::Program>,
     #[serde(default)]
     alert: Option<AlertSettings>,
     /// `once` or nothing for a job that ends by itself.
@@ -451,10 +464,9 @@ fn keeps_running(pipeline: &str) -> bool {
     trigger.is_some_and(|trigger| trigger != "once")
 }
 
-/// What a pipeline says of alerts. The client has checked it, and what it has not is as good as nothing.
-fn alert(pipeline: &str) -> Option<AlertSettings> {
-    let alert = serde_json::from_str::<ForMasters>(pipeline).ok()?.alert;
-    alert.filter(|alert| alert.variable.as_deref().is_none_or(AlertSettings::may_name))
+/// The client has checked what a pipeline says of alerts, and what it has not is as good as nothing.
+fn is_allowed(alert: &AlertSettings) -> bool {
+    alert.variable.as_deref().is_none_or(AlertSettings::may_name)
 }
 
 fn unknown(id: &str) -> Fault {
@@ -478,6 +490,12 @@ mod tests {
 
     #[test]
     fn of_a_pipeline_the_masters_keep_what_it_says_of_alerts() {
+        let alert = |pipeline: &str| {
+            let options = v1::SubmitOptions { job_name: "a".to_owned(), ..v1::SubmitOptions::default() };
+            let (submission_id, pipeline) = ("s-1".to_owned(), pipeline.to_owned().into());
+            let request = v1::SubmitRequest { submission_id, pipeline, options: Some(options), ..Default::default() };
+            submission(request, QueueBound::of(1)).unwrap().alert
+        };
         let of = |written: &str| alert(&format!(r#"{{"name":"a","tables":[1],"alert":{written}}}"#));
         assert_eq!(of("null"), None);
         assert_eq!(of(r#"{"on":["late"]}"#).map(|alert| alert.on.len()), Some(1));

@@ -69,6 +69,8 @@ pub const TABLE: &[(&str, Rule)] = &[
     ("/lake.v1.Pages/Get", Rule::Masters),
     ("/lake.v1.HistoryFiles/Offer", Rule::Masters),
     ("/lake.v1.HistoryFiles/Put", Rule::Masters),
+    ("/lake.v1.ProgramFiles/Put", Rule::Masters),
+    ("/lake.v1.ProgramFiles/Get", Rule::Masters),
     ("/lake.v1.RaftPeers/Hello", Rule::Masters),
     ("/lake.v1.RaftPeers/Send", Rule::Masters),
     ("/lake.v1.RaftPeers/InstallSnapshot", Rule::Masters),

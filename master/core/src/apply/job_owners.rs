@@ -38,17 +38,18 @@ pub(super) fn transfer(state: &mut State, job: String, owner: String) -> Followe
 /// Refuses a run under the name of another owner's job: it would join that job's queue and history.
 pub(super) fn check(state: &State, submission: &Submission) -> Result<(), Event> {
     let job = &submission.options.job_name;
-    let known = state.security.job_owners.get(job).filter(|_| submission.options.kind == ApplicationKind::Job);
-    let Owner { name, is_administrator } = state.security.owner(submission.submitter.as_deref());
-    match known {
-        Some(owner) if *owner != name && !is_administrator => {
-            let message = format!(
-                "job '{job}' belongs to {owner}: give yours another name, or ask an administrator for 'token transfer-job'"
-            );
-            Err(rejected(ErrorClass::Denied, "not-owner", message))
-        }
-        _ => Ok(()),
-    }
+    let owner = other_owner(state, job, submission.submitter.as_deref());
+    let Some(owner) = owner.filter(|_| submission.options.kind == ApplicationKind::Job) else { return Ok(()) };
+    let message = format!(
+        "job '{job}' belongs to {owner}: give yours another name, or ask an administrator for 'token transfer-job'"
+    );
+    Err(rejected(ErrorClass::Denied, "not-owner", message))
+}
+
+/// The owner of a job, unless the token may use its name.
+pub(super) fn other_owner<'a>(state: &'a State, job: &str, submitter: Option<&str>) -> Option<&'a String> {
+    let Owner { name, is_administrator } = state.security.owner(submitter);
+    state.security.job_owners.get(job).filter(|owner| **owner != name && !is_administrator)
 }
 
 /// The first token with a name that submits a job makes it its own.

@@ -14,7 +14,7 @@ use crate::state::State;
 
 /// Same id and same content: the answer of the first time. Same id and other content: refused. A run in its client's
 /// process cannot wait, so it is refused while another run of the job is under way; any is while the queue is full.
-pub(super) fn submit(state: &mut State, stamp: Stamp, submission: Submission) -> Followed {
+pub(super) fn submit(state: &mut State, stamp: Stamp, mut submission: Submission) -> Followed {
     let digest = digest::of_submission(&submission);
     if let Some(known) = state.by_submission.get(&submission.id).and_then(|app| state.applications.get(app)) {
         return answer_again(known, &submission, &digest);
@@ -31,6 +31,9 @@ pub(super) fn submit(state: &mut State, stamp: Stamp, submission: Submission) ->
         return Err(rejected(ErrorClass::Conflict, "job-under-way", message));
     }
     job_owners::check(state, &submission)?;
+    // A program does not stand for the job of another owner.
+    let submitter = submission.submitter.as_deref();
+    submission.options.alias.take_if(|alias| job_owners::other_owner(state, alias, submitter).is_some());
     admission::check(state, &submission).map_err(Event::Rejected)?;
     let number = state.accepted.saturating_add(1);
     let (app, driver) =

@@ -77,6 +77,8 @@ fn submission(number: u32) -> Submission {
         max_attempts: 2,
         deploy_mode: DeployMode::Cluster,
         kind: ApplicationKind::Job,
+        code: None,
+        alias: None,
     };
     Submission {
         id: format!("submission-{number}").parse().unwrap(),

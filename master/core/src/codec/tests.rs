@@ -71,6 +71,8 @@ fn commands() -> [Command; 37] {
         max_attempts: 3,
         deploy_mode: DeployMode::Cluster,
         kind: ApplicationKind::Job,
+        code: None,
+        alias: None,
     };
     let step = Step {
         table: "a.b".to_owned(),

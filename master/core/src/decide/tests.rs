@@ -53,6 +53,8 @@ impl Leader {
             max_attempts: 3,
             deploy_mode,
             kind: ApplicationKind::Job,
+            code: None,
+            alias: None,
         };
         let id = format!("s-{}", self.index).parse().unwrap();
         Submission {

@@ -31,6 +31,8 @@ fn plan(job_name: &str, when: When, time_zone: &str) -> Plan {
         max_attempts: 0,
         deploy_mode: DeployMode::Cluster,
         kind: ApplicationKind::Job,
+        code: None,
+        alias: None,
     };
     let job = Submission {
         id: "s".parse().unwrap(),

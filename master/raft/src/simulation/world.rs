@@ -424,6 +424,8 @@ fn submission(name: &str, number: u64) -> Command {
         max_attempts: 3,
         deploy_mode: DeployMode::Cluster,
         kind: lake_master_core::ApplicationKind::Job,
+        code: None,
+        alias: None,
     };
     Command::Submit(Submission {
         id: name.parse().unwrap(),

@@ -67,6 +67,8 @@ fn application(number: u64, phase: Phase) -> Application {
             max_attempts: 4,
             deploy_mode: DeployMode::Cluster,
             kind: ApplicationKind::Job,
+            code: None,
+            alias: None,
         },
         pipeline: (!is_over).then(|| r#"{"name":"customers","tables":["ü"]}"#.to_owned()),
         run_number: FIRST_RUN + number,
