@@ -5,9 +5,9 @@ use clap::CommandFactory as _;
 use crate::options::Options;
 use crate::spark;
 
-/// The place of the submitted file among the arguments, if it is a Python program. The first argument is the command's name.
+/// The place of the submitted file among the arguments, if it is a Python program or a notebook. The first argument is the command's name.
 pub(crate) fn find_program(arguments: &[String]) -> Option<usize> {
-    let is_python = |word: &str| word.ends_with(".py");
+    let is_python = lake_job::Program::is_runnable;
     if !arguments.iter().any(|word| is_python(word)) {
         return None;
     }

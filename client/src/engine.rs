@@ -55,20 +55,20 @@ mod open {
     use std::path::Path;
 
     pub(crate) use lake_engine_driver::Stop;
-    use lake_engine_driver::{self as driver, DriverArgs, Python, Resources, Upgraded};
+    use lake_engine_driver::{self as driver, DriverArgs, LocalProgram, Python, Resources, Upgraded};
     use lake_engine_tables::maintain::Warehouse;
     use lake_engine_tables::maintain::branches::{self, EarlierRun};
     use lake_job::{BranchName, Endpoint, Pipeline, Test};
     use lake_proto::channel::Way;
     use lake_proto::host::memory_bytes;
-    use lake_proto::v1::{StepProgress, StepRecord, SubmitResponse};
+    use lake_proto::v1::{Setting, StepProgress, StepRecord, SubmitResponse};
     use lake_proto::{DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, Fault};
     use lake_security::{bundle, source};
     use serde::Serialize;
     use tokio::sync::watch;
 
     use super::{Plan, Shown, Tested, Upgrade, Verified};
-    use crate::options::Options;
+    use crate::options::{DeployMode, Options, Output};
 
     const LOCAL_MEMORY_WHEN_UNKNOWN: u64 = 2 << 30;
 
@@ -83,8 +83,24 @@ mod open {
     ) -> Result<Vec<StepRecord>, Fault> {
         let threads = || std::thread::available_parallelism().map_or(1, usize::from);
         let cores = options.total_executor_cores.and_then(|cores| usize::try_from(cores).ok()).unwrap_or_else(threads);
-        let options = Resources { cores, memory_bytes: memory_of(options), spill_directory: directory.to_owned() };
-        driver::run_local(pipeline, options, progress, stop).await
+        let resources = Resources { cores, memory_bytes: memory_of(options), spill_directory: directory.to_owned() };
+        if pipeline.program.is_some() {
+            return Box::pin(driver::run_program_locally(pipeline, &local_program(options), resources, progress, stop))
+                .await;
+        }
+        driver::run_local(pipeline, resources, progress, stop).await
+    }
+
+    fn local_program(options: &Options) -> LocalProgram {
+        let mut content = options.program.clone().unwrap_or_default();
+        if options.program.is_none() && options.deploy_mode == DeployMode::Local {
+            let cores = options.total_executor_cores.map(|cores| ("spark.master", format!("local[{cores}]")));
+            let memory = options.driver_memory.map(|bytes| ("spark.lake.memory", bytes.to_string()));
+            content
+                .settings
+                .extend(cores.into_iter().chain(memory).map(|(key, value)| Setting { key: key.to_owned(), value }));
+        }
+        LocalProgram { content, prints_to_stderr: options.output == Output::Json }
     }
 
     /// Acts as the driver of a submission made with deploy mode `client`. `lease_ended` is called on another thread when
@@ -112,6 +128,7 @@ mod open {
             certified: bundle::to_workers,
             guard: None,
             python: Python::Own,
+            program: local_program(options),
             stop: Stop::default(),
         };
         driver::run_attached(arguments, lease_ended).await

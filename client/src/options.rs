@@ -31,7 +31,8 @@ pub(crate) const DEFAULT_WAREHOUSE: &str = "LAKE_DEFAULT_WAREHOUSE";
         .required(true)
 ))]
 pub struct Options {
-    /// The job to run, or a PySpark program: `job.py`, with the options of spark-submit before it and its own behind it.
+    /// The job to run, or a PySpark program: `job.py`, with the options of spark-submit before it and its own behind it. So are
+    /// notebooks: `.ipynb` and `.sql`.
     #[arg(value_name = "job.toml")]
     pub job: Option<PathBuf>,
 
@@ -39,9 +40,13 @@ pub struct Options {
     #[arg(skip)]
     pub text: Option<String>,
 
-    /// What is submitted in its place, for a PySpark program in cluster mode.
+    /// What is submitted in its place, for a PySpark program.
     #[arg(skip)]
     pub program: Option<lake_proto::v1::Program>,
+
+    /// The job of that program, when its tables are published together.
+    #[arg(skip)]
+    pub program_job: Option<Box<lake_job::Pipeline>>,
 
     /// Whether the program was called as `spark-submit`.
     #[arg(skip)]
@@ -171,6 +176,11 @@ pub struct Options {
     /// When the steps run, in place of `trigger` in job.toml: `once`, again and again (`5s`), or `continuous`.
     #[arg(long, value_name = "WHEN", env = "LAKE_TRIGGER")]
     pub trigger: Option<String>,
+
+    /// When readers see what a run writes, in place of `publish` in job.toml: `each` write at once, or all `together` at its
+    /// end. Also for a PySpark program.
+    #[arg(long, value_name = "WHEN", requires = "job")]
+    pub publish: Option<String>,
 
     /// Run only this table, on the rows in its quarantine: what passes the checks moves into the table.
     #[arg(long, value_name = "TABLE", env = "LAKE_REPLAY", conflicts_with = "upgrade")]

@@ -2,13 +2,15 @@
 //! code, signals and output are the program's own. Edge: reads the environment.
 //!
 //! `arguments` reads the command line, `properties` Spark's files of settings, and `package` puts `lake_spark` on the disk.
-//! `check` reads a project without running it. `cluster` packs a program that is to run on a worker.
+//! `check` reads a project without running it. `cluster` packs a program that is to run on a worker, and `together` gives one a
+//! driver that publishes its tables.
 
 mod arguments;
 pub(crate) mod check;
 mod cluster;
 mod package;
 mod properties;
+mod together;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -19,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use lake_job::BranchName;
-use lake_proto::pyspark::{FILE_LISTS, SETTINGS_VARIABLE};
+use lake_proto::pyspark::{FILE_LISTS, PUBLISH_SETTING, SETTINGS_VARIABLE};
 use lake_proto::{ErrorClass, Fault};
 use rustix::process::{Signal, set_parent_process_death_signal};
 
@@ -52,8 +54,8 @@ const BUILT_IN: [&str; 15] = [
     "postgresql",
 ];
 
-/// Replaces this process by Python with the program that is the argument number `at`. In cluster mode it returns what is to be
-/// submitted.
+/// Replaces this process by Python with the program that is the argument number `at`. For a program that needs a driver it returns
+/// what is to be submitted.
 ///
 /// # Errors
 /// `invalid-job` (code `usage`) for options that do not go with a program; `not-found` (code `program-start`) when a file or Python
@@ -80,8 +82,14 @@ pub(crate) fn launch(arguments: &[OsString], at: usize, package: Package) -> Res
     if !settings.contains_key(BranchName::SPARK_SETTING) && !words.iter().any(|word| word == "--") {
         check_misplaced_branch(&submission.program, arguments)?;
     }
-    if mode == DeployMode::Cluster {
-        return cluster::options(words.first().map_or("", String::as_str), &submission, settings, arguments);
+    let command = words.first().map_or("", String::as_str);
+    match settings.get(PUBLISH_SETTING).map(String::as_str) {
+        None | Some("each") if mode == DeployMode::Cluster => {
+            return cluster::options(command, &submission, settings, arguments);
+        }
+        None | Some("each") => {}
+        Some("together") => return together::options(command, &submission, settings, arguments, mode),
+        Some(other) => return Err(usage(format!("--publish {other} is not known: expected each or together"))),
     }
     if variable("LAKE_DRY_RUN").is_some_and(|value| !FALSE_WORDS.contains(&value.to_lowercase().as_str())) {
         return Err(usage(

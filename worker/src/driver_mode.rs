@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Parser;
-use lake_engine_driver::{DriverArgs, Python, Stop, run_attached};
+use lake_engine_driver::{DriverArgs, LocalProgram, Python, Stop, run_attached};
 use lake_engine_session::session;
 use lake_engine_stores::Guard;
 use lake_proto::host::allow_huge_pages;
@@ -153,6 +153,7 @@ pub async fn run(command: Command) -> Result<(), Fault> {
         certified: bundle::to_workers,
         guard: Some(guard),
         python: command.python.map_or(Python::Refused, Python::Named),
+        program: LocalProgram::default(),
         stop: stop.clone(),
     };
     let mut driver = Box::pin(run_attached(arguments, lease_ended));

@@ -11,7 +11,7 @@ use std::pin::Pin;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use lake_job::{Export, ExportMode, ExportTarget, Missing, Pipeline, Table, WriteMode};
+use lake_job::{Export, ExportMode, ExportTarget, Missing, Pipeline, Publish, Table, WriteMode};
 use lake_proto::quantity::duration;
 use lake_proto::visible::lines;
 use lake_proto::{ApplicationState, ErrorClass, Fault};
@@ -159,6 +159,9 @@ impl<'a> Backfill<'a> {
                 first.trigger
             ))
             .into());
+        }
+        if let Some(problem) = program_problem(first, self.options.deploy_mode) {
+            return Err(refused(problem.to_owned()).into());
         }
         super::destinations::announce(self.options, first);
         let other = pipelines.get(1);
@@ -308,6 +311,19 @@ async fn together(mut lanes: Vec<Lane<'_>>) {
     all.await;
 }
 
+/// Why the program of a job cannot run value by value.
+fn program_problem(pipeline: &Pipeline, mode: DeployMode) -> Option<&'static str> {
+    let program = pipeline.program.as_ref()?;
+    if mode == DeployMode::Local {
+        return Some(
+            "only masters know which values a program has done: start some with 'lake up', and use cluster mode",
+        );
+    }
+    let message = "a value that fails would be written in part, and then once more: set publish = \"together\", or \
+                   repeatable = true for a program that replaces its rows";
+    (pipeline.publish == Publish::Each && !program.is_repeatable).then_some(message)
+}
+
 /// Why the table cannot be filled value by value; `other` is the same table with another value.
 fn problem(table: &Table, other: Option<&Table>, parameter: &str) -> Option<String> {
     if !table.streams.reads.is_empty() {
@@ -357,6 +373,10 @@ fn identity(pipeline: &Pipeline, backfill: Option<Uuid>) -> Result<u128, Fault> 
     let mut job = serde_json::to_value(pipeline)
         .map_err(|error| Fault::new(ErrorClass::Internal, "json", format!("the job has no JSON form: {error}")))?;
     drop_places(&mut job);
+    // A program may append, so a correction of it must not run again the values that are done.
+    if pipeline.program.is_some() {
+        job = serde_json::json!([pipeline.name, pipeline.warehouse_root, pipeline.params]);
+    }
     let text = format!("{} {job}", backfill.unwrap_or_default());
     // FNV-1a.
     let (basis, prime) = (0x6c62_272e_07bb_0142_62b8_2175_6295_c58d_u128, 0x0100_0000_0000_0000_0000_013b_u128);

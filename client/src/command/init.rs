@@ -3,7 +3,7 @@
 //!
 //! Rooms: `gather` (from the user's files to sources), `look` (the engine's view of files), `groups` (which files are one
 //! table), `looked` (what was seen), `dates` (how dates are written), `choose` (what a job makes of it), `names` and `text`
-//! (job.toml as text), `place` (paths as job.toml has them). A file that is there is never written over.
+//! (job.toml as text), `place` (paths as job.toml has them), `program` (the job of a PySpark program). A file that is there is never written over.
 
 mod choose;
 mod dates;
@@ -13,6 +13,7 @@ mod look;
 mod looked;
 mod names;
 mod place;
+mod program;
 mod text;
 
 use std::fs::{self, File};
@@ -46,7 +47,8 @@ pub struct InitOptions {
     #[arg(value_name = "DIR", default_value = ".")]
     pub directory: PathBuf,
 
-    /// Your files: names, folders, or patterns in quotes. CSV, JSON, Parquet, Avro and Excel.
+    /// Your files: names, folders, or patterns in quotes. CSV, JSON, Parquet, Avro and Excel. Or one PySpark program or
+    /// notebook, for a job that runs it.
     #[arg(long, value_name = "PATH", num_args = 1..)]
     pub from: Vec<String>,
 }
@@ -55,6 +57,7 @@ const EXAMPLES: &str = "\
 Examples:
   lake init --from 'data/*.csv'
   lake init sales --from exports/ prices.parquet
+  lake init --from main.py
   lake init example";
 
 /// Writes the job and returns the exit code. `submit` is the command that submits one, as the user can type it.
@@ -70,6 +73,13 @@ async fn write_job(options: &InitOptions, submit: &str) -> Result<(), Fault> {
     let place = Place::new(&here, &options.directory)?;
     let job = options.directory.join("job.toml");
     refuse_existing(&job)?;
+    if let [main] = options.from.as_slice()
+        && lake_job::Program::is_runnable(main)
+    {
+        write_new(&job, &program::job(&options.directory, Path::new(main), &place.job_name())?)?;
+        say(format_args!("wrote {}: check its args and files; next, to run it:", job.display()));
+        return print(&format!("{submit} --deploy-mode local {}", in_shell(&job.display().to_string())));
+    }
     let mut from = options.from.clone();
     if from.is_empty() {
         let example = options.directory.join(EXAMPLE_PATH);

@@ -20,7 +20,16 @@ pub(super) fn pipeline(options: &Options) -> Result<Pipeline, Failed> {
 
 /// The same as it is on another day.
 pub(super) fn pipeline_on(options: &Options, today: NaiveDate) -> Result<Pipeline, Failed> {
-    read(options, &LoadOptions { today, ..load_options(options)? })
+    let mut pipeline = read(options, &LoadOptions { today, ..load_options(options)? })?;
+    if let Some(program) = &mut pipeline.program {
+        if options.text.is_some() && program.has_files() {
+            let message = "this job is in no file, and has no others beside it: name a program that the workers have, as in \
+                           main = \"local:///opt/jobs/main.py\"";
+            return Err(lake_proto::pyspark::invalid_files(message.to_owned()).into());
+        }
+        program.code = Some(super::code::describe(program)?);
+    }
+    Ok(pipeline)
 }
 
 /// All steps of `options.job`, only to find its tables: parameters without a value get any.
@@ -64,6 +73,9 @@ pub(super) fn written(options: &Options, pipeline: &Pipeline) -> Option<Written>
     };
     let mut again = lake_job_file::parse(&file, &text, &load, &keep).ok()?;
     again.parent_run.clone_from(&pipeline.parent_run);
+    if let (Some(program), Some(submitted)) = (&mut again.program, &pipeline.program) {
+        program.code.clone_from(&submitted.code);
+    }
     // A file may have changed since it was read first.
     if again != *pipeline {
         return None;
@@ -112,7 +124,7 @@ pub(super) fn of_tables(job: &Path, params: &[(String, String)]) -> Result<Pipel
 }
 
 /// What the paths of a command line are relative to.
-pub(super) fn working_directory() -> Result<PathBuf, Fault> {
+pub(crate) fn working_directory() -> Result<PathBuf, Fault> {
     std::env::current_dir().map_err(|error| {
         Fault::new(ErrorClass::NotFound, "working-directory", format!("there is no working directory: {error}"))
     })
@@ -127,10 +139,11 @@ pub(crate) fn absolute(place: &str) -> Result<String, Fault> {
 
 fn load_options(options: &Options) -> Result<LoadOptions, Fault> {
     let trigger = options.trigger.iter().map(|when| ("job.trigger".to_owned(), when.clone()));
+    let publish = options.publish.iter().map(|when| ("job.publish".to_owned(), when.clone()));
     Ok(LoadOptions {
         params: options.params.clone(),
         samples_params: false,
-        overrides: options.overrides.iter().cloned().chain(trigger).collect(),
+        overrides: options.overrides.iter().cloned().chain(trigger).chain(publish).collect(),
         default_warehouse: options.default_warehouse.clone().filter(|place| !place.is_empty()),
         only: options.only.clone(),
         from: options.from.clone(),

@@ -4,6 +4,7 @@
 mod backfill;
 #[cfg(feature = "local")]
 mod branch;
+mod code;
 #[cfg(feature = "local")]
 mod common_options;
 #[cfg(feature = "local")]
@@ -45,7 +46,7 @@ pub(crate) use init::run as init;
 pub use init::{InitOptions, in_shell};
 use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_security::source;
-pub(crate) use load::absolute;
+pub(crate) use load::{absolute, working_directory};
 pub use login::LoginOptions;
 pub(crate) use login::run as login;
 #[cfg(feature = "local")]

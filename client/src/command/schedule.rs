@@ -92,10 +92,11 @@ pub(super) async fn put(options: &Options) -> Result<ScheduleStatus, Failed> {
 fn tables_of_others(pipeline: &Pipeline) -> Result<Vec<String>, Fault> {
     let reads = pipeline.steps().flat_map(|step| &step.reads);
     let others = reads.filter_map(|read| if let Read::External(name) = read { Some(name.to_string()) } else { None });
-    let others: BTreeSet<String> = others.collect();
+    let of_program = pipeline.program.iter().flat_map(|program| &program.reads).map(ToString::to_string);
+    let others: BTreeSet<String> = others.chain(of_program).collect();
     if others.is_empty() {
         let message = "the job reads no table that another job fills, so no change starts it: write cron, fresh_by or \
-                       after under [schedule]";
+                       after under [schedule], or list the tables of a program in program.reads";
         return Err(Fault::new(ErrorClass::InvalidJob, "no-schedule", message));
     }
     Ok(others.into_iter().collect())
@@ -119,8 +120,7 @@ fn with_marks(options: &Options) -> Result<String, Failed> {
 fn json(options: &Options, day: NaiveDate) -> Result<String, Failed> {
     // No run of another scheduler has started these.
     let pipeline = Pipeline { parent_run: None, ..load::pipeline_on(options, day)? };
-    let json = serde_json::to_string(&pipeline);
-    json.map_err(|error| Fault::new(ErrorClass::Internal, "json", format!("the job has no JSON form: {error}")).into())
+    Ok(String::from_utf8_lossy(&pipeline.to_json()?).into_owned())
 }
 
 #[cfg(test)]

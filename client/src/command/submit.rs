@@ -17,7 +17,9 @@ use std::collections::BTreeMap;
 use lake_job::{Language, Pipeline, TableInput};
 use lake_proto::v1::{ApplicationStatus, StepProgress, SubmitOptions, SubmitRequest, SubmitResponse};
 use lake_proto::written::attached;
-use lake_proto::{ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, ErrorCode, Fault, StepState, app_name};
+use lake_proto::{
+    ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, ErrorCode, Fault, StepState, app_name, pyspark,
+};
 use lake_telemetry::trace;
 use tracing::field::Empty;
 use tracing::{Instrument, Span};
@@ -197,6 +199,10 @@ impl Run<'_> {
         }
         self.order = Order::of(&pipeline);
         self.outcome.name = Some(options.name.clone().unwrap_or_else(|| pipeline.name_at_masters()));
+        if pipeline.program.is_some() && (options.upgrade || options.verify || options.repair) {
+            let message = "--upgrade, --verify and --repair are for steps, and this job names a program";
+            return Err(Fault::new(ErrorClass::InvalidJob, "usage", message).into());
+        }
         if options.upgrade {
             return self.upgrade(pipeline).await;
         }
@@ -361,7 +367,10 @@ pub(super) fn request(options: &Options, pipeline: &Pipeline, submission_id: Str
     let supervise = !options.no_supervise;
     let submit_options = SubmitOptions {
         name: options.name.clone().unwrap_or_else(|| pipeline.name_at_masters()),
-        job_name: pipeline.name_at_masters(),
+        job_name: match options.program {
+            Some(_) => pyspark::job_name(&pipeline.name, 1),
+            None => pipeline.name_at_masters(),
+        },
         total_executor_cores: options.total_executor_cores.unwrap_or(0),
         driver_memory_bytes: options.driver_memory.unwrap_or(DEFAULT_DRIVER_MEMORY_BYTES),
         supervise,
@@ -369,8 +378,9 @@ pub(super) fn request(options: &Options, pipeline: &Pipeline, submission_id: Str
         deploy_mode: options.deploy_mode.name().to_owned(),
         kind: String::new(),
     };
-    let options = Some(submit_options);
-    Ok(SubmitRequest { submission_id, pipeline: json.into(), options, program: None, traceparent: trace::current() })
+    let program = pipeline.program.as_deref().filter(|_| options.deploy_mode == DeployMode::Cluster);
+    let (program, options) = (program.map(super::code::pack).transpose()?, Some(submit_options));
+    Ok(SubmitRequest { submission_id, pipeline: json.into(), options, program, traceparent: trace::current() })
 }
 
 /// The rows are data, how many they are is not.
@@ -403,7 +413,9 @@ fn report(view: &mut dyn View, reports: &mut Reports, steps: &[StepProgress]) {
 }
 
 fn view_of(options: &Options, order: &Order) -> Box<dyn View> {
-    view::open(options.verbose, Terminal::of_this_process(), order.clone())
+    // A program on this host prints between the lines.
+    let is_shared = options.deploy_mode != DeployMode::Cluster && order.tables().is_empty();
+    view::open(options.verbose, if is_shared { Terminal::Appended } else { Terminal::of_this_process() }, order.clone())
 }
 
 pub(super) fn interrupted(signal: &str) -> Fault {

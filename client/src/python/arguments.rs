@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use lake_job::BranchName;
+use lake_proto::pyspark::PUBLISH_SETTING;
 use lake_proto::{ErrorClass, Fault, LOG_FILTER};
 
 use crate::command_line::takes_value;
@@ -12,7 +13,7 @@ pub(super) const DEPLOY_MODE: &str = "spark.submit.deployMode";
 pub(super) const SUPERVISE: &str = "spark.driver.supervise";
 
 /// Options that stand for a setting.
-const SETTINGS: [(&str, &str); 22] = [
+const SETTINGS: [(&str, &str); 23] = [
     ("--archives", "spark.archives"),
     ("--branch", BranchName::SPARK_SETTING),
     ("--deploy-mode", DEPLOY_MODE),
@@ -31,6 +32,7 @@ const SETTINGS: [(&str, &str); 22] = [
     ("--name", "spark.app.name"),
     ("--num-executors", "spark.executor.instances"),
     ("--packages", "spark.jars.packages"),
+    ("--publish", PUBLISH_SETTING),
     ("--py-files", "spark.submit.pyFiles"),
     ("--queue", "spark.yarn.queue"),
     ("--repositories", "spark.jars.repositories"),
@@ -102,11 +104,11 @@ impl Submission {
             }
             "--no-wait" => self.cluster_options.push(name.to_owned()),
             "--output" | "--connect-timeout" => self.cluster_options.extend([name, value].map(str::to_owned)),
-            "--schedule" => {
-                return Err(usage(
-                    "the masters schedule only a job.toml: start a Python program from cron or Airflow, as \
-                     `lake help schedule` shows",
-                ));
+            "--schedule" | "--backfill" | "--param" | "--submission-id" | "--reproduce" => {
+                return Err(usage(format!(
+                    "{name} needs a job.toml that names the program: 'lake init --from {}' writes one",
+                    self.program
+                )));
             }
             // Spark gives them no meaning for Python either.
             "--" | "--class" => {}
@@ -165,7 +167,7 @@ mod tests {
     #[test]
     fn a_schedule_for_a_program_is_refused_with_what_to_use_instead() {
         let fault = Submission::parse(&words("lake-submit --schedule job.py")).err().unwrap();
-        assert!(fault.message.contains("cron or Airflow"), "{fault}");
+        assert!(fault.message.contains("lake init --from job.py"), "{fault}");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use lake_proto::v1::{Program, ProgramFile, Setting};
 use super::arguments::{MASTER, SUPERVISE, Submission, local_path, usage};
 use super::{Settings, missing};
 use crate::command::{absolute, say};
-use crate::options::{Options, default_warehouse};
+use crate::options::{DeployMode, Options, default_warehouse};
 use crate::spark;
 
 /// Settings that are options of a submission.
@@ -24,7 +24,7 @@ const OPTIONS: [(&str, &str); 4] = [
 ];
 const MEMORY: &str = "spark.driver.memory";
 /// `lake_spark` prefers it to the variable of the worker.
-const DEFAULT_WAREHOUSE_SETTING: &str = "spark.lake.defaultWarehouse";
+pub(super) const DEFAULT_WAREHOUSE_SETTING: &str = "spark.lake.defaultWarehouse";
 
 /// What `lake-submit`, which was called `command`, is to submit. Ends the process for a value that its options do not take.
 ///
@@ -36,22 +36,7 @@ pub(super) fn options(
     mut settings: Settings,
     arguments: &[OsString],
 ) -> Result<Options, Fault> {
-    let mut words = ["lake-submit", "job.py", "--deploy-mode=cluster"].map(str::to_owned).to_vec();
-    words.extend_from_slice(&submission.cluster_options);
-    // Spark reads a bare number as MiB.
-    if let Some(size) = settings.get_mut(MEMORY).filter(|size| size.parse::<u64>().is_ok()) {
-        size.push('m');
-    }
-    for (key, option) in OPTIONS {
-        words.extend(settings.get(key).map(|value| format!("{option}={value}")));
-    }
-    for (variable, option) in [("LAKE_TOKEN_FILE", "--token-file"), ("LAKE_LOG", "--log-level")] {
-        words.extend(submission.environment.get(variable).map(|value| format!("{option}={value}")));
-    }
-    let mut options = Options::parse_from(words);
-    if options.dry_run || options.submission_id.is_some() || submission.environment.contains_key("SPARK_REMOTE") {
-        return Err(usage("LAKE_DRY_RUN, LAKE_SUBMISSION_ID and --remote do not go with a program in cluster mode"));
-    }
+    let mut options = parse_options(submission, &mut settings, DeployMode::Cluster)?;
     let is_on = |key: &str| settings.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"));
     options.supervise = is_on(SUPERVISE);
     options.no_wait |= spark::is_spark(command) && !is_on(spark::WAIT);
@@ -64,7 +49,44 @@ pub(super) fn options(
         settings.entry(DEFAULT_WAREHOUSE_SETTING.to_owned()).or_insert(absolute(&root)?);
     }
     options.program = Some(pack(&submission.program, settings, arguments)?);
+    say("note: relative paths are in a temporary folder of the worker");
     Ok(options)
+}
+
+/// Those of the settings that are options of a submission.
+pub(super) fn parse_options(
+    submission: &Submission,
+    settings: &mut Settings,
+    mode: DeployMode,
+) -> Result<Options, Fault> {
+    let mut words = ["lake-submit", "job.py", "--deploy-mode", mode.name()].map(str::to_owned).to_vec();
+    words.extend_from_slice(&submission.cluster_options);
+    // Spark reads a bare number as MiB.
+    if let Some(size) = settings.get_mut(MEMORY).filter(|size| size.parse::<u64>().is_ok()) {
+        size.push('m');
+    }
+    for (key, option) in OPTIONS {
+        words.extend(settings.get(key).map(|value| format!("{option}={value}")));
+    }
+    for (variable, option) in [("LAKE_TOKEN_FILE", "--token-file"), ("LAKE_LOG", "--log-level")] {
+        words.extend(submission.environment.get(variable).map(|value| format!("{option}={value}")));
+    }
+    let options = Options::parse_from(words);
+    if options.dry_run || options.submission_id.is_some() || submission.environment.contains_key("SPARK_REMOTE") {
+        return Err(usage(
+            "LAKE_DRY_RUN, LAKE_SUBMISSION_ID and --remote do not go with a program in cluster mode, or with --publish",
+        ));
+    }
+    Ok(options)
+}
+
+/// The arguments and settings of a program, without its files.
+pub(super) fn without_files(settings: Settings, arguments: &[OsString]) -> Program {
+    Program {
+        arguments: arguments.iter().map(|argument| argument.as_encoded_bytes().to_vec().into()).collect(),
+        settings: settings.into_iter().map(|(key, value)| Setting { key, value }).collect(),
+        ..Program::default()
+    }
 }
 
 fn pack(path: &str, mut settings: Settings, arguments: &[OsString]) -> Result<Program, Fault> {
@@ -87,8 +109,7 @@ fn pack(path: &str, mut settings: Settings, arguments: &[OsString]) -> Result<Pr
             .into_iter()
             .map(|(name, content)| ProgramFile { name, content: content.into() })
             .collect(),
-        arguments: arguments.iter().map(|argument| argument.as_encoded_bytes().to_vec().into()).collect(),
-        settings: settings.into_iter().map(|(key, value)| Setting { key, value }).collect(),
+        ..without_files(settings, arguments)
     };
     program.check()?;
     Ok(program)

@@ -239,6 +239,7 @@ mod tests {
         let origin = Origin { file: "job.toml".to_owned(), line: 1 };
         let mut record = example::record();
         record.pipeline = Some(Pipeline {
+            program: None,
             name: "orders".to_owned(),
             version: 1,
             time_zone: None,

@@ -130,6 +130,8 @@ fn session(application: &Application<'_>) -> Page {
     }
     if !record.steps.is_empty() {
         body.push(steps::steps(application));
+        let has_checks = record.steps.iter().any(|step| !step.expectations.is_empty());
+        body.extend(has_checks.then(|| quality::expectations(application)));
         body.extend((!summary.is_program()).then(|| quality::reads(application)));
     }
     body.push(course::queries(application));
@@ -137,6 +139,9 @@ fn session(application: &Application<'_>) -> Page {
         body.push(attempts::attempts(application));
     }
     body.push(application.facts());
+    if summary.is_program() && !summary.lacks_job_file() {
+        body.push(job::job(record, application.kill_token));
+    }
     page(record, body)
 }
 
@@ -197,7 +202,7 @@ impl Application<'_> {
     fn title(&self) -> Html {
         let summary = &self.record.summary;
         let name = element("h1", &[], &[text(shown_name(summary)), text(" "), state(summary)]);
-        let is_job = !summary.is_session() && !summary.is_program();
+        let is_job = !summary.is_session() && !summary.lacks_job_file();
         let again = if is_job { again::form(self.record, self.kill_token) } else { Html::default() };
         let actions = element("div", &[("class", "actions")], &[self.pause_form(), self.kill_form(), again]);
         element("div", &[("class", "title")], &[name, actions])

@@ -5,6 +5,7 @@ mod http;
 mod iceberg;
 mod kafka;
 mod model;
+mod program;
 mod table;
 
 use std::collections::BTreeMap;
@@ -86,6 +87,9 @@ pub(crate) fn render(pipeline: &Pipeline) -> String {
     }
     for (name, profile) in &pipeline.connections {
         connection(&mut text, name, profile);
+    }
+    if let Some(found) = &pipeline.program {
+        program::render(&mut text, found);
     }
     for source in &pipeline.sources {
         write_source(&mut text, source);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use lake_proto::Fault;
 use lake_proto::host::now_ms;
@@ -28,6 +28,10 @@ pub struct ProgramActivity(Arc<Mutex<State>>);
 struct State {
     actions: Vec<ProgramAction>,
     calls_left_out: u64,
+    /// By the index of an action, the URL that its call is writing, and when that began.
+    writing: BTreeMap<usize, (String, Instant)>,
+    /// By URL, why the last write there has failed.
+    failed_writes: BTreeMap<String, Fault>,
     /// By the id of the query, which outlasts a restart from its checkpoint.
     streams: BTreeMap<String, StreamProgress>,
 }
@@ -62,6 +66,7 @@ impl ProgramActivity {
                     Err(fault) => cut(&fault.message),
                 };
             });
+            call.action.end_write(outcome.as_ref().err());
         }
         outcome
     }
@@ -104,6 +109,11 @@ impl ProgramActivity {
     pub fn stop_stream(&self, id: &str, failure: Option<&Fault>) {
         failure.into_iter().for_each(|fault| self.record_stream_error(id, fault));
         self.update_stream(id, |stream| stream.is_stopped = true);
+    }
+
+    /// The URLs whose last writes have failed. The messages are those of their actions, which may quote rows.
+    pub fn failed_writes(&self) -> BTreeMap<String, Fault> {
+        self.0.lock().failed_writes.clone()
     }
 
     /// All of it, with the URLs that the program has read.
@@ -151,6 +161,29 @@ impl Action {
     pub fn set_local_reason(&self, reason: &str) {
         // The line was left out because it may have a secret, and the reason may quote it.
         self.update(|action| action.local_reason = cut(if action.code.is_empty() { "see its log" } else { reason }));
+    }
+
+    /// Notes that its call writes to this URL.
+    pub fn begin_write(&self, url: &str) {
+        let mut state = self.activity.0.lock();
+        if state.writing.get(&self.index).is_none_or(|(known, _)| known != url) {
+            state.writing.insert(self.index, (url.to_owned(), Instant::now()));
+        }
+    }
+
+    /// How long its call has been writing.
+    pub fn write_time(&self) -> Duration {
+        self.activity.0.lock().writing.get(&self.index).map_or(Duration::ZERO, |(_, began)| began.elapsed())
+    }
+
+    fn end_write(&self, failure: Option<&Fault>) {
+        let mut state = self.activity.0.lock();
+        let Some((url, _)) = state.writing.remove(&self.index) else { return };
+        state.failed_writes.remove(&url);
+        if let Some(fault) = failure.filter(|_| state.failed_writes.len() < MAX_ACTIONS) {
+            let message = state.actions.get(self.index).map(|action| action.failure.clone()).unwrap_or_default();
+            state.failed_writes.insert(url, Fault { message, ..fault.clone() });
+        }
     }
 
     /// Notes a query that workers run for it.

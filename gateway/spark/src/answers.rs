@@ -86,6 +86,9 @@ pub(super) async fn answer(client: &Client, operation: &Operation, plan: Option<
     if matches!(work, Work::Pipeline(_) | Work::Stream(_)) {
         client.warehouse.stores().refuse_on_branch("a stream or a pipeline")?;
     }
+    if let Some(program) = client.files.program.as_ref().filter(|_| is_change(&work)) {
+        program.first_write.announce().await?;
+    }
     match work {
         Work::Frame(frame) => {
             let observations = match &frame.source {

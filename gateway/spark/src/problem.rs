@@ -54,7 +54,7 @@ pub(super) fn syntax_error(error: ParseError) -> Fault {
 
 /// A handle of the client that means nothing here; by `class` the client decides what to do.
 pub(super) fn unknown_handle(class: &'static str, message: &str) -> Status {
-    status((SPARK, class, "HY000"), message)
+    status((SPARK, class, "HY000"), ErrorClass::NotFound, message)
 }
 
 /// The status of a failure. It is never one that clients try again by themselves.
@@ -65,10 +65,10 @@ pub(super) fn refusal(fault: &Fault) -> Status {
         Some(((line, column), message)) => format!("{message}; line {line} pos {}", column.saturating_sub(1)),
         None => message.to_owned(),
     };
-    status(thrown, &format!("{} ({code})", Outside::with_urls(&message)))
+    status(thrown, fault.class, &format!("{} ({code})", Outside::with_urls(&message)))
 }
 
-fn status((exception, class, state): Thrown<'_>, message: &str) -> Status {
+fn status((exception, class, state): Thrown<'_>, own_class: ErrorClass, message: &str) -> Status {
     let mut message = format!("[{class}] {message}");
     if message.len() > MAX_MESSAGE_BYTES {
         message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
@@ -78,6 +78,7 @@ fn status((exception, class, state): Thrown<'_>, message: &str) -> Status {
     let metadata = [
         ("classes", classes.to_string()),
         ("errorClass", class.to_owned()),
+        ("lakeErrorClass", own_class.name().to_owned()),
         ("messageParameters", json!({}).to_string()),
         ("sqlState", state.to_owned()),
     ];

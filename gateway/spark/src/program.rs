@@ -10,7 +10,6 @@ use lake_engine_stores::HadoopSettings;
 use lake_engine_warehouse::Warehouse;
 use lake_gateway_base::credentials::of_scheme;
 use lake_gateway_base::held::Held;
-use lake_job::StorageProfile;
 use lake_proto::Fault;
 use lake_settings::invalid;
 use lake_spark_proto::config_request::operation::OpType;
@@ -18,6 +17,7 @@ use parking_lot::Mutex;
 use ring::digest::{Digest, SHA256, digest};
 
 use super::files::Files;
+use super::first_write::FirstWrite;
 use super::pipelines::Place;
 use super::python::Pool;
 
@@ -39,6 +39,8 @@ pub struct PrivateOptions {
     pub memory_bytes: usize,
     /// A folder that goes with the gateway.
     pub directory: PathBuf,
+    /// Where the program's driver wants to hear of its first write.
+    pub first_write_port: Option<u16>,
 }
 
 pub(super) struct Program {
@@ -49,6 +51,7 @@ pub(super) struct Program {
     /// A folder that goes with the gateway.
     pub(super) directory: PathBuf,
     storage: Mutex<HadoopSettings>,
+    pub(super) first_write: FirstWrite,
 }
 
 impl fmt::Debug for Program {
@@ -57,25 +60,19 @@ impl fmt::Debug for Program {
     }
 }
 
-/// The buckets that a program has described in the settings that it starts with.
-pub fn initial_storage(settings: &BTreeMap<String, String>) -> BTreeMap<String, StorageProfile> {
-    let mut storage = HadoopSettings::from_environment(|name| std::env::var(name).ok());
-    settings.iter().for_each(|(key, value)| storage.set(key, Some(value)));
-    storage.profiles()
-}
-
 /// All that the program may use besides its warehouse.
 ///
 /// # Errors
 /// As [`Program::configure`].
 pub(super) fn files_for(warehouse: &Held<Arc<Warehouse>>, options: PrivateOptions) -> Result<Files, Fault> {
-    let PrivateOptions { token, python, settings, cores, memory_bytes, directory } = options;
+    let PrivateOptions { token, python, settings, cores, memory_bytes, directory, first_write_port } = options;
     let python = Pool::for_program(python, directory.clone(), cores);
     let program = Program {
         token: digest(&SHA256, token.as_bytes()),
         warehouse: warehouse.clone(),
         python: python.clone(),
         directory: directory.clone(),
+        first_write: FirstWrite::new(first_write_port),
         storage: Mutex::new(HadoopSettings::from_environment(|name| std::env::var(name).ok())),
     };
     program.apply(settings.iter().map(|(key, value)| (key.as_str(), Some(value.as_str()))))?;

@@ -3,6 +3,7 @@
 use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_warehouse::{Answer, ExportRows, Matching, TableWrite};
 use lake_gateway_base::apart::apart;
+use lake_job::PostgresTarget;
 use lake_proto::Fault;
 
 use super::buckets::MAX_BUCKETS_KEY;
@@ -22,8 +23,8 @@ const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
 /// What is wrong with the rows or the table; those of the store.
 pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
     let Save { query, table, target, buckets, for_workers } = save;
-    if !matches!(target, Target::Table(_)) {
-        client.warehouse.stores().refuse_on_branch("a write to plain files, a database or a topic")?;
+    if client.warehouse.branch().is_some() {
+        check_on_branch(client, &target)?;
     }
     let _lent = lend(client, &query.lent).await?;
     if let Some(rows) = for_workers.filter(|_| client.session.has_own_workers())
@@ -49,6 +50,21 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
             Box::pin(write_table(client, &table, &query, *write)).await
         }
     }
+}
+
+/// Only Delta tables have branches.
+fn check_on_branch(client: &Client, target: &Target) -> Result<(), Fault> {
+    let names = match target {
+        Target::Table(_) => return Ok(()),
+        Target::Files(files, _) => vec![files.target(client)?.url],
+        Target::Database(database, _) => {
+            let PostgresTarget { schema, table, .. } = &database.table.target;
+            vec![schema.as_ref().map_or_else(|| table.clone(), |schema| format!("{schema}.{table}"))]
+        }
+        Target::Topic(options) => Vec::from_iter(options.get("topic").map(|topic| topic.trim().to_owned())),
+    };
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    Ok(client.warehouse.stores().check_outside_write("a write to plain files, a database or a topic", &names)?)
 }
 
 /// Returns whether they have written the rows.

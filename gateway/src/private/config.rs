@@ -7,13 +7,17 @@ use std::path::{Path, PathBuf};
 use lake_engine_warehouse::ProgramOptions;
 use lake_job::BranchName;
 use lake_proto::host::memory_bytes;
-use lake_proto::pyspark::{DRIVER_FILE_VARIABLE, DriverFile};
+use lake_proto::pyspark::{
+    DRIVER_FILE_VARIABLE, DRIVER_FOLDER_VARIABLE, DriverFile, PUBLISH_SETTING, RUN_FILE_VARIABLE,
+};
 use lake_proto::v1::DriverIdentity;
 use lake_proto::{Fault, quantity};
 use lake_security::bundle;
 use lake_settings::invalid;
 use lake_telemetry::lineage::Parent;
 use serde::Deserialize;
+
+use super::run::Run;
 
 /// Standard error is the program's, so only our own warnings go there.
 const LOG_FILTER: &str = "off,lake=warn";
@@ -33,8 +37,10 @@ pub(super) struct Config {
     pub(super) branch: Option<BranchName>,
     /// URL of the masters; `None` in local mode.
     pub(super) master: Option<String>,
-    /// In cluster mode. Its masters take the place of those that the program names.
+    /// Under a driver with masters. These masters take the place of those that the program names.
     pub(super) driver: Option<DriverFile>,
+    /// Under a driver, on a worker or on this host.
+    pub(super) run: Option<Run>,
     /// What the worker removes after the program.
     pub(super) driver_folder: Option<PathBuf>,
     pub(super) cluster_above_bytes: u64,
@@ -72,8 +78,7 @@ impl Config {
         let (master, cores) = parse_master(get("spark.master").unwrap_or("local[*]"), host_cores)?;
         let memory = size("spark.lake.memory", memory_bytes().map_or(1 << 30, |total| total / 4 * 3))?;
         let max_cores = get("spark.cores.max").filter(|_| master.is_some()).map_or(Ok(0), str::parse::<u32>);
-        let driver_path = variable(DRIVER_FILE_VARIABLE);
-        let driver = driver_path.as_deref().map(read_driver_file).transpose()?;
+        let driver = variable(DRIVER_FILE_VARIABLE).as_deref().map(read_driver_file).transpose()?;
         let program = ProgramOptions {
             driver: driver.as_ref().map(|file| DriverIdentity { driver_id: file.driver_id.clone(), epoch: file.epoch }),
             max_cores: max_cores.map_err(|_| invalid("spark.cores.max: expected a number of cores"))?,
@@ -81,7 +86,17 @@ impl Config {
             sends_keys_in_clear: get("spark.lake.sendKeysInClear").is_some_and(|on| on.eq_ignore_ascii_case("true")),
         };
         let name = get("spark.app.name").unwrap_or("pyspark-shell").replace(char::is_control, " ");
-        let branch = settings.get(BranchName::SPARK_SETTING).map(|name| name.trim().parse::<BranchName>()).transpose();
+        let run = variable(RUN_FILE_VARIABLE).as_deref().map(Run::open).transpose()?;
+        let run_branch = run.as_ref().and_then(|run| run.file.branch.as_ref());
+        if get(PUBLISH_SETTING).is_some_and(|when| when != "each") && run_branch.is_none() {
+            return Err(invalid(format!(
+                "{PUBLISH_SETTING} counts only at the start: use lake submit --publish together"
+            )));
+        }
+        let branch = run_branch
+            .or(settings.get(BranchName::SPARK_SETTING))
+            .map(|name| name.trim().parse::<BranchName>())
+            .transpose();
         let folders = variable("SPARK_LOCAL_DIRS").or_else(|| get("spark.local.dir").map(str::to_owned));
         let folder = folders.as_deref().and_then(|folders| folders.split(',').next());
         let parent = ["parentJobNamespace", "parentJobName", "parentRunId"]
@@ -93,7 +108,8 @@ impl Config {
             branch: branch.map_err(|why| invalid(format!("{}: {why}", BranchName::SPARK_SETTING)))?,
             master,
             driver,
-            driver_folder: driver_path.as_deref().and_then(driver_folder),
+            run,
+            driver_folder: variable(DRIVER_FOLDER_VARIABLE).and_then(|folder| Path::new(&folder).canonicalize().ok()),
             cluster_above_bytes: size("spark.lake.clusterAbove", CLUSTER_ABOVE_BYTES)?,
             program,
             cores,
@@ -109,11 +125,6 @@ impl Config {
 fn read_driver_file(path: &str) -> Result<DriverFile, Fault> {
     let file = std::fs::read(path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
     file.ok_or_else(|| invalid(format!("{DRIVER_FILE_VARIABLE} names {path}, which is no file of a running driver")))
-}
-
-/// It has the working directory of the program, and the folder of `driver_file`. A program sees it without links.
-fn driver_folder(driver_file: &str) -> Option<PathBuf> {
-    Path::new(driver_file).ancestors().nth(2)?.canonicalize().ok()
 }
 
 fn variable(name: &str) -> Option<String> {

@@ -5,6 +5,7 @@
 
 mod event;
 mod names;
+mod program;
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -17,6 +18,7 @@ pub use self::event::{
     Transformation,
 };
 pub use self::names::{DataSetName, of_postgres, of_url, run_id};
+pub use self::program::ProgramRun;
 use crate::config::{self, Destination};
 use crate::mlflow::Tracking;
 use crate::post::{self, Habits, Http, LAST_TIME_LIMIT, Post, Receipt, Slot};

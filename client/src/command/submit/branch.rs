@@ -1,6 +1,6 @@
 //! The job that is submitted with `--branch` and `--reproduce`. Edge.
 
-use lake_job::{BranchName, Pipeline};
+use lake_job::{BranchName, Pipeline, Publish};
 use lake_proto::{ErrorClass, Fault};
 
 use crate::command::{load, say};
@@ -27,6 +27,9 @@ fn on_branch(whole: Pipeline, name: &BranchName) -> Result<Pipeline, Fault> {
     }
     for export in &whole.exports {
         say(format_args!("note: {} is not sent from a branch", export.step.name));
+    }
+    if pipeline.program.is_some() && pipeline.publish == Publish::Together {
+        say("note: on a branch a program commits each write at once, and a run that fails leaves these there");
     }
     pipeline.check_branch_has_steps()?;
     Ok(pipeline)

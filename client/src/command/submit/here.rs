@@ -33,14 +33,14 @@ impl Run<'_> {
         let (sender, mut progress) = watch::channel(Vec::<StepProgress>::new());
         let view = self.view.insert(view_of(options, &self.order));
         self.outcome.state = Reached::State(ApplicationState::Running);
-        let stop = engine::Stop::default();
+        let (stop, keeps_running) = (engine::Stop::default(), pipeline.trigger.keeps_running());
         let result = {
             let mut driver = std::pin::pin!(engine::run_local(pipeline, options, directory.path(), sender, &stop));
             let mut signal = None;
             loop {
                 tokio::select! {
                     result = &mut driver => break match (signal, result) {
-                        (Some(INTERRUPT), Err(fault)) if fault.class == ErrorClass::Cancelled => {
+                        (Some(INTERRUPT), Err(fault)) if keeps_running && fault.class == ErrorClass::Cancelled => {
                             Ok(records(&progress.borrow()))
                         }
                         (Some(name), Err(fault)) if fault.class == ErrorClass::Cancelled => Err(interrupted(name)),

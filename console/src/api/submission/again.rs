@@ -39,6 +39,8 @@ impl Steps {
 /// `invalid-job` when the run cannot be repeated: it goes on, belonged to a client, left nothing to do, or its job was not kept.
 pub fn again(record: &ApplicationRecord, steps: Steps, submission_id: String) -> Result<v1::SubmitRequest, Fault> {
     let summary = &record.summary;
+    // A program runs as a whole.
+    let steps = if summary.is_program() { Steps::All } else { steps };
     let continues = matches!(steps, Steps::Left) && record.steps.iter().any(|step| step.state == StepState::Staged);
     let mut pipeline = repeatable(record)?.clone();
     pipeline.continues = continues && !pipeline.trigger.keeps_running();
@@ -93,7 +95,13 @@ pub fn with_params(
         let text = written.files.get(&file.display().to_string()).cloned();
         text.ok_or_else(|| "the run did not use this file; submit the job with --param".to_owned())
     };
-    let pipeline = lake_job_file::parse(&written.file, &written.text, &options, &kept)?;
+    let mut pipeline = lake_job_file::parse(&written.file, &written.text, &options, &kept)?;
+    if let (Some(program), Some(earlier)) = (&mut pipeline.program, &before.program) {
+        if (&program.main, &program.files, &program.py_files) != (&earlier.main, &earlier.files, &earlier.py_files) {
+            return Err(refused(summary, "the run did not have these files; submit the job with --param"));
+        }
+        program.code.clone_from(&earlier.code);
+    }
     // A parameter may be a part of the job's name.
     let job_name = if pipeline.name == before.name { summary.job_name.clone() } else { pipeline.name.clone() };
     let name = if summary.name == summary.job_name { job_name.clone() } else { summary.name.clone() };
@@ -109,8 +117,8 @@ fn repeatable(record: &ApplicationRecord) -> Result<&Pipeline, Fault> {
     if summary.is_session() || summary.deploy_mode == "client" {
         return Err(refused(summary, "its driver was a process of its client; submit it there"));
     }
-    if summary.is_program() {
-        return Err(refused(summary, "the masters do not keep PySpark programs; submit the file"));
+    if summary.lacks_job_file() {
+        return Err(refused(summary, "the masters keep only the programs that a job.toml names; submit the file"));
     }
     record.pipeline.as_ref().ok_or_else(|| refused(summary, "its job.toml was not kept; submit the file"))
 }

@@ -18,23 +18,28 @@ pub(crate) fn form(record: &ApplicationRecord, token: Option<&str>) -> Html {
     // A fenced step has committed nothing.
     let is_done = |step: &StepRecord| is_settled(step) && step.state != StepState::Fenced;
     let has_staged = record.steps.iter().any(|step| step.state == StepState::Staged);
-    if (has_staged || record.steps.iter().any(is_done)) && !record.steps.iter().all(is_done) {
+    if !summary.is_program() && (has_staged || record.steps.iter().any(is_done)) && !record.steps.iter().all(is_done) {
         parts.push(button("left", if has_failed { "Run again from the failed step" } else { "Run what is left" }));
     }
     parts.push(button("all", "Run again"));
     if command(record).is_some() {
         parts.push(link(&format!("{}#again", to::application(&summary.app_id)), "With other parameters"));
     }
-    let question = format!(
-        "Run {} again, with the same job.toml and parameters? Steps with mode append add their rows once more.",
-        shown_name(summary)
-    );
+    let question =
+        format!("Run {} again, with the same job.toml and parameters? {}", shown_name(summary), caution(summary));
     let action = to::again(&summary.app_id);
     element("form", &[("method", "post"), ("action", &action), ("class", "again"), ("data-confirm", &question)], &parts)
 }
 
+fn caution(summary: &ApplicationSummary) -> &'static str {
+    match summary.is_program() {
+        true => "It has the code of this run, and its appends add their rows once more.",
+        false => "Steps with mode append add their rows once more.",
+    }
+}
+
 fn can_run(summary: &ApplicationSummary) -> bool {
-    summary.is_over() && !summary.is_session() && !summary.is_program() && summary.deploy_mode != "client"
+    summary.is_over() && !summary.is_session() && !summary.lacks_job_file() && summary.deploy_mode != "client"
 }
 
 /// A field for each parameter; `None` where the masters cannot fill in others.
@@ -53,8 +58,7 @@ pub(super) fn params_form(record: &ApplicationRecord, token: Option<&str>) -> Op
         parts.push(element("label", &[], &[text(name), field]));
     }
     parts.push(element("button", &[], &[text("Run with these parameters")]));
-    let question =
-        format!("Run {} with these parameters? Steps with mode append add their rows once more.", shown_name(summary));
+    let question = format!("Run {} with these parameters? {}", shown_name(summary), caution(summary));
     let action = to::again(&summary.app_id);
     let attributes =
         [("method", "post"), ("action", action.as_str()), ("class", "params"), ("data-confirm", question.as_str())];

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lake_proto::store_url;
-use lake_proto::{StepState, v1};
+use lake_proto::{Fault, StepState, v1};
 
 /// Locations that are recorded of a program's inputs, and of its outputs.
 const MAX_LOCATIONS: usize = 1_000;
@@ -77,45 +77,58 @@ impl ProgramLineage {
         Some(&mut output.record)
     }
 
-    /// Each output as a step, for the pages of the masters. `root` is the URL of the warehouse.
-    pub fn steps(&self, root: &str) -> Vec<v1::StepProgress> {
+    /// Each output as a step, and each URL of `failures` as a failed one. `root` is the URL of the warehouse. A table that was
+    /// written is in the state `written`.
+    pub fn steps(&self, root: &str, written: &StepState, failures: BTreeMap<String, Fault>) -> Vec<v1::StepProgress> {
         let root = format!("{}/", normalize(root));
-        // Names of steps must differ, and the last parts of paths may not.
-        let name = |url: &str, is_table: bool| {
-            let Some(path) = url.strip_prefix(root.as_str()) else { return url.to_owned() };
-            let has_twin = || self.outputs.contains_key(&format!("{root}{}", path.replace(".db/", "/")));
-            table_name(path)
-                .filter(|_| is_table && !(path.contains(".db/") && has_twin()))
-                .unwrap_or_else(|| path.to_owned())
-        };
+        let failures = failures.into_iter().map(|(url, fault)| (normalize(&url), fault));
+        let mut failures: BTreeMap<String, Fault> = failures.filter(|(url, _)| !is_internal(url)).collect();
         let mut outputs: Vec<(&String, &Output)> = self.outputs.iter().collect();
         outputs.sort_by_key(|(_, output)| output.first_at_ms);
         let mut steps = Vec::new();
         for (url, output) in outputs {
-            let reads = self.reads.get(url).into_iter().flatten().map(|(url, is_table)| v1::StepRead {
-                name: name(url, *is_table),
-                is_table: *is_table,
-                location: url.clone(),
-                ..v1::StepRead::default()
-            });
-            let details = v1::StepDetails {
-                ended_at_ms: output.last_at_ms,
-                location: url.clone(),
-                reads: reads.collect(),
-                ..v1::StepDetails::default()
-            };
-            let (table, state) = (name(url, output.record.version >= 0), StepState::Committed.to_string());
-            let record = v1::StepRecord { table: table.clone(), outcome: state.clone(), ..output.record.clone() };
-            steps.push(v1::StepProgress {
-                table,
-                state,
-                record: Some(record),
-                details: Some(details),
-                ..v1::StepProgress::default()
-            });
+            let is_table = output.record.version >= 0;
+            let mut step = self.step(&root, url, is_table, output.last_at_ms);
+            step.state = if is_table { written.to_string() } else { StepState::Committed.to_string() };
+            // Versions of a branch are not those of the table.
+            let version = if *written == StepState::Staged { -1 } else { output.record.version };
+            let (table, outcome) = (step.table.clone(), step.state.clone());
+            step.record = Some(v1::StepRecord { table, outcome, version, ..output.record.clone() });
+            steps.push(failures.remove(url).map_or_else(|| step.clone(), |fault| failed(step.clone(), fault)));
         }
+        steps.extend(failures.into_iter().map(|(url, fault)| failed(self.step(&root, &url, true, 0), fault)));
         steps
     }
+
+    fn step(&self, root: &str, url: &str, is_table: bool, ended_at_ms: u64) -> v1::StepProgress {
+        let reads = self.reads.get(url).into_iter().flatten().map(|(url, is_table)| v1::StepRead {
+            name: self.name(root, url, *is_table),
+            is_table: *is_table,
+            location: url.clone(),
+            ..v1::StepRead::default()
+        });
+        let details =
+            v1::StepDetails { ended_at_ms, location: url.to_owned(), reads: reads.collect(), ..Default::default() };
+        v1::StepProgress { table: self.name(root, url, is_table), details: Some(details), ..Default::default() }
+    }
+
+    /// Names of steps must differ, and the last parts of paths may not.
+    fn name(&self, root: &str, url: &str, is_table: bool) -> String {
+        let Some(path) = url.strip_prefix(root) else { return url.to_owned() };
+        let has_twin = || self.outputs.contains_key(&format!("{root}{}", path.replace(".db/", "/")));
+        table_name(path)
+            .filter(|_| is_table && !(path.contains(".db/") && has_twin()))
+            .unwrap_or_else(|| path.to_owned())
+    }
+}
+
+/// The records of the tables that steps have committed to, also of those whose last write has failed.
+pub fn committed_tables(steps: &[v1::StepProgress]) -> impl Iterator<Item = &v1::StepRecord> {
+    steps.iter().filter_map(|step| step.record.as_ref()).filter(|record| record.version >= 0)
+}
+
+fn failed(step: v1::StepProgress, fault: Fault) -> v1::StepProgress {
+    v1::StepProgress { state: StepState::Failed.to_string(), failure: Some(fault.into()), ..step }
 }
 
 /// `gold.days` for `gold/days` and `gold.db/days`, as jobs and SQL name it.
@@ -126,7 +139,8 @@ fn table_name(path: &str) -> Option<String> {
     (is_name(schema) && is_name(table)).then(|| format!("{schema}.{table}"))
 }
 
-fn normalize(url: &str) -> String {
+/// The one spelling of a location.
+pub fn normalize(url: &str) -> String {
     store_url::canonical(url.trim_end_matches('/'))
 }
 

@@ -5,6 +5,7 @@
 //! | layer | has |
 //! |---|---|
 //! | `commands` | a run under a master or alone, a dry run, tests, an upgrade |
+//! | `program` | a PySpark program in the place of steps, and the publication of its tables |
 //! | `schedule` | the order of steps, their publication, rounds |
 //! | `step` | one step from its table to its commit |
 //! | `run` | what the steps of a run share |
@@ -17,6 +18,7 @@
 mod commands;
 mod inputs;
 mod log;
+mod program;
 mod report;
 mod run;
 mod schedule;
@@ -32,9 +34,10 @@ pub use commands::dry_run::{DryRun, DryStep, dry_run, dry_run_with, dry_run_with
 pub use commands::endpoints::check_endpoints;
 pub use commands::job_tests::{Cell as TestCell, Difference as TestDifference, TestOutcome, TestResult, Tested, test};
 pub use commands::local::{run_guarded, run_local};
-pub use commands::program::program_directory;
+pub use commands::program::run_program_locally;
 pub use commands::show::{Shown, show};
 pub use commands::upgrade::{Difference, Upgrade, Upgraded, UpgradedStep, Verified, repair, upgrade, verify};
+pub use program::{LocalProgram, program_directory};
 pub use report::readers::Broken;
 pub use schedule::stop::Stop;
 

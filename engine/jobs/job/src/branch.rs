@@ -21,7 +21,7 @@ impl Pipeline {
     /// # Errors
     /// `invalid-job` (code `branch-refused`).
     pub fn check_branch_has_steps(&self) -> Result<(), Fault> {
-        if self.tables.is_empty() {
+        if self.tables.is_empty() && self.program.is_none() {
             let message = "no step is left that can run on a branch: choose tables that follow no database";
             return Err(Fault::new(ErrorClass::InvalidJob, "branch-refused", message));
         }

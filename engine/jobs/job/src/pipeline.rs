@@ -19,6 +19,7 @@ mod mode;
 mod model;
 mod older;
 mod param;
+mod program;
 mod publish;
 mod schedule;
 mod source;
@@ -36,6 +37,7 @@ pub use mode::*;
 pub use model::{Model, ModelKind};
 pub use older::Older;
 pub use param::ParamType;
+pub use program::{Program, ProgramCode, ProgramTable};
 pub use publish::Publish;
 pub use schedule::Schedule;
 pub use source::*;
@@ -95,7 +97,7 @@ pub struct Pipeline {
     /// Every parameter with its value of this run.
     pub params: BTreeMap<String, String>,
     /// Root of the warehouse: an absolute URL without a trailing slash.
-    #[serde(alias = "branched_root")]
+    #[serde(alias = "branched_root", alias = "program_root")]
     pub warehouse_root: String,
     /// Storage profiles by URL prefix; the longest prefix wins.
     pub storage: BTreeMap<String, StorageProfile>,
@@ -108,6 +110,9 @@ pub struct Pipeline {
     /// What is sent to where it is used, by the order of the file: steps that come after all tables.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exports: Vec<Export>,
+    /// What runs in the place of steps.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<Box<Program>>,
     /// Where tables of [`Read::External`] are, by name, when not at `<root>/<schema>/<table>`: tables of the job with
     /// a `path` that this run does not execute, and quarantines of tables with a `path`.
     /// [`Self::external_location`] answers for all of them.
@@ -159,13 +164,16 @@ impl Pipeline {
     pub fn to_json(&self) -> Result<Vec<u8>, Fault> {
         let failed = |error| Fault::new(ErrorClass::Internal, "json", format!("the job has no JSON form: {error}"));
         let json = serde_json::to_vec(self).map_err(failed)?;
-        if self.branch.is_none() {
-            return Ok(json);
-        }
-        // A worker that knows no branches would write production. Without this key it refuses the job.
+        // A worker that knows no programs would report success, and one that knows no branches would write production.
+        // Without `warehouse_root` they refuse the job.
+        let key = match (&self.program, &self.branch) {
+            (Some(_), _) => "program_root",
+            (None, Some(_)) => "branched_root",
+            (None, None) => return Ok(json),
+        };
         let mut fields: serde_json::Map<_, _> = serde_json::from_slice(&json).map_err(failed)?;
         let root = fields.remove("warehouse_root");
-        fields.extend(root.map(|root| ("branched_root".to_owned(), root)));
+        fields.extend(root.map(|root| (key.to_owned(), root)));
         serde_json::to_vec(&fields).map_err(failed)
     }
 

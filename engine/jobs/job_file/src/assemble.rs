@@ -9,8 +9,8 @@ use crate::decode::decode;
 use crate::document::{Node, Place};
 use crate::errors::Error;
 use crate::lower::{
-    Lowering, alert, endpoint, exports, has_pattern, histories, models, profiles, properties, schedule, sources,
-    storage, streams, tables, trigger,
+    Lowering, alert, endpoint, exports, has_pattern, histories, models, profiles, program, properties, schedule,
+    sources, storage, streams, tables, trigger,
 };
 use crate::{LoadOptions, graph, replay, select, spec, units};
 
@@ -26,7 +26,8 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
             return None;
         }
     };
-    let version = file.job.version.unwrap_or(Pipeline::FIRST_VERSION);
+    let default_version = if file.program.is_some() { Pipeline::NEWEST_VERSION } else { Pipeline::FIRST_VERSION };
+    let version = file.job.version.unwrap_or(default_version);
     lowering.language = language(version);
     let name = job_name(&file.job, root, lowering);
     let time_zone = time_zone(&file.job, root, lowering);
@@ -43,6 +44,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         lowering.error(root_place, Code::InvalidUrl, "warehouse.root", "expected a folder, found a pattern");
     }
 
+    let program = program::program(&file, root, lowering);
     let alert = alert::alert(&file.alert, root.get("alert"), lowering);
     let storage = storage::profiles(&file.storage, root.get("storage"), lowering);
     let connections = profiles::connections(&file.connection, root.get("connection"), lowering);
@@ -55,6 +57,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
     let model_nodes = root.get("model").map_or(&[][..], Node::items);
     // Endpoints alone are for gateways. They are no job to run, which `parse` says.
     let has_parts = root.get("endpoint").is_some()
+        || file.program.is_some()
         || [table_nodes, export_nodes, model_nodes].iter().any(|nodes| !nodes.is_empty());
     if !has_parts && lowering.declared.tables.is_empty() && lowering.report.count() == 0 {
         lowering.error(&root.place, Code::MissingKey, "table", NO_TABLE);
@@ -120,6 +123,7 @@ pub(crate) fn pipeline(root: &Node, lowering: &mut Lowering<'_>) -> Option<Pipel
         sources: sources.into_iter().map(|draft| draft.source).collect(),
         tables,
         exports,
+        program,
         parent_run: None,
         runs_unchanged: lowering.options.full_refresh,
         continues: lowering.options.continues,

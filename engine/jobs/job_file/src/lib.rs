@@ -184,7 +184,7 @@ fn not_utf8(shown: &str, error: &std::string::FromUtf8Error) -> Errors {
 /// Everything that is wrong with the job, as far as one error does not hide another.
 pub fn parse(file: &str, text: &str, options: &LoadOptions, sql_files: &SqlFiles<'_>) -> Result<Pipeline, Errors> {
     understand(file, text, options, sql_files, |root, lowering, pipeline| {
-        if pipeline.steps().next().is_none() {
+        if pipeline.steps().next().is_none() && pipeline.program.is_none() {
             lowering.error(&root.place, Code::MissingKey, "table", assemble::NO_TABLE);
         }
         pipeline
@@ -316,7 +316,9 @@ fn understand<T>(
     }
 
     let version = root.get("job").and_then(|job| job.get("version"));
-    if version.is_some_and(|version| matches!(version.value, document::Value::Integer(2..))) {
+    if version.is_some_and(|version| matches!(version.value, document::Value::Integer(2..)))
+        || root.get("program").is_some()
+    {
         params::bind::bind_all(&mut root, "", &params);
     }
 

@@ -24,6 +24,7 @@ pub(crate) mod histories;
 pub(crate) mod models;
 pub(crate) mod older;
 pub(crate) mod profiles;
+pub(crate) mod program;
 pub(crate) mod properties;
 pub(crate) mod schedule;
 pub(crate) mod sources;

@@ -24,6 +24,11 @@ pub(crate) struct Params {
 }
 
 impl Params {
+    /// `name=value` for every parameter.
+    pub(crate) fn assignments(&self) -> Vec<String> {
+        self.values.iter().filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?))).collect()
+    }
+
     /// The value of every parameter.
     pub(crate) fn into_values(self) -> BTreeMap<String, String> {
         self.values.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()

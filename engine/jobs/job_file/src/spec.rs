@@ -15,6 +15,7 @@ mod endpoint;
 mod engine;
 mod export;
 mod model;
+mod program;
 mod source;
 mod storage;
 mod table;
@@ -24,6 +25,7 @@ pub use endpoint::Endpoint;
 pub use engine::{Engine, SpillCompression};
 pub use export::{Export, ExportCsv, ExportFormat};
 pub use model::Model;
+pub use program::{Program, ProgramTable, ProgramValue};
 pub use source::{Column, Columns, Csv, FileFormat, Paging, PagingKind, Source, SourceKind};
 pub use storage::{Checksum, Encryption, Storage};
 pub use table::{
@@ -60,6 +62,8 @@ pub struct File {
     /// How to reach databases, by name.
     #[serde(default)]
     pub connection: BTreeMap<String, Connection>,
+    /// A PySpark program or a notebook, which runs in the place of sources and tables.
+    pub program: Option<Program>,
     /// Named inputs.
     #[serde(default)]
     pub source: Vec<Source>,

@@ -19,6 +19,7 @@ mod meaning;
 mod mistakes;
 mod models;
 mod older;
+mod program;
 mod properties;
 mod quality;
 mod schedule;

@@ -45,6 +45,9 @@ pub(crate) async fn answer(client: &Arc<Client>, operation: &Operation, plan: Op
                 return Err(crate::answers::stream_with_role());
             }
             client.warehouse.stores().refuse_on_branch("a stream, which moves its checkpoint,")?;
+            if let Some(program) = &client.files.program {
+                program.first_write.announce().await?;
+            }
             Box::pin(start::start(client, asked)).await?.map(ResponseType::WriteStreamOperationStartResult)
         }
         Some(CommandType::StreamingQueryCommand(asked)) => {

@@ -18,7 +18,7 @@ use lake_proto::program::heartbeat_runtime;
 use lake_proto::v1::drivers_client::DriversClient;
 use lake_proto::v1::submissions_client::SubmissionsClient;
 use lake_proto::v1::{self, DriverIdentity};
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, Fault, pyspark};
 use lake_telemetry::trace::{self, traced};
 use serde_json::json;
 use tokio::sync::Mutex;
@@ -26,6 +26,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::cluster::ClusterRunner;
+use crate::program_lineage::committed_tables;
 
 /// The masters give up a driver that says nothing for longer than its lease.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(4);
@@ -105,14 +106,14 @@ impl Application {
         Self { most_cores: program.max_cores, program: Some(program), steps: Arc::new(steps), ..self }
     }
 
-    /// Makes it known to the masters before its first query, and gives its id, the URL of its page, and whether secrets may travel.
+    /// Makes it known to the masters before its first query, and gives their answer, and whether secrets may travel.
     ///
     /// # Errors
     /// As [`Self::runner`].
-    pub async fn register(&self) -> Result<(String, String, bool)> {
+    pub async fn register(&self) -> Result<(v1::DriverStartResponse, bool)> {
         let (_, started) = Box::pin(self.find()).await?;
         let sends_secrets = self.may_send_secrets(&started);
-        Ok((started.app_id, started.ui_url, sends_secrets))
+        Ok((started, sends_secrets))
     }
 
     /// Refuses further work of a program that was killed on request.
@@ -214,12 +215,12 @@ impl Application {
             return self.submit_as("session", &self.name).await;
         }
         // A job has one run at a time. The suffix keeps programs apart from a job.toml of their name, and from each other.
-        let mut outcome = self.submit_as("job", &format!("{} (PySpark)", self.name)).await;
+        let mut outcome = self.submit_as("job", &pyspark::job_name(&self.name, 1)).await;
         for number in 2..=MAX_NAMESAKES {
             if !outcome.as_ref().is_err_and(|error| error.class() == ErrorClass::Conflict) {
                 break;
             }
-            outcome = self.submit_as("job", &format!("{} (PySpark {number})", self.name)).await;
+            outcome = self.submit_as("job", &pyspark::job_name(&self.name, number)).await;
         }
         outcome
     }
@@ -264,6 +265,9 @@ impl Application {
             let _ = timeout(LAST_WORD, report(&self.masters, driver, (self.steps)())).await;
         }
         if self.cluster_driver().is_none() {
+            if !matches!(timeout(LAST_WORD, record(&self.masters, driver, (self.steps)().0)).await, Ok(Ok(()))) {
+                tracing::debug!("the masters have not recorded the tables of the program");
+            }
             end(&self.masters, driver, failure).await;
         }
     }
@@ -304,6 +308,20 @@ async fn report(masters: &Masters, driver: &DriverIdentity, (steps, program): Re
         async move { DriversClient::new(channel).report_progress(request).await }
     });
     said.await?;
+    Ok(())
+}
+
+/// Puts the tables that a program has written into the replicated log, where schedules see them.
+async fn record(masters: &Masters, driver: &DriverIdentity, steps: Vec<v1::StepProgress>) -> Result<()> {
+    for step in committed_tables(&steps) {
+        let request =
+            v1::RecordStepRequest { driver: Some(driver.clone()), step: Some(step.clone()), ..Default::default() };
+        let recorded = masters.call(|channel| {
+            let request = request.clone();
+            async move { DriversClient::new(channel).record_step(request).await }
+        });
+        recorded.await?;
+    }
     Ok(())
 }
 

@@ -1,7 +1,6 @@
 //! A driver under a master: takes its pipeline from there, reports there, runs its queries on the workers. Edge.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,23 +18,24 @@ use lake_macros::async_impl;
 use lake_proto::channel::Way;
 use lake_proto::places::Places;
 use lake_proto::program::heartbeat_runtime;
-use lake_proto::pyspark::{self, DriverFile};
+use lake_proto::pyspark;
 use lake_proto::v1::drivers_client::DriversClient;
 use lake_proto::v1::{self, DriverIdentity, StepProgress, StepRecord};
 use lake_proto::{DEFAULT_WORKER_TIMEOUT, DriverId, ErrorClass, Fault, MIN_DRIVER_LEASE};
 use lake_telemetry::lineage::Catalogue;
 use lake_telemetry::trace::traced;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
 use tracing::{Instrument, Span};
 
 use super::branch::{IfMissing, enter};
 use super::lease::Lease;
-use super::program::Launch;
+use super::program::ProgramDriver;
 use super::settle;
 use crate::inputs::profiles;
+use crate::program::LocalProgram;
 use crate::report::spans;
 use crate::run::{Commits, Identity, Run};
 use crate::schedule::rounds;
@@ -73,6 +73,8 @@ pub struct DriverArgs {
     pub guard: Option<Guard>,
     /// What runs the scripts of the job.
     pub python: Python,
+    /// Of a program in client mode.
+    pub program: LocalProgram,
     /// Asks a job that keeps running to end.
     pub stop: Stop,
 }
@@ -146,11 +148,23 @@ async fn run(
     masters.extend_time_limit(lease_length);
     Span::current().record("app_id", start.app_id.as_str());
     tracing::info!(attempt = start.attempt, run_number = start.run_number, "this driver has the application");
-    if start.options.as_ref().is_some_and(|options| options.kind == pyspark::KIND) {
-        return Box::pin(run_program(args, masters, driver, start.credentials.to_vec(), lease)).await;
-    }
-    let pipeline = Pipeline::from_json(&start.pipeline)
-        .map_err(|error| EngineError::internal(format!("the submission does not decode: {error}")))?;
+    let commits = Arc::new(AtMaster {
+        masters: masters.clone(),
+        driver: driver.clone(),
+        run_number: start.run_number,
+        lease: lease.clone(),
+        unsettled: start.unsettled.clone(),
+        reads: Mutex::default(),
+    });
+    let program = ProgramDriver { args, masters, identity: driver, start: &start, lease, commits: &commits, catalogue };
+    let is_program = start.options.as_ref().is_some_and(|options| options.kind == pyspark::KIND);
+    let pipeline = match Pipeline::from_json(&start.pipeline) {
+        Ok(pipeline) if pipeline.program.is_some() => return Box::pin(program.run(Some(pipeline))).await,
+        _ if is_program => return Box::pin(program.run(None)).await,
+        decoded => {
+            decoded.map_err(|error| EngineError::internal(format!("the submission does not decode: {error}")))?
+        }
+    };
     let run_number = i64::try_from(start.run_number)
         .map_err(|_| EngineError::internal(format!("run number {} is out of range", start.run_number)))?;
 
@@ -161,14 +175,6 @@ async fn run(
     let (pipeline, stores) =
         Box::pin(enter(pipeline, stores.with_cluster(&start.cluster_profiles)?, if_missing)).await?;
     let identity = Identity { run_id: start.app_id, run_number, moment: moment(start.submitted_at_ms) };
-    let commits = Arc::new(AtMaster {
-        masters: masters.clone(),
-        driver: driver.clone(),
-        run_number: start.run_number,
-        lease: lease.clone(),
-        unsettled: start.unsettled,
-        reads: Mutex::default(),
-    });
     let (progress, watched) = watch::channel(Vec::new());
     let stop = &args.stop;
     if !start.settle.is_empty() {
@@ -228,72 +234,6 @@ async fn run(
     outcome.map(|_| ())
 }
 
-/// Runs a PySpark program to its end. Its private gateway sends the queries, and reports what it has written.
-async fn run_program(
-    args: &DriverArgs,
-    masters: &Masters,
-    driver: &DriverIdentity,
-    credentials: Vec<u8>,
-    lease: &Lease,
-) -> Result<()> {
-    let (Python::Named(python), Some(guard)) = (&args.python, &args.guard) else {
-        return Err(EngineError::internal("a program was given to a worker without --python"));
-    };
-    let fetched = masters.call(|channel| {
-        let driver = driver.clone();
-        async move { client(channel).fetch_program(driver).await }
-    });
-    let (master_url, driver_id) = (args.master_url.clone(), driver.driver_id.clone());
-    let file = DriverFile { master_url, driver_id, epoch: driver.epoch, credentials };
-    let launch = Launch { python, guard, work_dir: &args.work_dir, memory_bytes: args.memory_bytes, driver: file };
-    let (wanted, stop) = (Notify::new(), &args.stop);
-    let mut running = Box::pin(async {
-        let program = fetched.await?;
-        // The worker signals the whole process group, and the program gets its time to end.
-        stop.has_rounds();
-        tokio::select! {
-            outcome = launch.run(&program) => outcome,
-            never = restore_program(masters, driver, &program, &wanted) => match never {},
-        }
-    });
-    // A drain waits for the program, so it is no reason to stop.
-    let ((_progress, watched), ignored) = (watch::channel(Vec::new()), Stop::default());
-    let on_answer = |answer: &v1::DriverProgressResponse| {
-        if answer.wants_program {
-            wanted.notify_one();
-        }
-    };
-    let ended = tokio::select! {
-        outcome = &mut running => return outcome,
-        ended = report_progress(masters, driver, watched, lease, &ignored, on_answer) => ended,
-    };
-    if ended.class() == ErrorClass::Cancelled {
-        // The worker's signals are on their way.
-        let _: Result<()> = running.await;
-    }
-    Err(ended)
-}
-
-/// Gives the program to each new leader that asks for it.
-async fn restore_program(
-    masters: &Masters,
-    driver: &DriverIdentity,
-    program: &v1::Program,
-    wanted: &Notify,
-) -> Infallible {
-    loop {
-        wanted.notified().await;
-        let restored = masters.call(|channel| {
-            let request = v1::RestoreProgramRequest { driver: Some(driver.clone()), program: Some(program.clone()) };
-            async move { client(channel).restore_program(request).await }
-        });
-        match restored.await {
-            Ok(_) => tracing::info!("program restored to the leader"),
-            Err(error) => tracing::warn!("program not restored to the leader: {error}"),
-        }
-    }
-}
-
 /// When the submission was made, by the master's log: a driver that is launched again has the same. This moment when the
 /// master does not say, being older.
 fn moment(submitted_at_ms: u64) -> DateTime<Utc> {
@@ -301,14 +241,14 @@ fn moment(submitted_at_ms: u64) -> DateTime<Utc> {
     submitted.and_then(DateTime::from_timestamp_millis).unwrap_or_else(Utc::now)
 }
 
-fn client(channel: Channel) -> DriversClient<Channel> {
+pub(super) fn client(channel: Channel) -> DriversClient<Channel> {
     DriversClient::new(channel)
         .max_decoding_message_size(lake_proto::channel::MAX_MESSAGE_BYTES)
         .max_encoding_message_size(lake_proto::channel::MAX_MESSAGE_BYTES)
 }
 
 /// The replicated log permits commits and keeps records.
-struct AtMaster {
+pub(super) struct AtMaster {
     masters: Masters,
     driver: DriverIdentity,
     run_number: u64,
@@ -394,7 +334,7 @@ fn spawn_reports(
 /// Sends the steps that changed, and a sign of life when none did: each answer renews the lease, and a driver that says
 /// nothing for longer than its lease counts as lost. All steps are sent again to a leader that has not had them.
 /// Returns only when the master says that this driver is to end: killed, replaced by a newer one, or given up as lost.
-async fn report_progress(
+pub(super) async fn report_progress(
     masters: &Masters,
     driver: &DriverIdentity,
     mut watched: watch::Receiver<Vec<StepProgress>>,
@@ -458,7 +398,7 @@ async fn send_progress(masters: &Masters, report: v1::DriverProgressRequest) -> 
 
 /// The last picture, which the interval may have missed, and of which the leader makes the record of the run: also when
 /// that is another one just now. Only a picture: its loss changes nothing.
-async fn send_last_picture(masters: &Masters, driver: &DriverIdentity, steps: Vec<StepProgress>) {
+pub(super) async fn send_last_picture(masters: &Masters, driver: &DriverIdentity, steps: Vec<StepProgress>) {
     let request = report(driver, steps, true);
     let sent = masters.call(|channel| {
         let request = request.clone();

@@ -15,7 +15,7 @@ use lake_engine_session::session::{local_config, runtime};
 use lake_engine_stores::{RetryLimit, Stores};
 use lake_engine_tables::write::target::Target;
 use lake_engine_tables::{catalog, write};
-use lake_job::{Endpoint, Export, Pipeline, Read, Replaced, Table};
+use lake_job::{Endpoint, Export, Pipeline, Program, ProgramTable, Read, Replaced, Table};
 use lake_proto::Fault;
 use lake_proto::quantity::counted;
 use serde::Serialize;
@@ -26,6 +26,9 @@ use crate::inputs::{self, PLANNING_MEMORY_BYTES, Planning};
 use crate::report::readers::{Broken, Readers};
 use crate::step::export;
 use crate::step::query::{self, PlannedStep};
+
+/// Of a table that a program writes in its own way.
+const PROGRAM_MODE: &str = "program";
 
 /// What a run would do.
 #[derive(Debug, Clone, Serialize)]
@@ -40,7 +43,7 @@ pub struct DryRun {
 }
 
 /// What one step would do.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct DryStep {
     /// The table it writes.
     pub table: String,
@@ -98,6 +101,11 @@ pub async fn dry_run_with_endpoints(pipeline: Pipeline, endpoints: &[Endpoint]) 
 }
 
 async fn plan_job(pipeline: Pipeline, functions: &[ScalarUDF], endpoints: &[Endpoint]) -> Result<DryRun, Fault> {
+    if let Some(program) = &pipeline.program {
+        let steps = program.tables.iter().map(|table| program_step(program, table)).collect();
+        let warnings = vec![format!("{} was not run: lake check reads it, and --branch tries it", program.main)];
+        return Ok(DryRun { job: pipeline.name.clone(), steps, warnings });
+    }
     let stores = Stores::new(inputs::profiles(&pipeline)).with_retry_limit(RetryLimit::Short);
     let (pipeline, stores) = Box::pin(enter(pipeline, stores, IfMissing::ReadProduction)).await?;
     let pipeline = catalog::resolved(pipeline, &stores).await?;
@@ -204,6 +212,13 @@ fn tables_read(table: &Table) -> Vec<String> {
     names.collect()
 }
 
+/// A table that the job declares for its program.
+fn program_step(program: &Program, table: &ProgramTable) -> DryStep {
+    let reads: Vec<String> = program.reads.iter().map(ToString::to_string).collect();
+    let (target, mode) = (table.location.clone(), PROGRAM_MODE.to_owned());
+    DryStep { table: table.name.to_string(), mode, target, tables_read: reads.clone(), reads, ..DryStep::default() }
+}
+
 fn reads(table: &Table) -> Vec<String> {
     let newest = table.reads.iter().filter(|found| !inputs::is_only_older(table, found));
     let older = table.older.iter().map(|older| format!("{}@{}", older.name, older.as_of));
@@ -234,6 +249,9 @@ impl fmt::Display for DryRun {
             };
             let reads = if step.reads.is_empty() { "no source or table".to_owned() } else { step.reads.join(", ") };
             writeln!(f, "  {} <- {reads}", step.table)?;
+            if step.mode == PROGRAM_MODE {
+                continue;
+            }
             writeln!(f, "      {}, {version}, {}", step.mode, counted(step.columns.len(), "column"))?;
             for change in &step.column_changes {
                 writeln!(f, "      {change}")?;

@@ -1,183 +1,223 @@
-//! One launch of a PySpark program on a worker: its files, its environment and its process. Edge.
-//!
-//! The process is a `lake-submit` that becomes Python, as in client mode. It shares the driver's output and process group, so the
-//! worker's logs and signals need no relay.
+//! The driver of a PySpark program, under masters or alone. Edge.
 
-use std::collections::BTreeMap;
-use std::ffi::OsStr;
-use std::fs::{self, DirBuilder};
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, symlink};
-use std::path::{Path, PathBuf, absolute};
-use std::process::{ExitStatus, Stdio};
-use std::{env, io};
+use std::convert::Infallible;
+use std::sync::Arc;
 
+use chrono::Utc;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_stores::Guard;
-use lake_proto::host::allow_huge_pages;
-use lake_proto::pyspark::{DRIVER_FILE_VARIABLE, DriverFile, FILE_LISTS, SETTINGS_VARIABLE};
-use lake_proto::v1::Program;
-use rustix::process::{Signal, getpid, kill_process_group};
-use tokio::process::{Child, Command};
+use lake_engine_connectors::source::script::Python;
+use lake_engine_session::runner::cluster::ClusterRunner;
+use lake_engine_session::runner::local::LocalRunner;
+use lake_engine_session::runner::{Masters, QueryRunner};
+use lake_engine_session::session::{self, Resources};
+use lake_engine_stores::Stores;
+use lake_job::{Pipeline, Program, Publish};
+use lake_proto::pyspark::{self, DriverFile};
+use lake_proto::v1::{self, DriverIdentity, StepProgress, StepRecord};
+use lake_proto::{ErrorClass, Fault};
+use lake_telemetry::lineage::Catalogue;
+use tokio::sync::{Notify, watch};
 
-/// Variables of the worker that are no secrets, and that every program gets.
-const HOST_VARIABLES: [&str; 10] = [
-    "LAKE_DEFAULT_WAREHOUSE",
-    "PATH",
-    "LANG",
-    "LC_ALL",
-    "TZ",
-    "TMPDIR",
-    "SSL_CERT_FILE",
-    "SSL_CERT_DIR",
-    "NO_PROXY",
-    "no_proxy",
-];
+use super::attached::{AtMaster, DriverArgs, client, report_progress, send_last_picture};
+use super::lease::Lease;
+use super::local::Alone;
+use crate::program::{Attempt, Host, LocalProgram};
+use crate::schedule::stop::{Stop, Why};
 
-/// The folder with the files and the key of one launch. The worker removes it after a driver that was killed.
-pub fn program_directory(work_dir: &Path, epoch: u64) -> PathBuf {
-    work_dir.join(format!("program-{epoch}"))
+/// Runs the program of a job on this host without masters, and returns the tables that it has written.
+///
+/// # Errors
+/// Why the program, its checks or its publication have failed.
+pub async fn run_program_locally(
+    pipeline: Pipeline,
+    local: &LocalProgram,
+    resources: Resources,
+    progress: watch::Sender<Vec<StepProgress>>,
+    stop: &Stop,
+) -> Result<Vec<StepRecord>, Fault> {
+    let program = pipeline.program.as_deref().ok_or_else(|| Fault::internal("the job has no program"))?;
+    let runner = |_| -> Result<Arc<dyn QueryRunner>> {
+        let runtime = session::runtime(resources.memory_bytes, &resources.spill_directory)?;
+        Ok(Arc::new(LocalRunner::new(resources.cores, runtime)))
+    };
+    let catalogue = Catalogue::of_environment();
+    let attempt = Attempt {
+        pipeline: &pipeline,
+        program,
+        content: &local.content,
+        has_job_file: true,
+        host: Host::Submitter { prints_to_stderr: local.prints_to_stderr },
+        run_id: format!("local-{}", Utc::now().timestamp_millis()),
+        number: 1,
+        driver: None,
+        work_dir: &resources.spill_directory,
+        commits: &Alone,
+        recorded: &[],
+        unsettled: &[],
+        runner: &runner,
+        progress: &progress,
+        stop,
+        catalogue: &catalogue,
+        redacts_errors: false,
+    };
+    let outcome = Box::pin(attempt.execute()).await;
+    catalogue.close().await;
+    outcome?;
+    Ok(progress.borrow().iter().filter_map(|step| step.record.clone()).collect())
 }
 
-/// What a worker gives to a program.
-pub(crate) struct Launch<'a> {
-    pub(crate) python: &'a Path,
-    pub(crate) guard: &'a Guard,
-    /// The driver's.
-    pub(crate) work_dir: &'a Path,
-    pub(crate) memory_bytes: u64,
-    pub(crate) driver: DriverFile,
+/// A driver that the masters have started on a program.
+pub(super) struct ProgramDriver<'a> {
+    pub(super) args: &'a DriverArgs,
+    pub(super) masters: &'a Masters,
+    pub(super) identity: &'a DriverIdentity,
+    pub(super) start: &'a v1::DriverStartResponse,
+    pub(super) lease: &'a Lease,
+    pub(super) commits: &'a AtMaster,
+    pub(super) catalogue: &'a Catalogue,
 }
 
-impl Launch<'_> {
-    /// Runs the program. Dropping the future kills it.
-    ///
-    /// # Errors
-    /// `invalid-job` (code `program-failed`) for an exit code other than 0; `unavailable` when a signal has ended it.
-    pub(crate) async fn run(&self, program: &Program) -> Result<()> {
-        program.check()?;
-        let (root, epoch) = (absolute(self.work_dir)?, self.driver.epoch);
-        let folders = Folders { private: program_directory(&root, epoch), current: root.join(format!("work-{epoch}")) };
-        folders.unpack(program)?;
-        // The program inherits the setting.
-        allow_huge_pages();
-        let mut process = Process(self.command(program, &folders)?.spawn()?);
-        let status = process.0.wait().await?;
-        outcome(status, &self.driver.driver_id)
+impl ProgramDriver<'_> {
+    /// Runs the program to its end. Its private gateways send their queries and their progress themselves. `pipeline` is `None`
+    /// for a program that is submitted as in Spark.
+    pub(super) async fn run(&self, pipeline: Option<Pipeline>) -> Result<()> {
+        let (wanted, (progress, watched)) = (Notify::new(), watch::channel(Vec::new()));
+        let mut running = Box::pin(async {
+            let content = self.content(pipeline.as_ref()).await?;
+            let pipeline = self.complete(pipeline, &content)?;
+            tokio::select! {
+                outcome = Box::pin(self.attempt(&pipeline, &content, &progress)) => outcome,
+                never = self.restore(&content, &wanted) => match never {},
+            }
+        });
+        let on_answer = |answer: &v1::DriverProgressResponse| {
+            if answer.wants_program {
+                wanted.notify_one();
+            }
+        };
+        // A drain waits for the program, so it is no reason to stop.
+        let ignored = Stop::default();
+        let ended = tokio::select! {
+            outcome = &mut running => {
+                let steps = watched.borrow().clone();
+                send_last_picture(self.masters, self.identity, steps).await;
+                return outcome;
+            }
+            ended = report_progress(self.masters, self.identity, watched.clone(), self.lease, &ignored, on_answer) => ended,
+        };
+        // A worker sends the signal itself, which must count as the reason.
+        if ended.class() == ErrorClass::Cancelled && (self.args.guard.is_some() || self.args.stop.ask(Why::Killed)) {
+            let _: Result<()> = running.await;
+        }
+        Err(ended)
     }
 
-    fn command(&self, program: &Program, folders: &Folders) -> io::Result<Command> {
-        let driver_file = folders.private.join("driver.json");
-        fs::write(&driver_file, serde_json::to_vec(&self.driver)?)?;
-        let is_passed = |name: &str| HOST_VARIABLES.contains(&name) || self.guard.passes_variable(name);
-        let mut command = Command::new(env::current_exe()?);
-        command
-            .arg0("lake-submit")
-            .arg(folders.files().join(&program.main))
-            .args(program.arguments.iter().map(|argument| OsStr::from_bytes(argument)))
-            .env_clear()
-            .envs(env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_passed)))
-            .env("HOME", &folders.private)
-            .env("PWD", &folders.current)
-            .env("SPARK_LOCAL_DIRS", &folders.private)
-            .env(DRIVER_FILE_VARIABLE, driver_file)
-            .env(SETTINGS_VARIABLE, serde_json::to_string(&self.settings(program, &folders.files()))?)
-            .current_dir(&folders.current)
-            .stdin(Stdio::null())
-            .kill_on_drop(true);
-        Ok(command)
+    async fn content(&self, pipeline: Option<&Pipeline>) -> Result<v1::Program> {
+        let program = pipeline.and_then(|pipeline| pipeline.program.as_deref());
+        if self.args.guard.is_none() {
+            return Ok(self.args.program.content.clone());
+        }
+        if let Some(program) = program.filter(|program| !program.has_files()) {
+            return Ok(v1::Program { main: program.main.trim_start_matches('/').to_owned(), ..v1::Program::default() });
+        }
+        let fetched = self.masters.call(|channel| {
+            let identity = self.identity.clone();
+            async move { client(channel).fetch_program(identity).await }
+        });
+        match fetched.await {
+            // The publication of a program that has ended needs only its warehouse.
+            Err(fault) if fault.class == ErrorClass::NotFound && self.has_permit() => Ok(v1::Program::default()),
+            outcome => Ok(outcome?),
+        }
     }
 
-    fn settings(&self, program: &Program, files: &Path) -> BTreeMap<String, String> {
-        let mut settings = BTreeMap::from([("spark.lake.memory".to_owned(), self.memory_bytes.to_string())]);
-        settings.extend(program.settings.iter().map(|setting| (setting.key.clone(), setting.value.clone())));
-        settings.insert("spark.pyspark.driver.python".to_owned(), self.python.display().to_string());
-        for key in FILE_LISTS {
-            if let Some(list) = settings.get_mut(key) {
-                let paths: Vec<String> =
-                    list.split_terminator(',').map(|name| files.join(name).display().to_string()).collect();
-                *list = paths.join(",");
+    fn has_permit(&self) -> bool {
+        !self.start.unsettled.is_empty()
+            || self.start.steps.iter().any(|step| step.table.starts_with(pyspark::MARKER_PREFIX))
+    }
+
+    fn complete(&self, pipeline: Option<Pipeline>, content: &v1::Program) -> Result<Pipeline> {
+        let mut pipeline = pipeline.unwrap_or_else(|| {
+            let name = self.start.options.as_ref().map(|options| options.name.clone()).unwrap_or_default();
+            let program = Program { main: content.main.clone(), ..Program::default() };
+            Pipeline::from_program(name, String::new(), Publish::Each, program)
+        });
+        if pipeline.publish == Publish::Together && pipeline.warehouse_root.is_empty() {
+            let default = std::env::var("LAKE_DEFAULT_WAREHOUSE").unwrap_or_default();
+            pipeline.warehouse_root =
+                lake_job::resolve_location(&default, &std::env::current_dir()?).map_err(|_| {
+                    let message =
+                        "the branch of a run needs a lasting warehouse: pass --conf spark.sql.warehouse.dir=URL";
+                    EngineError::invalid("warehouse", message)
+                })?;
+        }
+        Ok(pipeline)
+    }
+
+    async fn attempt(
+        &self,
+        pipeline: &Pipeline,
+        content: &v1::Program,
+        progress: &watch::Sender<Vec<StepProgress>>,
+    ) -> Result<()> {
+        let (args, start) = (self.args, self.start);
+        let host = match (&args.python, &args.guard) {
+            (_, None) => Host::Submitter { prints_to_stderr: args.program.prints_to_stderr },
+            (Python::Named(python), Some(guard)) => Host::Worker { python, guard, memory_bytes: args.memory_bytes },
+            (_, Some(_)) => return Err(EngineError::internal("a program was given to a worker without --python")),
+        };
+        let runner = |stores: Arc<Stores>| -> Result<Arc<dyn QueryRunner>> {
+            let to_workers = match start.credentials.is_empty() {
+                true => args.to_workers.clone(),
+                false => (args.certified)(&start.credentials)?,
+            };
+            // Tasks take the keys of their workers.
+            let stores = Arc::new(Stores::new(stores.program_profiles().with_key_references()));
+            let cores = usize::try_from(start.cores).unwrap_or(1);
+            let runner = ClusterRunner::new(self.masters.clone(), self.identity.clone(), cores, stores);
+            Ok(Arc::new(runner.with_worker_cores(start.worker_cores).reading_by(to_workers)))
+        };
+        let (master_url, driver_id) = (args.master_url.clone(), self.identity.driver_id.clone());
+        let attempt = Attempt {
+            pipeline,
+            program: pipeline.program.as_deref().ok_or_else(|| EngineError::internal("the job has no program"))?,
+            content,
+            has_job_file: start.options.as_ref().is_some_and(|options| options.kind != pyspark::KIND),
+            host,
+            run_id: start.app_id.clone(),
+            number: start.attempt,
+            driver: Some(DriverFile {
+                master_url,
+                driver_id,
+                epoch: args.epoch,
+                credentials: start.credentials.to_vec(),
+            }),
+            work_dir: &args.work_dir,
+            commits: self.commits,
+            recorded: &start.steps,
+            unsettled: &start.unsettled,
+            runner: &runner,
+            progress,
+            stop: &args.stop,
+            catalogue: self.catalogue,
+            redacts_errors: start.redacts_errors,
+        };
+        Box::pin(attempt.execute()).await
+    }
+
+    /// Gives the program to each new leader that asks for it.
+    async fn restore(&self, content: &v1::Program, wanted: &Notify) -> Infallible {
+        loop {
+            wanted.notified().await;
+            let restored = self.masters.call(|channel| {
+                let request =
+                    v1::RestoreProgramRequest { driver: Some(self.identity.clone()), program: Some(content.clone()) };
+                async move { client(channel).restore_program(request).await }
+            });
+            match restored.await {
+                Ok(_) => tracing::info!("program restored to the leader"),
+                Err(error) => tracing::warn!("program not restored to the leader: {error}"),
             }
         }
-        settings
-    }
-}
-
-/// Cleaned when it is dropped.
-struct Folders {
-    /// All that may have secrets.
-    private: PathBuf,
-    /// The program's working directory, with links to its files. What the program writes there stays as long as its log.
-    current: PathBuf,
-}
-
-impl Folders {
-    fn files(&self) -> PathBuf {
-        self.private.join("files")
-    }
-
-    fn unpack(&self, program: &Program) -> io::Result<()> {
-        for folder in [&self.private, &self.files(), &self.current] {
-            DirBuilder::new().mode(0o700).create(folder)?;
-        }
-        for file in &program.files {
-            let path = self.files().join(&file.name);
-            fs::write(&path, &file.content)?;
-            // As in Spark, any of them can be run.
-            fs::set_permissions(&path, fs::Permissions::from_mode(0o700))?;
-            symlink(&path, self.current.join(&file.name))?;
-        }
-        Ok(())
-    }
-}
-
-impl Drop for Folders {
-    fn drop(&mut self) {
-        // What cannot be removed goes with the application's folder.
-        let _ = fs::remove_dir_all(&self.private);
-        remove_empty(&self.current);
-        if self.current.exists() {
-            tracing::warn!(
-                "the program has written into {}, which the worker removes with this log: use absolute paths or URLs",
-                self.current.display()
-            );
-        }
-    }
-}
-
-/// Removes links that lead nowhere, and then folders that are empty.
-fn remove_empty(folder: &Path) {
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            remove_empty(&entry.path());
-        } else if entry.path().is_symlink() && !entry.path().exists() {
-            let _ = fs::remove_file(entry.path());
-        }
-    }
-    let _ = fs::remove_dir(folder);
-}
-
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        // A worker that is gone cannot end what the program has started. This process leads the group, and catches the signal.
-        if self.0.id().is_some() {
-            let _ = self.0.start_kill();
-            let _ = kill_process_group(getpid(), Signal::TERM);
-        }
-    }
-}
-
-/// Nothing that the program has printed is in a failure, because that goes into the replicated log.
-fn outcome(status: ExitStatus, driver_id: &str) -> Result<()> {
-    match status.code() {
-        Some(0) => Ok(()),
-        Some(code) => {
-            let message =
-                format!("the program ended with exit code {code}: lake submit --logs {driver_id} has the reason");
-            Err(EngineError::invalid("program-failed", message))
-        }
-        None => Err(EngineError::unavailable("driver-lost", format!("the program was ended by {status}"))),
     }
 }

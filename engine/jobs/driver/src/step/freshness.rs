@@ -227,12 +227,12 @@ async fn by_last_change(shown: &Shown, limit: &Freshness) -> Result<Option<Strin
 }
 
 /// Other clocks may be ahead of ours.
-fn age_ms(at_ms: i64) -> u64 {
+pub(crate) fn age_ms(at_ms: i64) -> u64 {
     u64::try_from(Utc::now().timestamp_millis().saturating_sub(at_ms)).unwrap_or(0)
 }
 
 /// What has happened, with its age, when that is beyond the limit.
-fn too_old(what: &str, age_ms: u64, limit: &Freshness) -> Option<String> {
+pub(crate) fn too_old(what: &str, age_ms: u64, limit: &Freshness) -> Option<String> {
     (age_ms > limit.within_ms).then(|| format!("{what} {} ago", duration(Duration::from_millis(age_ms))))
 }
 

@@ -18,10 +18,10 @@ use crate::{MAX_FILE_BYTES, params, spec, units};
 
 mod changes;
 mod columns;
-mod expectations;
+pub(super) mod expectations;
 mod keyed;
 mod mode;
-mod promises;
+pub(super) mod promises;
 mod watermark;
 
 use columns::Lists;
@@ -84,7 +84,7 @@ pub(crate) fn draft(
     let lists = Lists::of(node, lowering);
     let mode = mode::mode(written, node, &lists, lowering);
     let evolve = evolution(written, node, lowering);
-    let mut expectations = expectations::expectations(written, node, lowering);
+    let mut expectations = expectations::expectations(&written.expect, node, lowering);
     let watermark = watermark::watermark(written, node, &mut expectations, lowering);
     let quarantine =
         expectations::quarantine(written, node, name.as_ref(), location.as_deref(), warehouse_root, lowering);

@@ -12,11 +12,12 @@ use crate::document::text::Text;
 use crate::document::{Node, Value};
 
 /// The keys that have SQL. An endpoint gets its values from each request.
-const KEYS: [(&str, Syntax); 7] = [
+const KEYS: [(&str, Syntax); 8] = [
     ("table.sql", Syntax::Query),
     ("table.replace_where", Syntax::Condition),
     ("table.delete_when", Syntax::Condition),
     ("table.expect.check", Syntax::Condition),
+    ("program.table.expect.check", Syntax::Condition),
     ("export.sql", Syntax::Query),
     ("model.sql", Syntax::Query),
     ("source.query", Syntax::Postgres),

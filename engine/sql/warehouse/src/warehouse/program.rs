@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use datafusion::physical_plan::ExecutionPlan;
-use lake_engine_base::program_activity::ProgramActivity;
+use lake_engine_base::program_activity::{Action, ProgramActivity};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaFilesScanExec, Written};
 use lake_engine_session::program_lineage::{ProgramLineage, Reads};
@@ -15,8 +15,8 @@ use lake_engine_session::runner::offload::Cluster;
 use lake_engine_session::scan_location::scan_location;
 use lake_engine_tables::catalog::Outside;
 use lake_job::{StorageProfile, TableName};
-use lake_proto::Fault;
 use lake_proto::host::now_ms;
+use lake_proto::{Fault, StepState, v1};
 use parking_lot::Mutex;
 use url::Url;
 
@@ -85,20 +85,34 @@ impl Warehouse {
         }
     }
 
-    /// Makes the program an application of a cluster, and gives its id and page. To be called before the first session.
+    /// Makes the program an application of a cluster, and gives the answer of its masters. To be called before the first session.
     ///
     /// # Errors
     /// `unavailable` when no master leads; `denied` when this process may not submit there.
-    pub async fn register_program(&self, cluster: ClusterOptions, program: ProgramOptions) -> Result<(String, String)> {
+    pub async fn register_program(
+        &self,
+        cluster: ClusterOptions,
+        program: ProgramOptions,
+    ) -> Result<v1::DriverStartResponse> {
         let mut cluster = Cluster::new(cluster, self.root().to_owned(), self.stores.clone());
-        let (state, root) = (self.program.clone(), self.root().to_owned());
+        let (state, root, written) = (self.program.clone(), self.root().to_owned(), self.written_state());
         cluster.application = cluster.application.for_program(program, move || {
-            let lineage = state.lineage.lock();
-            (lineage.steps(&root), Some(state.activity.report(lineage.inputs.iter().cloned().collect())))
+            let inputs = state.lineage.lock().inputs.iter().cloned().collect();
+            (state.steps(&root, &written), Some(state.activity.report(inputs)))
         });
-        let (id, page, sends_secrets) = Box::pin(self.cluster.get_or_init(|| cluster).application.register()).await?;
+        let (started, sends_secrets) = Box::pin(self.cluster.get_or_init(|| cluster).application.register()).await?;
         self.program.sends_secrets.get_or_init(|| sends_secrets);
-        Ok((id, page))
+        Ok(started)
+    }
+
+    /// What the program has written or failed to write so far.
+    pub fn program_steps(&self) -> Vec<v1::StepProgress> {
+        self.program.steps(self.root(), &self.written_state())
+    }
+
+    fn written_state(&self) -> StepState {
+        let is_staged = self.stores.branch().is_some_and(|branch| branch.record().run.is_some());
+        if is_staged { StepState::Staged } else { StepState::Committed }
     }
 
     /// Whether the secrets of the program may reach its workers.
@@ -146,9 +160,13 @@ impl Warehouse {
 
     /// Notes that a program has made this version of a table, and adds `written` to the table's figures.
     pub(crate) fn record_commit(&self, url: &str, version: i64, written: &Written) {
+        // A commit is noted once with its figures, and once more without.
+        let has_figures = written.output_rows > 0 || !written.adds.is_empty();
+        let elapsed = Action::current().filter(|_| has_figures).map(|action| action.write_time()).unwrap_or_default();
         if self.policy().is_single_program
             && let Some(record) = self.program.lineage.lock().add_output(url, now_ms())
         {
+            record.elapsed_ms += u64::try_from(elapsed.as_millis()).unwrap_or_default();
             record.version = version;
             record.rows_in += written.input_rows;
             record.rows_out += written.output_rows;
@@ -165,6 +183,11 @@ impl Warehouse {
 }
 
 impl ProgramState {
+    fn steps(&self, root: &str, written: &StepState) -> Vec<v1::StepProgress> {
+        let failures = self.activity.failed_writes();
+        self.lineage.lock().steps(root, written, failures)
+    }
+
     /// Notes the tables and files that a query reads.
     pub(crate) fn record_query(&self, text: &str, plan: &Arc<dyn ExecutionPlan>) {
         let mut reads = Reads::new();
@@ -180,6 +203,7 @@ impl ProgramState {
         self.record_inputs(plan, &mut reads);
         if let Some(target) = target {
             self.lineage.lock().add_edges(target.as_str(), &reads);
+            Action::current().inspect(|action| action.begin_write(target.as_str()));
         }
     }
 

@@ -10,11 +10,15 @@ use crate::lower::{Lowering, origin};
 use crate::{spec, units};
 
 /// The checks, in the order of the file.
-pub(super) fn expectations(written: &spec::Table, node: &Node, lowering: &mut Lowering<'_>) -> Vec<Expectation> {
+pub(in crate::lower) fn expectations(
+    written: &[spec::Expectation],
+    node: &Node,
+    lowering: &mut Lowering<'_>,
+) -> Vec<Expectation> {
     let nodes = node.get("expect").map_or(&[][..], Node::items);
     let mut seen = BTreeSet::new();
     let mut expectations = Vec::new();
-    for (expect, node) in written.expect.iter().zip(nodes) {
+    for (expect, node) in written.iter().zip(nodes) {
         let name_place = node.place_of("name");
         if !names::is_identifier(&expect.name) {
             let message = format!("'{}' is not a name: expected {}", expect.name, names::RULE);

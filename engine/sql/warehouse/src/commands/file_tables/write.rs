@@ -104,7 +104,7 @@ async fn folder_target(
     overwrite_mode: &str,
 ) -> Result<FolderTarget> {
     let FileStorage { format, location: url, partition_by, mut options, .. } = storage.clone();
-    session.warehouse.stores.refuse_on_branch("to write a table of plain files")?;
+    session.warehouse.stores.check_outside_write("a write to a table of plain files", &[&url])?;
     if session.resolve_options.get().is_none() {
         return Err(refused("only a PySpark program writes a table of plain files: run it with spark-submit"));
     }
