@@ -34,7 +34,9 @@ class LakeOperator(BaseOperator):  # type: ignore[misc, unused-ignore]
             recorded, failure = self.job.run(options=self.arguments, started=self._follow), None
         except Failed as failed:
             recorded, failure = failed.recorded, failed
-        filled = {step.name: step for step in recorded if step.outcome in DONE}
+        # A program may write more tables than its job declares.
+        declared = {step.name for step in self.job.steps}
+        filled = {step.name: step for step in recorded if step.outcome in DONE and step.name in declared}
         for name, step in filled.items():
             found = {**step.figures, "violations": dict(step.violations)}
             context["outlet_events"][asset(self.job.name, name)].extra = found

@@ -5,11 +5,11 @@ from typing import Any
 
 import dagster
 
-from .job import DONE, Failed, Job, Recorded
+from .job import DONE, PROGRAM_MODE, Failed, Job, Recorded
 
 
 def assets(job: Job, **options: Any) -> dagster.AssetsDefinition:
-    """The assets of a job, which one run fills. Dagster may choose some of them. `options` are those of `multi_asset`."""
+    """The assets of a job, which one run fills. Dagster may choose some of them, but not of a program. `options` are those of `multi_asset`."""
     specs = [
         dagster.AssetSpec(
             key=_key(step.name),
@@ -22,8 +22,9 @@ def assets(job: Job, **options: Any) -> dagster.AssetsDefinition:
     checks = [
         dagster.AssetCheckSpec(name=_word(check), asset=_key(step.name)) for step in job.steps for check in step.checks
     ]
+    can_subset = all(step.mode != PROGRAM_MODE for step in job.steps)
 
-    @dagster.multi_asset(name=_word(job.name), specs=specs, check_specs=checks, can_subset=True, **options)  # type: ignore[untyped-decorator, unused-ignore]
+    @dagster.multi_asset(name=_word(job.name), specs=specs, check_specs=checks, can_subset=can_subset, **options)  # type: ignore[untyped-decorator, unused-ignore]
     def run(context: dagster.AssetExecutionContext) -> Iterator[Any]:
         chosen = [step.name for step in job.steps if _key(step.name) in context.selected_asset_keys]
         # Without `--only` the run would fill all tables.

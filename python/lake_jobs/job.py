@@ -16,6 +16,8 @@ DONE = ("COMMITTED", "SKIPPED", "UNCHANGED")
 # Options that say how the masters are reached.
 MASTERS = ("--master", "--token-file", "--connect-timeout")
 CANCELLED = 7
+# The mode of the tables that a job declares for its PySpark program.
+PROGRAM_MODE = "program"
 # Seconds that a client has for its end after SIGTERM.
 STOP_TIMEOUT = 30
 
@@ -32,6 +34,8 @@ class Step:
     columns: tuple[str, ...]
     # Names of its expectations.
     checks: tuple[str, ...]
+    # The URL under which a program writes it, if that has no name for it.
+    location: str | None = None
 
 
 @dataclass(frozen=True)
@@ -89,6 +93,7 @@ class Job:
                 reads=tuple(step["tables_read"]),
                 columns=tuple(step["columns"]),
                 checks=checks.get(step["table"], ()),
+                location=step.get("target") if step["mode"] == PROGRAM_MODE else None,
             )
             for step in document["steps"]
         )
@@ -122,7 +127,8 @@ class Job:
                 outcome = json.loads(output.read().strip() or "{}")
                 if outcome.get("state") == "DETACHED":
                     self._kill(outcome["driver_id"], words)
-        recorded = [_recorded(step) for step in outcome.get("steps", [])]
+        names = {_place(step.location): step.name for step in self.steps if step.location}
+        recorded = [_recorded(step, names.get(_place(step["table"]), step["table"])) for step in outcome.get("steps", [])]
         if outcome.get("state") == "DETACHED":
             raise Failed(f"job {self.name} was stopped", CANCELLED, recorded)
         if client.returncode != 0:
@@ -158,11 +164,16 @@ def _asked(command: list[str]) -> dict[str, Any]:
 
 
 def _checks(path: Path) -> dict[str, tuple[str, ...]]:
-    tables = tomllib.loads(path.read_text()).get("table", [])
+    document = tomllib.loads(path.read_text())
+    tables = document.get("program", document).get("table", [])
     return {table["name"].lower(): tuple(check["name"] for check in table.get("expect", [])) for table in tables}
 
 
-def _recorded(step: dict[str, Any]) -> Recorded:
+def _place(location: str) -> str:
+    return location.removeprefix("file://").replace("s3a://", "s3://", 1).rstrip("/")
+
+
+def _recorded(step: dict[str, Any], name: str) -> Recorded:
     violations = {found["name"]: int(found["violations"]) for found in step.get("expectations", [])}
     figures: dict[str, int | float | str] = {
         "outcome": step["outcome"],
@@ -173,4 +184,4 @@ def _recorded(step: dict[str, Any]) -> Recorded:
     # An export leaves no version.
     if step["version"] >= 0:
         figures["version"] = step["version"]
-    return Recorded(name=step["table"], outcome=step["outcome"], violations=violations, figures=figures)
+    return Recorded(name=name, outcome=step["outcome"], violations=violations, figures=figures)

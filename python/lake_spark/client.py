@@ -19,6 +19,7 @@ from pyspark.sql.connect.client import SparkConnectClient
 
 from lake_spark import wire
 from lake_spark.errors import add_classic_class
+from lake_spark.failure import TRANSIENT
 from lake_spark.frames import site_tag
 from lake_spark.gateway import Gateway
 from lake_spark.settings import is_for_store
@@ -111,21 +112,25 @@ class Client(SparkConnectClient):
 
     def _handle_rpc_error(self, rpc_error: Any) -> NoReturn:
         if rpc_error.code() == grpc.StatusCode.UNAVAILABLE and self._gateway.ends_within(0.5):
-            raise PySparkRuntimeError(f"the gateway of this program has ended with status {self._gateway.process.returncode}: "
-                                      "see its messages on stderr, call spark.stop(), and start another session") from None
+            lost = PySparkRuntimeError(f"the gateway of this program has ended with status {self._gateway.process.returncode}: "
+                                       "see its messages on stderr, call spark.stop(), and start another session")
+            setattr(lost, TRANSIENT, True)
+            raise lost from None
         try:
             super()._handle_rpc_error(rpc_error)
         except Exception as error:
-            add_classic_class(error, java_classes(rpc_error))
+            metadata = error_metadata(rpc_error)
+            add_classic_class(error, json.loads(metadata.get("classes", "[]")))
+            setattr(error, TRANSIENT, metadata.get("lakeErrorClass") == "unavailable")
             raise
 
     def _cleanup_ml_cache(self) -> None:
         """Saves a call at exit: the gateway ends with the program."""
 
 
-def java_classes(rpc_error: Any) -> list[str]:
+def error_metadata(rpc_error: Any) -> dict[str, str]:
     with contextlib.suppress(ValueError):
         status, details = rpc_status.from_call(rpc_error), ErrorInfo()
         if status and any(packed.Unpack(details) for packed in status.details):
-            return json.loads(details.metadata.get("classes", "[]"))
-    return []
+            return dict(details.metadata)
+    return {}

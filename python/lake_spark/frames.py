@@ -14,15 +14,13 @@ from pyspark.sql.connect import plan as plans
 from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.dataframe import DataFrame
 
+from lake_spark.failure import MAY_HAVE_SECRET
 from lake_spark.views import BoundQuery, key_of
 
 LIBRARIES = tuple(os.path.dirname(file) + os.sep for file in (pyspark.__file__, __file__))
 # A source that may have the columns of any other, as a checkpoint does.
 UNKNOWN = "?"
 NEW_ROWS = {"CachedLocalRelation", "ChunkedCachedLocalRelation", "DataSource", "LocalRelation", "Range"}
-MAY_HAVE_SECRET = re.compile(
-    r"secret|passw|\bpass\b|pwd|token|credential|bearer|authoriz|crypt|jaas|\bsas\b|sig(nature)?=|(access|account|api|private).?key|://\S*@"
-    r"|(?=[a-z]*\d)[a-z\d]{20}", re.IGNORECASE)
 TABLE_NAME = re.compile(r"\b(?:FROM|JOIN|TABLE)\s+(?!VALUES\b|range\s*\()([\w.`]+)", re.IGNORECASE)
 
 

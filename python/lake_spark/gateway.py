@@ -8,6 +8,8 @@ import shutil
 import subprocess
 import sys
 
+from lake_spark.failure import describe
+
 STOP_TIMEOUT_SECONDS = 30
 
 
@@ -16,6 +18,7 @@ class Gateway:
 
     # Known only under `python -m lake_spark`, and only after the program's last line.
     program_exit_code: int | None = None
+    program_error: BaseException | None = None
 
     def __init__(self, settings: dict[str, str]) -> None:
         command = [find_executable(), "gateway", "private"]
@@ -45,7 +48,8 @@ class Gateway:
 
     def stop(self, exit_code: int) -> None:
         """Reports how the program has ended, and waits until the gateway has cleaned up."""
-        self.send({"exit_code": exit_code})
+        error = Gateway.program_error or sys.exc_info()[1] or getattr(sys, "last_value", None)
+        self.send({"exit_code": exit_code, "exception": describe(error) if exit_code else None})
         self.close_pipes()
         if not self.ends_within(STOP_TIMEOUT_SECONDS):
             self.process.kill()

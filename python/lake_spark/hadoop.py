@@ -14,6 +14,7 @@ from pyarrow import fs
 from pyspark.errors import IllegalArgumentException
 from pyspark.sql.connect.conf import RuntimeConf
 
+from lake_spark import run
 from lake_spark.client import Client
 from lake_spark.errors import JavaError, Substitute, unsupported
 from lake_spark.hadoop_files import ContentSummary, FileStatus, InputStream, OutputStream, RemoteIterator, java_errors
@@ -73,7 +74,7 @@ class FileSystem(Substitute):
     """The files of this host, or those of one bucket. Failures are `Py4JJavaError`s."""
 
     _remedy = "use os, shutil or pyarrow.fs"
-    # The program's. Files have no branches, so it changes none.
+    # The program's. Files have no branches, so it changes only those that its job allows.
     branch: ClassVar[str | None] = launch_settings().get(BRANCH)
 
     def __init__(self, root: Path, store: Any, is_encrypted: bool = False) -> None:
@@ -142,7 +143,7 @@ class FileSystem(Substitute):
     @java_errors()
     def mkdirs(self, path: Path) -> bool:
         if not self.exists(path):
-            self._refuse_on_branch(path)
+            self._check_write(path)
         self._store.create_dir(self._key(path))
         return True
 
@@ -150,7 +151,7 @@ class FileSystem(Substitute):
     def delete(self, path: Path, recursive: bool = True) -> bool:
         if not self.exists(path) or self.makeQualified(path) == self._root:
             return False
-        self._refuse_on_branch(path)
+        self._check_write(path)
         if self._is_local and os.path.islink(self._key(path)):
             os.unlink(self._key(path))
         elif self.isFile(path):
@@ -164,7 +165,8 @@ class FileSystem(Substitute):
     @java_errors()
     def rename(self, source: Path, target: Path) -> bool:
         """Moves into `target` when that is a folder, except that a folder takes the place of an empty one."""
-        self._refuse_on_branch(source)
+        self._check_write(source)
+        self._check_write(target)
         is_file = self.getFileStatus(source).isFile()
         if self.isDirectory(target) and self._key(source) != self._key(target) and (is_file or self.listStatus(target)):
             if not (is_file or self._is_local):
@@ -189,7 +191,7 @@ class FileSystem(Substitute):
 
     @java_errors()
     def create(self, path: Path, overwrite: bool = True) -> OutputStream:
-        self._refuse_on_branch(path)
+        self._check_write(path)
         if self._is_encrypted:
             raise unsupported(f"FileSystem.create of {path} with fs.s3a.encryption.algorithm",
                               "write it with df.write, or unset the setting and rely on the default encryption of the bucket")
@@ -219,9 +221,15 @@ class FileSystem(Substitute):
     def close(self) -> None:
         """Nothing is held open."""
 
-    def _refuse_on_branch(self, path: Path) -> None:
-        if self.branch:
+    def _check_write(self, path: Path) -> None:
+        if run.is_staged():
+            if not run.allows_write(self._root.scheme, self._root.authority, self.makeQualified(path).path):
+                raise unsupported(f"a change of {path} in a run that publishes together",
+                                  "it is not taken back when the run fails; to accept that, name its folder in program.allow_writes "
+                                  "of the job, or in spark.lake.allowWrites")
+        elif self.branch:
             raise unsupported(f"a change of {path} on branch '{self.branch}'", "leave it out, because it would change production")
+        run.announce_write()
 
     def _key(self, path: Path) -> str:
         return (self._bucket + self.makeQualified(path).path).rstrip("/") or "/"

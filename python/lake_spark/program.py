@@ -10,9 +10,9 @@ import runpy
 import sys
 from types import ModuleType, TracebackType
 
-from lake_spark import activate, gateway, settings
+from lake_spark import activate, failure, gateway, settings
 
-USAGE = "usage: python -m lake_spark (PROGRAM.py | -m MODULE) [ARGUMENT...]"
+USAGE = "usage: python -m lake_spark (PROGRAM.py | NOTEBOOK.ipynb | SCRIPT.sql | -m MODULE) [ARGUMENT...]"
 NOTEBOOK_HEADER = b"# Databricks notebook source"
 PACKAGE = os.path.dirname(os.path.abspath(__file__))
 
@@ -40,7 +40,8 @@ def main() -> None:
             sys.argv[:] = arguments
             run_file(os.path.abspath(arguments[0]))
     except BaseException as error:
-        gateway.Gateway.program_exit_code = gateway.exit_code_for(error)
+        gateway.Gateway.program_exit_code, gateway.Gateway.program_error = gateway.exit_code_for(error), error
+        failure.write_for_driver(error)
         hide_own_frames()
         raise
     gateway.Gateway.program_exit_code = 0
@@ -59,7 +60,7 @@ def run_file(path: str) -> None:
     module = sys.modules["__main__"] = ModuleType("__main__")
     loader = importlib.machinery.SourceFileLoader("__main__", path)
     vars(module).update(__file__=path, __cached__=None, __loader__=loader, __builtins__=builtins)
-    if source.removeprefix(b"\xef\xbb\xbf").startswith(NOTEBOOK_HEADER):
+    if path.endswith((".ipynb", ".sql")) or source.removeprefix(b"\xef\xbb\xbf").startswith(NOTEBOOK_HEADER):
         importlib.import_module("pyspark")
         from lake_spark import notebook
         notebook.run_main(path, vars(module), sys.argv[1:])

@@ -1,0 +1,169 @@
+"""A program that a job.toml names, on this host: all or nothing, its run in each commit, and its checks."""
+import json
+import sys
+
+import delta_reader
+import pytest
+from conftest import PROGRAMS
+from program_jobs import LAYERS, SESSION, TABLES, Project
+
+from lake_jobs.job import Job
+
+EXPECTATIONS = """
+[[program.table]]
+name = "silver.orders"
+expect = [{ name = "positive", check = "amount > 0", action = "fail" }, { name = "small", check = "amount < 15", action = "warn" }]
+"""
+
+
+@pytest.fixture
+def project(tmp_path, run):
+    return Project(tmp_path, run)
+
+
+def test_a_failed_run_leaves_no_row_and_its_repeat_doubles_none(project):
+    project.layers()
+    project.land("2026-03-01", "1,10\n2,n/a\n")
+    failure = project.submit(exit_code=2)["failure"]
+    line = (project.folder / "job.py").read_text().splitlines().index(LAYERS.splitlines()[4]) + 1
+    assert f" at job.py:{line}" not in failure["message"] and " at job.py:7: " in failure["message"]
+    assert "n/a" in failure["message"] and "stays for 7 days" in failure["message"]
+    assert project.counts() == [0, 0, 0]
+    (kept,) = project.answer("branch", "list")["branches"]
+    assert project.lake("sql", "--branch", kept["name"], "--output", "csv", "SELECT count(*) FROM bronze.orders").stdout.split()[1] == "2"
+
+    project.land("2026-03-01", "1,10\n2,20\n")
+    outcome = project.submit()
+    assert project.counts() == [2, 2, 1] and project.rows("gold.days") == [("2026-03-01", 30)]
+    assert [(step["table"], step["outcome"], step["rows_out"]) for step in outcome["steps"]] == [
+        ("bronze.orders", "COMMITTED", 2), ("silver.orders", "COMMITTED", 2), ("gold.days", "COMMITTED", 1)]
+
+
+def test_a_run_is_in_the_history_and_is_reproduced_and_undone(project):
+    project.layers()
+    first = project.submit()["app_id"]
+    project.land("2026-03-02", "3,5\n")
+    second = project.submit("--param", "day=2026-03-02")["app_id"]
+    history = project.answer("table", "history", "gold.days")["commits"]
+    assert [(commit["job"], commit["run"]) for commit in history] == [(project.name, second), (project.name, first)]
+
+    project.submit("--reproduce", second, "--branch", "again")
+    assert project.lake("sql", "--branch", "again", "--output", "csv", "SELECT sum(total) FROM gold.days").stdout.split()[1] == "35"
+    project.answer("table", "undo", second)
+    assert project.counts() == [2, 2, 1]
+    project.answer("table", "undo", first, "--allow-loss")
+    assert project.counts() == [0, 0, 0]
+
+
+def test_a_plain_program_names_its_run_and_can_publish_together(project):
+    project.land("2026-03-01", "1,10\n")
+    (project.folder / "plain.py").write_text(f"LANDING = '.'{SESSION}{LAYERS}sys.exit(int(sys.argv[2]))")
+    submit = ["submit", "--conf", "spark.sql.warehouse.dir=warehouse"]
+    assert project.lake(*submit, "--publish", "together", "plain.py", "2026-03-01", 3).returncode != 0
+    assert project.counts() == [0, 0, 0]
+    assert project.lake(*submit, "--publish", "together", "plain.py", "2026-03-01", 0).returncode == 0
+    assert project.counts() == [1, 1, 1]
+    assert project.lake(*submit, "plain.py", "2026-03-01", 3).returncode == 3
+    assert project.counts() == [2, 3, 2]
+    project.answer("table", "undo", delta_reader.commit(project.path("gold.days"))["lakeProgram"]["run"], "--warehouse", "warehouse")
+    assert project.counts() == [1, 1, 1]
+
+
+def test_expectations_are_checked_before_the_publication_and_reach_schedulers(project, monkeypatch):
+    path = project.layers(program=EXPECTATIONS)
+    project.land("2026-03-01", "1,10\n2,-1\n")
+    assert "positive" in project.submit(exit_code=3)["failure"]["message"]
+    assert project.counts() == [0, 0, 0]
+    project.land("2026-03-01", "1,10\n2,20\n")
+    job = Job.read(path, "--deploy-mode", "local", submit=[str(PROGRAMS / "lake"), "submit"])
+    assert [(step.name, step.checks) for step in job.steps] == [("silver.orders", ("positive", "small"))]
+    assert {step.name: dict(step.violations) for step in job.run()}["silver.orders"] == {"positive": 0, "small": 1}
+
+
+def test_what_cannot_be_taken_back_is_refused_unless_the_job_allows_it(project):
+    project.job("""
+        import pytest
+        rows, files = spark.range(2), spark._jvm.org.apache.hadoop.fs.FileSystem.get(spark._jsc.hadoopConfiguration())
+        Path = spark._jvm.org.apache.hadoop.fs.Path
+        append(rows, "bronze.rows")
+        rows.write.csv(f"{LANDING}/out/rows")
+        files.create(Path(f"{LANDING}/out/done")).close()
+        for write in (
+            lambda: rows.write.csv(f"{LANDING}/outside"),
+            lambda: rows.write.saveAsTable("bronze.plain", "parquet"),
+            lambda: rows.selectExpr("string(id) AS value").write.format("kafka").options(topic="t")
+                        .option("kafka.bootstrap.servers", "127.0.0.1:1").save(),
+            lambda: rows.write.jdbc("jdbc:postgresql://127.0.0.1:1/shop", "public.rows"),
+            lambda: files.delete(Path(f"{LANDING}/job.toml")),
+            lambda: files.rename(Path(f"{LANDING}/out/done"), Path(f"{LANDING}/out/../moved")),
+        ):
+            with pytest.raises(Exception, match="allow_writes"):
+                write()
+        with pytest.raises(Exception, match="cannot be published with the run"):
+            spark.sql("CREATE TABLE bronze.tracked (n int) USING delta TBLPROPERTIES ('delta.enableInCommitTimestamps' = 'true')")
+        with pytest.raises(Exception, match="branch"):
+            stream = spark.readStream.table("bronze.rows").writeStream.trigger(availableNow=True)
+            stream.toTable("bronze.copy", checkpointLocation=f"{LANDING}/checkpoint").awaitTermination()
+    """, program='allow_writes = ["./out"]')
+    project.submit()
+    assert (project.folder / "out/done").exists() and list(project.folder.glob("out/rows/*.csv"))
+    assert not [name for name in ("outside", "moved", "checkpoint") if (project.folder / name).exists()]
+
+
+def test_vacuum_follows_the_publication(project):
+    project.job("""
+        spark.conf.set("spark.databricks.delta.retentionDurationCheck.enabled", "false")
+        spark.range(1).coalesce(1).write.format("delta").mode("overwrite").saveAsTable("t")
+        spark.sql("VACUUM t RETAIN 0 HOURS")
+        sys.exit(int(os.environ["CODE"]))
+    """, program='env = { CODE = { env = "CODE" } }')
+    project.submit(env={"CODE": "0"})
+    (first,) = project.path("t").glob("*.parquet")
+    project.submit(env={"CODE": "1"}, exit_code=2)
+    assert first.exists()
+    project.submit(env={"CODE": "0"})
+    assert not first.exists() and project.rows("t") == [(0,)]
+
+
+def test_a_conflict_with_another_writer_publishes_nothing(project):
+    project.layers()
+    project.submit()
+    project.layers(code=f"""
+        import subprocess
+        spark.sql("UPDATE silver.orders SET amount = 0")
+        subprocess.run(["{PROGRAMS}/lake", "sql", "DELETE FROM silver.orders WHERE id = 1"], check=True)
+    """)
+    assert project.submit(exit_code=4)["failure"]["class"] == "conflict"
+    assert project.counts() == [2, 1, 1]
+
+
+@pytest.mark.parametrize(("code", "message"), [
+    ("raise ValueError('no such shop\\nsecond line')", "ValueError at job.py:8: no such shop; "),
+    ("try: 1 / 0\nexcept Exception: sys.exit(1)", "ZeroDivisionError at job.py:8: division by zero; "),
+    ("raise OSError(f'cannot log in with {os.environ[\"DB\"]}')", "OSError at job.py:8; "),
+    ("import json\njson.loads('')", "JSONDecodeError at job.py:9: Expecting value"),
+])
+def test_the_exception_and_the_own_line_come_first_without_a_secret(project, code, message):
+    project.job(code, program='env = { DB = { env = "KEY" } }')
+    assert project.submit(exit_code=2, env={"KEY": "hunter2"})["failure"]["message"].startswith(message)
+
+
+def test_a_lost_gateway_may_be_retried_only_where_that_doubles_nothing(project):
+    lose = "spark.sparkContext._private_gateway.process.kill()\nspark.range(1).count()\n"
+    write = "append(spark.range(1), 'bronze.rows')\n"
+    for job, code, expected in [("", lose, "program-interrupted"), ("", write + lose, "program-not-repeatable"),
+                                ('publish = "together"', write + lose, "program-interrupted")]:
+        project.job(code, job=job)
+        done = project.lake("submit", "--deploy-mode", "local", "--output", "json", "job.toml")
+        assert json.loads(done.stdout)["failure"]["code"] == expected, done.stderr
+    assert project.rows("bronze.rows") == [(0,)]
+
+
+def test_init_writes_the_job_of_a_project_of_several_files(project):
+    (project.folder / "shop").mkdir()
+    (project.folder / "shop/rules.py").write_text("COUNT = 3")
+    (project.folder / "main.py").write_text(f"{SESSION}from shop.rules import COUNT\nappend(spark.range(COUNT), '{TABLES[0]}')")
+    assert project.lake("init", "--from", "main.py").returncode == 0
+    assert 'files = ["shop"]' in (project.folder / "job.toml").read_text()
+    project.submit(env={"PYSPARK_PYTHON": sys.executable})
+    assert project.counts() == [3, 0, 0]

@@ -1,0 +1,114 @@
+"""A program that a job.toml names, under the masters: schedules, backfills, stored code, and retries after losses."""
+import json
+import os
+import signal
+import subprocess
+import sys
+
+import processes
+import pytest
+from conftest import PROGRAMS
+from processes import wait_for
+from program_jobs import TOGETHER, Project
+
+KEY = "key-in-the-code"
+# The first attempt notes its processes after its writes, and waits.
+PAUSE = """
+    if not os.path.exists(f"{LANDING}/paused"):
+        with open(f"{LANDING}/pausing", "w") as file:
+            print(os.getpid(), os.getppid(), file=file)
+        os.rename(f"{LANDING}/pausing", f"{LANDING}/paused")
+        __import__("signal").pause()
+"""
+
+
+def start(folder, **options):
+    return processes.Cluster(folder, **{"workers": 1, "memory": "4g", "cores": 2, "programs": PROGRAMS, **options},
+                             worker_options=["--allow-local", "*", "--python", sys.executable])
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with start(tmp_path_factory.mktemp("cluster")) as started:
+        yield started
+
+
+@pytest.fixture
+def project(tmp_path, run):
+    return Project(tmp_path, run)
+
+
+def paused(project):
+    wait_for("the program's pause", (project.folder / "paused").exists)
+    return list(map(int, (project.folder / "paused").read_text().split()))
+
+
+def test_a_backfill_runs_each_day_once_and_starts_the_jobs_that_wait(cluster, project):
+    project.layers()
+    project.land("2026-03-02", "3,5\n")
+    for name, schedule, reads in [("after", f'after = ["{project.name}"]', ""), ("changed", 'when = "table changed"', '"gold.days"')]:
+        path = project.job(f'spark.table("gold.days").write.format("delta").mode("overwrite").saveAsTable("{name}")',
+                           program=f"reads = [{reads}]", more=f"[schedule]\n{schedule}", file=name, name=name)
+        project.answer("submit", "--master", cluster.url, "--schedule", path)
+        (project.folder / f"{name}.py").unlink()
+    for _ in range(2):
+        project.submit("--master", cluster.url, "--backfill", "day=2026-03-01..2026-03-02")
+    assert project.counts() == [3, 3, 2]
+    for name in ("after", "changed"):
+        wait_for(f"the job {name}", lambda name=name: project.rows(name) == [("2026-03-01", 30), ("2026-03-02", 5)])
+        project.answer("submit", "--master", cluster.url, "--unschedule", name)
+
+
+def test_runs_do_not_overlap_and_a_submission_id_runs_once(cluster, project):
+    path = project.layers(code=PAUSE)
+    driver = cluster.detached(path, "--submission-id", "first")
+    program, _ = paused(project)
+    assert project.counts() == [0, 0, 0]
+    assert project.lake("submit", "--master", cluster.url, path).returncode == 4
+    os.kill(program, signal.SIGKILL)
+    assert project.submit("--master", cluster.url, "--submission-id", "first")["driver_id"] == driver
+    assert (cluster.ended(driver)["attempt"], project.counts()) == (2, [2, 2, 1])
+
+
+@pytest.mark.parametrize("victim", [0, 1], ids=["program", "driver"])
+def test_a_program_that_commits_as_it_goes_is_not_repeated_after_its_first_write(cluster, project, victim):
+    driver = cluster.detached(project.layers(job="", code=PAUSE))
+    os.kill(paused(project)[victim], signal.SIGKILL)
+    assert (cluster.ended(driver)["failure"]["code"], project.counts()) == ("program-not-repeatable", [2, 2, 1])
+
+
+def test_a_driver_that_dies_around_the_publication_doubles_nothing(project, tmp_path):
+    points = {"program-before-permit": 2, "program-after-permit": 1, "program-after-record": 1}
+    environment = {"LAKE_FAULT_POINTS": ",".join(f"{point}=kill" for point in points), "LAKE_FAULT_DIR": str(tmp_path)}
+    path = project.layers(job=f"{TOGETHER}\nmax_attempts = 4", code='print(1, file=open(f"{LANDING}/launches", "a"))')
+    with start(tmp_path / "cluster", environment=environment) as cluster:
+        status = cluster.ended(cluster.detached(path))
+    assert all((tmp_path / f"{point}.1").exists() for point in points)
+    assert (status["state"], status["attempt"], project.counts()) == ("FINISHED", 4, [2, 2, 1]), status
+    assert (tmp_path / "launches").read_text().split() == ["1", "1"]
+
+
+def test_the_code_of_a_schedule_outlives_a_lost_master_and_a_restart_and_is_not_in_the_log(project, tmp_path):
+    (tmp_path / "rules").mkdir()
+    (tmp_path / "rules/keys.py").write_text(f"KEY = '{KEY}'")
+    path = project.layers(program='files = ["rules"]', more='[schedule]\ncron = "0 5 29 2 *"', code="import rules.keys")
+    with start(tmp_path / "cluster", masters=3) as cluster:
+        project.answer("submit", "--master", cluster.url, "--schedule", path)
+        (tmp_path / "rules/keys.py").unlink()
+        lost = cluster.leader()
+        for master in cluster.masters:
+            master.kill()
+        for at in {0, 1, 2} - {lost}:
+            cluster.start_master(at)
+        leader = cluster.leader(other_than=lost)
+        url = f"http://127.0.0.1:{cluster.ports[leader][1]}/api/v1/schedules/{project.name}/run"
+        answer = subprocess.run(["curl", "-sS", "--noproxy", "*", "-X", "POST", url], capture_output=True, text=True).stdout
+        wait_for(f"the run of {answer}", lambda: project.counts() == [2, 2, 1])
+    holders = subprocess.run(["grep", "-rl", KEY, *cluster.folder.glob("master-*")], capture_output=True, text=True).stdout.split()
+    assert len(holders) >= 2 and all("/programs/" in file for file in holders), holders
+
+
+def test_a_secret_among_the_settings_is_refused(cluster, project):
+    project.job("", program='conf = { "spark.hadoop.fs.s3a.secret.key" = "hunter2" }')
+    done = project.lake("submit", "--master", cluster.url, "--output", "json", "job.toml")
+    assert done.returncode == 2 and "env" in json.dumps(done.stdout + done.stderr) and "hunter2" not in done.stdout + done.stderr
