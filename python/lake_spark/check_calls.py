@@ -1,7 +1,7 @@
 """Follows constants and Spark's objects through the syntax tree of one file. What it cannot know gives no fact.
 
-Facts with a `message` are findings. The gateway's rules judge the other kinds: `setting`, `call`, `words` (of statements), and for
-readers and writers `format`, `table`, `option`, `path` and `url`.
+Facts with a `message` are findings, and those with a `warning` concern runs that publish together. The gateway's rules judge
+the other kinds: `setting`, `call`, `words` (of statements), and for readers and writers `format`, `table`, `option`, `path` and `url`.
 """
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import ast
 from typing import Any, NamedTuple
 
 from lake_spark.check_members import Members, assignments, type_name
+from lake_spark.check_publication import call_warning, writer_warning
 from lake_spark.ml import support
 
 # Stands in a string for a part that is computed.
@@ -85,6 +86,10 @@ class Scanner(ast.NodeVisitor):
 
     def refuse(self, line: int, what: str, remedy: str) -> None:
         self.add(line, "refused", message=f"{what} is not supported by Lake: {remedy}")
+
+    def warn(self, line: int, warning: str | None) -> None:
+        if warning:
+            self.add(line, "publication", warning=warning)
 
     def visit_Import(self, node: ast.Import | ast.ImportFrom) -> None:
         for alias in node.names:
@@ -226,6 +231,8 @@ class Scanner(ast.NodeVisitor):
         if isinstance(callee, MlName):
             return self.call_ml(callee.name, line, {name[3:4].lower() + name[4:]: first} if is_setter(name) else keywords)
         self.judge_call(line, owner, name, callee)
+        variable = type_name(function.value) if isinstance(function, ast.Attribute) else ""
+        self.warn(line, call_warning(variable, name, owner.kind if isinstance(owner, Instance) else "", text(keywords.get("mode", second))))
         if name in ("config", "set", "setConf", "setIfMissing"):
             self.setting(line, first, second)
         elif name in ("sql", "expr", "selectExpr", "table", "writeTo"):
@@ -308,6 +315,7 @@ class Scanner(ast.NodeVisitor):
         else:
             self.path(line, builder.call, arguments[0] if arguments else keywords.get("path"))
         options = {**builder.options, **{key: (value, line) for key, value in given.items()}}
+        self.warn(line, writer_warning(builder.call, known(builder.format) or ""))
         self.finish(builder._replace(options=options), is_table=name in TABLE_CALLS)
         return Frame() if builder.call.startswith("spark.read") else None
 

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import builtins
 import getpass
+import json
 import os
 import shutil
 import sys
@@ -16,7 +17,7 @@ import pyspark
 from pyspark.errors import IllegalArgumentException, PySparkRuntimeError
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 
-from lake_spark import file_archive, hadoop, jvm, log4j, settings
+from lake_spark import file_archive, hadoop, jvm, log4j, mounts, settings
 from lake_spark.client import Client
 from lake_spark.errors import Substitute, unsupported
 from lake_spark.gateway import Gateway, exit_code_for
@@ -82,6 +83,7 @@ class SparkContext(Substitute):
             self._private_gateway = Gateway(self._settings)
         except RuntimeError as error:
             raise PySparkRuntimeError(str(error)) from None
+        mounts.table = json.loads(self._settings[mounts.TABLE_SETTING])
         hadoop.FileSystem.branch = self._settings.get(settings.BRANCH)
         self.applicationId = self._settings["spark.app.id"] = self._private_gateway.application_id
         SparkFiles._root = os.path.join(self._private_gateway.folder, "files")

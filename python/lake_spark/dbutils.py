@@ -105,7 +105,7 @@ class FileInfo(NamedTuple):
 
 
 class Files(Substitute):
-    _remedy = "name local paths, s3a://, abfss:// or gs:// directly"
+    _remedy = "name mounts in spark.lake.mounts, or use local paths, s3a://, abfss:// or gs://"
 
     def __init__(self, configuration: Configuration) -> None:
         self._configuration = configuration

@@ -1,4 +1,4 @@
-"""Hadoop's `Path`, its patterns, and Java's `URI`. Pure."""
+"""Hadoop's `Path`, its patterns, and Java's `URI`."""
 from __future__ import annotations
 
 import posixpath
@@ -8,6 +8,7 @@ from typing import Any
 
 from pyspark.errors import IllegalArgumentException
 
+from lake_spark import mounts
 from lake_spark.errors import Substitute
 
 PARTS = re.compile(r"(?:([A-Za-z][A-Za-z0-9+.-]*):)?(?://([^/]*))?(.*)", re.DOTALL)
@@ -51,11 +52,12 @@ class Path(Substitute):
         if not location:
             raise IllegalArgumentException("Can not create a Path from an empty string")
         text = urllib.parse.unquote(str(location)) if isinstance(location, URI) else str(location)
-        scheme, authority, path = PARTS.findall(text)[0]
+        scheme, authority, path = PARTS.findall(mounts.resolve(text))[0]
         if child is not None:
-            below = Path(child)
-            scheme, authority = (below.scheme, below.authority) if below.scheme else (scheme, authority)
-            path = posixpath.join(path or "/", below.path)
+            # An absolute child is in the file system of its parent, whatever is mounted there.
+            below = None if str(child).startswith("/") else Path(child)
+            scheme, authority = (below.scheme, below.authority) if below and below.scheme else (scheme, authority)
+            path = posixpath.join(path or "/", below.path if below else str(child))
         self.scheme: str = scheme
         self.authority: str = authority
         self.path: str = posixpath.normpath(re.sub("/+", "/", path or "/"))

@@ -11,6 +11,7 @@ import time
 import zoneinfo
 from xml.etree import ElementTree
 
+from lake_spark import mounts
 from lake_spark.iceberg import implied_settings
 
 SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*):")
@@ -41,6 +42,7 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
         settings[BRANCH] = launch_settings()[BRANCH]
     settings.update(implied_settings(settings))
     settings["spark.sql.warehouse.dir"] = warehouse_location(settings)
+    settings[mounts.TABLE_SETTING] = json.dumps(mounts.parse(settings.get(mounts.SETTING, ""), settings["spark.sql.warehouse.dir"]))
     jvm_zone = re.search(r"-Duser\.timezone=[\"']?([^\s\"']+)", settings.get("spark.driver.extraJavaOptions", ""))
     settings.setdefault("spark.sql.session.timeZone", jvm_zone[1] if jvm_zone else host_time_zone())
     return settings
@@ -160,7 +162,7 @@ def absolute_path(path: str) -> str:
 
 def local_path(location: str) -> str | None:
     """The path on this host, or None for the URL of another place."""
-    path = re.sub(r"^(file|local):(//(localhost)?(?=/))?", "", location)
+    path = re.sub(r"^(file|local):(//(localhost)?(?=/))?", "", mounts.resolve(location))
     return None if SCHEME.match(path) else os.path.abspath(path)
 
 

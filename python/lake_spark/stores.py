@@ -35,7 +35,8 @@ def connect(settings: dict[str, str], scheme: str, authority: str) -> Any:
         return connect_azure(**azure_options(settings, authority))
     if scheme == "gs":
         return connect_google(**google_options(settings))
-    raise unsupported(f"the file system {scheme}:", "use a local path, s3a://, abfss:// or gs://")
+    mounts = "add the folder to spark.lake.mounts, or " if scheme == "dbfs" else ""
+    raise unsupported(f"the file system {scheme}:", f"{mounts}use a local path, s3a://, abfss:// or gs://")
 
 
 def s3_setting(settings: dict[str, str], bucket: str, name: str) -> str:

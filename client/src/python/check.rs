@@ -32,6 +32,9 @@ pub struct CheckOptions {
     /// How findings are printed
     #[arg(long, value_name = "FORMAT", default_value = "text", value_parser = ["text", "json"])]
     output: String,
+    /// With `together`, also warn of what such a run refuses, or cannot take back when it fails
+    #[arg(long, value_name = "MODE", default_value = "each", value_parser = ["each", "together"])]
+    publish: String,
 }
 
 #[derive(Deserialize)]
@@ -58,7 +61,10 @@ pub(crate) fn run(options: &CheckOptions, package: Package, judge: Judge) -> u8 
     };
     let judged = project.facts.iter().zip(judge(&project.facts));
     let findings: BTreeSet<Finding> = judged.filter_map(|(fact, refusal)| finding(fact, refusal)).collect();
-    match print(project.files, &findings, is_json) {
+    let warnings = project.facts.iter().filter(|_| options.publish == "together");
+    let warnings: BTreeSet<Finding> =
+        warnings.filter_map(|fact| locate(fact, fact["warning"].as_str()?.to_owned())).collect();
+    match print(project.files, &findings, &warnings, is_json) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             let message = format!("cannot write to standard output: {error}");
             report_failure(Fault::new(ErrorClass::Resource, "stdout", message), Output::Text)
@@ -95,19 +101,24 @@ fn read_project(paths: &[PathBuf], package: Package) -> Result<Project, Fault> {
 
 /// A fact has its own message where the package refuses the call, and not the gateway.
 fn finding(fact: &Value, refusal: Option<Fault>) -> Option<Finding> {
-    let text = |key: &str| fact[key].as_str().map(str::to_owned);
-    let message = refusal.map(|fault| fault.message).or_else(|| text("message"))?;
-    Some(Finding { file: text("file")?, cell: fact["cell"].as_u64(), line: fact["line"].as_u64()?, message })
+    locate(fact, refusal.map(|fault| fault.message).or_else(|| fact["message"].as_str().map(str::to_owned))?)
 }
 
-fn print(files: usize, findings: &BTreeSet<Finding>, is_json: bool) -> io::Result<()> {
+fn locate(fact: &Value, message: String) -> Option<Finding> {
+    let file = fact["file"].as_str()?.to_owned();
+    Some(Finding { file, cell: fact["cell"].as_u64(), line: fact["line"].as_u64()?, message })
+}
+
+fn print(files: usize, findings: &BTreeSet<Finding>, warnings: &BTreeSet<Finding>, is_json: bool) -> io::Result<()> {
     let mut out = io::stdout().lock();
     if is_json {
-        return writeln!(out, "{}", json!({ "files": files, "findings": findings }));
+        return writeln!(out, "{}", json!({ "files": files, "findings": findings, "warnings": warnings }));
     }
-    for Finding { file, cell, line, message } in findings {
-        let cell = cell.map(|number| format!("cell {number}:")).unwrap_or_default();
-        writeln!(out, "{file}:{cell}{line}: {message}")?;
+    for (label, list) in [("", findings), ("warning: ", warnings)] {
+        for Finding { file, cell, line, message } in list {
+            let cell = cell.map(|number| format!("cell {number}:")).unwrap_or_default();
+            writeln!(out, "{file}:{cell}{line}: {label}{message}")?;
+        }
     }
     writeln!(out, "files checked: {files}, findings: {}", findings.len())
 }

@@ -73,6 +73,8 @@ impl<'a> Fact<'a> {
             ("table", _) => of_tables(Some(self.format)),
             // The options of a format that is refused say nothing new.
             ("option", _) if self.check_format().is_ok() => self.check_option(),
+            // Its mounts are known only when the program starts.
+            ("path", _) if self.name.starts_with("dbfs:") => Ok(()),
             ("path", _) => supported_scheme(self.name, self.call).map(drop),
             ("url", _) => refuse_other_databases(self.name),
             ("call", _) => call_refusal(self.name).map_or(Ok(()), Err),

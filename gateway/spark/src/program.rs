@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use lake_engine_driver::Resources;
 use lake_engine_stores::HadoopSettings;
-use lake_engine_warehouse::Warehouse;
+use lake_engine_warehouse::{Warehouse, set_mounts};
 use lake_gateway_base::credentials::of_scheme;
 use lake_gateway_base::held::Held;
 use lake_proto::Fault;
@@ -23,6 +23,9 @@ use super::python::Pool;
 
 const WORKING_DIRECTORY: &str = "spark.lake.workingDirectory";
 const PYTHON_PATH: &str = "spark.lake.pythonPath";
+const MOUNTS: &str = "spark.lake.mounts";
+/// What `lake_spark` has made of [`MOUNTS`], as JSON.
+const MOUNT_TABLE: &str = "spark.lake.mountTable";
 const EXECUTOR_VARIABLE: &str = "spark.executorEnv.";
 
 /// What a private gateway serves its program with.
@@ -51,6 +54,8 @@ pub(super) struct Program {
     /// A folder that goes with the gateway.
     pub(super) directory: PathBuf,
     storage: Mutex<HadoopSettings>,
+    /// The value of [`MOUNTS`] at the start.
+    mounts: Option<String>,
     pub(super) first_write: FirstWrite,
 }
 
@@ -67,7 +72,13 @@ impl fmt::Debug for Program {
 pub(super) fn files_for(warehouse: &Held<Arc<Warehouse>>, options: PrivateOptions) -> Result<Files, Fault> {
     let PrivateOptions { token, python, settings, cores, memory_bytes, directory, first_write_port } = options;
     let python = Pool::for_program(python, directory.clone(), cores);
+    if let Some(table) = settings.get(MOUNT_TABLE) {
+        set_mounts(
+            serde_json::from_str(table).map_err(|_| invalid(format!("{MOUNT_TABLE} is internal: set {MOUNTS}")))?,
+        );
+    }
     let program = Program {
+        mounts: settings.get(MOUNTS).cloned(),
         token: digest(&SHA256, token.as_bytes()),
         warehouse: warehouse.clone(),
         python: python.clone(),
@@ -94,7 +105,7 @@ impl Program {
     /// Follows a change of settings in any session of the program.
     ///
     /// # Errors
-    /// `invalid-job` (code `config`) when the program's folder cannot be entered.
+    /// `invalid-job` (code `config`) when the program's folder cannot be entered, or its mounts would change.
     pub(super) fn configure(&self, operation: &OpType) -> Result<(), Fault> {
         match operation {
             OpType::Set(set) => self.apply(set.pairs.iter().map(|pair| (pair.key.as_str(), pair.value.as_deref()))),
@@ -120,6 +131,11 @@ impl Program {
                     })?;
                     // This also ends the idle processes, which are still in the last folder.
                     self.python.set_variable("PWD", value);
+                }
+                (MOUNTS, _) if value != self.mounts.as_deref() => {
+                    return Err(invalid(format!(
+                        "{MOUNTS} cannot change in a session: set it with --conf or on the first builder"
+                    )));
                 }
                 (PYTHON_PATH, _) => self.python.set_variable("PYTHONPATH", value),
                 _ => match key.strip_prefix(EXECUTOR_VARIABLE) {

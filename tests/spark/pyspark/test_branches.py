@@ -113,3 +113,16 @@ def test_a_run_of_another_engine_is_proved_or_its_difference_is_shown(run, tmp_p
     lake_branch = [PROGRAMS / "lake", "branch", "--warehouse", "spark-warehouse"]
     [left] = json.loads(run(*lake_branch, "list", "--output", "json").stdout)["branches"]
     assert "branch-conflict" in run(*lake_branch, "publish", left["name"]).stderr
+
+
+def test_a_table_that_a_proof_leaves_out_and_misspelt_names_are_pointed_out(run, tmp_path):
+    sql = [PROGRAMS / "lake", "sql", "--warehouse", tmp_path]
+    assert run(*sql, "CREATE TABLE a.t (id long); CREATE TABLE a.n (id long); CREATE TABLE a.old (id long)").returncode == 0
+    time.sleep(0.02)
+    began = datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds")
+    time.sleep(0.02)
+    assert run(*sql, "INSERT INTO a.t VALUES (1); INSERT INTO a.n VALUES (1)").returncode == 0
+    (tmp_path / "trial.sql").write_text("INSERT INTO a.t VALUES (1)")
+    done = run(PROGRAMS / "lake", "branch", "prove", "--warehouse", tmp_path, "--as-of", began, "--ignore", "nosuch", "--", "trial.sql")
+    assert done.returncode == 0 and "also changed a.n since" in done.stderr and "the column 'nosuch'" in done.stderr, done.stderr
+    assert ["is new" in run(*sql, "--branch", "fxi", "SELECT * FROM a.t").stderr for _ in range(2)] == [True, False]

@@ -96,3 +96,21 @@ def test_a_run_is_refused_in_the_same_words(check, spark, tmp_path, call):
     with pytest.raises(Exception, match="not supported") as refusal:
         eval(call, {"spark": spark})
     assert finding["message"] in str(refusal.value)
+
+
+def test_what_a_run_that_publishes_together_cannot_take_back_is_a_warning(check, tmp_path):
+    source = """import os, shutil
+df.write.format("delta").mode("append").save("silver")
+df.write.csv("out")  # allow_writes
+df.writeStream.toTable("t")  # checkpoint
+shutil.move("in/a.csv", "done")  # miss its input
+dbutils.fs.mv("in", "done", True)  # allow_writes
+open("watermark").read().replace("a", "b")
+open("watermark", "w").write("1")  # watermark
+"""
+    (tmp_path / "job.py").write_text(source)
+    assert json.loads(check("job.py", "--output", "json").stdout)["warnings"] == []
+    result = check("job.py", "--publish", "together", "--output", "json")
+    warnings = json.loads(result.stdout)["warnings"]
+    assert result.returncode == 0 and [warning["line"] for warning in warnings] == [3, 4, 5, 6, 8]
+    assert all(source.splitlines()[warning["line"] - 1].partition("  # ")[2] in warning["message"] for warning in warnings)

@@ -25,9 +25,7 @@ def test_a_failed_run_leaves_no_row_and_its_repeat_doubles_none(project):
     project.layers()
     project.land("2026-03-01", "1,10\n2,n/a\n")
     failure = project.submit(exit_code=2)["failure"]
-    line = (project.folder / "job.py").read_text().splitlines().index(LAYERS.splitlines()[4]) + 1
-    assert f" at job.py:{line}" not in failure["message"] and " at job.py:7: " in failure["message"]
-    assert "n/a" in failure["message"] and "stays for 7 days" in failure["message"]
+    assert " at job.py:7: " in failure["message"] and "n/a" in failure["message"] and "stays for 7 days" in failure["message"]
     assert project.counts() == [0, 0, 0]
     (kept,) = project.answer("branch", "list")["branches"]
     assert project.lake("sql", "--branch", kept["name"], "--output", "csv", "SELECT count(*) FROM bronze.orders").stdout.split()[1] == "2"

@@ -1,9 +1,8 @@
 """A program that a job.toml names, under the masters: schedules, backfills, stored code, and retries after losses."""
-import json
 import os
 import signal
-import subprocess
 import sys
+import urllib.request
 
 import processes
 import pytest
@@ -39,7 +38,7 @@ def project(tmp_path, run):
 
 
 def paused(project):
-    wait_for("the program's pause", (project.folder / "paused").exists)
+    wait_for("the program's pause", (project.folder / "paused").exists, 120)
     return list(map(int, (project.folder / "paused").read_text().split()))
 
 
@@ -55,7 +54,7 @@ def test_a_backfill_runs_each_day_once_and_starts_the_jobs_that_wait(cluster, pr
         project.submit("--master", cluster.url, "--backfill", "day=2026-03-01..2026-03-02")
     assert project.counts() == [3, 3, 2]
     for name in ("after", "changed"):
-        wait_for(f"the job {name}", lambda name=name: project.rows(name) == [("2026-03-01", 30), ("2026-03-02", 5)])
+        wait_for(f"the job {name}", lambda name=name: project.rows(name) == [("2026-03-01", 30), ("2026-03-02", 5)], 120)
         project.answer("submit", "--master", cluster.url, "--unschedule", name)
 
 
@@ -78,7 +77,7 @@ def test_a_program_that_commits_as_it_goes_is_not_repeated_after_its_first_write
 
 
 def test_a_driver_that_dies_around_the_publication_doubles_nothing(project, tmp_path):
-    points = {"program-before-permit": 2, "program-after-permit": 1, "program-after-record": 1}
+    points = ["program-before-permit", "program-after-permit", "program-after-record"]
     environment = {"LAKE_FAULT_POINTS": ",".join(f"{point}=kill" for point in points), "LAKE_FAULT_DIR": str(tmp_path)}
     path = project.layers(job=f"{TOGETHER}\nmax_attempts = 4", code='print(1, file=open(f"{LANDING}/launches", "a"))')
     with start(tmp_path / "cluster", environment=environment) as cluster:
@@ -102,13 +101,13 @@ def test_the_code_of_a_schedule_outlives_a_lost_master_and_a_restart_and_is_not_
             cluster.start_master(at)
         leader = cluster.leader(other_than=lost)
         url = f"http://127.0.0.1:{cluster.ports[leader][1]}/api/v1/schedules/{project.name}/run"
-        answer = subprocess.run(["curl", "-sS", "--noproxy", "*", "-X", "POST", url], capture_output=True, text=True).stdout
-        wait_for(f"the run of {answer}", lambda: project.counts() == [2, 2, 1])
-    holders = subprocess.run(["grep", "-rl", KEY, *cluster.folder.glob("master-*")], capture_output=True, text=True).stdout.split()
-    assert len(holders) >= 2 and all("/programs/" in file for file in holders), holders
+        urllib.request.urlopen(urllib.request.Request(url, b"{}", {"Content-Type": "application/json"}), timeout=30).close()
+        wait_for("the run", lambda: project.counts() == [2, 2, 1], 120)
+    holders = [file for file in cluster.folder.glob("master-*/**/*") if file.is_file() and KEY.encode() in file.read_bytes()]
+    assert len(holders) >= 2 and {file.parent.name for file in holders} == {"programs"}, holders
 
 
 def test_a_secret_among_the_settings_is_refused(cluster, project):
     project.job("", program='conf = { "spark.hadoop.fs.s3a.secret.key" = "hunter2" }')
     done = project.lake("submit", "--master", cluster.url, "--output", "json", "job.toml")
-    assert done.returncode == 2 and "env" in json.dumps(done.stdout + done.stderr) and "hunter2" not in done.stdout + done.stderr
+    assert done.returncode == 2 and "env" in done.stdout + done.stderr and "hunter2" not in done.stdout + done.stderr

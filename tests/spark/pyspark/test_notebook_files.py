@@ -70,3 +70,23 @@ SELECT 1""")
     message = project.submit(exit_code=2)["failure"]["message"]
     assert " at daily.sql:5: " in message and "too many" in message
     assert project.rows("t") == [("it's; ok",)]
+
+
+def test_dbfs_and_mount_points_lead_to_one_place_in_each_call(submit, tmp_path):
+    done = submit("--conf", f"spark.lake.mounts=/mnt/raw=landing, /Volumes/a/b=file://{tmp_path}/volume", ipynb(tmp_path / "a.ipynb", """
+import pytest
+from delta.tables import DeltaTable
+dbutils.fs.put("dbfs:/mnt/raw/in/a.csv", "1\\n2\\n")
+assert [file.name for file in dbutils.fs.ls("/mnt/raw/in")] == ["a.csv"] and sc.textFile("/mnt/raw/in").count() == 2
+spark.read.csv("/mnt/raw/in", "n int").write.save("dbfs:/FileStore/t")
+DeltaTable.forPath(spark, "dbfs:/FileStore/t").delete("n = 1")
+spark.sql("CREATE TABLE copy LOCATION '/Volumes/a/b/copy' AS SELECT * FROM delta.`dbfs:/FileStore/t`")
+spark.table("copy").write.json("dbfs:/Volumes/a/b/out")
+for call in (lambda: spark.range(1).write.save("dbfs:/mnt/other"), lambda: spark.read.csv("dbfs:/mnt/other").count(),
+             lambda: dbutils.fs.ls("dbfs:/Volumes/other"), lambda: spark.conf.set("spark.lake.mounts", "/mnt/other=other")):
+    with pytest.raises(Exception, match="spark.lake.mounts"):
+        call()
+""", metadata=DATABRICKS))
+    assert done.returncode == 0, done.stderr
+    assert delta_reader.rows(tmp_path / "dbfs/FileStore/t") == delta_reader.rows(tmp_path / "volume/copy") == [(2,)]
+    assert (tmp_path / "landing/in/a.csv").exists() and list(tmp_path.glob("volume/out/*.json"))

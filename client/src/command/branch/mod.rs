@@ -14,7 +14,7 @@ use lake_proto::{ErrorClass, Fault};
 pub use self::options::BranchOptions;
 use self::options::{Comparison, Verb};
 use super::place::{check_folder, table_place};
-use super::{print_answer, print_either, report_failure};
+use super::{print_answer, print_either, report_failure, say};
 use crate::directory::Directory;
 use crate::engine;
 use crate::options::Output;
@@ -74,7 +74,11 @@ async fn diff(warehouse: &Warehouse, name: &BranchName, comparison: &Comparison)
         user: User::Administrator,
         limits: Limits::Own(engine::resources(directory.path())),
     };
-    Box::pin(branches::diff(warehouse, name, &wanted)).await
+    let found = Box::pin(branches::diff(warehouse, name, &wanted)).await?;
+    for column in &found.unknown_columns {
+        say(format_args!("warning: no compared table has the column '{column}' of --ignore"));
+    }
+    Ok(found)
 }
 
 /// The exit code for a difference that has been printed.

@@ -5,9 +5,11 @@ use std::os::fd::AsFd as _;
 use std::path::Path;
 use std::process::Stdio;
 
-use lake_engine_tables::maintain::branches;
+use lake_engine_tables::maintain::branches::{self, BranchDiff};
+use lake_engine_tables::maintain::{self, Warehouse};
 use lake_job::BranchName;
 use lake_proto::quantity::counted;
+use lake_proto::visible::one_line;
 use lake_proto::{ErrorClass, ErrorCode, Fault};
 use tokio::process::Command;
 
@@ -65,6 +67,9 @@ pub(super) async fn run(
     }
     print_answer(&found, output)?;
     let code = verdict(&found);
+    if comparison.tables.is_empty() {
+        Box::pin(warn_of_other_tables(&warehouse, &found, as_of_ms)).await?;
+    }
     if code == 0 {
         Box::pin(branches::drop_branch(&warehouse, &name)).await?;
         say(format_args!(
@@ -77,6 +82,21 @@ pub(super) async fn run(
         ));
     }
     Ok(code)
+}
+
+/// Production's run may have written a table that the trial has left out. Other jobs may have, too, so that is no failure.
+async fn warn_of_other_tables(warehouse: &Warehouse, found: &BranchDiff, as_of_ms: i64) -> Result<(), Fault> {
+    let tables = maintain::list(warehouse).await?.tables;
+    let changed = tables.iter().filter(|table| table.committed_at_ms.is_some_and(|time| time > as_of_ms));
+    let is_compared = |name: &str| found.tables.iter().any(|table| table.table == name);
+    let others: Vec<&str> = changed.map(|table| table.name.as_str()).filter(|name| !is_compared(name)).collect();
+    if !others.is_empty() {
+        say(format_args!(
+            "warning: production has also changed {} since --as-of, and this run has not: compare what it should write with --table",
+            one_line(&others.join(", "))
+        ));
+    }
+    Ok(())
 }
 
 /// Runs `lake submit` to its end. What it prints is no part of this command's answer.

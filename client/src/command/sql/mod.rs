@@ -95,6 +95,9 @@ async fn execute(options: &SqlOptions) -> Result<u8, Failed> {
     let mut warehouse = opened.map_err(Fault::from)?;
     warehouse.allow_all_locations();
     if let Some(name) = &options.branch {
+        if !Box::pin(warehouse.has_branch(name)).await.map_err(Fault::from)? {
+            say(format_args!("note: branch {name} is new, and so has the rows of production"));
+        }
         warehouse = Box::pin(warehouse.on_branch(name, &User::Administrator)).await.map_err(Fault::from)?;
     }
     if let Some(master) = &options.master {

@@ -37,7 +37,9 @@ pub use lake_engine_session::runner::{Masters, ProgramOptions};
 pub use lake_engine_sql::conditions;
 pub use lake_engine_sql::overflow::ADDEND;
 use lake_engine_tables::catalog::View;
-pub use lake_engine_tables::catalog::{Grants, Groups, Outside, Right, Scope, User, table_url};
+pub use lake_engine_tables::catalog::{
+    Grants, Groups, Outside, Right, Scope, User, resolve_mount, set_mounts, table_url,
+};
 pub use lake_engine_tables::isolation::IsolationLevel;
 use lake_job::{Language, StorageProfile, TableName};
 

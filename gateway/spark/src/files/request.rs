@@ -6,6 +6,7 @@ use std::path::Path;
 use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_connectors::export::SUCCESS_OPTION;
 use lake_engine_files::spark::{Format, Options, Strictness};
+use lake_engine_warehouse::resolve_mount;
 use lake_job::resolve_location;
 use lake_proto::store_url::FORMS;
 use lake_proto::{ErrorClass, Fault};
@@ -129,7 +130,8 @@ pub(crate) fn supported_scheme<'a>(path: &'a str, call: &str) -> Result<Option<&
             "dbfs" => "DBFS",
             _ => "this file system",
         };
-        let remedy = format!("name a local folder, {FORMS}");
+        let mounts = if scheme == "dbfs" { "add its folder to spark.lake.mounts of a program, or " } else { "" };
+        let remedy = format!("{mounts}name a local folder, {FORMS}");
         return Err(unsupported(&format!("{call} with {system} ({scheme}:)"), &remedy));
     }
     Ok(scheme)
@@ -141,7 +143,8 @@ impl Files {
     /// # Errors
     /// `invalid-job`: `spark-unsupported` for other file systems, `url` for what is no path.
     pub(crate) fn locate(&self, path: &str, call: &str) -> Result<String, Fault> {
-        let path = path.strip_prefix("file:").filter(|rest| !rest.starts_with("//")).unwrap_or(path);
+        let path = resolve_mount(path);
+        let path = path.strip_prefix("file:").filter(|rest| !rest.starts_with("//")).unwrap_or(path.as_ref());
         let scheme = supported_scheme(path, call)?;
         let invalid = |why: String| Fault::new(ErrorClass::InvalidJob, "url", why);
         if scheme.is_some() || path.starts_with('/') {

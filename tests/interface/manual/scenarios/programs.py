@@ -33,6 +33,17 @@ def page_from_spark(reader: Reader) -> None:
     start_cluster(reader)
 
 
+def page_pyspark_jobs(reader: Reader) -> None:
+    def find_run() -> None:
+        reader.examples["app-20260305050003-0003"] = last_run(reader, "totals")
+
+    reader.write("job.toml", reader.toml(0, 1))
+    start_master(reader)
+    reader.sh("lake worker --cores 2 --memory 4g --python $(which python) lake://h1:7077")
+    reader.before("undo", find_run)
+    expect_at_end(reader, "SELECT count(*), sum(total) FROM totals", "4,24")
+
+
 def page_pyspark_cluster(reader: Reader) -> None:
     reader.write("daily.py", f"{PROGRAM}    import shop\n    open('rates.csv')\n")
     reader.sh("touch shop.py rates.csv; python -m zipfile -c shop.zip shop.py; rm shop.py")

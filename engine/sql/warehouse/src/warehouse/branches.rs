@@ -35,6 +35,14 @@ impl Warehouse {
         Ok(warehouse)
     }
 
+    /// Whether a branch of this name exists.
+    ///
+    /// # Errors
+    /// Those of the store.
+    pub async fn has_branch(&self, name: &BranchName) -> Result<bool> {
+        Ok(Branch::find(&self.stores, self.tables.root(), name).await?.is_some())
+    }
+
     /// The branch that it is on; `None` for production.
     pub fn branch(&self) -> Option<&BranchName> {
         self.stores.branch().map(|branch| &branch.record().name)

@@ -12,6 +12,7 @@ mod dropped;
 mod folder_rights;
 mod functions;
 mod grants;
+mod mounts;
 mod objects;
 mod outside;
 mod overrides;
@@ -39,6 +40,7 @@ use lake_proto::ErrorClass;
 pub use self::dropped::{remove_files, remove_table};
 pub use self::functions::{FunctionEdit, SqlFunction, function_exists, no_function};
 pub use self::grants::{Grant, Grantee, Grants, Groups, Right, Scope, User, denied, is_audit_table, quarantine_name};
+pub use self::mounts::{resolve_mount, set_mounts};
 pub use self::objects::{
     CreateMode, Edit, Objects, Place, SchemaOptions, View, folder_path, name_taken, schema_exists,
 };

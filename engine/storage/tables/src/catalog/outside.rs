@@ -13,6 +13,8 @@ use lake_proto::store_url::{self, Cloud, Container, FORMS};
 use lake_proto::{ErrorClass, Fault};
 use url::Url;
 
+use super::mounts::resolve_mount;
+
 const SCHEMA: &str = "_lake_outside";
 /// Before the digits, because a name begins with a letter.
 const LETTER: char = 't';
@@ -125,7 +127,14 @@ impl Outside {
 /// `invalid-job` (code `url`) for what is neither a local path nor one in an object store.
 pub fn table_url(path: &str, working_directory: &Path) -> Result<Url> {
     let invalid = |message: String| EngineError::invalid("url", message);
+    let mounted = resolve_mount(path);
+    let path: &str = &mounted;
     let path = match path.split_once(':') {
+        Some(("dbfs", rest)) if rest.starts_with('/') => {
+            return Err(invalid(format!(
+                "'{path}' is in no mount: add it to spark.lake.mounts, or use a local path, {FORMS}"
+            )));
+        }
         // Hadoop prints local URLs with one slash.
         Some(("file", rest)) if rest.starts_with('/') && !rest.starts_with("//") => format!("{LOCAL_SCHEME}{rest}"),
         Some((scheme, rest))

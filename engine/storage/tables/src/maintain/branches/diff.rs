@@ -53,6 +53,9 @@ pub struct BranchDiff {
     pub tables: Vec<NamedDiff>,
     /// Views, names and comments that it has changed, for a user who may read the whole warehouse.
     pub objects: Vec<String>,
+    /// The columns that were to be left out, and that no compared table has.
+    #[serde(skip)]
+    pub unknown_columns: Vec<String>,
 }
 
 /// One table.
@@ -117,7 +120,7 @@ pub async fn diff(warehouse: &Warehouse, name: &BranchName, wanted: &BranchDiffO
         catalog::follow(&warehouse.tables).await?.grants.clone(),
         catalog::follow(&on_branch.tables).await?.grants.clone(),
     ];
-    let mut tables = Vec::new();
+    let (mut tables, mut unknown_columns) = (Vec::new(), wanted.ignored.clone());
     for (table, (production, own)) in sides {
         let [in_production, in_branch] = grants.each_ref().map(|grants| {
             !table.contains("://")
@@ -125,14 +128,14 @@ pub async fn diff(warehouse: &Warehouse, name: &BranchName, wanted: &BranchDiffO
         });
         let may_read = (production.is_none() || in_production) && (own.is_none() || in_branch);
         if may_read || wanted.user == User::Administrator {
-            let compared = compare(warehouse, &on_branch, &table, (production, own), wanted);
+            let compared = compare(warehouse, &on_branch, &table, (production, own), wanted, &mut unknown_columns);
             tables.extend(Box::pin(compared).await.map_err(|error| error.within(format!("table {table}")))?);
         }
     }
     let may_list = wanted.tables.is_empty()
         && grants.iter().all(|grants| grants.allows(&wanted.user, Right::Select, &Scope::Warehouse));
     let objects = if may_list { catalog::changes_of(&branch).await?.labels } else { Vec::new() };
-    Ok(BranchDiff { branch: name.clone(), tables, objects })
+    Ok(BranchDiff { branch: name.clone(), tables, objects, unknown_columns })
 }
 
 /// The tables to compare, by what they are called.
@@ -175,13 +178,14 @@ async fn sides(
     Ok(sides)
 }
 
-/// `None` for a table that neither side has.
+/// `None` for a table that neither side has. Removes its columns from `unknown_columns`.
 async fn compare(
     production: &Warehouse,
     on_branch: &Warehouse,
     table: &str,
     (before, after): Sides,
     wanted: &BranchDiffOptions,
+    unknown_columns: &mut Vec<String>,
 ) -> Result<Option<NamedDiff>> {
     let base = on_branch.tables.stores.branch().and_then(|branch| branch.record().base.as_ref());
     let from = match open(production, table, before.as_ref()).await? {
@@ -205,6 +209,10 @@ async fn compare(
             })),
         };
     };
+    for side in from.iter().chain([&to]) {
+        unknown_columns
+            .retain(|column| side.schema().fields().iter().all(|field| !field.name().eq_ignore_ascii_case(column)));
+    }
     let mut ignored = wanted.ignored.clone();
     if base.is_some_and(|base| base.run.is_some()) {
         ignored.extend(OF_RUN.map(str::to_owned));
