@@ -77,8 +77,9 @@ class Lake:
             f"{key} = {json.dumps(value)}\n"
             for key, value in {"name": name, "sql": sql, **keys}.items()
         ]
+        # A worker that a second attempt outruns is excluded for a minute, and later plans would be made for fewer cores.
         self.project.job(
-            "".join([*sources, f"[[{kind}]]\n", *step]),
+            "".join(["speculation = false\n", *sources, f"[[{kind}]]\n", *step]),
             root=str(self.project.folder / "warehouse"),
             name=name,
         )
