@@ -246,7 +246,12 @@ impl<'a> Backfill<'a> {
     /// Runs one value, unless it is done. An error is one of the backfill, not of the run.
     async fn one(&self, value: &str) -> Result<(State, Option<Fault>), Failed> {
         let mut pipeline = self.pipeline(value)?;
-        let identity = identity(&pipeline, self.options.submission_id)?;
+        let is_given =
+            |name: &str| name == self.parameter || self.options.params.iter().any(|(given, _)| given == name);
+        let mut chosen = pipeline.clone();
+        // A default such as `today` must not make tomorrow's try of a program append its values again.
+        chosen.params.retain(|name, _| pipeline.program.is_none() || is_given(name));
+        let identity = identity(&chosen, self.options.submission_id)?;
         let name = self.options.name.as_ref().unwrap_or(&pipeline.name);
         let name = format!("{name} {}={value}", self.parameter);
         if self.options.deploy_mode == DeployMode::Local || self.options.parallel > 1 {

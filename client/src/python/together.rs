@@ -49,7 +49,8 @@ pub(super) fn options(
             variables.map(|(name, value)| ((*name).to_owned(), Setting::Literal(value.clone()))).collect();
         on_this_host(submission, settings, arguments)?
     };
-    options.program_job = Some(Box::new(Pipeline::from_program(name, root, Publish::Together, program)));
+    let pipeline = Pipeline::from_program(name, root, Publish::Together, program);
+    options.program_job = Some(Box::new(Pipeline { parent_run: options.parent_run.clone(), ..pipeline }));
     Ok(options)
 }
 

@@ -43,7 +43,7 @@ def test_a_run_is_in_the_history_and_is_reproduced_and_undone(project):
     project.land("2026-03-02", "3,5\n")
     second = project.submit("--param", "day=2026-03-02")["app_id"]
     history = project.answer("table", "history", "gold.days")["commits"]
-    assert [(commit["job"], commit["run"]) for commit in history] == [(project.name, second), (project.name, first)]
+    assert [(commit["job"], commit["run"]) for commit in history if commit["run"]] == [(project.name, second), (project.name, first)]
 
     project.submit("--reproduce", second, "--branch", "again")
     assert project.lake("sql", "--branch", "again", "--output", "csv", "SELECT sum(total) FROM gold.days").stdout.split()[1] == "35"
@@ -65,6 +65,30 @@ def test_a_plain_program_names_its_run_and_can_publish_together(project):
     assert project.counts() == [2, 3, 2]
     project.answer("table", "undo", delta_reader.commit(project.path("gold.days"))["lakeProgram"]["run"], "--warehouse", "warehouse")
     assert project.counts() == [1, 1, 1]
+
+
+def test_undo_leaves_tables_that_the_run_has_only_converted_or_compacted(project):
+    project.job("""
+        spark.range(2).write.parquet(f"{LANDING}/warehouse/old/files")
+        for _ in range(2):
+            append(spark.range(1).coalesce(1), "old.parts")
+    """, job="")
+    project.submit()
+    project.job("""
+        spark.sql(f"CONVERT TO DELTA parquet.`{LANDING}/warehouse/old/files`")
+        spark.sql("OPTIMIZE old.parts")
+        append(spark.range(1), "new.rows")
+    """, job="")
+    run = project.submit()["app_id"]
+    project.lake("sql", "INSERT INTO old.parts VALUES (5)")
+    assert [table["name"] for table in project.answer("table", "undo", run)["tables"]] == ["new.rows"]
+    assert [len(project.rows(table)) for table in ("old.files", "old.parts", "new.rows")] == [2, 3, 0]
+
+
+def test_a_table_that_is_dropped_and_made_again_is_a_step_under_its_name(project):
+    project.job('spark.sql("DROP TABLE IF EXISTS a.t")\nappend(spark.range(1), "a.t")')
+    assert [[step["table"] for step in project.submit()["steps"]] for _ in range(2)] == [["a.t"], ["a.t"]]
+    assert project.lake("sql", "--output", "csv", "SELECT count(*) FROM a.t").stdout.split()[1] == "1"
 
 
 def test_expectations_are_checked_before_the_publication_and_reach_schedulers(project, monkeypatch):
@@ -119,6 +143,8 @@ def test_vacuum_follows_the_publication(project):
     (first,) = project.path("t").glob("*.parquet")
     project.submit(env={"CODE": "1"}, exit_code=2)
     assert first.exists()
+    (failed,) = project.answer("branch", "list")["branches"]
+    project.answer("branch", "drop", failed["name"])
     project.submit(env={"CODE": "0"})
     assert not first.exists() and project.rows("t") == [(0,)]
 

@@ -10,6 +10,7 @@ from conftest import PROGRAMS
 from processes import wait_for
 from program_jobs import TOGETHER, Project
 
+SUBMISSION = "5d6c1f0e-8a1b-4c55-9d7e-2f3a4b5c6d7e"
 KEY = "key-in-the-code"
 # The first attempt notes its processes after its writes, and waits.
 PAUSE = """
@@ -43,15 +44,16 @@ def paused(project):
 
 
 def test_a_backfill_runs_each_day_once_and_starts_the_jobs_that_wait(cluster, project):
-    project.layers()
+    path = project.layers(more='other = "a"')
     project.land("2026-03-02", "3,5\n")
     for name, schedule, reads in [("after", f'after = ["{project.name}"]', ""), ("changed", 'when = "table changed"', '"gold.days"')]:
-        path = project.job(f'spark.table("gold.days").write.format("delta").mode("overwrite").saveAsTable("{name}")',
+        waiting = project.job(f'spark.table("gold.days").write.format("delta").mode("overwrite").saveAsTable("{name}")',
                            program=f"reads = [{reads}]", more=f"[schedule]\n{schedule}", file=name, name=name)
-        project.answer("submit", "--master", cluster.url, "--schedule", path)
+        project.answer("submit", "--master", cluster.url, "--schedule", waiting)
         (project.folder / f"{name}.py").unlink()
     for _ in range(2):
         project.submit("--master", cluster.url, "--backfill", "day=2026-03-01..2026-03-02")
+        path.write_text(path.read_text().replace('other = "a"', 'other = "b"'))
     assert project.counts() == [3, 3, 2]
     for name in ("after", "changed"):
         wait_for(f"the job {name}", lambda name=name: project.rows(name) == [("2026-03-01", 30), ("2026-03-02", 5)], 120)
@@ -60,12 +62,12 @@ def test_a_backfill_runs_each_day_once_and_starts_the_jobs_that_wait(cluster, pr
 
 def test_runs_do_not_overlap_and_a_submission_id_runs_once(cluster, project):
     path = project.layers(code=PAUSE)
-    driver = cluster.detached(path, "--submission-id", "first")
+    driver = cluster.detached(path, "--submission-id", SUBMISSION)
     program, _ = paused(project)
     assert project.counts() == [0, 0, 0]
-    assert project.lake("submit", "--master", cluster.url, path).returncode == 4
+    assert project.lake("submit", "--master", cluster.url, "--deploy-mode", "client", path).returncode == 4
     os.kill(program, signal.SIGKILL)
-    assert project.submit("--master", cluster.url, "--submission-id", "first")["driver_id"] == driver
+    assert project.submit("--master", cluster.url, "--submission-id", SUBMISSION)["driver_id"] == driver
     assert (cluster.ended(driver)["attempt"], project.counts()) == (2, [2, 2, 1])
 
 
@@ -77,13 +79,14 @@ def test_a_program_that_commits_as_it_goes_is_not_repeated_after_its_first_write
 
 
 def test_a_driver_that_dies_around_the_publication_doubles_nothing(project, tmp_path):
+    """The last attempt dies with the permit, and the driver that settles it dies when it has published."""
     points = ["program-before-permit", "program-after-permit", "program-after-record"]
     environment = {"LAKE_FAULT_POINTS": ",".join(f"{point}=kill" for point in points), "LAKE_FAULT_DIR": str(tmp_path)}
-    path = project.layers(job=f"{TOGETHER}\nmax_attempts = 4", code='print(1, file=open(f"{LANDING}/launches", "a"))')
+    path = project.layers(job=f"{TOGETHER}\nmax_attempts = 2", code='print(1, file=open(f"{LANDING}/launches", "a"))')
     with start(tmp_path / "cluster", environment=environment) as cluster:
         status = cluster.ended(cluster.detached(path))
     assert all((tmp_path / f"{point}.1").exists() for point in points)
-    assert (status["state"], status["attempt"], project.counts()) == ("FINISHED", 4, [2, 2, 1]), status
+    assert (status["state"], status["attempt"], project.counts()) == ("FINISHED", 3, [2, 2, 1]), status
     assert (tmp_path / "launches").read_text().split() == ["1", "1"]
 
 
@@ -111,3 +114,10 @@ def test_a_secret_among_the_settings_is_refused(cluster, project):
     project.job("", program='conf = { "spark.hadoop.fs.s3a.secret.key" = "hunter2" }')
     done = project.lake("submit", "--master", cluster.url, "--output", "json", "job.toml")
     assert done.returncode == 2 and "env" in done.stdout + done.stderr and "hunter2" not in done.stdout + done.stderr
+
+
+def test_the_arguments_of_a_plain_program_stay_out_of_its_failure(cluster, project):
+    (project.folder / "plain.py").write_text("import sys\nint(sys.argv[1])")
+    done = project.lake("submit", "--master", cluster.url, "--deploy-mode", "cluster", "plain.py", "hunter2")
+    assert "ValueError at plain.py:2: " in done.stderr and "<argument 1>" in done.stderr, done.stderr
+    assert not [file for file in cluster.folder.glob("master-0/raft/**/*") if file.is_file() and b"hunter2" in file.read_bytes()]

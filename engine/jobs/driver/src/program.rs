@@ -84,14 +84,14 @@ impl Attempt<'_> {
     pub(crate) async fn execute(&self) -> Result<()> {
         let launch = Launch::new(&self.host, self.program, self.content)?;
         let stores = Arc::new(Stores::default());
-        stores.follow_settings(&launch.settings, &launch.variables);
+        stores.set_program_storage(launch.storage());
         if let Some(branch) = publication::permitted_branch(self) {
             return Box::pin(publication::resume(self, &stores, &branch)).await;
         }
         if self.recorded.iter().any(|step| step.table == first_write_marker()) {
             return Err(failure::not_repeatable("the driver of the program was lost"));
         }
-        let parent = self.pipeline.parent_run.as_deref().and_then(Parent::parse);
+        let parent = self.pipeline.parent_run.as_deref().and_then(Parent::parse).or_else(|| launch.parent_run());
         let is_production = self.pipeline.branch.is_none() && !launch.settings.contains_key(BranchName::SPARK_SETTING);
         let lineage = is_production.then(|| ProgramRun::start(self.catalogue, self.pipeline.name.clone(), parent));
         let mut report = Report::default();
@@ -119,11 +119,10 @@ impl Attempt<'_> {
             failure.message = failure.code.clone();
         }
         self.progress.send_replace(report.steps.clone());
-        let exception = report.exception.as_mut();
-        exception
-            .filter(|found| self.redacts_errors || launch.has_secret(&found.detail))
-            .into_iter()
-            .for_each(|found| found.detail.clear());
+        if let Some(exception) = &mut report.exception {
+            let is_hidden = self.redacts_errors || launch.has_secret(&exception.detail);
+            exception.detail = if is_hidden { String::new() } else { launch.mask_arguments(&exception.detail) };
+        }
         let repeat = self.repeat(has_written.load(Ordering::Acquire));
         let ended = ended.and_then(|status| {
             failure::explain(

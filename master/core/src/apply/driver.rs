@@ -1,5 +1,6 @@
 //! The life of a driver: assigned, started, ended in one of many ways, relaunched or not. Pure.
 
+use lake_proto::pyspark::MARKER_PREFIX;
 use lake_proto::{AppId, DriverId, ErrorClass, ErrorCode, Fault, StepState, WorkerId};
 
 use super::{Followed, Stamp, rejected};
@@ -329,6 +330,7 @@ fn end(state: &mut State, app: &AppId, phase: Phase, events: &mut Vec<Event>) {
         let step = Step { table: table.clone(), outcome: StepState::Unknown, ..Step::default() };
         application.steps.insert(table, step);
     }
+    let phase = after_publication(application, phase);
     application.permits.clear();
     application.ending = None;
     events.push(Event::Ended { app: app.clone(), state: phase.state(), fault: phase.fault() });
@@ -336,6 +338,30 @@ fn end(state: &mut State, app: &AppId, phase: Phase, events: &mut Vec<Event>) {
         events.push(Event::ScheduleChanged { job, change: ScheduleChange::Circled });
     }
     state.retire(app, events);
+}
+
+/// A failed run is repeated, which doubles the appends of a program whose branch is published. So that publication decides how its
+/// run ends, whatever became of its driver afterwards.
+fn after_publication(application: &Application, phase: Phase) -> Phase {
+    let publication = application
+        .steps
+        .values()
+        .find_map(|step| Some((step.table.strip_prefix(MARKER_PREFIX)?.strip_prefix("branch/")?, &step.outcome)));
+    match (publication, phase.ended().cloned()) {
+        (Some((_, StepState::Committed)), Some(ended)) => Phase::Finished(ended),
+        (Some((branch, StepState::Unknown)), Some(ended)) => {
+            let cause = phase.fault().map(|fault| fault.message).unwrap_or_default();
+            let remedy = format!("'lake branch publish {branch}'");
+            let message = match cause.contains(&remedy) {
+                true => cause,
+                false => {
+                    format!("{cause}; the run may be published: do not repeat it before {remedy} has finished that")
+                }
+            };
+            Phase::Failed { ended, fault: Fault::new(ErrorClass::DataQuality, "publish-in-doubt", message) }
+        }
+        _ => phase,
+    }
 }
 
 fn cause_of_exit(driver: &DriverId, attempt: &Attempt, exit: Exit) -> Cause {

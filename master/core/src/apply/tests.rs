@@ -605,6 +605,20 @@ fn what_an_earlier_attempt_may_have_committed_is_settled_too() {
 }
 
 #[test]
+fn the_publication_of_a_program_decides_how_its_run_ends() {
+    let table = "lake:branch/b".to_owned();
+    for (outcome, expected) in [(StepState::Committed, None), (StepState::Unknown, Some("publish-in-doubt"))] {
+        let mut scene = scene(At::LastAttempt);
+        let step = Step { table: table.clone(), outcome, ..Step::default() };
+        scene.cluster.apply(Command::RecordStep { driver: scene.driver.clone(), epoch: scene.epoch, step });
+        let lost = command(&scene, Then::DieBySignal);
+        assert_eq!(names(&scene.cluster.apply(lost)), "Ended");
+        let fault = scene.cluster.state.application(&scene.app).unwrap().phase.fault();
+        assert_eq!(fault.as_ref().map(|fault| fault.code.as_str()), expected);
+    }
+}
+
+#[test]
 fn a_step_that_nobody_could_settle_is_unknown_and_says_so() {
     let mut scene = permitted_scene(At::Started);
     let kill = command(&scene, Then::Kill);

@@ -13,13 +13,14 @@ use std::time::Duration;
 use std::{env, fs, io};
 
 use lake_engine_base::{EngineError, Result};
-use lake_engine_stores::{Access, Guard};
-use lake_job::{Program, Setting};
+use lake_engine_stores::{Access, Guard, HadoopSettings};
+use lake_job::{Program, Setting, StorageProfile};
 use lake_proto::host::allow_huge_pages;
 use lake_proto::pyspark::{
     DRIVER_FILE_VARIABLE, DRIVER_FOLDER_VARIABLE, DriverFile, FILE_LISTS, RUN_FILE_VARIABLE, RunFile, SETTINGS_VARIABLE,
 };
 use lake_proto::v1;
+use lake_telemetry::lineage::Parent;
 use rustix::process::{Pid, Signal, getpid, kill_process, kill_process_group};
 use tokio::process::{Child, Command};
 
@@ -39,6 +40,7 @@ const HOST_VARIABLES: [&str; 10] = [
     "no_proxy",
 ];
 
+const MIN_SECRET_BYTES: usize = 4;
 /// Between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(10);
 
@@ -97,6 +99,42 @@ impl<'a> Launch<'a> {
             let references = written.iter().filter(|(_, value)| !matches!(value, Setting::Literal(_)));
             references.filter_map(|(name, _)| resolved.get(name)).any(|value| !value.is_empty() && text.contains(value))
         })
+    }
+
+    /// The arguments of a program without a job.toml may be secrets, and the failure of a run goes into the masters' log.
+    pub(super) fn mask_arguments(&self, text: &str) -> String {
+        let mut masked = text.to_owned();
+        for (at, argument) in self.content.arguments.iter().enumerate() {
+            let argument = String::from_utf8_lossy(argument);
+            let value = argument.split_once('=').map_or(argument.as_ref(), |(_, value)| value);
+            if value.len() >= MIN_SECRET_BYTES && matches!(self.host, Host::Worker { .. }) {
+                masked = masked.replace(value, &format!("<argument {}>", at + 1));
+            }
+        }
+        masked
+    }
+
+    /// The profiles of stores that the program starts with.
+    pub(super) fn storage(&self) -> BTreeMap<String, StorageProfile> {
+        let mut storage = HadoopSettings::from_environment(|name| self.variable(name));
+        self.settings.iter().for_each(|(key, value)| storage.set(key, Some(value.as_str())));
+        storage.profiles()
+    }
+
+    /// The run of a scheduler, as OpenLineage's integration for Spark is told of it.
+    pub(super) fn parent_run(&self) -> Option<Parent> {
+        let parts = ["parentJobNamespace", "parentJobName", "parentRunId"]
+            .map(|part| self.settings.get(&format!("spark.openlineage.{part}")).cloned().unwrap_or_default());
+        Parent::parse(&parts.join("/")).or_else(|| Parent::parse(&self.variable("OPENLINEAGE_PARENT_ID")?))
+    }
+
+    /// A variable as the program gets it.
+    fn variable(&self, name: &str) -> Option<String> {
+        let is_passed = match self.host {
+            Host::Worker { guard, .. } => guard.passes_variable(name),
+            Host::Submitter { .. } => true,
+        };
+        self.variables.get(name).cloned().or_else(|| env::var(name).ok().filter(|_| is_passed))
     }
 
     /// Starts the program. It is killed when the result is dropped.

@@ -121,8 +121,11 @@ async fn mark_committed(attempt: &Attempt<'_>, stores: &Arc<Stores>, table: Writ
     let (location, mut steps) = (normalize(table.location.as_str()), attempt.progress.borrow().clone());
     let known = steps.iter().position(|step| step.details.as_ref().is_some_and(|its| its.location == location));
     let details = Some(StepDetails { location, ..StepDetails::default() });
-    let step =
-        known.map_or_else(|| StepProgress { table: table.name, details, ..Default::default() }, |at| steps.remove(at));
+    let mut step = known.map_or_else(|| StepProgress { details, ..Default::default() }, |at| steps.remove(at));
+    // A gateway names a step by its folder, which a replaced table or one with a LOCATION does not share with its name.
+    if known.is_none() || !table.name.contains("://") {
+        step.table = table.name;
+    }
     let state = StepState::Committed.to_string();
     let record =
         StepRecord { table: step.table.clone(), outcome: state.clone(), version, ..step.record.unwrap_or_default() };
@@ -141,6 +144,7 @@ async fn drop_published(attempt: &Attempt<'_>, stores: &Arc<Stores>, branch: &Br
     stores.cleaned_up().await;
 }
 
+/// The masters know this name, too: its record decides how the run ends.
 fn marker_name(branch: &str) -> String {
     format!("{MARKER_PREFIX}branch/{branch}")
 }

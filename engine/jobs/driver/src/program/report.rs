@@ -5,7 +5,7 @@ use std::fs::{self, File, TryLockError};
 use std::time::Duration;
 
 use lake_engine_base::{EngineError, Result};
-use lake_job::StorageProfile;
+use lake_job::{Setting, StorageProfile};
 use lake_proto::pyspark::{EXCEPTION_FILE, ProgramException, REPORT_FILE};
 use lake_proto::v1::{ProgramReport, StepProgress};
 use prost::Message as _;
@@ -41,8 +41,15 @@ impl Report {
         let read = |name: &str| fs::read(folders.private.join(name)).unwrap_or_default();
         let damaged = |error| EngineError::internal(format!("the report of a gateway is damaged: {error}"));
         let mut report = ProgramReport::decode(read(REPORT_FILE).as_slice()).map_err(damaged)?;
-        let profiles = report.storage.iter().filter_map(|json| serde_json::from_slice::<BTreeMap<_, _>>(json).ok());
-        let storage = (!report.storage.is_empty()).then(|| profiles.flatten().collect());
+        let profiles = report
+            .storage
+            .iter()
+            .filter_map(|json| serde_json::from_slice::<BTreeMap<String, StorageProfile>>(json).ok());
+        // The program can write the report, and a reference would reach what its worker keeps from it.
+        let has_no_reference = |(_, profile): &(String, StorageProfile)| {
+            profile.options.values().all(|setting| matches!(setting, Setting::Literal(_)))
+        };
+        let storage = (!report.storage.is_empty()).then(|| profiles.flatten().filter(has_no_reference).collect());
         report.inputs.sort();
         report.inputs.dedup();
         let exception = serde_json::from_slice(&read(EXCEPTION_FILE)).ok();

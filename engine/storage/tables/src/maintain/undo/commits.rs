@@ -15,6 +15,8 @@ use crate::maintain::UNDO;
 const ENTRIES_AT_ONCE: usize = 16;
 /// Commits of others in a row after which no more of a run are expected: one that goes on for days makes thousands.
 const OTHERS_BETWEEN: usize = 100;
+/// Operations of a program that leave nothing to take back. The rows of a converted folder were there before it.
+const KEEP_ROWS: [&str; 3] = ["CONVERT", "OPTIMIZE", "VACUUM"];
 
 /// A table with its last commits.
 pub(super) struct Seen {
@@ -130,7 +132,8 @@ pub(super) async fn recent(table: &Snapshot, least: usize, run: &str) -> Result<
                 Ok(found) => {
                     let reads = reads_of(&found.metrics);
                     let is_undo = found.note.as_deref().is_some_and(|note| note.starts_with(UNDO));
-                    let note = found.program.filter(|_| !is_undo).map(|label| label.run).or(found.note);
+                    let keeps_rows = KEEP_ROWS.iter().any(|operation| found.operation.starts_with(operation));
+                    let note = found.program.filter(|_| !is_undo && !keeps_rows).map(|label| label.run).or(found.note);
                     Ok(Some(Commit { version, operation: found.operation, note, reads }))
                 }
                 Err(error) if error.class() == ErrorClass::NotFound => Ok(None),
