@@ -94,7 +94,7 @@ def test_a_table_that_is_dropped_and_made_again_is_a_step_under_its_name(project
 def test_expectations_are_checked_before_the_publication_and_reach_schedulers(project, monkeypatch):
     path = project.layers(program=EXPECTATIONS)
     project.land("2026-03-01", "1,10\n2,-1\n")
-    assert "positive" in project.submit(exit_code=3)["failure"]["message"]
+    assert "positive" in project.submit(exit_code=8)["failure"]["message"]
     assert project.counts() == [0, 0, 0]
     project.land("2026-03-01", "1,10\n2,20\n")
     job = Job.read(path, "--deploy-mode", "local", submit=[str(PROGRAMS / "lake"), "submit"])
@@ -122,7 +122,7 @@ def test_what_cannot_be_taken_back_is_refused_unless_the_job_allows_it(project):
             with pytest.raises(Exception, match="allow_writes"):
                 write()
         with pytest.raises(Exception, match="cannot be published with the run"):
-            spark.sql("CREATE TABLE bronze.tracked (n int) USING delta TBLPROPERTIES ('delta.enableInCommitTimestamps' = 'true')")
+            spark.sql("CREATE TABLE bronze.tracked (n int) USING delta TBLPROPERTIES ('delta.enableRowTracking' = 'true')")
         with pytest.raises(Exception, match="branch"):
             stream = spark.readStream.table("bronze.rows").writeStream.trigger(availableNow=True)
             stream.toTable("bronze.copy", checkpointLocation=f"{LANDING}/checkpoint").awaitTermination()

@@ -64,7 +64,7 @@ INSERT INTO t VALUES (:name);
 
 SELECT assert_true(count(*) < 2, 'too many') FROM t;
 SELECT 1""")
-    (tmp_path / "job.toml").write_text('[job]\nname = "a"\npublish = "together"\n[params]\nname = "it\'s; ok"\n'
+    (tmp_path / "job.toml").write_text('[job]\nname = "a"\npublish = "together"\n[params]\nname = { type = "string", default = "it\'s; ok" }\n'
                                        '[warehouse]\nroot = "warehouse"\n[program]\nmain = "daily.sql"')
     project.submit()
     message = project.submit(exit_code=2)["failure"]["message"]

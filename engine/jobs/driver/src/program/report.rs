@@ -45,9 +45,9 @@ impl Report {
             .storage
             .iter()
             .filter_map(|json| serde_json::from_slice::<BTreeMap<String, StorageProfile>>(json).ok());
-        // The program can write the report, and a reference would reach what its worker keeps from it.
+        // The program can write the report, and a reference would reach variables that its worker keeps from it.
         let has_no_reference = |(_, profile): &(String, StorageProfile)| {
-            profile.options.values().all(|setting| matches!(setting, Setting::Literal(_)))
+            profile.options.values().all(|setting| !matches!(setting, Setting::Env(_)))
         };
         let storage = (!report.storage.is_empty()).then(|| profiles.flatten().filter(has_no_reference).collect());
         report.inputs.sort();
