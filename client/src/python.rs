@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use lake_job::BranchName;
-use lake_proto::pyspark::{FILE_LISTS, PUBLISH_SETTING, SETTINGS_VARIABLE};
+use lake_proto::pyspark::{ARCHIVES_SETTING, FILE_LISTS, PUBLISH_SETTING, SETTINGS_VARIABLE, is_in_store};
 use lake_proto::{ErrorClass, Fault};
 use rustix::process::{Signal, set_parent_process_death_signal};
 
@@ -180,9 +180,6 @@ pub(crate) fn branch_in_properties(properties_file: Option<String>) -> Option<St
 
 /// Where the program runs. Leaves that in the settings as Spark names it.
 fn resolve_mode(settings: &mut Settings) -> Result<DeployMode, Fault> {
-    if settings.get("spark.archives").is_some_and(|list| !list.is_empty()) {
-        return Err(usage("--archives is not supported: unpack the archive, and name its files by their paths"));
-    }
     let is_local = settings.get(MASTER).is_none_or(|master| master.starts_with("local"));
     match settings.insert(DEPLOY_MODE.to_owned(), "client".to_owned()).as_deref() {
         None | Some("client") => Ok(DeployMode::Client),
@@ -207,6 +204,10 @@ fn check_file(path: &str) -> Result<(), Fault> {
 fn absolute_files(list: &str) -> Result<String, Fault> {
     let mut files = Vec::new();
     for entry in list.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+        if is_in_store(entry) {
+            files.push(entry.to_owned());
+            continue;
+        }
         let path = local_path(entry)?;
         // `file#name` gives a file another name.
         check_file(path.split('#').next().unwrap_or(path))?;
@@ -226,12 +227,19 @@ fn note_libraries(settings: &Settings) {
     }
 }
 
-/// In Spark's order.
+/// In Spark's order. One in an archive is not there yet: `lake_spark` unpacks that, and then becomes it.
 fn interpreter(settings: &Settings) -> String {
     let keys = ["spark.pyspark.driver.python", "spark.pyspark.python"];
-    let chosen = keys.into_iter().find_map(|key| settings.get(key).cloned());
-    let chosen = chosen.or_else(|| variable("PYSPARK_DRIVER_PYTHON")).or_else(|| variable("PYSPARK_PYTHON"));
-    chosen.unwrap_or_else(|| "python3".to_owned())
+    let chosen = keys.into_iter().filter_map(|key| settings.get(key).cloned());
+    let mut chosen = chosen.chain(["PYSPARK_DRIVER_PYTHON", "PYSPARK_PYTHON"].into_iter().filter_map(variable));
+    chosen.find(|python| !is_in_archive(python, settings)).unwrap_or_else(|| "python3".to_owned())
+}
+
+/// As `./environment/bin/python` is with `--archives packed.tar.gz#environment`.
+fn is_in_archive(python: &str, settings: &Settings) -> bool {
+    let Some((folder, _)) = python.trim_start_matches("./").split_once('/') else { return false };
+    let mut archives = settings.get(ARCHIVES_SETTING).into_iter().flat_map(|list| list.split(','));
+    archives.any(|entry| !folder.is_empty() && entry.trim().rsplit(['#', '/']).next() == Some(folder))
 }
 
 fn variable(name: &str) -> Option<String> {

@@ -6,6 +6,7 @@ use prost::Message as _;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::store_url::Cloud;
 use crate::{ErrorClass, Fault, quantity, v1};
 
 /// Its kind in [`v1::SubmitOptions`].
@@ -17,7 +18,26 @@ pub const MAX_PROGRAM_BYTES: u64 = 128 << 20;
 /// The setting that stands for `--publish`.
 pub const PUBLISH_SETTING: &str = "spark.lake.publish";
 /// The settings that list files, between commas.
-pub const FILE_LISTS: [&str; 2] = ["spark.submit.pyFiles", "spark.files"];
+pub const FILE_LISTS: [&str; 4] = ["spark.submit.pyFiles", "spark.files", ARCHIVES_SETTING, REQUIREMENTS_SETTING];
+/// The setting that stands for `--archives`.
+pub const ARCHIVES_SETTING: &str = "spark.archives";
+/// The setting with the file from which the program's environment is built.
+pub const REQUIREMENTS_SETTING: &str = "spark.lake.requirements";
+/// Variables of a worker that are no secrets, and that its programs and the builds of their environments get.
+pub const HOST_VARIABLES: [&str; 12] = [
+    "LAKE_DEFAULT_WAREHOUSE",
+    "LAKE_ENVIRONMENTS",
+    "UV_CONFIG_FILE",
+    "PATH",
+    "LANG",
+    "LC_ALL",
+    "TZ",
+    "TMPDIR",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+    "NO_PROXY",
+    "no_proxy",
+];
 /// The variable in which a driver gives the settings, as JSON, to the `lake-submit` that becomes the program.
 pub const SETTINGS_VARIABLE: &str = "LAKE_DRIVER_SETTINGS";
 /// The variable with the path of a [`DriverFile`].
@@ -32,6 +52,8 @@ pub const REPORT_FILE: &str = "report";
 pub const EXCEPTION_FILE: &str = "exception.json";
 /// How the names of steps begin that only say how far a program has come. No table has such a name, and no list shows them.
 pub const MARKER_PREFIX: &str = "lake:";
+/// Before the name of a branch, the marker of its publication. Its record decides how the run ends.
+pub const PUBLICATION_MARKER: &str = "lake:branch/";
 
 const JOB_SUFFIX: &str = " (PySpark";
 
@@ -66,6 +88,8 @@ pub struct RunLabel {
 pub struct RunFile {
     /// For the commits.
     pub label: RunLabel,
+    /// Who has submitted the run. Environments are not shared between owners.
+    pub owner: String,
     /// The URL of the warehouse in which the driver looks for the run; `None` when the program may choose it.
     pub warehouse: Option<String>,
     /// That of all its gateways, also of those of programs that it submits itself.
@@ -135,6 +159,11 @@ impl v1::Program {
             None => Ok(()),
         }
     }
+}
+
+/// Whether an entry of [`FILE_LISTS`] is in an object store, from which the program fetches it by itself.
+pub fn is_in_store(entry: &str) -> bool {
+    Cloud::from_url(entry).is_some()
 }
 
 /// Whether a path names something inside the folder that it is relative to.

@@ -17,7 +17,7 @@ import pyspark
 from pyspark.errors import IllegalArgumentException, PySparkRuntimeError
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 
-from lake_spark import file_archive, hadoop, jvm, log4j, mounts, settings
+from lake_spark import file_archive, hadoop, jvm, log4j, mounts, packages, settings
 from lake_spark.client import Client
 from lake_spark.errors import Substitute, unsupported
 from lake_spark.gateway import Gateway, exit_code_for
@@ -34,7 +34,6 @@ class SparkContext(Substitute):
     _alternatives = {
         "statusTracker": "see the application's pages at uiWebUrl",
         "cancelJobGroup": "use spark.addTag() and spark.interruptTag()",
-        "addArchive": "unpack it with shutil.unpack_archive(), and use addFile(folder, recursive=True)",
         **dict.fromkeys(("hadoopFile", "newAPIHadoopFile", "sequenceFile", "pickleFile", "binaryRecords"), "use spark.read"),
     }
     _active_spark_context: ClassVar[SparkContext | None] = None
@@ -56,6 +55,7 @@ class SparkContext(Substitute):
         chosen.update({key: value for key, value in (("spark.master", master), ("spark.app.name", appName)) if value})
         chosen.update({f"spark.executorEnv.{name}": value for name, value in (environment or {}).items()})
         self._settings = settings.application_settings(chosen)
+        prepared = packages.check_prepared(self._settings)
         self.master, self.appName, self.sparkHome = self._settings["spark.master"], self._settings["spark.app.name"], sparkHome
         self.startTime = int(time.time() * 1000)
         self._clients: list[Client] = []
@@ -74,6 +74,7 @@ class SparkContext(Substitute):
                     self.addPyFile(path)
                 for path in settings.split_list(self._settings.get("spark.files")):
                     self.addFile(path)
+                self._add_packages(prepared["folders"], prepared["spec"])
             except BaseException:
                 self._stop(1)
                 raise
@@ -90,6 +91,7 @@ class SparkContext(Substitute):
         self._has_cluster = self.master.startswith(("spark://", "lake://"))
         self._variables = dict(os.environ)
         self._modules: list[str] = []
+        self._environment_archive: str | None = None
         # Lines of the program with the reasons why their work has stayed on this host.
         self._reported: set[tuple[str, str]] = set()
         self._updates = AccumulatorUpdates(self._private_gateway.folder)
@@ -192,9 +194,27 @@ class SparkContext(Substitute):
         settings.add_to_module_path(SparkFiles._paths[name])
         self._pack_files()
 
+    def addArchive(self, path: str) -> None:
+        name, folder, _ = packages.unpack_archive(path, self._settings)
+        SparkFiles._add(name, folder)
+        self._pack_files()
+
+    def _add_packages(self, folders: dict[str, str], spec: dict[str, Any] | None) -> None:
+        if spec:
+            self._environment_archive = spec.get("name")
+            with open(os.path.join(self._private_gateway.folder, "interpreter.py"), "w", encoding="utf-8") as file:
+                file.write(packages.worker_script(spec))
+        for name, folder in folders.items():
+            SparkFiles._add(name, folder)
+            self._pack_files()
+        if not folders or self._settings[packages.ARCHIVES] != settings.launch_settings()[packages.ARCHIVES]:
+            for path in settings.split_list(self._settings.get(packages.ARCHIVES)):
+                self.addArchive(path)
+
     def _pack_files(self) -> None:
         if self._has_cluster:
-            file_archive.write(self._private_gateway.folder, SparkFiles._paths, self._modules)
+            paths = {name: path for name, path in SparkFiles._paths.items() if name != self._environment_archive}
+            file_archive.write(self._private_gateway.folder, paths, self._modules)
 
     def _add_file(self, location: str) -> str:
         location, _, alias = location.partition("#")

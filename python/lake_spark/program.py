@@ -10,7 +10,7 @@ import runpy
 import sys
 from types import ModuleType, TracebackType
 
-from lake_spark import activate, failure, gateway, settings
+from lake_spark import activate, failure, gateway, packages, settings
 
 USAGE = "usage: python -m lake_spark (PROGRAM.py | NOTEBOOK.ipynb | SCRIPT.sql | -m MODULE) [ARGUMENT...]"
 NOTEBOOK_HEADER = b"# Databricks notebook source"
@@ -25,14 +25,14 @@ def main() -> None:
     if arguments in ([], ["-m"]):
         print(USAGE, file=sys.stderr)
         sys.exit(2)
-    activate()
-    activate_in_children()
     # Saves one pass over all objects of pandas and PySpark. Python still collects garbage after it has removed the modules.
     atexit.register(gc.disable)
     try:
-        for path in reversed(settings.split_list(settings.launch_settings().get("spark.submit.pyFiles"))):
-            if local := settings.local_path(path):
-                settings.add_to_module_path(local)
+        packages.enter_environment(arguments)
+        activate()
+        activate_in_children()
+        for path in reversed(packages.fetch_modules()):
+            settings.add_to_module_path(path)
         if arguments[0] == "-m":
             sys.argv[:] = arguments[1:]
             runpy.run_module(arguments[1], run_name="__main__", alter_sys=True)
@@ -60,7 +60,10 @@ def run_file(path: str) -> None:
     module = sys.modules["__main__"] = ModuleType("__main__")
     loader = importlib.machinery.SourceFileLoader("__main__", path)
     vars(module).update(__file__=path, __cached__=None, __loader__=loader, __builtins__=builtins)
-    if path.endswith((".ipynb", ".sql")) or source.removeprefix(b"\xef\xbb\xbf").startswith(NOTEBOOK_HEADER):
+    if os.path.basename(path) == "dbt_project.yml":
+        from lake_spark import dbt
+        dbt.run_project(path, sys.argv[1:])
+    elif path.endswith((".ipynb", ".sql")) or source.removeprefix(b"\xef\xbb\xbf").startswith(NOTEBOOK_HEADER):
         importlib.import_module("pyspark")
         from lake_spark import notebook
         notebook.run_main(path, vars(module), sys.argv[1:])

@@ -22,7 +22,9 @@ pub(super) fn describe(program: &Program) -> Result<ProgramCode, Fault> {
     let modules = packed.files.iter().filter(|file| file.name.ends_with(".py") && file.name != program.main);
     let modules = modules.filter_map(|file| file.name.strip_prefix(beside_main)?.split('/').next());
     let modules = modules.map(|name| format!("{beside_main}{name}"));
-    let single = program.files.iter().filter(|path| packed.files.iter().any(|file| file.name == **path)).cloned();
+    let archives = program.archives().collect::<Vec<_>>();
+    let single = program.files.iter().filter(|path| !archives.contains(&path.as_str()));
+    let single = single.filter(|path| packed.files.iter().any(|file| file.name == **path)).cloned();
     // Workers have all of them in one folder.
     let base_name = |path: &str| path.rsplit('/').next().unwrap_or_default().to_owned();
     let mut names: BTreeSet<String> = program.py_files.iter().map(|path| base_name(path)).collect();

@@ -130,9 +130,9 @@ impl Submission {
 pub(super) fn local_path(file: &str) -> Result<&str, Fault> {
     let path = ["local://", "file://", "local:", "file:"].into_iter().find_map(|scheme| file.strip_prefix(scheme));
     match (path, file.split_once("://")) {
-        (None, Some((scheme, _))) => {
-            Err(usage(format!("files of a program are not fetched from {scheme}://: copy them to this host")))
-        }
+        (None, Some((scheme, _))) => Err(usage(format!(
+            "files of a program are not fetched from {scheme}://: copy them to this host, or to an object store"
+        ))),
         _ => Ok(path.unwrap_or(file)),
     }
 }

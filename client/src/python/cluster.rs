@@ -6,11 +6,11 @@ use std::fs;
 
 use clap::Parser as _;
 use lake_proto::Fault;
-use lake_proto::pyspark::{FILE_LISTS, check_size, invalid_files};
+use lake_proto::pyspark::{FILE_LISTS, check_size, invalid_files, is_in_store};
 use lake_proto::v1::{Program, ProgramFile, Setting};
 
 use super::arguments::{MASTER, SUPERVISE, Submission, local_path, usage};
-use super::{Settings, missing};
+use super::{Settings, is_in_archive, missing, variable};
 use crate::command::{absolute, say};
 use crate::options::{DeployMode, Options, default_warehouse};
 use crate::spark;
@@ -22,6 +22,7 @@ const OPTIONS: [(&str, &str); 4] = [
     ("spark.cores.max", "--total-executor-cores"),
     (MEMORY, "--driver-memory"),
 ];
+const PYTHON: &str = "spark.pyspark.python";
 const MEMORY: &str = "spark.driver.memory";
 /// `lake_spark` prefers it to the variable of the worker.
 pub(super) const DEFAULT_WAREHOUSE_SETTING: &str = "spark.lake.defaultWarehouse";
@@ -40,11 +41,14 @@ pub(super) fn options(
     let is_on = |key: &str| settings.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"));
     options.supervise = is_on(SUPERVISE);
     options.no_wait |= spark::is_spark(command) && !is_on(spark::WAIT);
-    for key in ["spark.pyspark.driver.python", "spark.pyspark.python"] {
-        if settings.remove(key).is_some() {
+    let python = settings.get(PYTHON).cloned().or_else(|| variable("PYSPARK_PYTHON"));
+    let packed_python = python.filter(|python| is_in_archive(python, &settings));
+    for key in ["spark.pyspark.driver.python", PYTHON] {
+        if settings.remove(key).is_some() && packed_python.is_none() {
             say(format_args!("note: {key} is left out, because the program runs in the --python of its worker"));
         }
     }
+    settings.extend(packed_python.map(|python| (PYTHON.to_owned(), python)));
     if let Some(root) = default_warehouse() {
         settings.entry(DEFAULT_WAREHOUSE_SETTING.to_owned()).or_insert(absolute(&root)?);
     }
@@ -96,6 +100,10 @@ fn pack(path: &str, mut settings: Settings, arguments: &[OsString]) -> Result<Pr
         let Some(list) = settings.get_mut(key) else { continue };
         let mut names = Vec::new();
         for entry in list.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+            if is_in_store(entry) {
+                names.push(entry.to_owned());
+                continue;
+            }
             let entry = local_path(entry)?;
             let (path, alias) = entry.split_once('#').map_or((entry, None), |(path, alias)| (path, Some(alias)));
             names.push(files.add(path, alias)?);
@@ -134,6 +142,9 @@ impl Files {
         check_size(self.bytes)?;
         let content = fs::read(path).map_err(unreadable)?;
         let name = alias.or_else(|| path.rsplit('/').next()).unwrap_or_default().to_owned();
+        if name.contains('/') {
+            return Err(invalid_files(format!("{name:?} cannot be the name of a file: use one without a folder")));
+        }
         if self.contents.get(&name).is_some_and(|other| *other != content) {
             return Err(invalid_files(format!("two different files are named {name}: rename one, as in {path}#NAME")));
         }

@@ -1,6 +1,7 @@
 //! One job: its runs side by side, what is usual, and what is different in each. Pure.
 
 mod changes;
+mod grid;
 
 use lake_proto::ApplicationState;
 use lake_proto::quantity::counted;
@@ -71,7 +72,7 @@ pub struct Job<'a> {
 pub fn job(shown: &Job<'_>) -> Page {
     let mut body = vec![shown.head(), shown.figures()];
     body.extend(shown.compared.map(|[before, after]| changes::section_of(before, after)));
-    body.extend([shown.chart(), shown.list(), changes::form(shown)]);
+    body.extend([grid::days(shown.runs), shown.chart(), shown.list(), changes::form(shown)]);
     Page::below(Place::Jobs, shown.name, Freshness::Live, body)
 }
 

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use datafusion::physical_plan::ExecutionPlan;
 use lake_proto::Fault;
 use lake_proto::host::now_ms;
+use lake_proto::quantity::counted;
 use lake_proto::v1::{self, ProgramAction, StreamProgress};
 use parking_lot::Mutex;
 
@@ -13,6 +15,7 @@ use parking_lot::Mutex;
 const SITE_TAG: &str = "lake.site=";
 const MAX_ACTIONS: usize = 200;
 const MAX_QUERIES_PER_ACTION: usize = 20;
+const MAX_PLAN_LINES: usize = 40;
 const MAX_STREAMS: usize = 100;
 const MAX_CHARACTERS: usize = 300;
 
@@ -30,6 +33,8 @@ struct State {
     calls_left_out: u64,
     /// By the index of an action, the URL that its call is writing, and when that began.
     writing: BTreeMap<usize, (String, Instant)>,
+    /// By the index of an action, the last plan of its call. Its metrics are complete only when that ends.
+    plans: BTreeMap<usize, Arc<dyn ExecutionPlan>>,
     /// By URL, why the last write there has failed.
     failed_writes: BTreeMap<String, Fault>,
     /// By the id of the query, which outlasts a restart from its checkpoint.
@@ -163,6 +168,15 @@ impl Action {
         self.update(|action| action.local_reason = cut(if action.code.is_empty() { "see its log" } else { reason }));
     }
 
+    /// Notes a plan that its call is about to run.
+    pub fn set_plan(&self, plan: &Arc<dyn ExecutionPlan>) {
+        let mut state = self.activity.0.lock();
+        // Work that outlives its call would keep the memory of the plan.
+        if state.actions.get(self.index).is_some_and(|action| action.running > 0) {
+            state.plans.insert(self.index, plan.clone());
+        }
+    }
+
     /// Notes that its call writes to this URL.
     pub fn begin_write(&self, url: &str) {
         let mut state = self.activity.0.lock();
@@ -206,8 +220,31 @@ impl Action {
 impl Drop for Call {
     fn drop(&mut self) {
         let took_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        self.action.update(|action| (action.running, action.busy_ms) = (action.running - 1, action.busy_ms + took_ms));
+        let plan = self.action.activity.0.lock().plans.remove(&self.action.index);
+        let outline = plan.as_ref().map(plan_outline);
+        self.action.update(|action| {
+            (action.running, action.busy_ms, action.ended_at_ms) =
+                (action.running - 1, action.busy_ms + took_ms, now_ms());
+            outline.into_iter().for_each(|outline| action.plan = outline);
+        });
     }
+}
+
+fn plan_outline(plan: &Arc<dyn ExecutionPlan>) -> String {
+    let (mut lines, mut open) = (Vec::new(), vec![(0, plan)]);
+    while let Some((depth, operator)) = open.pop() {
+        if lines.len() == MAX_PLAN_LINES {
+            lines.push("…".to_owned());
+            break;
+        }
+        let metrics = operator.metrics().unwrap_or_default();
+        let rows = metrics.output_rows().map(|rows| format!(": {}", counted(rows, "row"))).unwrap_or_default();
+        let time = metrics.elapsed_compute().map(|nanoseconds| nanoseconds / 1_000_000).filter(|ms| *ms > 0);
+        let time = time.map(|ms| format!(", {ms} ms")).unwrap_or_default();
+        lines.push(format!("{}{}{rows}{time}", " ".repeat(depth), operator.name().trim_end_matches("Exec")));
+        open.extend(operator.children().into_iter().rev().map(|child| (depth + 1, child)));
+    }
+    lines.join("\n")
 }
 
 fn cut(string: &str) -> String {

@@ -63,6 +63,8 @@ RULES = [
     ("lake-*::a_large_file_is_cut_*", Tier.CI),
     # These test our libraries, and change only with them.
     ("upstream::*", Tier.CI),
+    # It waits through the delays of 200 retries.
+    ("pyspark::test_jobs_killed.py", Tier.RELEASE),
     # It downloads its provider.
     ("rights::test_sign_on.py", Tier.RELEASE),
     # It is quick, and has a table that is large enough for pruning to go wrong.

@@ -62,6 +62,10 @@ class Project:
         mode = [] if "--master" in options else ["--deploy-mode", "local"]
         return self.answer("submit", *mode, *options, "job.toml", exit_code=exit_code, env=env)
 
+    def runs(self, table: str) -> list[str]:
+        """Those of this job in the history of a table, the newest first."""
+        return [commit["run"] for commit in self.answer("table", "history", table)["commits"] if commit["job"] == self.name]
+
     def path(self, table: str) -> pathlib.Path:
         return self.warehouse.joinpath(*table.split("."))
 

@@ -39,11 +39,11 @@ def test_a_failed_run_leaves_no_row_and_its_repeat_doubles_none(project):
 
 def test_a_run_is_in_the_history_and_is_reproduced_and_undone(project):
     project.layers()
-    first = project.submit()["app_id"]
+    project.submit()
     project.land("2026-03-02", "3,5\n")
-    second = project.submit("--param", "day=2026-03-02")["app_id"]
-    history = project.answer("table", "history", "gold.days")["commits"]
-    assert [(commit["job"], commit["run"]) for commit in history if commit["run"]] == [(project.name, second), (project.name, first)]
+    project.submit("--param", "day=2026-03-02")
+    second, first = project.runs("gold.days")
+    assert project.runs("bronze.orders") == [second, first]
 
     project.submit("--reproduce", second, "--branch", "again")
     assert project.lake("sql", "--branch", "again", "--output", "csv", "SELECT sum(total) FROM gold.days").stdout.split()[1] == "35"
@@ -79,7 +79,8 @@ def test_undo_leaves_tables_that_the_run_has_only_converted_or_compacted(project
         spark.sql("OPTIMIZE old.parts")
         append(spark.range(1), "new.rows")
     """, job="")
-    run = project.submit()["app_id"]
+    project.submit()
+    (run,) = project.runs("new.rows")
     project.lake("sql", "INSERT INTO old.parts VALUES (5)")
     assert [table["name"] for table in project.answer("table", "undo", run)["tables"]] == ["new.rows"]
     assert [len(project.rows(table)) for table in ("old.files", "old.parts", "new.rows")] == [2, 3, 0]
@@ -122,11 +123,19 @@ def test_what_cannot_be_taken_back_is_refused_unless_the_job_allows_it(project):
             with pytest.raises(Exception, match="allow_writes"):
                 write()
         with pytest.raises(Exception, match="cannot be published with the run"):
-            spark.sql("CREATE TABLE bronze.tracked (n int) USING delta TBLPROPERTIES ('delta.enableRowTracking' = 'true')")
+            rows.write.format("delta").mode("append").save(f"{LANDING}/timed")
         with pytest.raises(Exception, match="branch"):
             stream = spark.readStream.table("bronze.rows").writeStream.trigger(availableNow=True)
             stream.toTable("bronze.copy", checkpointLocation=f"{LANDING}/checkpoint").awaitTermination()
     """, program='allow_writes = ["./out"]')
+    column = {"name": "id", "type": "long", "nullable": True, "metadata": {}}
+    (project.folder / "timed/_delta_log").mkdir(parents=True)
+    (project.folder / f"timed/_delta_log/{0:020}.json").write_text("\n".join(map(json.dumps, [
+        {"commitInfo": {"inCommitTimestamp": 1, "timestamp": 1, "operation": "CREATE TABLE"}},
+        {"protocol": {"minReaderVersion": 1, "minWriterVersion": 7, "writerFeatures": ["inCommitTimestamp"]}},
+        {"metaData": {"id": "1", "format": {"provider": "parquet", "options": {}}, "partitionColumns": [],
+                      "schemaString": json.dumps({"type": "struct", "fields": [column]}),
+                      "configuration": {"delta.enableInCommitTimestamps": "true"}}}])))
     project.submit()
     assert (project.folder / "out/done").exists() and list(project.folder.glob("out/rows/*.csv"))
     assert not [name for name in ("outside", "moved", "checkpoint") if (project.folder / name).exists()]

@@ -13,11 +13,13 @@ import time
 import processes
 from conftest import PROGRAMS
 from program_jobs import TOGETHER, Project
+from waiting import waiter
 
-KILLS, SEED = int(os.environ.get("LAKE_KILLS", "5")), int(os.environ.get("LAKE_SEED", "1"))
+KILLS, SEED = int(os.environ.get("LAKE_KILLS", "200")), int(os.environ.get("LAKE_SEED", "1"))
 COUNTS = "SELECT (SELECT count(*) FROM bronze.orders), (SELECT count(*) FROM silver.orders), (SELECT 2 * count(*) FROM gold.days)"
 # The words by which a process below the worker is known.
 COMMANDS = {"program": b"lake_spark", "gateway": b"private"}
+wait_for = waiter(120, 0.2)
 VICTIMS = ["program", "gateway", "driver", "leader", "worker"]
 
 
@@ -29,6 +31,10 @@ def find(cluster, victim):
                     victim == "driver" and (process / "comm").read_text() == "lake-driver\n"):
                 return pid
     return None
+
+
+def has_ended(cluster, driver):
+    return cluster.status(driver)["state"] in processes.ENDED
 
 
 def kill(cluster, victim):
@@ -78,12 +84,14 @@ def test_no_row_is_lost_or_doubled_and_no_reader_sees_a_part_of_a_run(run, tmp_p
                 days.append(days[-1] + datetime.timedelta(days=1))
                 project.land(days[-1], "1,10\n2,20\n")
                 driver = cluster.detached(path, "--param", f"day={days[-1]}")
-                while kills.total() < KILLS:
-                    # Python's start takes the first part of a run, and nothing is written then.
-                    time.sleep(chance.triangular(0, 1.5 * seconds, seconds))
-                    if cluster.status(driver)["state"] in processes.ENDED:
+                # The delay before an attempt doubles, so a run is not killed often.
+                for _ in range(min(3, KILLS - kills.total())):
+                    # Python's start takes the first part of an attempt, and nothing is written then.
+                    wait_for("an attempt", lambda driver=driver: find(cluster, "gateway") or has_ended(cluster, driver))
+                    time.sleep(chance.uniform(0, seconds / 2))
+                    if has_ended(cluster, driver):
                         break
-                    victim = VICTIMS[kills.total() % len(VICTIMS)]
+                    victim = chance.choice(VICTIMS)
                     kills[victim] += kill(cluster, victim)
                 status = cluster.ended(driver)
                 assert status["state"] == "FINISHED", (kills, status)

@@ -44,7 +44,7 @@ def paused(project):
 
 
 def test_a_backfill_runs_each_day_once_and_starts_the_jobs_that_wait(cluster, project):
-    path = project.layers(more='other = "a"')
+    path = project.layers(more='other = { type = "string", default = "a" }')
     project.land("2026-03-02", "3,5\n")
     for name, schedule, reads in [("after", f'after = ["{project.name}"]', ""), ("changed", 'when = "table changed"', '"gold.days"')]:
         waiting = project.job(f'spark.table("gold.days").write.format("delta").mode("overwrite").saveAsTable("{name}")',
@@ -53,7 +53,7 @@ def test_a_backfill_runs_each_day_once_and_starts_the_jobs_that_wait(cluster, pr
         (project.folder / f"{name}.py").unlink()
     for _ in range(2):
         project.submit("--master", cluster.url, "--backfill", "day=2026-03-01..2026-03-02")
-        path.write_text(path.read_text().replace('other = "a"', 'other = "b"'))
+        path.write_text(path.read_text().replace('default = "a"', 'default = "b"'))
     assert project.counts() == [3, 3, 2]
     for name in ("after", "changed"):
         wait_for(f"the job {name}", lambda name=name: project.rows(name) == [("2026-03-01", 30), ("2026-03-02", 5)], 120)

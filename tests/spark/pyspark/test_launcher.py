@@ -114,7 +114,7 @@ def test_a_killed_program_leaves_neither_its_files_nor_the_rows_of_an_rdd(submit
     ("--master spark://127.0.0.1:1 --deploy-mode cluster --files job.py#a/b job.py", 2, "without a folder"),
     ("--no-wait job.py", 2, "--deploy-mode cluster"),
     ("--dry-run job.py", 2, "--dry-run"),
-    ("--archives env.zip job.py", 2, "--archives"),
+    ("--archives env.zip job.py", 3, "env.zip"),
     ("--conf hunter2 job.py", 2, "KEY=VALUE"),
     ("s3a://jobs/job.py", 2, "copy them"),
     ("other.py", 3, "other.py"),

@@ -3,13 +3,17 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use lake_job::Program;
 use lake_proto::pyspark::invalid_files;
 use lake_proto::{ErrorClass, Fault};
 use serde_json::json;
 
 /// Of the files that are taken for a part of the project.
 const EXTENSIONS: [&str; 8] = ["py", "ipynb", "sql", "yaml", "yml", "ini", "conf", "cfg"];
-const SKIPPED_FOLDERS: [&str; 7] = ["__pycache__", "build", "dist", "node_modules", "site-packages", "test", "tests"];
+const SKIPPED_FOLDERS: [&str; 8] =
+    ["__pycache__", "build", "dist", "node_modules", "site-packages", "target", "test", "tests"];
+/// Folders of a dbt project that need have no code, or have the name of one that is skipped.
+const DBT_FOLDERS: [&str; 2] = ["seeds", "tests"];
 const ENVIRONMENT_MARKS: [&str; 2] = ["pyvenv.cfg", "conda-meta"];
 const MAX_DEPTH: usize = 3;
 
@@ -29,8 +33,10 @@ pub(super) fn job(directory: &Path, main: &Path, name: &str) -> Result<String, F
             directory.display()
         ))
     })?;
-    let neighbours =
-        entries(path.parent().unwrap_or(&path)).filter(|entry| *entry != path && has_code(entry, MAX_DEPTH));
+    let is_dbt = main.ends_with(Program::DBT_PROJECT);
+    let is_of_dbt = |entry: &Path| is_dbt && DBT_FOLDERS.iter().any(|name| entry.ends_with(name));
+    let neighbours = entries(path.parent().unwrap_or(&path))
+        .filter(|entry| *entry != path && (has_code(entry, MAX_DEPTH) || is_of_dbt(entry)));
     let mut files: Vec<String> =
         neighbours.filter_map(|entry| relative(&entry)).filter(|file| !file.contains([',', '#'])).collect();
     files.sort();
@@ -61,6 +67,7 @@ root = "{root}"
 main = {main}
 {arguments}# What travels to a worker with it.
 files = {files}
+# requirements = "requirements.txt"
 # conf = {{ "spark.hadoop.fs.s3a.secret.key" = {{ env = "AWS_SECRET_ACCESS_KEY" }} }}
 "#
     ))

@@ -6,10 +6,11 @@ use lake_record::table_history::without_slash;
 use lake_record::{ApplicationRecord, ProgramAction, ProgramActivity, ReadKind};
 
 use super::{Application, logs_of};
+use crate::pages::draw::strip::progress;
 use crate::pages::html::Column::{Instant, Number, Text};
 use crate::pages::html::{
-    Cell, Html, badge, count, duration, element, empty, instant, link, long_table, meter, number, section, span, table,
-    text, under,
+    Cell, Html, badge, count, duration, element, empty, folded, instant, link, long_table, meter, number, section,
+    span, table, text, under,
 };
 use crate::pages::link as to;
 use crate::pages::state::{BAD, GOOD, RUNS};
@@ -20,7 +21,9 @@ const MAX_TABLES: usize = 200;
 
 pub(super) fn actions(record: &ApplicationRecord, activity: &ProgramActivity) -> Html {
     let longest_ms = activity.actions.iter().map(|action| action.busy_ms).max().unwrap_or(0);
-    let rows = activity.actions.iter().map(|action| action_row(record, action, longest_ms)).collect();
+    let from_ms = activity.actions.iter().map(|action| action.started_at_ms).min().unwrap_or(0);
+    let whole = (from_ms, activity.actions.iter().map(end_ms).max().unwrap_or(0));
+    let rows = activity.actions.iter().map(|action| action_row(record, action, longest_ms, whole)).collect();
     let remark = match activity.calls_left_out {
         0 => "the lines that have run something".to_owned(),
         calls => format!("without {} calls from further lines", count(calls)),
@@ -33,7 +36,23 @@ pub(crate) fn source_line(action: &ProgramAction) -> Html {
     [span("mono wrap", &action.code), under("mono soft small wrap", text(&action.site))].into_iter().collect()
 }
 
-fn action_row(record: &ApplicationRecord, action: &ProgramAction, longest_ms: u64) -> Vec<Cell> {
+/// Records of 0.2.0 have no end.
+fn end_ms(action: &ProgramAction) -> u64 {
+    if action.ended_at_ms > 0 { action.ended_at_ms } else { action.started_at_ms.saturating_add(action.busy_ms) }
+}
+
+/// From its first call to the end of its last one, within the time of all actions.
+fn timeline(action: &ProgramAction, (from_ms, to_ms): (u64, u64)) -> Html {
+    let since_start = |at_ms: u64| usize::try_from(at_ms.saturating_sub(from_ms)).unwrap_or(usize::MAX);
+    let (start, end, whole) = (since_start(action.started_at_ms), since_start(end_ms(action)), since_start(to_ms));
+    // A short action must not vanish.
+    let width = end.saturating_sub(start).max(whole / 50).max(1);
+    let class = if action.failure.is_empty() { "good" } else { "bad" };
+    let bar = progress(&[("rest", start.min(whole.saturating_sub(width))), (class, width)], whole);
+    [bar, under("soft small", instant(action.started_at_ms))].into_iter().collect()
+}
+
+fn action_row(record: &ApplicationRecord, action: &ProgramAction, longest_ms: u64, whole: (u64, u64)) -> Vec<Cell> {
     let state = match (action.running > 0 && !record.summary.is_over(), action.failure.as_str()) {
         (true, _) => badge("RUNNING", RUNS),
         (false, "") if action.running > 0 => span("soft", "not ended"),
@@ -44,14 +63,16 @@ fn action_row(record: &ApplicationRecord, action: &ProgramAction, longest_ms: u6
     let plan = |id: &String| under("", link(&to::query(&record.summary.app_id, id), "Plan"));
     let reason = Some(&action.local_reason).filter(|reason| !reason.is_empty());
     let reason = reason.map(|reason| under("small wrap", text(format!("Large work ran on one host: {reason}"))));
-    let queries: Html = known.map(plan).chain(reason).collect();
+    let outline = element("pre", &[("class", "code"), ("tabindex", "0")], &[text(&action.plan)]);
+    let outline = (action.query_ids.is_empty() && !action.plan.is_empty()).then(|| folded("Operators", outline));
+    let queries: Html = known.map(plan).chain(outline).chain(reason).collect();
     vec![
         (Text("Line"), source_line(action)),
         (Text("State"), state),
         (Number("Calls"), number(action.calls)),
         (Text("Time"), meter(action.busy_ms, longest_ms, &duration(action.busy_ms))),
-        (Instant("First call"), instant(action.started_at_ms)),
-        (Text("Queries on workers"), queries),
+        (Instant("Timeline"), timeline(action, whole)),
+        (Text("Plans"), queries),
     ]
 }
 

@@ -106,3 +106,20 @@ fn two_ids_belong_together() {
     assert_eq!(of(&[("before", "a"), ("after", "b")]).unwrap().compared(), Some(["a", "b"]));
     assert!(of(&[("before", "a")]).is_err() && of(&[("x", "y")]).is_err());
 }
+
+#[test]
+fn the_grid_has_the_last_run_of_each_day_and_a_backfill_under_its_value() {
+    let backfilled = |number: u64, state: &str, day: &str| {
+        let (summary, steps) = run(number, state, 1);
+        (Arc::new(ApplicationSummary { name: format!("shop day={day}"), ..(*summary).clone() }), steps)
+    };
+    let runs = [
+        backfilled(0, "FINISHED", "2026-03-01"),
+        backfilled(1, "FAILED", "2026-03-02"),
+        backfilled(2, "FAILED", "2026-03-01"),
+    ];
+    let page = drawn(&runs, None);
+    let places =
+        [">Mar 1<", ">Mar 2<", "title=\"FINISHED in app-0\"", "title=\"FAILED in app-1\""].map(|part| page.find(part));
+    assert!(places[0].is_some() && places.is_sorted() && !page.contains("FAILED in app-2"), "{page}");
+}

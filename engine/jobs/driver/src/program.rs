@@ -58,6 +58,7 @@ pub(crate) struct Attempt<'a> {
     pub(crate) has_job_file: bool,
     pub(crate) host: Host<'a>,
     pub(crate) run_id: String,
+    pub(crate) owner: String,
     /// From 1.
     pub(crate) number: u32,
     /// `None` without masters.
@@ -182,6 +183,7 @@ impl Attempt<'_> {
         };
         let run = RunFile {
             label,
+            owner: self.owner.clone(),
             warehouse: self.warehouse_root().map(str::to_owned),
             branch: launch.settings.get(BranchName::SPARK_SETTING).cloned(),
             allowed_writes: self.is_staged().then(|| self.program.allowed_writes.clone()),

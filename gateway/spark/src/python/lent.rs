@@ -94,7 +94,8 @@ fn ready(client: &Client, function: &Function, columns: SchemaRef, keys: usize, 
     Ok(Ready::new(Pickled { name, version, message, owner, environment: environment(client, &pool)? }, columns, pool))
 }
 
-/// What a worker needs of a program: its `spark.executorEnv`, and the archive of its files that `lake_spark` has made.
+/// What a worker needs of a program: its `spark.executorEnv`, and the files that `lake_spark` has made: the archive of its
+/// files, and the script that finds its Python.
 fn environment(client: &Client, pool: &Pool) -> Result<Bytes, EngineError> {
     let Some(program) = &client.files.program else { return Ok(Bytes::new()) };
     let mut variables = pool.variables();
@@ -104,9 +105,12 @@ fn environment(client: &Client, pool: &Pool) -> Result<Bytes, EngineError> {
     let declared: BTreeMap<_, _> =
         variables.into_iter().map(|(name, value)| (name, sends_values.then_some(value))).collect();
     let inherited: Vec<String> = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
-    let archive = program.directory.join("files.zip");
-    let archive = if archive.exists() { std::fs::read(archive)? } else { Vec::new() };
-    framed(&[serde_json::json!([declared, inherited]).to_string().as_bytes(), &archive])
+    let read = |name: &str| {
+        let path = program.directory.join(name);
+        if path.exists() { std::fs::read(path) } else { Ok(Vec::new()) }
+    };
+    let variables = serde_json::json!([declared, inherited]).to_string();
+    framed(&[variables.as_bytes(), &read("files.zip")?, &read("interpreter.py")?])
 }
 
 /// The processes of the gateway.

@@ -1,6 +1,6 @@
 //! The life of a driver: assigned, started, ended in one of many ways, relaunched or not. Pure.
 
-use lake_proto::pyspark::MARKER_PREFIX;
+use lake_proto::pyspark::PUBLICATION_MARKER;
 use lake_proto::{AppId, DriverId, ErrorClass, ErrorCode, Fault, StepState, WorkerId};
 
 use super::{Followed, Stamp, rejected};
@@ -343,10 +343,8 @@ fn end(state: &mut State, app: &AppId, phase: Phase, events: &mut Vec<Event>) {
 /// A failed run is repeated, which doubles the appends of a program whose branch is published. So that publication decides how its
 /// run ends, whatever became of its driver afterwards.
 fn after_publication(application: &Application, phase: Phase) -> Phase {
-    let publication = application
-        .steps
-        .values()
-        .find_map(|step| Some((step.table.strip_prefix(MARKER_PREFIX)?.strip_prefix("branch/")?, &step.outcome)));
+    let publication =
+        application.steps.values().find_map(|step| Some((step.table.strip_prefix(PUBLICATION_MARKER)?, &step.outcome)));
     match (publication, phase.ended().cloned()) {
         (Some((_, StepState::Committed)), Some(ended)) => Phase::Finished(ended),
         (Some((branch, StepState::Unknown)), Some(ended)) => {

@@ -7,6 +7,7 @@
 //! A process runs functions of one session only, because they can change it. Never here: the messages of Spark Connect.
 
 mod calls;
+mod interpreter;
 pub mod need;
 mod parts;
 mod pool;

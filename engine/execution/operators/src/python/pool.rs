@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
+use super::interpreter;
 use super::process::Process;
 
 /// A data frame may have several functions, each of which has a process while it runs.
@@ -179,8 +180,14 @@ impl Pool {
     /// A process for a function of this session, which may know it already.
     ///
     /// # Errors
-    /// `resource` (code `python-processes`) when none gets free; as [`Process::start`].
-    pub(super) async fn take(&self, owner: &str, function: &str, memory_bytes: usize) -> Result<Process> {
+    /// `resource` (code `python-processes`) when none gets free; as [`interpreter::find`] and [`Process::start`].
+    pub(super) async fn take(
+        &self,
+        owner: &str,
+        function: &str,
+        memory_bytes: usize,
+        environment: &[u8],
+    ) -> Result<Process> {
         let shared = &self.0;
         let memory_bytes = memory_bytes.min(shared.memory_bytes);
         loop {
@@ -195,7 +202,11 @@ impl Pool {
                 Free::Place(place) => {
                     let variables = shared.kept.lock().variables.clone();
                     let Shared { host, program, work, .. } = shared.as_ref();
-                    return Process::start(*host, program, &variables, memory_bytes, work, owner, place).await;
+                    let program = match interpreter::script(environment).filter(|_| *host == Host::Worker) {
+                        Some(script) => interpreter::find(program, script).await?,
+                        None => program.clone(),
+                    };
+                    return Process::start(*host, &program, &variables, memory_bytes, work, owner, place).await;
                 }
                 Free::Nothing => {}
             }

@@ -154,7 +154,7 @@ impl Ready {
                 self.name
             )));
         };
-        let mut process = pool.take(&self.owner, &self.id, self.memory_bytes).await?;
+        let mut process = pool.take(&self.owner, &self.id, self.memory_bytes, &self.environment).await?;
         if process.version != self.version {
             let message = format!(
                 "the function {} was made by Python {}, and {} has Python {}: run the program with that version",

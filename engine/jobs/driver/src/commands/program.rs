@@ -48,6 +48,7 @@ pub async fn run_program_locally(
         has_job_file: true,
         host: Host::Submitter { prints_to_stderr: local.prints_to_stderr },
         run_id: format!("local-{}", Utc::now().timestamp_millis()),
+        owner: String::new(),
         number: 1,
         driver: None,
         work_dir: &resources.spill_directory,
@@ -185,6 +186,7 @@ impl ProgramDriver<'_> {
             has_job_file: start.options.as_ref().is_some_and(|options| options.kind != pyspark::KIND),
             host,
             run_id: start.app_id.clone(),
+            owner: start.owner.clone(),
             number: start.attempt,
             driver: Some(DriverFile {
                 master_url,

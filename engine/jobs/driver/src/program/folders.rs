@@ -67,12 +67,12 @@ impl Drop for Folders {
     }
 }
 
-/// Removes links that lead nowhere, and then folders that are empty.
+/// Removes links, which lead to the files and archives of the program, and then folders that are empty.
 fn remove_empty(folder: &Path) {
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             remove_empty(&entry.path());
-        } else if entry.path().is_symlink() && !entry.path().exists() {
+        } else if entry.path().is_symlink() {
             let _ = fs::remove_file(entry.path());
         }
     }

@@ -17,7 +17,8 @@ use lake_engine_stores::{Access, Guard, HadoopSettings};
 use lake_job::{Program, Setting, StorageProfile};
 use lake_proto::host::allow_huge_pages;
 use lake_proto::pyspark::{
-    DRIVER_FILE_VARIABLE, DRIVER_FOLDER_VARIABLE, DriverFile, FILE_LISTS, RUN_FILE_VARIABLE, RunFile, SETTINGS_VARIABLE,
+    DRIVER_FILE_VARIABLE, DRIVER_FOLDER_VARIABLE, DriverFile, FILE_LISTS, HOST_VARIABLES, RUN_FILE_VARIABLE, RunFile,
+    SETTINGS_VARIABLE, is_in_store,
 };
 use lake_proto::v1;
 use lake_telemetry::lineage::Parent;
@@ -25,20 +26,6 @@ use rustix::process::{Pid, Signal, getpid, kill_process, kill_process_group};
 use tokio::process::{Child, Command};
 
 use super::folders::Folders;
-
-/// Variables of the worker that are no secrets, and that every program gets.
-const HOST_VARIABLES: [&str; 10] = [
-    "LAKE_DEFAULT_WAREHOUSE",
-    "PATH",
-    "LANG",
-    "LC_ALL",
-    "TZ",
-    "TMPDIR",
-    "SSL_CERT_FILE",
-    "SSL_CERT_DIR",
-    "NO_PROXY",
-    "no_proxy",
-];
 
 const MIN_SECRET_BYTES: usize = 4;
 /// Between SIGTERM and SIGKILL.
@@ -182,10 +169,12 @@ impl<'a> Launch<'a> {
     fn settings_with_files(&self, folder: &Path) -> BTreeMap<String, String> {
         let mut settings = self.settings.clone();
         let distributed = self.program.code.as_ref().map_or(&[][..], |code| &code.distributed);
-        for (key, of_job) in FILE_LISTS.into_iter().zip([self.program.py_files.as_slice(), distributed]) {
+        for (key, of_job) in FILE_LISTS.into_iter().zip([self.program.py_files.as_slice(), distributed, &[], &[]]) {
             let listed = settings.remove(key).unwrap_or_default();
             let names = listed.split_terminator(',').chain(of_job.iter().map(String::as_str));
-            let paths: Vec<String> = names.map(|name| folder.join(name).display().to_string()).collect();
+            let paths: Vec<String> = names
+                .map(|name| if is_in_store(name) { name.to_owned() } else { folder.join(name).display().to_string() })
+                .collect();
             settings.extend((!paths.is_empty()).then(|| (key.to_owned(), paths.join(","))));
         }
         settings

@@ -13,7 +13,7 @@ use lake_engine_stores::{Stores, parse_url};
 use lake_engine_tables::maintain::branches::{self, WrittenTable};
 use lake_engine_tables::maintain::runs::{self, BRANCH_RETENTION_DAYS};
 use lake_job::BranchName;
-use lake_proto::pyspark::MARKER_PREFIX;
+use lake_proto::pyspark::PUBLICATION_MARKER;
 use lake_proto::v1::{StepDetails, StepProgress, StepRecord};
 use lake_proto::{ErrorClass, StepState, point};
 
@@ -22,7 +22,7 @@ use super::{Attempt, checks, marker};
 /// The branch that an earlier attempt was permitted to publish.
 pub(super) fn permitted_branch(attempt: &Attempt<'_>) -> Option<BranchName> {
     let mut names = attempt.unsettled.iter().chain(attempt.recorded.iter().map(|step| &step.table));
-    names.find_map(|name| name.strip_prefix(&marker_name(""))?.parse().ok())
+    names.find_map(|name| name.strip_prefix(PUBLICATION_MARKER)?.parse().ok())
 }
 
 /// Makes the branch of this attempt. Those of earlier ones stay, because the program may have moved its inputs.
@@ -144,9 +144,8 @@ async fn drop_published(attempt: &Attempt<'_>, stores: &Arc<Stores>, branch: &Br
     stores.cleaned_up().await;
 }
 
-/// The masters know this name, too: its record decides how the run ends.
 fn marker_name(branch: &str) -> String {
-    format!("{MARKER_PREFIX}branch/{branch}")
+    format!("{PUBLICATION_MARKER}{branch}")
 }
 
 fn with_note(mut error: EngineError, note: &str) -> EngineError {

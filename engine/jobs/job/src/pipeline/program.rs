@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use lake_proto::DEFAULT_MAX_ATTEMPTS;
+use lake_proto::pyspark::ARCHIVES_SETTING;
 use serde::{Deserialize, Serialize};
 
 use super::{Expectation, Freshness, Maintain, Pipeline, Publish, Setting, TableName, Trigger};
@@ -61,11 +62,22 @@ pub struct ProgramCode {
 
 impl Program {
     /// How the names of files end that can be run.
-    pub const EXTENSIONS: [&str; 3] = [".py", ".ipynb", ".sql"];
+    pub const EXTENSIONS: [&str; 4] = [".py", ".ipynb", ".sql", Self::DBT_PROJECT];
+    /// The file that stands for a dbt project.
+    pub const DBT_PROJECT: &str = "dbt_project.yml";
 
     /// Whether a file of this name can be run.
     pub fn is_runnable(file: &str) -> bool {
         Self::EXTENSIONS.iter().any(|extension| file.ends_with(extension))
+    }
+
+    /// The locations of its archives.
+    pub fn archives(&self) -> impl Iterator<Item = &str> {
+        let list = match self.settings.get(ARCHIVES_SETTING) {
+            Some(Setting::Literal(list)) => list.as_str(),
+            _ => "",
+        };
+        list.split_terminator(',').filter_map(|entry| entry.split('#').next())
     }
 
     /// Whether it needs files of the submitter.

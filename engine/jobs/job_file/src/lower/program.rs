@@ -5,7 +5,7 @@ mod secrets;
 use std::collections::BTreeMap;
 
 use lake_job::{BranchName, Code, ExpectationAction, Program, ProgramTable, Publish, Setting, Start, TableName, names};
-use lake_proto::pyspark::is_below_folder;
+use lake_proto::pyspark::{ARCHIVES_SETTING, REQUIREMENTS_SETTING, is_below_folder, is_in_store};
 
 use super::Lowering;
 use super::profiles::{Literal, setting};
@@ -20,7 +20,7 @@ const SECTIONS_OF_STEPS: [&str; 8] =
     ["source", "table", "model", "export", "test", "maintain", "storage", "connection"];
 const KEYS_OF_STEPS: [&str; 5] = ["trigger", "task_timeout", "speculation", "join_filters", "engine"];
 /// Settings that the job or its submission decides, with what stands for each.
-const RESERVED_SETTINGS: [(&str, &str); 13] = [
+const RESERVED_SETTINGS: [(&str, &str); 14] = [
     ("spark.sql.warehouse.dir", "warehouse.root"),
     ("spark.master", "--master"),
     ("spark.submit.deployMode", "--deploy-mode"),
@@ -28,7 +28,8 @@ const RESERVED_SETTINGS: [(&str, &str); 13] = [
     ("spark.driver.supervise", "job.max_attempts"),
     ("spark.cores.max", "--total-executor-cores"),
     ("spark.files", "program.files"),
-    ("spark.archives", "program.files"),
+    (ARCHIVES_SETTING, "program.archives"),
+    (REQUIREMENTS_SETTING, "program.requirements"),
     ("spark.submit.pyFiles", "program.py_files"),
     ("spark.lake.publish", "job.publish"),
     ("spark.lake.allowWrites", "program.allow_writes"),
@@ -41,15 +42,15 @@ pub(crate) fn program(file: &spec::File, root: &Node, lowering: &mut Lowering<'_
     let (written, node) = (file.program.as_ref()?, root.get(SECTION)?);
     refuse_steps(file, root, lowering);
     check_publication(file, written, node, lowering);
-    let is_notebook = !written.main.ends_with(".py");
+    let is_notebook = [".ipynb", ".sql"].into_iter().any(|extension| written.main.ends_with(extension));
     let arguments = written.args.clone().or_else(|| is_notebook.then(|| lowering.params.assignments()));
     secrets::check_arguments(written.args.as_deref().unwrap_or_default(), node.place_of("args"), lowering);
     let table_nodes = node.get("table").map_or(&[][..], Node::items);
-    let program = Program {
+    let mut program = Program {
         main: main_file(&written.main, node, lowering),
         folder: lowering.folder.display().to_string(),
         files: paths(&written.files, "files", node, lowering),
-        py_files: paths(&written.py_files, "py_files", node, lowering),
+        py_files: Vec::new(),
         arguments: arguments.unwrap_or_default(),
         settings: settings(&file.job, written, node, lowering),
         variables: values(&written.env, "env", node, lowering),
@@ -60,12 +61,31 @@ pub(crate) fn program(file: &spec::File, root: &Node, lowering: &mut Lowering<'_
         is_repeatable: written.repeatable.unwrap_or(false),
         code: None,
     };
+    add_packages(&mut program, written, node, lowering);
     if program.fresh_within.as_ref().is_some_and(|limit| limit.column.is_some() || program.reads.is_empty()) {
         let message =
             "'fresh_within' of a program goes by the last change of the tables in 'reads', and takes no column";
         lowering.refuse("fresh_within", node, SECTION, message);
     }
     Some(Box::new(program))
+}
+
+/// Local files travel. The settings of `spark-submit` say what the program is to do with them.
+fn add_packages(program: &mut Program, written: &spec::Program, node: &Node, lowering: &mut Lowering<'_>) {
+    let (stored, local): (Vec<String>, Vec<String>) =
+        written.py_files.iter().cloned().partition(|file| is_in_store(file));
+    program.py_files = paths(&local, "py_files", node, lowering);
+    let archives = written.archives.iter().filter_map(|entry| entry.split('#').next());
+    let archives: Vec<String> = archives.filter(|file| !is_in_store(file)).map(str::to_owned).collect();
+    program.files.extend(paths(&archives, "archives", node, lowering));
+    let requirements = paths(written.requirements.as_slice(), "requirements", node, lowering);
+    program.files.extend(requirements.iter().cloned());
+    let archives = written.archives.iter().map(|entry| entry.trim_start_matches("./").to_owned()).collect();
+    for (key, list) in
+        [("spark.submit.pyFiles", stored), (ARCHIVES_SETTING, archives), (REQUIREMENTS_SETTING, requirements)]
+    {
+        program.settings.extend((!list.is_empty()).then(|| (key.to_owned(), Setting::Literal(list.join(",")))));
+    }
 }
 
 fn refuse_steps(file: &spec::File, root: &Node, lowering: &mut Lowering<'_>) {

@@ -11,16 +11,21 @@ use super::{EnvReference, Expectation, FileReference, FreshWithin, Scalar};
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Program {
-    /// A `.py`, `.ipynb` or `.sql` file below the folder of job.toml, or `local:///path` for one that the workers have.
+    /// A `.py`, `.ipynb` or `.sql` file or a `dbt_project.yml` below the folder of job.toml, or `local:///path` for one that the workers have.
     pub main: String,
     /// Its arguments. Without the key, a notebook gets each parameter as `name=value`.
     pub args: Option<Vec<String>>,
     /// Files and folders below the folder of job.toml that travel with it, under the same paths.
     #[serde(default)]
     pub files: Vec<String>,
-    /// Modules, folders and ZIP files that travel, and are on Python's module path.
+    /// Modules, folders and ZIP files that travel or are in a store, and are on Python's module path.
     #[serde(default)]
     pub py_files: Vec<String>,
+    /// ZIP and tar files that travel or are in a store, and are unpacked. `file#name` gives the folder another name.
+    #[serde(default)]
+    pub archives: Vec<String>,
+    /// A file from which uv builds the environment of the program and its functions.
+    pub requirements: Option<String>,
     /// Spark's settings, with their names in quotes. Secrets are references.
     #[serde(default)]
     pub conf: BTreeMap<String, ProgramValue>,

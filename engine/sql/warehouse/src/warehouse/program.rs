@@ -192,6 +192,7 @@ impl ProgramState {
     pub(crate) fn record_query(&self, text: &str, plan: &Arc<dyn ExecutionPlan>) {
         let mut reads = Reads::new();
         self.record_inputs(plan, &mut reads);
+        Action::current().inspect(|action| action.set_plan(plan));
         let mut recent = self.recent_queries.lock();
         recent.push_front((query_key(text), reads));
         recent.truncate(MAX_RECENT_QUERIES);
@@ -201,6 +202,7 @@ impl ProgramState {
     pub(crate) fn record_write(&self, plan: &Arc<dyn ExecutionPlan>, target: Option<&Url>, reads: &Mutex<Reads>) {
         let mut reads = reads.lock();
         self.record_inputs(plan, &mut reads);
+        Action::current().inspect(|action| action.set_plan(plan));
         if let Some(target) = target {
             self.lineage.lock().add_edges(target.as_str(), &reads);
             Action::current().inspect(|action| action.begin_write(target.as_str()));
