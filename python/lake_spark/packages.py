@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import atexit
+import importlib
 import json
 import os
 import shutil
@@ -9,7 +10,7 @@ import tempfile
 import urllib.parse
 from typing import Any
 
-from lake_spark import run, settings
+from lake_spark import activate, run, settings
 
 ARCHIVES = "spark.archives"
 REQUIREMENTS = "spark.lake.requirements"
@@ -99,6 +100,8 @@ def check_prepared(chosen: dict[str, str]) -> dict[str, Any]:
 
 
 def find_in_store(location: str, store_settings: dict[str, str]) -> tuple[Any, str]:
+    activate()
+    importlib.import_module("pyspark")
     from lake_spark import stores
 
     url = urllib.parse.urlsplit(location)
