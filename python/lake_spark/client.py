@@ -19,7 +19,7 @@ from pyspark.sql.connect.client import SparkConnectClient
 
 from lake_spark import wire
 from lake_spark.errors import add_classic_class
-from lake_spark.failure import TRANSIENT
+from lake_spark.failure import mark_transient
 from lake_spark.frames import site_tag
 from lake_spark.gateway import Gateway
 from lake_spark.settings import is_for_store
@@ -114,14 +114,15 @@ class Client(SparkConnectClient):
         if rpc_error.code() == grpc.StatusCode.UNAVAILABLE and self._gateway.ends_within(0.5):
             lost = PySparkRuntimeError(f"the gateway of this program has ended with status {self._gateway.process.returncode}: "
                                        "see its messages on stderr, call spark.stop(), and start another session")
-            setattr(lost, TRANSIENT, True)
+            mark_transient(lost)
             raise lost from None
         try:
             super()._handle_rpc_error(rpc_error)
         except Exception as error:
             metadata = error_metadata(rpc_error)
             add_classic_class(error, json.loads(metadata.get("classes", "[]")))
-            setattr(error, TRANSIENT, metadata.get("lakeErrorClass") == "unavailable")
+            if metadata.get("lakeErrorClass") == "unavailable":
+                mark_transient(error)
             raise
 
     def _cleanup_ml_cache(self) -> None:

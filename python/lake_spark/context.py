@@ -212,8 +212,8 @@ class SparkContext(Substitute):
                 self.addArchive(path)
 
     def _pack_files(self) -> None:
-        if self._has_cluster:
-            paths = {name: path for name, path in SparkFiles._paths.items() if name != self._environment_archive}
+        paths = {name: path for name, path in SparkFiles._paths.items() if name != self._environment_archive}
+        if self._has_cluster and paths:
             file_archive.write(self._private_gateway.folder, paths, self._modules)
 
     def _add_file(self, location: str) -> str:

@@ -7,7 +7,7 @@ import sys
 import tempfile
 from typing import Any
 
-from lake_spark import run, settings
+from lake_spark import failure, run, settings
 
 FAILED = ("error", "fail", "runtime error")
 SESSION_PROFILE = "type: spark, method: session, and no spark.remote"
@@ -34,7 +34,8 @@ def run_project(path: str, arguments: list[str]) -> None:
         raise outcome.exception
     if not outcome.success:
         failed = [result for result in getattr(outcome.result, "results", []) if str(result.status) in FAILED]
-        raise DbtError(" ".join(f"{failed[0].node.name}: {failed[0].message}".split()) if failed else "dbt has failed")
+        message = " ".join(f"{failed[0].node.name}: {failed[0].message}".split()) if failed else "dbt has failed"
+        raise DbtError(message) from failure.last_transient
 
 
 def watch_profile() -> None:

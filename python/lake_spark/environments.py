@@ -30,6 +30,7 @@ CHUNK_BYTES = 1 << 20
 BUILD_VARIABLES = ("PATH", "LANG", "TMPDIR", "SSL_CERT_FILE", "SSL_CERT_DIR", "UV_CONFIG_FILE")
 # Lines that name other files of the project, which the hash of the requirements would not cover.
 RELATIVE_LINE = re.compile(r"^\s*(-[rce]|--(requirement|constraint|editable)\b|((-f|--find-links)[ =]*)?\.).*", re.MULTILINE)
+LOCAL_FILE = re.compile(r"(?:^|[\s@]|file://)(/[^\s;#\[]+\.(?:whl|zip|tar\.gz))")
 
 
 class PackageError(Exception):
@@ -42,7 +43,9 @@ def find_interpreter(spec: dict[str, Any]) -> str:
         folder, frozen = build(spec["owner"], spec["requirements"], spec["frozen"], "")
         if frozen != spec["frozen"]:
             # This host has resolved the same requirements at another time.
-            folder, _ = build(spec["owner"], spec["requirements"], spec["frozen"], spec["frozen"])
+            folder, frozen = build(spec["owner"], spec["requirements"], spec["frozen"], spec["frozen"])
+        if frozen != spec["frozen"]:
+            raise PackageError("this host gets other packages from the requirements than the program has")
         return str(folder / "bin/python")
 
     def open_archive() -> IO[bytes]:
@@ -58,18 +61,21 @@ def build(owner: str, requirements: str, constraints: str, variant: str) -> tupl
     if line := RELATIVE_LINE.search(requirements):
         raise PackageError(f"the requirements have '{line[0].strip()}': write all packages into one file, by names, URLs or absolute paths")
 
+    # A wheel may be built again under its name.
+    digests = "".join(f"# {digest_file(path)}\n" for path in LOCAL_FILE.findall(requirements) if os.path.isfile(path))
+
     def install(folder: Path) -> str:
         python = str(folder / "bin/python")
         run_uv(folder, "venv", "--python", sys.executable, str(folder))
         (folder / "requirements.txt").write_text(requirements, encoding="utf-8")
         (folder / "constraints.txt").write_text(constraints, encoding="utf-8")
         # Python cannot write its bytecode later, because functions run without that.
-        run_uv(folder, "pip", "install", "--python", python, "--compile-bytecode", "-r", "requirements.txt", "-c", "constraints.txt")
+        run_uv(folder, "pip", "install", "--quiet", "--python", python, "--compile-bytecode", "-r", "requirements.txt", "-c", "constraints.txt")
         frozen = run_uv(folder, "pip", "freeze", "--python", python)
         add_base_packages(folder)
-        return frozen
+        return frozen + digests
 
-    return cached(owner, f"{requirements}\0{variant}", install)
+    return cached(owner, f"{requirements}\0{digests}\0{variant}", install)
 
 
 def unpack_cached(owner: str, digest: str, open_archive: Callable[[], IO[bytes]]) -> Path:
@@ -89,6 +95,8 @@ def cached(owner: str, content: str, fill: Callable[[Path], str]) -> tuple[Path,
     ready = folder.with_suffix(".ready")
     with open(folder.with_suffix(".lock"), "a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
+        # uv keeps the lock if it outlives this process.
+        os.set_inheritable(lock.fileno(), True)
         if not (ready.exists() and folder.is_dir()):
             ready.unlink(missing_ok=True)
             remove_unused(folder.parent)
@@ -142,8 +150,8 @@ def run_uv(folder: Path, *arguments: str) -> str:
     is_on_worker = bool(sys.flags.isolated or os.environ.get("LAKE_DRIVER_FOLDER"))
     variables = {name: value for name, value in os.environ.items() if name in BUILD_VARIABLES or not is_on_worker}
     # A cache of uv would let one owner's build change the packages of another.
-    command = [uv, *arguments, "--no-cache", "--no-python-downloads", "--quiet"]
-    done = subprocess.run(command, cwd=folder, env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    command = [uv, *arguments, "--no-cache", "--no-python-downloads"]
+    done = subprocess.run(command, cwd=folder, env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True, close_fds=False)
     if done.returncode != 0:
         raise PackageError(f"the requirements cannot be installed: {' '.join(done.stderr.split())}")
     return done.stdout

@@ -20,6 +20,13 @@ MIN_SECRET_CHARACTERS = 4
 # The attribute of an exception that says that a store, a worker or the gateway was lost.
 TRANSIENT = "_lake_is_transient"
 PACKAGE = os.path.dirname(os.path.abspath(__file__)) + os.sep
+# For a caller whose library keeps only the message of an exception.
+last_transient: BaseException | None = None
+
+
+def mark_transient(error: BaseException) -> None:
+    global last_transient
+    setattr(last_transient := error, TRANSIENT, True)
 
 
 def describe(error: BaseException | None) -> dict[str, object] | None:

@@ -5,10 +5,11 @@ import contextlib
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 
-from lake_spark.failure import describe
+from lake_spark.failure import describe, mark_transient
 
 STOP_TIMEOUT_SECONDS = 30
 
@@ -28,7 +29,10 @@ class Gateway:
             self.send({"settings": settings, "python": sys.executable})
             line = self.process.stdout.readline() if self.process.stdout else b""
             if not line.startswith(b"{"):
-                raise RuntimeError(f"`{' '.join(command)}` did not start: see its message above, and check that it is of this release")
+                error = RuntimeError(f"`{' '.join(command)}` did not start: see its message above, and check that it is of this release")
+                if self.ends_within(1) and self.process.returncode == -signal.SIGKILL:
+                    mark_transient(error)
+                raise error
             answer = json.loads(line)
             if "error" in answer:
                 raise RuntimeError(answer["error"])

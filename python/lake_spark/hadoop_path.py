@@ -52,6 +52,11 @@ class Path(Substitute):
         if not location:
             raise IllegalArgumentException("Can not create a Path from an empty string")
         text = urllib.parse.unquote(str(location)) if isinstance(location, URI) else str(location)
+        written = location._written if isinstance(location, Path) else text
+        if child and written.startswith(("/", mounts.DBFS)) and not re.match(r"/|[A-Za-z][A-Za-z0-9+.-]*:", str(child)):
+            # The child may lead into another mount.
+            text = written = re.sub("^dbfs:$", "dbfs:/", posixpath.normpath(f"{written.rstrip('/')}/{child}"))
+            child = None
         scheme, authority, path = PARTS.findall(mounts.resolve(text))[0]
         if child is not None:
             # An absolute child is in the file system of its parent, whatever is mounted there.
@@ -61,6 +66,8 @@ class Path(Substitute):
         self.scheme: str = scheme
         self.authority: str = authority
         self.path: str = posixpath.normpath(re.sub("/+", "/", path or "/"))
+        # With its mount point, if it has one.
+        self._written: str = written if child is None else str(self)
 
     def getName(self) -> str:
         return posixpath.basename(self.path)

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import os
 import posixpath
+import re
 
 SETTING = "spark.lake.mounts"
 TABLE_SETTING = "spark.lake.mountTable"
@@ -20,6 +21,8 @@ def parse(written: str, warehouse: str) -> dict[str, str]:
         if not target or target.startswith(DBFS) or not point.startswith(("/", DBFS + "/")) and point != DBFS or point == "/":
             raise ValueError(f"{SETTING} has the entry '{entry}': expected entries such as /mnt/raw=s3a://raw or dbfs:=/data/dbfs")
         mounts["".join(f"/{part}" for part in point.removeprefix(DBFS).split("/") if part)] = normalize(target)
+    if point := next((point for point in mounts if point and is_within(normalize(warehouse), point)), None):
+        raise ValueError(f"the warehouse {warehouse} is below the mount point {point}: give it as a place in {mounts[point]}")
     if "" not in mounts and (root := default_root(normalize(warehouse))):
         mounts[""] = root
     for target in mounts.values():
@@ -47,7 +50,7 @@ def resolve(location: str) -> str:
     path = location.removeprefix(DBFS)
     if not path.startswith("/"):
         return location
-    path = "/" + path.lstrip("/")
+    path = re.sub("/+", "/", path)
     has_root = location.startswith(DBFS) and not (is_within(path, "/mnt") or is_within(path, "/Volumes"))
     point = max((point for point in table if (point or has_root) and is_within(path, point)), key=len, default=None)
     return location if point is None else table[point] + path.removeprefix(point)

@@ -8,6 +8,7 @@ import os
 import shutil
 import tempfile
 import urllib.parse
+from pathlib import Path
 from typing import Any
 
 from lake_spark import activate, run, settings
@@ -15,7 +16,8 @@ from lake_spark import activate, run, settings
 ARCHIVES = "spark.archives"
 REQUIREMENTS = "spark.lake.requirements"
 PY_FILES = "spark.submit.pyFiles"
-PYTHON = "spark.pyspark.python"
+PYTHON_SETTINGS = ("spark.pyspark.python", "spark.executorEnv.PYSPARK_PYTHON", "spark.pyspark.driver.python")
+PYTHON_VARIABLES = ("PYSPARK_PYTHON", "PYSPARK_DRIVER_PYTHON")
 # Says that the program runs in its environment: the folders of its archives, and what a worker needs to find the same Python.
 PREPARED = "spark.lake.preparedPackages"
 
@@ -28,26 +30,34 @@ def enter_environment(arguments: list[str]) -> None:
     from lake_spark import environments
 
     python, spec, folders = None, None, {}
-    archive_name, _, python_inside = os.path.normpath(launch.get(PYTHON) or os.environ.get("PYSPARK_PYTHON") or ".").partition("/")
+    archive_name, _, python_inside = packed_python(launch).partition("/")
     for entry in settings.split_list(launch.get(ARCHIVES)):
         name, unpacked, found = unpack_archive(entry, launch)
         folders[name] = unpacked
         link_on_worker(name, unpacked)
         if name == archive_name:
             python, spec = os.path.join(folders[name], python_inside), {**found, "python": python_inside, "name": name}
+    if archive_name and not python and not os.path.exists(f"{archive_name}/{python_inside}"):
+        raise environments.PackageError(f"the Python {archive_name}/{python_inside} is in no archive: write FILE#{archive_name}")
     if path := launch.get(REQUIREMENTS):
         if python:
             raise environments.PackageError(f"the program has requirements and the Python of the archive {archive_name}: leave one out")
         with open(path, encoding="utf-8-sig") as file:
-            spec = {"owner": owner(), "requirements": file.read()}
-        folder, spec["frozen"] = environments.build(owner(), spec["requirements"], "", "")
-        python = str(folder / "bin/python")
+            folder, _ = environments.build(owner(), file.read(), "", "")
+        python, spec = str(folder / "bin/python"), {"owner": owner(), "built": str(folder)}
     os.environ["LAKE_SPARK_CONF"] = json.dumps({**launch, PREPARED: json.dumps({"folders": folders, "spec": spec})})
     if python:
         if not os.access(python, os.X_OK):
-            raise environments.PackageError(f"the archive has no {python_inside} that runs on this host: correct {PYTHON}, or pack it again")
+            raise environments.PackageError(f"the archive has no {python_inside} that runs on this host: correct its path, or pack it again")
         os.environ["PATH"] = os.pathsep.join([os.path.dirname(python), *os.get_exec_path()])
         os.execv(python, [python, "-m", "lake_spark", *arguments])
+
+
+def packed_python(chosen: dict[str, str]) -> str:
+    """The first relative path that names a Python, which with archives means one inside them. Empty without one."""
+    named = [*map(chosen.get, PYTHON_SETTINGS), *map(os.environ.get, PYTHON_VARIABLES)]
+    paths = [os.path.normpath(path) for path in named if path and "/" in path and not path.startswith(("/", "../"))]
+    return paths[0] if paths and chosen.get(ARCHIVES) else ""
 
 
 def unpack_archive(entry: str, store_settings: dict[str, str]) -> tuple[str, str, dict[str, Any]]:
@@ -86,8 +96,9 @@ def fetch_modules() -> list[str]:
 
 def worker_script(spec: dict[str, Any]) -> str:
     """A program that prints the Python in which a worker runs the functions."""
-    with open(os.path.join(os.path.dirname(__file__), "environments.py"), encoding="utf-8") as file:
-        return f"{file.read()}\n\nprint(find_interpreter({spec!r}))\n"
+    if folder := spec.get("built"):
+        spec = {**spec, "requirements": Path(folder, "requirements.txt").read_text("utf-8"), "frozen": Path(f"{folder}.ready").read_text("utf-8")}
+    return f"{Path(__file__).with_name('environments.py').read_text('utf-8')}\n\nprint(find_interpreter({spec!r}))\n"
 
 
 def check_prepared(chosen: dict[str, str]) -> dict[str, Any]:
@@ -96,6 +107,10 @@ def check_prepared(chosen: dict[str, str]) -> dict[str, Any]:
     prepared: dict[str, Any] = json.loads(launch.get(PREPARED, '{"folders": {}, "spec": null}'))
     if chosen.get(REQUIREMENTS) and (PREPARED not in launch or chosen[REQUIREMENTS] != launch.get(REQUIREMENTS)):
         raise ValueError(f"{REQUIREMENTS} comes too late, because Python has started: give it to lake submit with --conf")
+    folder = packed_python(chosen).partition("/")[0]
+    names = (entry.replace("#", "/").rpartition("/")[2] for entry in settings.split_list(chosen.get(ARCHIVES)))
+    if folder in names and folder != (prepared["spec"] or {}).get("name"):
+        raise ValueError(f"the Python of the archive {folder} comes too late: give --archives and PYSPARK_PYTHON to lake submit")
     return prepared
 
 
@@ -118,4 +133,4 @@ def link_on_worker(name: str, folder: str) -> None:
 
 
 def owner() -> str:
-    return str(run.run_file().get("owner", ""))
+    return str(run.run_file().get("owner") or os.environ.get("USER") or os.getuid())

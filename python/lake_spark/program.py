@@ -10,7 +10,7 @@ import runpy
 import sys
 from types import ModuleType, TracebackType
 
-from lake_spark import activate, failure, gateway, packages, settings
+from lake_spark import activate, failure, gateway, packages, run, settings
 
 USAGE = "usage: python -m lake_spark (PROGRAM.py | NOTEBOOK.ipynb | SCRIPT.sql | -m MODULE) [ARGUMENT...]"
 NOTEBOOK_HEADER = b"# Databricks notebook source"
@@ -66,7 +66,9 @@ def run_file(path: str) -> None:
     elif path.endswith((".ipynb", ".sql")) or source.removeprefix(b"\xef\xbb\xbf").startswith(NOTEBOOK_HEADER):
         importlib.import_module("pyspark")
         from lake_spark import notebook
-        notebook.run_main(path, vars(module), sys.argv[1:])
+        # A job.toml cannot tell an export of Databricks from a program by its name.
+        parameters = run.run_file().get("label", {}).get("params", {})
+        notebook.run_main(path, vars(module), sys.argv[1:] or [f"{name}={value}" for name, value in parameters.items()])
     else:
         exec(compile(source, path, "exec", dont_inherit=True), vars(module))
 

@@ -15,6 +15,7 @@ from pyspark.sql.session import SparkSession as ClassicSession
 from pyspark.sql.session import classproperty
 from pyspark.sql.types import DataType, StructType
 
+from lake_spark import packages
 from lake_spark.catalog import Catalog
 from lake_spark.client import Client
 from lake_spark.context import SparkContext
@@ -76,6 +77,8 @@ class SessionBuilder(ClassicSession.Builder):
             return None
         if BRANCH in launch_settings():
             raise unsupported("--branch with a server of Spark Connect", "leave it out, and connect to sc://HOST/;lake-branch=NAME")
+        if packages.PREPARED in launch_settings():
+            raise unsupported("--archives or requirements with a shared gateway", "leave them out, because functions run in its Python")
         return ConnectSession.Builder().config(map={**self._options, "spark.remote": url})
 
 

@@ -157,7 +157,10 @@ def host_time_zone() -> str:
 
 def absolute_path(path: str) -> str:
     """Resolves a relative path now, because the program may change its folder before the path is read."""
-    return path if not path or SCHEME.match(path) else os.path.abspath(path)
+    if not path or SCHEME.match(path):
+        return path
+    absolute = os.path.abspath(path)
+    return absolute if path.startswith("/") or mounts.resolve(absolute) == absolute else f"file:{absolute}"
 
 
 def local_path(location: str) -> str | None:

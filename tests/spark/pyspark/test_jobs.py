@@ -1,4 +1,5 @@
 """A program that a job.toml names, on this host: all or nothing, its run in each commit, and its checks."""
+import concurrent.futures
 import json
 import sys
 
@@ -200,3 +201,20 @@ def test_init_writes_the_job_of_a_project_of_several_files(project):
     assert 'files = ["shop"]' in (project.folder / "job.toml").read_text()
     project.submit(env={"PYSPARK_PYTHON": sys.executable})
     assert project.counts() == [3, 0, 0]
+
+
+def test_runs_that_end_at_once_are_all_published(project):
+    jobs = [project.job(f"""
+        append(spark.range(1), "own{number}.rows")
+        append(spark.range(1), "shared.rows")
+        spark.stop()
+        open(f"{{LANDING}}/{number}.done", "w").close()
+        while not all(os.path.exists(f"{{LANDING}}/{{other}}.done") for other in range(3)):
+            __import__("time").sleep(0.01)
+        os._exit(0)
+    """, file=f"job{number}", name=f"job{number}") for number in range(3)]
+    project.warehouse.mkdir()
+    project.lake("sql", "--warehouse", "warehouse", "CREATE TABLE shared.rows (id long)")
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        list(pool.map(lambda job: project.answer("submit", "--deploy-mode", "local", job), jobs))
+    assert [len(project.rows(f"{schema}.rows")) for schema in ("own0", "own1", "own2", "shared")] == [1, 1, 1, 3]

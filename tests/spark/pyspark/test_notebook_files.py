@@ -78,6 +78,7 @@ import pytest
 from delta.tables import DeltaTable
 dbutils.fs.put("dbfs:/mnt/raw/in/a.csv", "1\\n2\\n")
 assert [file.name for file in dbutils.fs.ls("/mnt/raw/in")] == ["a.csv"] and sc.textFile("/mnt/raw/in").count() == 2
+assert str(spark._jvm.org.apache.hadoop.fs.Path("dbfs:/", "mnt//raw/in")).endswith("/landing/in")
 spark.read.csv("/mnt/raw/in", "n int").write.save("dbfs:/FileStore/t")
 DeltaTable.forPath(spark, "dbfs:/FileStore/t").delete("n = 1")
 spark.sql("CREATE TABLE copy LOCATION '/Volumes/a/b/copy' AS SELECT * FROM delta.`dbfs:/FileStore/t`")
@@ -90,3 +91,12 @@ for call in (lambda: spark.range(1).write.save("dbfs:/mnt/other"), lambda: spark
     assert done.returncode == 0, done.stderr
     assert delta_reader.rows(tmp_path / "dbfs/FileStore/t") == delta_reader.rows(tmp_path / "volume/copy") == [(2,)]
     assert (tmp_path / "landing/in/a.csv").exists() and list(tmp_path.glob("volume/out/*.json"))
+
+
+def test_a_job_gives_its_parameters_to_an_export_of_databricks(run, tmp_path):
+    project = Project(tmp_path, run)
+    project.job("", more='[params]\nsize = { type = "int" }')
+    (tmp_path / "job.py").write_text("# Databricks notebook source\ndbutils.widgets.text('size', '1')\n"
+                                     "spark.range(int(dbutils.widgets.get('size'))).write.saveAsTable('t')")
+    project.submit("--param", "size=2")
+    assert project.rows("t") == [(0,), (1,)]

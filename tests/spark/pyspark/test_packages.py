@@ -140,3 +140,28 @@ def test_unpacking_stays_inside_its_folder_and_its_limit(tmp_path, monkeypatch, 
     with pytest.raises(environments.PackageError, match=message):
         environments.unpack(tar(*members), tmp_path / "inside")
     assert {path.name for path in tmp_path.iterdir()} <= {"inside"}
+
+
+@pytest.mark.parametrize(("options", "code", "message"), [
+    (["--conf", "spark.pyspark.driver.python=./env/bin/python"], "import native", ""),
+    (["--conf", "spark.executorEnv.PYSPARK_PYTHON=env/bin/python"], "import native", ""),
+    (["--conf", "spark.executorEnv.PYSPARK_PYTHON=./evn/bin/python"], "", "is in no archive"),
+    ([], "os.environ['PYSPARK_PYTHON'] = './env/bin/python'\nSparkSession.builder.getOrCreate()", "comes too late"),
+    ([], "SparkSession.builder.remote('sc://127.0.0.1:1').getOrCreate()", "shared gateway"),
+])
+def test_a_packed_python_is_used_or_refused(project, tmp_path, options, code, message):
+    (tmp_path / "job.py").write_text(f"import os\nfrom pyspark.sql import SparkSession\n{code}")
+    done = project.lake("submit", "--archives", f"{packed_environment(tmp_path, 1)}#env", *options, "job.py")
+    assert bool(done.returncode) == bool(message) and message in done.stderr, done.stderr
+
+
+def test_a_wheel_that_is_built_again_gives_a_new_environment(tmp_path, monkeypatch):
+    monkeypatch.setenv("LAKE_ENVIRONMENTS", str(tmp_path / "cache"))
+    requirements(tmp_path, 1)
+    wheel = tmp_path / "native-1-py3-none-any.whl"
+    first, frozen = environments.build("", text := f"--no-index\n{wheel}\n", "", "")
+    with zipfile.ZipFile(wheel, "a") as changed:
+        changed.comment = b"again"
+    assert environments.build("", text, "", "")[0] != first
+    with pytest.raises(environments.PackageError, match="other packages"):
+        environments.find_interpreter({"owner": "", "requirements": text, "frozen": frozen})

@@ -343,8 +343,11 @@ fn end(state: &mut State, app: &AppId, phase: Phase, events: &mut Vec<Event>) {
 /// A failed run is repeated, which doubles the appends of a program whose branch is published. So that publication decides how its
 /// run ends, whatever became of its driver afterwards.
 fn after_publication(application: &Application, phase: Phase) -> Phase {
-    let publication =
-        application.steps.values().find_map(|step| Some((step.table.strip_prefix(PUBLICATION_MARKER)?, &step.outcome)));
+    let publication = application
+        .steps
+        .values()
+        .filter(|step| step.outcome != StepState::Fenced)
+        .find_map(|step| Some((step.table.strip_prefix(PUBLICATION_MARKER)?, &step.outcome)));
     match (publication, phase.ended().cloned()) {
         (Some((_, StepState::Committed)), Some(ended)) => Phase::Finished(ended),
         (Some((branch, StepState::Unknown)), Some(ended)) => {

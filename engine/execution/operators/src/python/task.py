@@ -19,7 +19,8 @@ from types import SimpleNamespace
 from typing import Any, NoReturn
 
 CREDENTIALS = ("AWS_", "AZURE_", "GOOGLE_", "PG")
-LIBRARIES = ("<frozen", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib")))
+LIBRARIES = ("<frozen", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib")),
+             *(path for path in sys.path if path.endswith(("site-packages", "dist-packages"))))
 Environment: Any = type(os.environ)
 get_variable, variable_names = Environment.__getitem__, Environment.__iter__
 LOOKS = {name: getattr(os, name) for name in ("stat", "lstat", "scandir", "listdir")}

@@ -1,7 +1,8 @@
 //! The branch of a run with `publish = "together"`: each attempt has its own, and the masters permit one of them. Edge.
 //!
-//! The permission names the branch. From then on no attempt starts the program: each one finishes that publication, which can be
-//! repeated for as long as the branch is there. So the branch is dropped only after its record is in the replicated log.
+//! The permission names the branch. Unless it ends in a conflict, no attempt starts the program any more: each one finishes that
+//! publication, which can be repeated for as long as the branch is there. So the branch is dropped only after its record
+//! is in the replicated log.
 
 use std::sync::Arc;
 
@@ -19,9 +20,13 @@ use lake_proto::{ErrorClass, StepState, point};
 
 use super::{Attempt, checks, marker};
 
-/// The branch that an earlier attempt was permitted to publish.
+/// Another run may be published between the check of a publication and its commit.
+const MAX_PUBLICATION_TRIES: u32 = 10;
+
+/// The branch that an earlier attempt was permitted to publish, unless that has ended in a conflict.
 pub(super) fn permitted_branch(attempt: &Attempt<'_>) -> Option<BranchName> {
-    let mut names = attempt.unsettled.iter().chain(attempt.recorded.iter().map(|step| &step.table));
+    let recorded = attempt.recorded.iter().filter(|step| StepState::named(&step.outcome) != StepState::Fenced);
+    let mut names = attempt.unsettled.iter().chain(recorded.map(|step| &step.table));
     names.find_map(|name| name.strip_prefix(PUBLICATION_MARKER)?.parse().ok())
 }
 
@@ -70,28 +75,38 @@ pub(super) async fn finish(
 
 /// Goes on with the publication that an earlier attempt was permitted.
 pub(super) async fn resume(attempt: &Attempt<'_>, stores: &Arc<Stores>, name: &BranchName) -> Result<()> {
-    let recorded = attempt.recorded.iter().find(|step| step.table == marker_name(name.as_str()));
-    let outcome = recorded.map(|step| StepState::named(&step.outcome));
+    let is_published = attempt.recorded.iter().any(|step| step.table == marker_name(name.as_str()));
     let found = Branch::find(stores, &parse_url(&attempt.pipeline.warehouse_root)?, name).await;
-    match (outcome, found) {
-        (Some(StepState::Committed), Ok(Some(branch))) => {
+    match (is_published, found) {
+        (true, Ok(Some(branch))) => {
             Box::pin(drop_published(attempt, stores, &branch)).await;
             Ok(())
         }
-        (Some(StepState::Committed), _) => Ok(()),
-        (Some(_), _) => Err(refused(name, "an earlier attempt has found a conflict")),
-        (None, Ok(Some(branch))) => Box::pin(publish(attempt, stores, &branch)).await,
-        (None, Ok(None)) => {
+        (true, _) => Ok(()),
+        (false, Ok(Some(branch))) => Box::pin(publish(attempt, stores, &branch)).await,
+        (false, Ok(None)) => {
             Err(in_doubt(attempt, name, EngineError::not_found(ErrorCode::Branch, "the branch is gone")))
         }
-        (None, Err(error)) => Err(in_doubt(attempt, name, error)),
+        (false, Err(error)) => Err(in_doubt(attempt, name, error)),
     }
 }
 
 async fn publish(attempt: &Attempt<'_>, stores: &Arc<Stores>, branch: &Arc<Branch>) -> Result<()> {
     let (warehouse, name, commits) = (attempt.warehouse(stores)?, &branch.record().name, attempt.commits);
     point::reached("program-after-permit");
-    let published = match Box::pin(branches::publish_commits(&warehouse, branch, &|| commits.check())).await {
+    let mut tries = 0;
+    let outcome = loop {
+        tries += 1;
+        let outcome = Box::pin(branches::publish_commits(&warehouse, branch, &|| commits.check())).await;
+        let is_conflict = outcome.as_ref().is_err_and(|error| error.class() == ErrorClass::Conflict);
+        if !is_conflict
+            || tries == MAX_PUBLICATION_TRIES
+            || Box::pin(branches::check_publication(&warehouse, name)).await.is_err()
+        {
+            break outcome;
+        }
+    };
+    let published = match outcome {
         Ok(published) => published,
         // A refused publication opens the branch again.
         Err(error) if error.class() == ErrorClass::Conflict && matches!(branch.seal().await, Ok(None)) => {

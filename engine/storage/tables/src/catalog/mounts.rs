@@ -23,7 +23,8 @@ pub fn resolve_mount(path: &str) -> Cow<'_, str> {
 /// `lake_spark.mounts.resolve` has the same rule.
 fn resolve(mounts: &BTreeMap<String, String>, path: &str) -> Option<String> {
     let (is_dbfs, path) = path.strip_prefix(DBFS).map_or((false, path), |rest| (true, rest));
-    let path = format!("/{}", path.strip_prefix('/')?.trim_start_matches('/'));
+    let parts = path.strip_prefix('/')?.split('/').filter(|part| !part.is_empty());
+    let path: String = parts.flat_map(|part| ["/", part]).chain(path.ends_with('/').then_some("/")).collect();
     // A mount that was forgotten must not become an empty folder.
     let has_root = is_dbfs && !["/mnt", "/Volumes"].into_iter().any(|folder| super::outside::is_within(&path, folder));
     let applies = |point: &str| (has_root || !point.is_empty()) && super::outside::is_within(&path, point);
@@ -45,6 +46,7 @@ mod tests {
             ("/mnt/raw", Some("s3a://raw")),
             ("/mnt/raw/old/a", Some("s3a://archive/raw/a")),
             ("/mnt/raw/older", Some("s3a://raw/older")),
+            ("/mnt//raw/a/", Some("s3a://raw/a/")),
             ("/mnt/rawer", None),
             ("dbfs:/mnt/other", None),
             ("file:/mnt/raw/a", None),
