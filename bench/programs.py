@@ -33,22 +33,29 @@ def programs(arguments: argparse.Namespace, scratch: pathlib.Path, python: pathl
     # Under `python -c`, the import of the client looks for an installation of Spark.
     (scratch / "import_sql.py").write_text("import pyspark.sql")
     (scratch / "import_client.py").write_text("import pyspark.sql.connect.session")
+    # The first run builds the environment, and the median leaves it out.
+    (scratch / "requirements.txt").write_text("--no-index\n")
+    os.environ["LAKE_ENVIRONMENTS"] = str(scratch / "environments")
     for _ in range(SHORT_RUNS):
         measure("import", [python, "import_sql.py"])
         measure("import_client", [python, "import_client.py"])
         measure("one_row", [*submit, "local[2]", "one_row.py"])
+        measure("known_environment", [*submit, "local[2]", "--conf", "spark.lake.requirements=requirements.txt", "one_row.py"])
     with Cluster(scratch / "cluster") as cluster:
         for number in range(arguments.runs):
-            of_job, of_program = scratch / f"job-{number}", scratch / f"program-{number}"
+            of_job, out = scratch / f"job-{number}", scratch / f"program-{number}"
             runs.setdefault("job", []).append(cluster.submit(JOB, "--param", f"csv={csv}", "--conf", f"warehouse.root={of_job}"))
-            measure("program", [*submit, cluster.url, JOB.with_name("medallion_program.py"), JOB, csv, of_program])
-            if gold_rows(of_job) != gold_rows(of_program):
-                sys.exit("the program and the job have written different gold tables")
+            for name, publish in sorted({"program": "each", "together": "together"}.items(), reverse=number % 2 == 1):
+                options = ["--publish", publish, "--conf", f"spark.sql.warehouse.dir={out}"]
+                measure(name, [*submit, cluster.url, *options, JOB.with_name("medallion_program.py"), JOB, csv, out])
+                if gold_rows(of_job) != gold_rows(out):
+                    sys.exit("the program and the job have written different gold tables")
+                shutil.rmtree(out)
             shutil.rmtree(of_job)
-            shutil.rmtree(of_program)
     medians = {f"{name}_s": statistics.median(seconds) for name, seconds in runs.items()}
     return {"what": f"PySpark programs: one row, and CSV to bronze, silver, gold at SF{arguments.scale:g}", **medians,
-            "ratio_to_job": medians["program_s"] / medians["job_s"], "runs": runs}
+            "ratio_to_job": medians["program_s"] / medians["job_s"], "together_ratio": medians["together_s"] / medians["program_s"],
+            "runs": runs}
 
 
 def gold_rows(warehouse: pathlib.Path) -> list[str]:

@@ -78,7 +78,7 @@ def detail(error: BaseException) -> str:
     except Exception:
         return ""
     # The message of a function that has failed in a task is a traceback.
-    has_traceback = any(line.startswith("Traceback (most recent call last)") for line in lines)
+    has_traceback = any("Traceback (most recent call last)" in line or "[PYTHON_EXCEPTION]" in line for line in lines)
     line = lines[-1 if has_traceback else 0] if lines else ""
     values = [*os.environ.items(), *launch_settings().items()]
     secrets = (value for name, value in values if name not in ("PWD", "OLDPWD") and MAY_HAVE_SECRET.search(name))

@@ -21,13 +21,13 @@ def parse(written: str, warehouse: str) -> dict[str, str]:
         if not target or target.startswith(DBFS) or not point.startswith(("/", DBFS + "/")) and point != DBFS or point == "/":
             raise ValueError(f"{SETTING} has the entry '{entry}': expected entries such as /mnt/raw=s3a://raw or dbfs:=/data/dbfs")
         mounts["".join(f"/{part}" for part in point.removeprefix(DBFS).split("/") if part)] = normalize(target)
-    if point := next((point for point in mounts if point and is_within(normalize(warehouse), point)), None):
-        raise ValueError(f"the warehouse {warehouse} is below the mount point {point}: give it as a place in {mounts[point]}")
+    if outer := next((point for point in mounts if point and is_within(normalize(warehouse), point)), None):
+        raise ValueError(f"the warehouse {warehouse} is below the mount point {outer}: give it as a place in {mounts[outer]}")
     if "" not in mounts and (root := default_root(normalize(warehouse))):
         mounts[""] = root
     for target in mounts.values():
-        if point := next((point for point in mounts if point and is_within(target, point)), None):
-            raise ValueError(f"{SETTING} leads to {target}, which is itself below the mount point {point}: name another folder")
+        if outer := next((point for point in mounts if point and is_within(target, point)), None):
+            raise ValueError(f"{SETTING} leads to {target}, which is itself below the mount point {outer}: name another folder")
     return mounts
 
 

@@ -124,7 +124,7 @@ class Notebook:
             subprocess.run(["bash", "-c", text if command == "bash" else ipython.expand(text, self.names)], check=command == "bash")
         elif command == "env":
             name, *values = re.split(r"\s*=\s*|\s+", ipython.expand(text, self.names), maxsplit=1)
-            os.environ.update({name: value for value in values})
+            os.environ.update((name, value) for value in values)
         elif command == "cd":
             os.chdir(os.path.expanduser(ipython.expand(text, self.names).strip("\"'") or "~"))
         elif command == "fs":

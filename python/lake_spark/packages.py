@@ -83,8 +83,8 @@ def fetch_modules() -> list[str]:
     launch, paths = settings.launch_settings(), []
     for entry in settings.split_list(launch.get(PY_FILES)):
         if not (path := settings.local_path(entry)) and not entry.startswith(("http://", "https://")):
-            folder, process = tempfile.mkdtemp(dir=os.environ.get("SPARK_LOCAL_DIRS", "").partition(",")[0] or None), os.getpid()
-            atexit.register(lambda folder=folder, process=process: os.getpid() == process and shutil.rmtree(folder, ignore_errors=True))
+            folder = tempfile.mkdtemp(dir=os.environ.get("SPARK_LOCAL_DIRS", "").partition(",")[0] or None)
+            atexit.register(remove_unless_forked, folder, os.getpid())
             store, key = find_in_store(entry, launch)
             with store.open_input_file(key) as source, open(path := os.path.join(folder, os.path.basename(key)), "wb") as copy:
                 shutil.copyfileobj(source, copy)
@@ -92,6 +92,11 @@ def fetch_modules() -> list[str]:
             os.environ["LAKE_SPARK_CONF"] = json.dumps(launch)
         paths += [path] if path else []
     return paths
+
+
+def remove_unless_forked(folder: str, process_id: int) -> None:
+    if os.getpid() == process_id:
+        shutil.rmtree(folder, ignore_errors=True)
 
 
 def worker_script(spec: dict[str, Any]) -> str:

@@ -198,6 +198,12 @@ impl<'a> Backfill<'a> {
             () = together(lanes) => None,
             name = signals.next() => Some(name),
         };
+        let skipped = self.runs.borrow().iter().find(|run| run.state == State::Skipped).map(|run| run.value.clone());
+        if skipped.is_some_and(|value| self.pipeline(&value).is_ok_and(|pipeline| pipeline.program.is_some())) {
+            say(
+                "note: a value of a program stays done after a change of its code or an undo; a new --submission-id runs it again",
+            );
+        }
         if let Some(failed) = self.stopped.take() {
             return Err(failed);
         }

@@ -68,7 +68,7 @@ impl ProgramActivity {
                     Ok(()) => String::new(),
                     // The line was left out because it may have a secret, and the message may quote it.
                     Err(fault) if action.code.is_empty() => fault.code.clone(),
-                    Err(fault) => cut(&fault.message),
+                    Err(fault) => cut(&without_traceback(fault)),
                 };
             });
             call.action.end_write(outcome.as_ref().err());
@@ -227,6 +227,15 @@ impl Drop for Call {
                 (action.running - 1, action.busy_ms + took_ms, now_ms());
             outline.into_iter().for_each(|outline| action.plan = outline);
         });
+    }
+}
+
+/// The message of a Python function ends with its exception, which must not be cut off.
+fn without_traceback(fault: &Fault) -> String {
+    let parts = fault.message.split_once(" failed: ").zip(fault.message.lines().last());
+    match parts.filter(|((_, traceback), _)| fault.code == "python-exception" && traceback.contains('\n')) {
+        Some(((function, _), exception)) => format!("{function} failed: {exception}"),
+        None => fault.message.clone(),
     }
 }
 

@@ -110,6 +110,28 @@ spark.table("silver.stores").write.format("delta").saveAsTable("gold.of_program"
     expect(page.locator("#lineage")).to_contain_text("status.py")
 
 
+def test_the_grid_of_a_program_leads_to_its_failed_day_with_the_cause_and_the_operators(lake, open_window):
+    (lake.folder / "daily.py").write_text("""import sys
+from pyspark.sql import SparkSession
+spark = SparkSession.builder.getOrCreate()
+spark.range(3).write.format("delta").mode("append").saveAsTable("gold.loaded")
+spark.sql(f"SELECT 1 / (2 - day(DATE '{sys.argv[1]}') + id) AS n FROM range(1)").write.format("delta").mode("append").saveAsTable("gold.shares")
+""")
+    (lake.folder / "daily.toml").write_text('[job]\nname = "daily"\npublish = "together"\n[params]\nday = { type = "date" }\n'
+                                            '[warehouse]\nroot = "own"\n[program]\nmain = "daily.py"\nargs = ["${day}"]\n')
+    lake.submit("--backfill", "day=2026-03-01..2026-03-02", "daily.toml", exit_code=2)
+    page = open_window().open(f"{lake.url}/jobs/daily")
+    expect(page.locator("#days thead th")).to_have_text(["Day", "Mar 1", "Mar 2"])
+    days = page.locator("#days tbody tr").filter(has_text="gold.shares").get_by_role("link")
+    expect(days).to_have_text(["✓", "✕"])
+    days.last.click()
+    expect(page.locator(".failure").first).to_contain_text(re.compile(r"at daily\.py:5: .*DIVIDE_BY_ZERO"))
+    first = page.locator("#actions tbody tr").filter(has_text="daily.py:4")
+    first.get_by_text("Operators").click()
+    expect(first.locator("pre")).to_contain_text("DeltaWrite")
+    expect(page.get_by_role("button", name="Run again")).to_be_visible()
+
+
 def test_a_job_that_fails_in_a_later_round_shows_its_step(lake, open_window):
     job = workload.CLICKS.replace("clicks", "counts").replace('from = "stream(bronze.counts)"', 'sql = "SELECT 6 DIV page AS n FROM stream(bronze.counts)"')
     (lake.folder / "counts.toml").write_text(job)

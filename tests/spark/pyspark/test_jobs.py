@@ -196,9 +196,10 @@ def test_a_lost_gateway_may_be_retried_only_where_that_doubles_nothing(project):
 def test_init_writes_the_job_of_a_project_of_several_files(project):
     (project.folder / "shop").mkdir()
     (project.folder / "shop/rules.py").write_text("COUNT = 3")
-    (project.folder / "main.py").write_text(f"{SESSION}from shop.rules import COUNT\nappend(spark.range(COUNT), '{TABLES[0]}')")
+    (project.folder / "config.json").write_text("{}")
+    (project.folder / "main.py").write_text(f"{SESSION}open('config.json')\nfrom shop.rules import COUNT\nappend(spark.range(COUNT), '{TABLES[0]}')")
     assert project.lake("init", "--from", "main.py").returncode == 0
-    assert 'files = ["shop"]' in (project.folder / "job.toml").read_text()
+    assert 'files = ["config.json","shop"]' in (project.folder / "job.toml").read_text()
     project.submit(env={"PYSPARK_PYTHON": sys.executable})
     assert project.counts() == [3, 0, 0]
 
@@ -218,3 +219,12 @@ def test_runs_that_end_at_once_are_all_published(project):
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
         list(pool.map(lambda job: project.answer("submit", "--deploy-mode", "local", job), jobs))
     assert [len(project.rows(f"{schema}.rows")) for schema in ("own0", "own1", "own2", "shared")] == [1, 1, 1, 3]
+
+
+def test_the_exception_of_a_function_from_a_module_is_the_cause_of_its_table_and_its_run(project):
+    (project.folder / "rules.py").write_text("from pyspark.sql import functions, types\ndef parse(text):\n    return float(text)\n"
+                                             "amount = functions.udf(parse, types.DoubleType())")
+    project.job("import rules\nappend(spark.sql('SELECT \"1,5\" AS a').select(rules.amount('a').alias('a')), 'a.t')")
+    outcome, cause = project.submit(exit_code=2), "ValueError: could not convert string to float: '1,5'"
+    assert cause in outcome["failure"]["message"]
+    assert outcome["failed_steps"][0]["failure"]["message"] == f"the function parse failed: {cause}"

@@ -33,10 +33,14 @@ pub(super) fn job(directory: &Path, main: &Path, name: &str) -> Result<String, F
             directory.display()
         ))
     })?;
+    let source = fs::read_to_string(&path).unwrap_or_default();
+    let is_named = |entry: &Path| {
+        entry.is_file() && entry.file_name().is_some_and(|name| source.contains(name.to_string_lossy().as_ref()))
+    };
     let is_dbt = main.ends_with(Program::DBT_PROJECT);
     let is_of_dbt = |entry: &Path| is_dbt && DBT_FOLDERS.iter().any(|name| entry.ends_with(name));
     let neighbours = entries(path.parent().unwrap_or(&path))
-        .filter(|entry| *entry != path && (has_code(entry, MAX_DEPTH) || is_of_dbt(entry)));
+        .filter(|entry| *entry != path && (has_code(entry, MAX_DEPTH) || is_of_dbt(entry) || is_named(entry)));
     let mut files: Vec<String> =
         neighbours.filter_map(|entry| relative(&entry)).filter(|file| !file.contains([',', '#'])).collect();
     files.sort();

@@ -36,6 +36,9 @@ for pipe in (RECEIVED, SENT):
     with contextlib.suppress(AttributeError, OSError):
         fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, 512 << 10)
 
+# Without a prompt, PySpark takes `python -c` for a run of its doctests when a function's module makes a UDF.
+vars(sys)["ps1"] = ""
+
 # The client and the gateway cut longer messages, at the end, where the exception is.
 MOST_LETTERS = 700
 MEMORY_BYTES = int(sys.argv[1])

@@ -108,7 +108,7 @@ impl<'a> Launch<'a> {
         storage.profiles()
     }
 
-    /// The run of a scheduler, as OpenLineage's integration for Spark is told of it.
+    /// The run of a scheduler, by the settings of OpenLineage's integration for Spark.
     pub(super) fn parent_run(&self) -> Option<Parent> {
         let parts = ["parentJobNamespace", "parentJobName", "parentRunId"]
             .map(|part| self.settings.get(&format!("spark.openlineage.{part}")).cloned().unwrap_or_default());
