@@ -228,3 +228,30 @@ def test_the_exception_of_a_function_from_a_module_is_the_cause_of_its_table_and
     outcome, cause = project.submit(exit_code=2), "ValueError: could not convert string to float: '1,5'"
     assert cause in outcome["failure"]["message"]
     assert outcome["failed_steps"][0]["failure"]["message"] == f"the function parse failed: {cause}"
+
+
+def test_an_old_input_and_a_dry_run_start_no_program(project):
+    project.layers()
+    project.submit()
+    project.job('open(f"{LANDING}/started", "w")', program='reads = ["gold.days"]\nfresh_within = { within = "1ms", action = "fail" }')
+    assert project.submit(exit_code=8)["failure"]["code"] == "stale"
+    project.job('open(f"{LANDING}/started", "w")', program='reads = ["gold.days"]\nfresh_within = { within = "1h", action = "fail" }')
+    project.submit("--dry-run")
+    assert not (project.folder / "started").exists()
+    project.submit()
+    assert (project.folder / "started").exists()
+
+
+def test_a_grant_follows_the_publication(project):
+    def grantees():
+        return project.lake("sql", "--output", "csv", "SHOW GRANTS").stdout
+
+    project.job("""
+        append(spark.range(1), "a.t")
+        spark.sql("GRANT SELECT ON TABLE a.t TO ann")
+        sys.exit(int(os.environ["CODE"]))
+    """, program='env = { CODE = { env = "CODE" } }')
+    project.submit(env={"CODE": "1"}, exit_code=2)
+    assert "ann" not in grantees()
+    project.submit(env={"CODE": "0"})
+    assert "ann" in grantees()

@@ -1,7 +1,11 @@
 """A program that a job.toml names, under the masters: schedules, backfills, stored code, and retries after losses."""
+import http.server
+import json
 import os
+import queue
 import signal
 import sys
+import threading
 import urllib.request
 
 import processes
@@ -121,3 +125,25 @@ def test_the_arguments_of_a_plain_program_stay_out_of_its_failure(cluster, proje
     done = project.lake("submit", "--master", cluster.url, "--deploy-mode", "cluster", "plain.py", "hunter2")
     assert "ValueError at plain.py:2: " in done.stderr and "<argument 1>" in done.stderr, done.stderr
     assert not [file for file in cluster.folder.glob("master-0/raft/**/*") if file.is_file() and b"hunter2" in file.read_bytes()]
+
+
+def test_an_alert_has_the_exception_and_openlineage_the_tables(project, tmp_path):
+    messages = queue.Queue()
+
+    class Chat(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            messages.put(self.rfile.read(int(self.headers["Content-Length"])).decode())
+            self.send_response(204)
+            self.end_headers()
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Chat) as chat:
+        threading.Thread(target=chat.serve_forever, daemon=True).start()
+        (tmp_path / "chat").write_text(f"http://127.0.0.1:{chat.server_port}/")
+        with start(tmp_path / "cluster", master_options=["--alert-url-file", tmp_path / "chat"],
+                   environment={"LAKE_OPENLINEAGE_FILE": str(tmp_path / "lineage")}) as cluster:
+            cluster.submit(project.layers())
+            cluster.ended(cluster.detached(project.job("raise ValueError('no such shop')")))
+            assert "ValueError at job.py:8: no such shop" in messages.get(timeout=90)
+        chat.shutdown()
+    events = [json.loads(line) for line in (tmp_path / "lineage").read_text().splitlines()]
+    assert [len(event["outputs"]) for event in events if event["eventType"] == "COMPLETE"] == [3]
