@@ -10,6 +10,7 @@ mod alerts;
 mod at_leader;
 mod audit;
 mod beginning;
+mod code_replication;
 mod code_store;
 pub mod config;
 mod confirmation;

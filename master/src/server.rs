@@ -21,7 +21,9 @@ use crate::config::{Config, Protection, check_place};
 use crate::history::History;
 use crate::master::{Master, Ports};
 use crate::security::{Keys, Security};
-use crate::{alerts, code_store, keeper, leader, log_collector, replicator, rest, rotation, rpc, utilisation, web};
+use crate::{
+    alerts, code_replication, keeper, leader, log_collector, replicator, rest, rotation, rpc, utilisation, web,
+};
 
 const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(10);
 const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -95,7 +97,7 @@ pub async fn start(config: &Config) -> Result<Server, Fault> {
     master.tasks.spawn(keeper::refresh(Arc::clone(&master)));
     master.tasks.spawn(keeper::write(Arc::clone(&master)));
     master.tasks.spawn(replicator::replicate(Arc::clone(&master)));
-    master.tasks.spawn(code_store::synchronize(Arc::clone(&master)));
+    master.tasks.spawn(code_replication::synchronize(Arc::clone(&master)));
     master.tasks.spawn(log_collector::collect(Arc::clone(&master)));
     master.tasks.spawn(utilisation::watch(Arc::clone(&master), config.data_dir.join(utilisation::FILE)));
     master.tasks.spawn(alerts::send(Arc::clone(&master), webhook, pages));

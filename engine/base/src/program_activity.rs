@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use datafusion::physical_plan::ExecutionPlan;
-use lake_proto::Fault;
 use lake_proto::host::now_ms;
 use lake_proto::quantity::counted;
 use lake_proto::v1::{self, ProgramAction, StreamProgress};
+use lake_proto::{ErrorCode, Fault};
 use parking_lot::Mutex;
 
 /// How the tag of an operation begins that has `file:line`, a line break and that line of the program.
@@ -233,7 +233,7 @@ impl Drop for Call {
 /// The message of a Python function ends with its exception, which must not be cut off.
 fn without_traceback(fault: &Fault) -> String {
     let parts = fault.message.split_once(" failed: ").zip(fault.message.lines().last());
-    match parts.filter(|((_, traceback), _)| fault.code == "python-exception" && traceback.contains('\n')) {
+    match parts.filter(|((_, traceback), _)| fault.kind() == ErrorCode::PythonException && traceback.contains('\n')) {
         Some(((function, _), exception)) => format!("{function} failed: {exception}"),
         None => fault.message.clone(),
     }

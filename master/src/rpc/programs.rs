@@ -6,7 +6,7 @@ use lake_proto::{ErrorClass, Fault, v1};
 use tonic::{Request, Response, Status};
 
 use super::{Service, invalid};
-use crate::code_store;
+use crate::code_replication;
 use crate::program_store::differs;
 
 impl Service {
@@ -37,15 +37,15 @@ impl Service {
             (None, None) => Err(invalid(format!("submission {id} has no program"))),
             (Some(""), _) => Ok(()),
             (Some(digest), Some(program)) if program.digest() == digest => {
-                Box::pin(code_store::replicate(&self.master, program)).await
+                Box::pin(code_replication::replicate(&self.master, program)).await
             }
             (Some(_), Some(_)) => Err(invalid(format!("the files of submission {id} do not have its digest"))),
             // Pages show digests, and who may run the code of another owner could have it printed.
             (Some(digest), None) if self.master.raft.read(|state| owns_code(state, submission)) => {
-                let program = Box::pin(code_store::fetch(&self.master, digest)).await?;
-                Box::pin(code_store::replicate(&self.master, program)).await
+                let program = Box::pin(code_replication::fetch(&self.master, digest)).await?;
+                Box::pin(code_replication::replicate(&self.master, program)).await
             }
-            (Some(_), None) => Err(code_store::lost(ErrorClass::NotFound)),
+            (Some(_), None) => Err(code_replication::lost(ErrorClass::NotFound)),
         }
     }
 
@@ -56,7 +56,7 @@ impl Service {
             return Err(invalid(format!("{} runs on the host that has its files", application.driver)));
         }
         if let Some(digest) = &application.options.code {
-            return Box::pin(code_store::fetch(&self.master, digest)).await;
+            return Box::pin(code_replication::fetch(&self.master, digest)).await;
         }
         self.master.leadership().programs.get(&application.submission).ok_or_else(|| {
             let message = "the master that had the program in its memory has stopped leading: submit the program again";
@@ -104,6 +104,6 @@ impl ProgramFiles for Service {
 
     async fn get(&self, request: Request<v1::ProgramDigest>) -> Result<Response<v1::Program>, Status> {
         let program = self.master.code.read(&request.get_ref().digest).await?;
-        Ok(Response::new(program.ok_or_else(|| code_store::lost(ErrorClass::NotFound))?))
+        Ok(Response::new(program.ok_or_else(|| code_replication::lost(ErrorClass::NotFound))?))
     }
 }

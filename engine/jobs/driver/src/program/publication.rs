@@ -5,6 +5,7 @@
 //! is in the replicated log.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::DeltaTable;
@@ -20,8 +21,8 @@ use lake_proto::{ErrorClass, StepState, point};
 
 use super::{Attempt, checks, marker};
 
-/// Another run may be published between the check of a publication and its commit.
-const MAX_PUBLICATION_TRIES: u32 = 10;
+const MAX_CONFLICTS: u32 = 8;
+const CONFLICT_PAUSE: Duration = Duration::from_millis(50);
 
 /// The branch that an earlier attempt was permitted to publish, unless that has ended in a conflict.
 pub(super) fn permitted_branch(attempt: &Attempt<'_>) -> Option<BranchName> {
@@ -53,7 +54,7 @@ pub(super) async fn finish(
         ended?;
         Box::pin(checks::check_expectations(attempt, stores, branch)).await?;
         // A conflict that is found before the permission lets the next attempt start the program again.
-        let planned = Box::pin(branches::check_publication(&warehouse, name)).await?;
+        let planned = past_races(|| Box::pin(branches::check_publication(&warehouse, name))).await?;
         let locations = planned.written.into_iter().map(|table| table.location);
         runs::note_tables(&warehouse, &attempt.run_id, locations.collect()).await
     };
@@ -94,18 +95,8 @@ pub(super) async fn resume(attempt: &Attempt<'_>, stores: &Arc<Stores>, name: &B
 async fn publish(attempt: &Attempt<'_>, stores: &Arc<Stores>, branch: &Arc<Branch>) -> Result<()> {
     let (warehouse, name, commits) = (attempt.warehouse(stores)?, &branch.record().name, attempt.commits);
     point::reached("program-after-permit");
-    let mut tries = 0;
-    let outcome = loop {
-        tries += 1;
-        let outcome = Box::pin(branches::publish_commits(&warehouse, branch, &|| commits.check())).await;
-        let is_conflict = outcome.as_ref().is_err_and(|error| error.class() == ErrorClass::Conflict);
-        if !is_conflict
-            || tries == MAX_PUBLICATION_TRIES
-            || Box::pin(branches::check_publication(&warehouse, name)).await.is_err()
-        {
-            break outcome;
-        }
-    };
+    let may_write = || commits.check();
+    let outcome = past_races(|| Box::pin(branches::publish_commits(&warehouse, branch, &may_write))).await;
     let published = match outcome {
         Ok(published) => published,
         // A refused publication opens the branch again.
@@ -125,6 +116,22 @@ async fn publish(attempt: &Attempt<'_>, stores: &Arc<Stores>, branch: &Arc<Branc
     point::reached("program-after-record");
     Box::pin(drop_published(attempt, stores, branch)).await;
     Ok(())
+}
+
+/// Another run that is published at the same time causes a conflict which a second look does not find.
+async fn past_races<T, E, F>(mut attempt: impl FnMut() -> F) -> Result<T>
+where
+    E: Into<EngineError>,
+    F: Future<Output = std::result::Result<T, E>>,
+{
+    let mut conflicts = 0;
+    loop {
+        match attempt().await.map_err(Into::<EngineError>::into) {
+            Err(error) if error.class() == ErrorClass::Conflict && conflicts < MAX_CONFLICTS => conflicts += 1,
+            outcome => return outcome,
+        }
+        tokio::time::sleep(CONFLICT_PAUSE * conflicts).await;
+    }
 }
 
 /// Shows a table as published, with the figures that its gateway has reported, and gives its record.
