@@ -210,8 +210,11 @@ def test_runs_that_end_at_once_are_all_published(project):
         append(spark.range(1), "shared.rows")
         spark.stop()
         open(f"{{LANDING}}/{number}.done", "w").close()
+        import time
+        deadline = time.monotonic() + 60
         while not all(os.path.exists(f"{{LANDING}}/{{other}}.done") for other in range(3)):
-            __import__("time").sleep(0.01)
+            assert time.monotonic() < deadline, "another run has not come this far"
+            time.sleep(0.01)
         os._exit(0)
     """, file=f"job{number}", name=f"job{number}") for number in range(3)]
     project.warehouse.mkdir()

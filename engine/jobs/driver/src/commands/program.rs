@@ -47,7 +47,8 @@ pub async fn run_program_locally(
         content: &local.content,
         has_job_file: true,
         host: Host::Submitter { prints_to_stderr: local.prints_to_stderr },
-        run_id: format!("local-{}", Utc::now().timestamp_millis()),
+        // It names the run's branch, and a scheduler may start two runs in one millisecond.
+        run_id: format!("local-{}-{}", Utc::now().timestamp_millis(), std::process::id()),
         owner: String::new(),
         number: 1,
         driver: None,
