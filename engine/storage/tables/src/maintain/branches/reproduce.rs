@@ -216,9 +216,9 @@ async fn commits_of(
     Ok(commits)
 }
 
-/// The time in `local-<milliseconds>` or `app-<date and time in UTC>-<number>`.
+/// The time in `local-<milliseconds>[-<process>]` or `app-<date and time in UTC>-<number>`.
 fn started_ms(run: &str) -> Option<i64> {
-    if let Some(milliseconds) = run.strip_prefix("local-") {
+    if let Some(milliseconds) = run.strip_prefix("local-").and_then(|rest| rest.split('-').next()) {
         return milliseconds.parse().ok().filter(|ms| (0..=chrono::Utc::now().timestamp_millis()).contains(ms));
     }
     let (time, _) = run.strip_prefix("app-")?.split_once('-')?;
