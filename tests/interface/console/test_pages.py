@@ -88,8 +88,8 @@ def test_a_program_lists_its_lines_its_output_and_its_tables(runs, open_window):
     expect(actions.filter(has_text="orders.count()")).to_contain_text(re.compile(r"\)status\.py:5.*FINISHED"))
     expect(actions.filter(has_text="by_status")).to_contain_text("status.py:6")
     expect(page.locator("#output pre")).to_have_text(f"orders: 778 {HOSTILE}")
-    expect(page.locator("#used tbody tr").filter(has_text="silver/orders")).to_contain_text("read")
-    expect(page.locator("#used tbody tr").filter(has_text="gold/by_status")).to_contain_text("written")
+    expect(page.locator("#used tbody tr").filter(has_text="silver.orders")).to_contain_text("read")
+    expect(page.locator("#used tbody tr").filter(has_text="gold.by_status")).to_contain_text("written")
 
 
 def test_a_table_of_a_program_has_its_name_and_its_error_is_on_the_page(lake, open_window):
