@@ -258,3 +258,11 @@ def test_a_grant_follows_the_publication(project):
     assert "ann" not in grantees()
     project.submit(env={"CODE": "0"})
     assert "ann" in grantees()
+
+
+def test_the_branch_of_a_failed_run_can_be_published_by_hand(project):
+    project.layers(code="sys.exit(1)")
+    project.submit(exit_code=2)
+    (failed,) = project.answer("branch", "list")["branches"]
+    project.answer("branch", "publish", failed["name"])
+    assert project.counts() == [2, 2, 1]

@@ -124,7 +124,8 @@ def test_the_arguments_of_a_plain_program_stay_out_of_its_failure(cluster, proje
     (project.folder / "plain.py").write_text("import sys\nint(sys.argv[1])")
     done = project.lake("submit", "--master", cluster.url, "--deploy-mode", "cluster", "plain.py", "hunter2")
     assert "ValueError at plain.py:2: " in done.stderr and "<argument 1>" in done.stderr, done.stderr
-    assert not [file for file in cluster.folder.glob("master-0/raft/**/*") if file.is_file() and b"hunter2" in file.read_bytes()]
+    log = (cluster.folder / "master-0/raft.redb").read_bytes()
+    assert b"<argument 1>" in log and b"hunter2" not in log
 
 
 def test_an_alert_has_the_exception_and_openlineage_the_tables(project, tmp_path):
@@ -147,3 +148,12 @@ def test_an_alert_has_the_exception_and_openlineage_the_tables(project, tmp_path
         chat.shutdown()
     events = [json.loads(line) for line in (tmp_path / "lineage").read_text().splitlines()]
     assert [len(event["outputs"]) for event in events if event["eventType"] == "COMPLETE"] == [3]
+
+
+def test_a_repeatable_program_starts_again_and_a_new_submission_id_repeats_a_backfill(cluster, project):
+    driver = cluster.detached(project.layers(job="", program="repeatable = true", code=PAUSE))
+    os.kill(paused(project)[0], signal.SIGKILL)
+    assert (cluster.ended(driver)["state"], project.counts()[0]) == ("FINISHED", 4)
+    for options, rows in [([], 6), (["--submission-id", SUBMISSION], 8)]:
+        project.submit("--master", cluster.url, "--backfill", "day=2026-03-01..2026-03-01", *options)
+        assert project.counts()[0] == rows
