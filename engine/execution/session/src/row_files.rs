@@ -106,7 +106,7 @@ impl Sink for RowFilesWrite {
         context: Arc<TaskContext>,
     ) -> BoxFuture<'_, Result<Vec<RowFile>>> {
         Box::pin(async move {
-            let (store, folder) = ScratchFolder::enter(Stores::of(&context)?.as_ref(), &self.0).await?;
+            let folder = ScratchFolder::enter(&Stores::of(&context)?, &self.0).await?;
             let compression = (self.0.scheme() != "file").then_some(CompressionType::LZ4_FRAME);
             let options = IpcWriteOptions::default().try_with_compression(compression)?;
             let (schema, mut input, mut files) = (input.schema(), input.fuse(), Vec::new());
@@ -121,7 +121,7 @@ impl Sink for RowFilesWrite {
                 if rows > 0 {
                     let (content, name) = (writer.into_inner()?, format!("{}.arrows", uuid::Uuid::new_v4().simple()));
                     files.push(RowFile { name: name.clone(), rows, bytes: content.len() });
-                    store.put(&folder.clone().join(name), content.into()).await?;
+                    folder.store.put(&folder.path.clone().join(name), content.into()).await?;
                     lake_proto::point::reached("task-before-close");
                 }
             }

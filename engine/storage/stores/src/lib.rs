@@ -62,7 +62,7 @@ pub use self::hadoop::HadoopSettings;
 pub use self::holders::{Entry, Holders};
 use self::requests::Requests;
 pub use self::retry_limit::RetryLimit;
-pub use self::scratch::ScratchFolder;
+pub use self::scratch::{ScratchFolder, ScratchWriter};
 pub use self::staging::{StagedLog, StagedLogs};
 
 /// How long an unfinished upload is tried to be taken back; afterwards the store's own clean-up remains.

@@ -3,6 +3,7 @@
 //! Each attempt writes hidden files into a hidden folder. The planning process renames those of the attempts that have answered, and
 //! removes the rest with the folder.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use datafusion::execution::TaskContext;
@@ -23,6 +24,8 @@ use super::{Destination, FolderTarget, Found, write_parts};
 pub struct FolderWrite {
     to: FolderTarget,
     staging: Url,
+    /// The local folder of `to`, if it was not there.
+    new_folder: Option<PathBuf>,
 }
 
 /// What tasks have added to a folder.
@@ -55,7 +58,7 @@ pub async fn save_in_tasks(
     let mut files = PartFiles::new(stores, destination.store.clone(), to, None)?;
     let new_folder = destination.local.clone().filter(|path| !path.exists());
     let staging = ScratchFolder::create(stores, &parse_url(&to.url)?).await?;
-    let sink = FolderWrite { to: to.clone(), staging: staging.url().clone() };
+    let sink = FolderWrite { to: to.clone(), staging: staging.url().clone(), new_folder: new_folder.clone() };
     let write = async {
         let Some(answers) = offload(Arc::new(SinkExec::<FolderWrite>::new(sink, rows)), bytes).await? else {
             return Ok(None);
@@ -88,9 +91,10 @@ impl Sink for FolderWrite {
     fn write(&self, rows: SendableRecordBatchStream, context: Arc<TaskContext>) -> BoxFuture<'_, Result<Self::Output>> {
         Box::pin(async move {
             let stores = Stores::of(&context)?;
-            let (store, staging) = ScratchFolder::enter(&stores, &self.staging).await?;
+            let mut staging = ScratchFolder::enter(&stores, &self.staging).await?;
+            staging.new_parent.clone_from(&self.new_folder);
             let root = Stores::path(&parse_url(&self.to.url)?)?.to_string();
-            let mut files = PartFiles::new(&stores, store, &self.to, Some(staging.to_string()))?;
+            let mut files = PartFiles::new(&stores, staging.store.clone(), &self.to, Some(staging.path.to_string()))?;
             let count = Box::pin(write_parts(&mut files, &self.to, &root, rows)).await?;
             lake_proto::point::reached("task-before-close");
             Ok((count, files.hand_over()))
