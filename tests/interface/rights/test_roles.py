@@ -111,3 +111,13 @@ def test_flight_sql_speaks_the_dialect_of_a_header_and_sets_no_role(gateway):
     for text, dialect, words in [("SET ROLE staff", b"spark", "SET ROLE"), ("SELECT ?", b"spark", "parameters"), ("SELECT 1", b"x", "no dialect")]:
         with pytest.raises(pyarrow.ArrowException, match=words):
             value(text, dialect)
+
+
+def test_a_grant_warns_of_a_name_that_has_had_no_right(gateway):
+    with doors.postgres(gateway, "root") as root:
+        notices = []
+        root.add_notice_handler(lambda notice: notices.append(notice.message_primary))
+        root.execute("CREATE TABLE spelling (id int)")
+        for name in ("ann", "payroll", "PUBLIC", "annn"):
+            root.execute(f"GRANT INSERT ON spelling TO {name}")
+        assert notices == ['no user or role "annn" has had a right so far: check its spelling']

@@ -119,10 +119,17 @@ pub(crate) async fn grant_rights(session: &Session, grant: &Grant, within: &[Str
     if grant.rights.is_empty() && grant.columns.is_empty() {
         return Ok(done(command));
     }
-    let (before, edit) = (session.sight().await?.objects, Edit::Grant(grant));
+    let before = session.sight().await?.objects;
+    // Logins are in the gateway's files, at the masters or at a provider, so a name cannot be refused here.
+    let is_new = |name: &&String| !before.grants.knows(name) && !before.grants.roles(&session.user()).contains(*name);
+    let unknown = grant.grantees.iter().flatten().find(is_new);
+    let unknown = unknown.map(|name| format!("no user or role \"{name}\" has had a right so far: check its spelling"));
+    let edit = Edit::Grant(grant);
     let answer = edit_catalog(session, &edit, command).await?;
-    if before.grants.is_open() && !before.after(edit)?.grants.is_open() {
-        *session.warning.lock() = dependents::first_grant_warning(&before);
+    let is_first = before.grants.is_open() && !before.after(edit)?.grants.is_open();
+    let first = is_first.then(|| dependents::first_grant_warning(&before)).flatten();
+    if let Some(warning) = first.into_iter().chain(unknown).reduce(|one, other| format!("{one}; {other}")) {
+        *session.warning.lock() = Some(warning);
     }
     Ok(answer)
 }

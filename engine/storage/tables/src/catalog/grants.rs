@@ -180,6 +180,15 @@ impl Grants {
         self.grantees(user).into_iter().flatten().collect()
     }
 
+    /// Whether a user or role of this name has a right, has a member, or is known from single sign-on.
+    pub fn knows(&self, name: &str) -> bool {
+        let is_named = |(scope, grantee, _): &(Scope, &Grantee, String)| {
+            grantee.as_deref() == Some(name) || matches!(scope, Scope::Role(role) if role == name)
+        };
+        self.list().iter().any(is_named)
+            || self.groups.iter().any(|(user, groups)| user == name || groups.roles.contains(name))
+    }
+
     /// Whether these roles are news: other ones than are known, and not older.
     pub fn is_outdated_by(&self, user: &str, groups: &Groups) -> bool {
         match self.groups.get(user) {
