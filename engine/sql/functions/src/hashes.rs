@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, BinaryArray, Int64Array};
+use arrow::array::{Array, ArrayRef, BinaryArray, Int64Array, ListArray, StructArray};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Int32Type, TimeUnit};
+use arrow::datatypes::{DataType, Field, Int32Type, TimeUnit};
 use datafusion::common::cast::{
     as_binary_view_array, as_decimal128_array, as_float32_array, as_float64_array, as_int32_array, as_int64_array,
     as_list_array, as_string_view_array, as_struct_array,
@@ -53,14 +53,38 @@ fn takes_hashed(types: &[DataType]) -> Result<Vec<DataType>> {
     Ok(types.iter().map(taken).collect())
 }
 
-/// Decimals as the numbers or bytes that Spark hashes for them.
+/// Decimals as the numbers or bytes that Spark hashes for them, also within other values.
 fn with_plain_decimals(values: ArrayRef) -> Result<ArrayRef> {
-    let DataType::Decimal128(precision, _) = values.data_type() else { return Ok(values) };
-    let decimals = as_decimal128_array(&values)?.iter();
-    Ok(if *precision <= DIGITS_OF_A_LONG {
-        Arc::new(decimals.map(|value| i64::try_from(value?).ok()).collect::<Int64Array>())
-    } else {
-        Arc::new(decimals.map(|value| Some(shortest(&value?.to_be_bytes()).to_vec())).collect::<BinaryArray>())
+    let retyped = |field: &Field, values: &ArrayRef| Arc::new(field.clone().with_data_type(values.data_type().clone()));
+    Ok(match values.data_type() {
+        DataType::Decimal128(precision, _) if *precision <= DIGITS_OF_A_LONG => Arc::new(
+            as_decimal128_array(&values)?.iter().map(|value| i64::try_from(value?).ok()).collect::<Int64Array>(),
+        ),
+        DataType::Decimal128(..) => {
+            let bytes = |value: Option<i128>| Some(shortest(&value?.to_be_bytes()).to_vec());
+            Arc::new(as_decimal128_array(&values)?.iter().map(bytes).collect::<BinaryArray>())
+        }
+        DataType::List(_) => {
+            let (item, offsets, items, nulls) = as_list_array(&values)?.clone().into_parts();
+            let items = with_plain_decimals(items)?;
+            Arc::new(ListArray::try_new(retyped(&item, &items), offsets, items, nulls)?)
+        }
+        DataType::Struct(fields) => {
+            let structs = as_struct_array(&values)?;
+            // The fields of a NULL may have any values, and the kernel hashes them.
+            let columns = structs.flatten().1.into_iter().map(with_plain_decimals).collect::<Result<Vec<_>>>()?;
+            let fields = fields
+                .iter()
+                .zip(&columns)
+                .map(|(field, column)| retyped(&field.as_ref().clone().with_nullable(true), column));
+            Arc::new(StructArray::try_new_with_length(
+                fields.collect(),
+                columns,
+                structs.nulls().cloned(),
+                structs.len(),
+            )?)
+        }
+        _ => values,
     })
 }
 

@@ -1,11 +1,18 @@
-//! Regular expressions of Java in the spelling of the `regex` crate, and their matches as Java finds them. Pure, but for a
-//! cache in each thread.
+//! Regular expressions of Java, and their matches as Java finds them. Pure, but for a cache in each thread.
+//!
+//! The crate `regex` takes linear time, and matches whatever it can. `fancy-regex` backtracks, up to a limit of steps.
 
-use std::cell::RefCell;
-use std::ops::Deref;
+mod syntax;
+
+use std::cell::{OnceCell, RefCell};
+use std::ops::Range;
 use std::rc::Rc;
 
-use regex::{CaptureLocations, Match, Regex, RegexBuilder};
+use datafusion::common::exec_datafusion_err;
+use datafusion::error::{DataFusionError, Result};
+use regex::{CaptureLocations, Regex, RegexBuilder};
+
+use self::syntax::{Backtracking, Translation, translate};
 
 /// Expressions that a thread keeps.
 const MAX_CACHED: usize = 32;
@@ -13,175 +20,200 @@ const MAX_CACHED: usize = 32;
 const MAX_CACHED_BYTES: usize = 256 << 10;
 /// The states that a kept automaton may add while it searches.
 const MAX_STATE_BYTES: usize = 512 << 10;
+/// Of one search. No cancel ends it, and each place of a string where no match begins takes a few.
+const MAX_BACKTRACKS: usize = 10_000_000;
+const TERMINATORS: [char; 5] = ['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'];
 
 thread_local! {
-    /// By their patterns, the one that was used last at the end. Without it each batch would compile its expression, and build the
-    /// states of its automaton again.
-    static CACHE: RefCell<Vec<(String, Rc<JavaRegex>)>> = const { RefCell::new(Vec::new()) };
+    /// The one that was used last is at the end. Without it each batch would compile its expression, and build the states of its
+    /// automaton again.
+    static CACHE: RefCell<Vec<Rc<JavaRegex>>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Classes that are of ASCII alone in Java, with their names in the crate.
-const CLASSES: [(&str, &str); 13] = [
-    ("ASCII", "ascii"),
-    ("Alnum", "alnum"),
-    ("Alpha", "alpha"),
-    ("Blank", "blank"),
-    ("Cntrl", "cntrl"),
-    ("Digit", "digit"),
-    ("Graph", "graph"),
-    ("Lower", "lower"),
-    ("Print", "print"),
-    ("Punct", "punct"),
-    ("Space", "space"),
-    ("Upper", "upper"),
-    ("XDigit", "xdigit"),
-];
-
-/// A compiled expression, with room for the groups of one match.
+/// A compiled expression.
 pub(super) struct JavaRegex {
-    regex: Regex,
-    groups: RefCell<CaptureLocations>,
+    pattern: String,
+    translation: Translation,
+    /// With room for the groups of one match. `None` when each string needs backtracking.
+    linear: Option<(Regex, RefCell<CaptureLocations>)>,
+    exact: OnceCell<fancy_regex::Regex>,
+}
+
+/// Where the groups of a match are.
+pub(super) enum Groups<'a> {
+    Linear(&'a CaptureLocations),
+    Exact(Vec<Option<Range<usize>>>),
 }
 
 impl JavaRegex {
-    /// The expression that a pattern of Java means.
-    ///
     /// # Errors
-    /// Those of the crate.
-    pub(super) fn compile(pattern: &str) -> Result<Rc<Self>, regex::Error> {
-        let new = |regex: Regex| Rc::new(Self { groups: RefCell::new(regex.capture_locations()), regex });
+    /// For a pattern that is wrong.
+    pub(super) fn compile(pattern: &str) -> Result<Rc<Self>> {
         CACHE.with_borrow_mut(|cache| {
-            let entry = if let Some(at) = cache.iter().rposition(|(known, _)| known == pattern) {
-                cache.remove(at)
-            } else {
-                let translated = translated(pattern);
-                match RegexBuilder::new(&translated)
-                    .size_limit(MAX_CACHED_BYTES)
-                    .dfa_size_limit(MAX_STATE_BYTES)
-                    .build()
-                {
-                    Ok(regex) => (pattern.to_owned(), new(regex)),
-                    Err(_) => return Regex::new(&translated).map(new),
-                }
+            let regex = match cache.iter().rposition(|known| known.pattern == pattern) {
+                Some(at) => cache.remove(at),
+                None => match Self::new(pattern, |syntax| {
+                    RegexBuilder::new(syntax).size_limit(MAX_CACHED_BYTES).dfa_size_limit(MAX_STATE_BYTES).build()
+                }) {
+                    Ok(regex) => regex,
+                    Err(_) => return Self::new(pattern, Regex::new),
+                },
             };
             if cache.len() == MAX_CACHED {
                 cache.remove(0);
             }
-            let regex = Rc::clone(&entry.1);
-            cache.push(entry);
+            cache.push(Rc::clone(&regex));
             Ok(regex)
         })
     }
 
+    fn new(pattern: &str, build: impl Fn(&str) -> Result<Regex, regex::Error>) -> Result<Rc<Self>> {
+        let translation = translate(pattern);
+        let linear = (translation.backtracking != Backtracking::Always).then(|| build(&translation.linear));
+        let linear = linear.transpose().map_err(|error| invalid(pattern, &error.to_string()))?;
+        let linear = linear.map(|regex| {
+            let groups = RefCell::new(regex.capture_locations());
+            (regex, groups)
+        });
+        let regex = Self { pattern: pattern.to_owned(), translation, linear, exact: OnceCell::new() };
+        if regex.linear.is_none() {
+            regex.exact()?;
+        }
+        Ok(Rc::new(regex))
+    }
+
+    /// As it was written.
+    pub(super) fn pattern(&self) -> &str {
+        &self.pattern
+    }
+
+    /// The number of the last group.
+    pub(super) fn group_count(&self) -> usize {
+        self.translation.names.len()
+    }
+
+    pub(super) fn group_named(&self, name: &str) -> Option<usize> {
+        self.translation.names.iter().position(|known| known.as_deref() == Some(name)).map(|at| at + 1)
+    }
+
+    pub(super) fn is_match(&self, string: &str) -> Result<bool> {
+        match self.linear_for(string) {
+            Some((regex, _)) => Ok(regex.is_match(string)),
+            None => self.exact()?.is_match(string).map_err(|_| self.too_long()),
+        }
+    }
+
+    /// The first match.
+    pub(super) fn find(&self, string: &str) -> Result<Option<Range<usize>>> {
+        self.matches(string).next().transpose()
+    }
+
+    /// All matches. Unlike the crates, Java also finds an empty one where another one has ended.
+    pub(super) fn matches<'a>(&'a self, string: &'a str) -> impl Iterator<Item = Result<Range<usize>>> + 'a {
+        let (linear, mut start) = (self.linear_for(string), Some(0));
+        std::iter::from_fn(move || {
+            let at = start.take()?;
+            let found = match linear {
+                Some((regex, _)) => Ok(regex.find_at(string, at)?.range()),
+                None => self.find_exact(string, at).transpose()?,
+            };
+            start = found.as_ref().ok().and_then(|found| after(found, string));
+            Some(found)
+        })
+    }
+
     /// A group of the first match. Empty where there is no match, or the group has no part in it.
-    pub(super) fn extract<'t>(&self, text: &'t str, group: usize) -> &'t str {
+    pub(super) fn extract<'t>(&self, string: &'t str, group: usize) -> Result<&'t str> {
         // Where groups are takes much longer to find than where a match is.
         if group == 0 {
-            return self.regex.find(text).map_or("", |found| found.as_str());
+            return Ok(self.find(string)?.and_then(|found| string.get(found)).unwrap_or(""));
         }
-        let mut groups = self.groups.borrow_mut();
-        self.regex.captures_read(&mut groups, text).map_or("", |_| group_text(&groups, group, text))
+        Ok(self.with_groups(self.linear_for(string), string, 0, |_, groups| groups.get(group, string))?.unwrap_or(""))
     }
 
-    /// Visits all [`matches`] with their groups. `visit` must not look for groups with this expression.
-    pub(super) fn for_each_match(&self, text: &str, mut visit: impl FnMut(Match<'_>, &CaptureLocations)) {
-        let (mut groups, mut start) = (self.groups.borrow_mut(), Some(0));
-        while let Some(found) = start.and_then(|start| self.regex.captures_read_at(&mut groups, text, start)) {
-            visit(found, &groups);
-            start = after(found, text);
+    /// Visits all [`Self::matches`] with their groups. `visit` must not look for groups with this expression.
+    pub(super) fn for_each_match(&self, string: &str, mut visit: impl FnMut(Range<usize>, &Groups<'_>)) -> Result<()> {
+        let (linear, mut start) = (self.linear_for(string), Some(0));
+        while let Some(at) = start {
+            let next = self.with_groups(linear, string, at, |found, groups| {
+                visit(found.clone(), groups);
+                after(&found, string)
+            });
+            start = next?.flatten();
         }
+        Ok(())
     }
-}
 
-impl Deref for JavaRegex {
-    type Target = Regex;
-
-    fn deref(&self) -> &Regex {
-        &self.regex
+    fn with_groups<T>(
+        &self,
+        linear: Option<&(Regex, RefCell<CaptureLocations>)>,
+        string: &str,
+        start: usize,
+        read: impl FnOnce(Range<usize>, &Groups<'_>) -> T,
+    ) -> Result<Option<T>> {
+        if let Some((regex, groups)) = linear {
+            let mut groups = groups.borrow_mut();
+            let found = regex.captures_read_at(&mut groups, string, start);
+            return Ok(found.map(|found| read(found.range(), &Groups::Linear(&groups))));
+        }
+        let Some(found) = self.exact()?.captures_from_pos(string, start).map_err(|_| self.too_long())? else {
+            return Ok(None);
+        };
+        let groups: Vec<_> = (0..=self.group_count()).map(|group| found.get(group).map(|own| own.range())).collect();
+        Ok(groups.first().cloned().flatten().map(|whole| read(whole, &Groups::Exact(groups))))
     }
-}
 
-/// What a group has matched in `text`. Empty where it has no part in the match.
-pub(super) fn group_text<'t>(groups: &CaptureLocations, group: usize, text: &'t str) -> &'t str {
-    groups.get(group).and_then(|(start, end)| text.get(start..end)).unwrap_or("")
-}
-
-/// The pattern that means the same to the crate.
-pub(super) fn translated(pattern: &str) -> String {
-    let mut written = String::with_capacity(pattern.len());
-    let (mut rest, mut depth) = (pattern, 0_usize);
-    while let Some(character) = next(&mut rest) {
-        match character {
-            '\\' => write_escaped(&mut rest, &mut written),
-            '[' => {
-                depth += 1;
-                // `[[:alpha:]]` is no class to Java: it has these letters.
-                written.push_str(if rest.starts_with(':') { "[\\" } else { "[" });
-            }
-            ']' => {
-                depth = depth.saturating_sub(1);
-                written.push(character);
-            }
-            // Two of them are an operator to the crate.
-            '~' if depth > 0 => written.push_str("\\~"),
-            _ => written.push(character),
-        }
+    fn find_exact(&self, string: &str, start: usize) -> Result<Option<Range<usize>>> {
+        Ok(self.exact()?.find_from_pos(string, start).map_err(|_| self.too_long())?.map(|found| found.range()))
     }
-    written
-}
 
-fn next(rest: &mut &str) -> Option<char> {
-    let mut characters = rest.chars();
-    let character = characters.next()?;
-    *rest = characters.as_str();
-    Some(character)
-}
+    fn linear_for(&self, string: &str) -> Option<&(Regex, RefCell<CaptureLocations>)> {
+        self.linear.as_ref().filter(|_| match self.translation.backtracking {
+            Backtracking::Never => true,
+            Backtracking::FinalTerminator => !string.ends_with(TERMINATORS),
+            Backtracking::SeveralLines => !string.is_empty() && !string.contains(TERMINATORS),
+            Backtracking::Always => false,
+        })
+    }
 
-/// Writes what follows a backslash.
-fn write_escaped(rest: &mut &str, written: &mut String) {
-    let Some(letter) = next(rest) else { return written.push('\\') };
-    let class = |name: &str| CLASSES.iter().find(|(java, _)| *java == name).map(|(_, own)| *own);
-    let named = rest.strip_prefix('{').and_then(|name| name.split_once('}'));
-    match (letter, named.and_then(|(name, after)| Some((class(name)?, after)))) {
-        ('p' | 'P', Some((name, after))) => {
-            written.extend([if letter == 'p' { "[[:" } else { "[[:^" }, name, ":]]"]);
-            *rest = after;
+    fn exact(&self) -> Result<&fancy_regex::Regex> {
+        if let Some(regex) = self.exact.get() {
+            return Ok(regex);
         }
-        ('Q', _) => {
-            let (quoted, after) = rest.split_once("\\E").unwrap_or((rest, ""));
-            written.push_str(&regex::escape(quoted));
-            *rest = after;
-        }
-        ('d', _) => written.push_str("[0-9]"),
-        ('D', _) => written.push_str("[^0-9]"),
-        ('w', _) => written.push_str("[0-9A-Za-z_]"),
-        ('W', _) => written.push_str("[^0-9A-Za-z_]"),
-        ('s', _) => written.push_str("[ \\t-\\r]"),
-        ('S', _) => written.push_str("[^ \\t-\\r]"),
-        ('h', _) => written.push_str("[\\t\\p{Zs}]"),
-        ('H', _) => written.push_str("[^\\t\\p{Zs}]"),
-        ('R', _) => written.push_str("(?:\\r\\n|[\\n-\\r\\x{85}\\x{2028}\\x{2029}])"),
-        ('Z', _) => written.push_str("\\n?\\z"),
-        // To the crate these would be the ends of words, or an error.
-        ('<' | '>' | '\u{80}'.., _) => written.push(letter),
-        _ => written.extend(['\\', letter]),
+        let built = fancy_regex::RegexBuilder::new(&self.translation.exact).backtrack_limit(MAX_BACKTRACKS).build();
+        let regex = built.map_err(|error| invalid(&self.pattern, &error.to_string()))?;
+        Ok(self.exact.get_or_init(|| regex))
+    }
+
+    fn too_long(&self) -> DataFusionError {
+        exec_datafusion_err!(
+            "the pattern '{}' needs too many steps for a string: avoid a repetition within another one, or shorten the string",
+            self.pattern
+        )
     }
 }
 
-/// All matches. Unlike the crate, Java also finds an empty one where another one has ended.
-pub(super) fn matches<'t>(regex: &Regex, text: &'t str) -> impl Iterator<Item = Match<'t>> {
-    let mut start = Some(0);
-    std::iter::from_fn(move || {
-        let found = regex.find_at(text, start?)?;
-        start = after(found, text);
-        Some(found)
-    })
+impl Groups<'_> {
+    /// What a group has matched in `string`. Empty where it has no part in the match.
+    pub(super) fn get<'t>(&self, group: usize, string: &'t str) -> &'t str {
+        let range = match self {
+            Self::Linear(groups) => groups.get(group).map(|(start, end)| start..end),
+            Self::Exact(groups) => groups.get(group).cloned().flatten(),
+        };
+        range.and_then(|range| string.get(range)).unwrap_or("")
+    }
 }
 
-/// Where the search goes on; `None` at the end of the text.
-fn after(found: Match<'_>, text: &str) -> Option<usize> {
-    let skipped = if found.is_empty() { text.get(found.end()..)?.chars().next()?.len_utf8() } else { 0 };
-    Some(found.end() + skipped)
+/// The crates quote the translated pattern, and have the reason in their last line.
+fn invalid(pattern: &str, message: &str) -> DataFusionError {
+    let reason = message.rsplit(['\n', ':']).next().unwrap_or_default().trim();
+    exec_datafusion_err!("the pattern '{pattern}' is not understood: {reason}")
+}
+
+/// Where the search goes on; `None` at the end of the string.
+fn after(found: &Range<usize>, string: &str) -> Option<usize> {
+    let skipped = if found.is_empty() { string.get(found.end..)?.chars().next()?.len_utf8() } else { 0 };
+    Some(found.end + skipped)
 }
 
 #[cfg(test)]
@@ -195,28 +227,51 @@ mod tests {
     fn a_thread_keeps_the_small_expressions_that_it_used_last() {
         let is_kept = |pattern: &str, regex: &Rc<JavaRegex>| Rc::ptr_eq(regex, &JavaRegex::compile(pattern).unwrap());
         let [used, unused, large] = ["a", "b", r"\pL{40}"].map(|pattern| JavaRegex::compile(pattern).unwrap());
-        assert!(large.is_match(&"ä".repeat(40)) && !is_kept(r"\pL{40}", &large));
+        assert!(large.is_match(&"ä".repeat(40)).unwrap() && !is_kept(r"\pL{40}", &large));
         for number in 0..MAX_CACHED {
-            assert!(JavaRegex::compile(&format!("^{number}$")).unwrap().is_match(&number.to_string()));
+            assert!(JavaRegex::compile(&format!("^{number}$")).unwrap().is_match(&number.to_string()).unwrap());
             assert!(is_kept("a", &used));
         }
         assert!(!is_kept("b", &unused));
+    }
+
+    #[test]
+    fn a_search_ends_at_its_limit_of_steps() {
+        let mut regex = Rc::into_inner(JavaRegex::new("^(a|aa|(?=a)a)+(?=b)", Regex::new).unwrap()).unwrap();
+        // Without optimisation the real limit takes many seconds.
+        regex.exact =
+            fancy_regex::RegexBuilder::new(&regex.translation.exact).backtrack_limit(1_000).build().unwrap().into();
+        let string = "a".repeat(60);
+        let errors = [regex.is_match(&string).err(), regex.find(&string).err(), regex.extract(&string, 1).err()];
+        assert!(
+            errors.iter().all(|error| error.as_ref().is_some_and(|error| error.to_string().contains("too many steps")))
+        );
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { cases: 500, rng_seed: RngSeed::Fixed(49), ..ProptestConfig::default() })]
 
         #[test]
-        fn no_group_is_left_from_an_earlier_match(text in "[abä ]{0,8}") {
+        fn no_group_is_left_from_an_earlier_match(text in "[abä \n]{0,8}") {
             for pattern in ["(a)|(b)", "^(a)?(b)?", "(a*)(ä)?", "(?:(a)|b)+( )?$", "ab"] {
                 let regex = JavaRegex::compile(pattern).unwrap();
-                for group in 0..regex.captures_len() {
-                    let at = |start| regex.captures_at(&text, start).and_then(|own| own.get(group)).map_or("", |own| own.as_str());
-                    prop_assert_eq!(regex.extract(&text, group), at(0));
+                for group in 0..=regex.group_count() {
+                    let at = |start| {
+                        let found = regex.exact().unwrap().captures_from_pos(text.as_str(), start).unwrap();
+                        found.and_then(|own| own.get(group)).map_or("", |own| own.as_str())
+                    };
+                    prop_assert_eq!(regex.extract(&text, group).unwrap(), at(0));
                     let mut found = Vec::new();
-                    regex.for_each_match(&text, |_, groups| found.push(group_text(groups, group, &text)));
-                    prop_assert_eq!(found, matches(&regex, &text).map(|own| at(own.start())).collect::<Vec<_>>());
+                    regex.for_each_match(&text, |_, groups| found.push(groups.get(group, &text))).unwrap();
+                    prop_assert_eq!(found, regex.matches(&text).map(|own| at(own.unwrap().start)).collect::<Vec<_>>());
                 }
+            }
+        }
+
+        #[test]
+        fn no_pattern_panics(pattern in r"([\[\](){}^$.*+?|&#<>=!:,ä-]|\\[0-9uxpPQEkcZ]?|[aimx1]){0,10}") {
+            if let Ok(regex) = JavaRegex::compile(&pattern) {
+                let _ = regex.for_each_match("aä1\r\n", |_, _| {});
             }
         }
     }

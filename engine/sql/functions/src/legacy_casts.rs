@@ -2,10 +2,11 @@
 
 pub(crate) mod numerals;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryArray, Int64Array, PrimitiveArray, new_null_array,
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryArray, Int64Array, PrimitiveArray, StringArray, new_null_array,
 };
 use arrow::compute::cast;
 use arrow::datatypes::{
@@ -19,6 +20,25 @@ use lake_engine_base::zone::MICROS_PER_SECOND;
 use crate::times::timestamp;
 use crate::written;
 
+/// No decimal with so few places is written with an exponent.
+const MAX_PLAIN_SCALE: i8 = 6;
+
+/// A decimal as Java's `BigDecimal.toString` has it: `0.00000012` is `1.2E-7`, and `0.00000000` is `0E-8`.
+pub(crate) fn java_decimal(plain: &str) -> Cow<'_, str> {
+    let Some((sign @ ("" | "-"), fraction)) =
+        plain.split_once("0.").filter(|(_, fraction)| fraction.starts_with("000000"))
+    else {
+        return plain.into();
+    };
+    let exponent = fraction.find(|digit| digit != '0').map_or(fraction.len(), |zeros| zeros + 1);
+    match fraction.get(exponent - 1..).and_then(|digits| digits.split_at_checked(1)) {
+        Some((first, rest)) if exponent > MAX_PLAIN_SCALE.unsigned_abs().into() => {
+            format!("{sign}{first}{}{rest}E-{exponent}", if rest.is_empty() { "" } else { "." }).into()
+        }
+        _ => plain.into(),
+    }
+}
+
 /// Whether a cast has another result for some value when ANSI mode is off.
 pub fn cast_depends_on_mode(from: &DataType, to: &DataType) -> bool {
     match (from, to) {
@@ -31,6 +51,7 @@ pub fn cast_depends_on_mode(from: &DataType, to: &DataType) -> bool {
                 && from.iter().zip(to).any(|(from, to)| cast_depends_on_mode(from.data_type(), to.data_type()))
         }
         (from, to) if from.is_string() => to.is_numeric() || to.is_temporal() || *to == DataType::Boolean,
+        (DataType::Decimal128(_, scale), to) if to.is_string() => *scale > MAX_PLAIN_SCALE,
         (DataType::Date32, to) => to.is_numeric() || *to == DataType::Boolean,
         (DataType::Timestamp(_, Some(_)), to) => {
             to.is_decimal() || matches!(to, DataType::Boolean | DataType::Int8 | DataType::Int16 | DataType::Int32)
@@ -61,6 +82,10 @@ pub(crate) fn convert(values: &ArrayRef, to: &DataType) -> Result<Option<ArrayRe
     let converted: ArrayRef = match (from, to) {
         (from, _) if from.is_string() => return parse(values, to),
         (DataType::Time64(_), _) | (DataType::Float32 | DataType::Float64, DataType::Timestamp(..)) => return Ok(None),
+        (DataType::Decimal128(..), to) if to.is_string() => {
+            let plain = cast(values, &DataType::Utf8)?;
+            cast(&plain.as_string::<i32>().iter().map(|plain| plain.map(java_decimal)).collect::<StringArray>(), to)?
+        }
         (DataType::Date32, _) => new_null_array(to, values.len()),
         (DataType::Timestamp(..), _) => from_timestamps(values, to)?,
         (_, DataType::Timestamp(_, zone)) => {

@@ -1,22 +1,19 @@
-//! Functions with regular expressions as Java has them, for the `regex` crate. Pure.
-//!
-//! It has no look-around and no references back, so that no text takes it more than linear time.
+//! Functions with regular expressions as Java has them. Pure.
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, BooleanBuilder, ListBuilder, StringBuilder, StructArray};
 use arrow::datatypes::{DataType, Field, Fields, Int32Type};
-use datafusion::common::{exec_datafusion_err, exec_err};
+use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
-use regex::Regex;
 
 use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::function::{function, gives};
 use super::items::list_of;
-use super::java_regex::{self, JavaRegex, group_text};
+use super::java_regex::JavaRegex;
 use super::last::Last;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
@@ -32,7 +29,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let mut flags = BooleanBuilder::with_capacity(call.rows);
             for row in 0..call.rows {
                 let found = match (texts.get(row), patterns.get(row)) {
-                    (Some(text), Some(pattern)) => Some(last.get(pattern, regex)?.is_match(text)),
+                    (Some(text), Some(pattern)) => Some(last.get(pattern, regex)?.is_match(text)?),
                     _ => None,
                 };
                 flags.append_option(found);
@@ -51,7 +48,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             each(call, |regex, row, from, text| {
                 let Some(group) = groups(row) else { return Ok(None) };
                 check_group(regex, group)?;
-                text.push_str(regex.extract(from, group));
+                text.push_str(regex.extract(from, group)?);
                 Ok(Some(()))
             })
         }),
@@ -61,26 +58,28 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 let Some(group) = groups(row) else { return Ok(false) };
                 check_group(regex, group)?;
                 if group == 0 {
-                    java_regex::matches(regex, from).for_each(|own| found.append_value(own.as_str()));
+                    for own in regex.matches(from) {
+                        found.append_value(from.get(own?).unwrap_or(""));
+                    }
                 } else {
-                    regex.for_each_match(from, |_, groups| found.append_value(group_text(groups, group, from)));
+                    regex.for_each_match(from, |_, groups| found.append_value(groups.get(group, from)))?;
                 }
                 Ok(true)
             })
         }),
         function("regexp_substr", pair(), text(), |call| {
             each(call, |regex, _, from, text| {
-                Ok(regex.find(from).filter(|found| !found.is_empty()).map(|found| text.push_str(found.as_str())))
+                Ok(Some(regex.extract(from, 0)?).filter(|found| !found.is_empty()).map(|found| text.push_str(found)))
             })
         }),
         function("regexp_replace", takes(3, &[Kind::Text, Kind::Text, Kind::Text, Kind::Int]), text(), replace),
         function("regexp_count", pair(), int(), |call| {
-            count(call, |regex, text| java_regex::matches(regex, text).count())
+            count(call, |regex, text| regex.matches(text).try_fold(0, |count, found| found.map(|_| count + 1)))
         }),
         function("regexp_instr", with_group(), int(), |call| {
             count(call, |regex, text| {
-                let found = regex.find(text).and_then(|found| text.get(..found.start()));
-                found.map_or(0, |before| before.chars().count() + 1)
+                let found = regex.find(text)?.and_then(|found| text.get(..found.start));
+                Ok(found.map_or(0, |before| before.chars().count() + 1))
             })
         }),
     ]
@@ -88,11 +87,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
 
 /// The expression that a pattern of Java means.
 pub(super) fn regex(pattern: &str) -> Result<Rc<JavaRegex>> {
-    JavaRegex::compile(pattern).map_err(|error| {
-        exec_datafusion_err!(
-            "the pattern '{pattern}' is not understood (look-around and \\1 are not supported): {error}"
-        )
-    })
+    JavaRegex::compile(pattern)
 }
 
 /// Writes a text for each row whose first argument and pattern are there.
@@ -126,12 +121,12 @@ fn lists(
     Ok(Arc::new(lists.finish()))
 }
 
-fn count(call: &Call<'_>, count: impl Fn(&Regex, &str) -> usize) -> Result<ArrayRef> {
+fn count(call: &Call<'_>, count: impl Fn(&JavaRegex, &str) -> Result<usize>) -> Result<ArrayRef> {
     let (texts, patterns) = (call.texts(0)?, call.texts(1)?);
     let mut last = Last::new();
     call.compute::<Int32Type>(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        Ok(i32::try_from(count(last.get(pattern, regex)?, text)).ok())
+        Ok(i32::try_from(count(last.get(pattern, regex)?, text)?).ok())
     })
 }
 
@@ -142,10 +137,10 @@ fn groups(call: &Call<'_>) -> Result<impl Fn(usize) -> Option<usize>> {
     Ok(move |row: usize| groups.get(row).map(|group| usize::try_from(group).unwrap_or(usize::MAX)))
 }
 
-fn check_group(regex: &Regex, group: usize) -> Result<()> {
-    let last = regex.captures_len() - 1;
+fn check_group(regex: &JavaRegex, group: usize) -> Result<()> {
+    let last = regex.group_count();
     if group > last {
-        return exec_err!("the pattern '{regex}' has groups from 0 to {last}; there is no other");
+        return exec_err!("the pattern '{}' has groups from 0 to {last}; there is no other", regex.pattern());
     }
     Ok(())
 }
@@ -156,19 +151,20 @@ fn split(call: &Call<'_>) -> Result<ArrayRef> {
     lists(call, |regex, row, text, parts| {
         let Some(limit) = limits.get(row) else { return Ok(false) };
         let most = usize::try_from(limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-        let is_by_character = regex.as_str().is_empty() && !text.is_empty();
+        let is_by_character = regex.pattern().is_empty() && !text.is_empty();
         let (mut start, mut count) = (0, 1);
-        for found in java_regex::matches(regex, text) {
+        for found in regex.matches(text) {
+            let found = found?;
             // Nothing is before a text, and nothing after its last character.
-            let is_at_edge = found.end() == 0 || (is_by_character && found.start() == text.len());
+            let is_at_edge = found.end == 0 || (is_by_character && found.start == text.len());
             if is_at_edge {
                 continue;
             }
             if count == most {
                 break;
             }
-            parts.append_value(text.get(start..found.start()).unwrap_or(""));
-            start = found.end();
+            parts.append_value(text.get(start..found.start).unwrap_or(""));
+            start = found.end;
             count += 1;
         }
         parts.append_value(text.get(start..).unwrap_or(""));
@@ -189,10 +185,14 @@ fn split_entries(call: &Call<'_>) -> Result<ArrayRef> {
     for row in 0..call.rows {
         let mut length = 0;
         if let (Some(string), Some(outer), Some(inner)) = (strings.get(row), outer.get(row), inner.get(row)) {
-            for entry in last_outer.get(outer, regex)?.split(string) {
-                let mut sides = last_inner.get(inner, regex)?.splitn(entry, 2);
-                keys.append_value(sides.next().unwrap_or_default());
-                values.append_option(sides.next());
+            let (outer, inner) = (last_outer.get(outer, regex)?, last_inner.get(inner, regex)?);
+            let mut start = 0;
+            for delimiter in outer.matches(string).chain([Ok(string.len()..string.len())]) {
+                let delimiter = delimiter?;
+                let entry = string.get(std::mem::replace(&mut start, delimiter.end)..delimiter.start).unwrap_or("");
+                let middle = inner.find(entry)?;
+                keys.append_value(middle.as_ref().and_then(|middle| entry.get(..middle.start)).unwrap_or(entry));
+                values.append_option(middle.and_then(|middle| entry.get(middle.end..)));
                 length += 1;
             }
         }
@@ -225,42 +225,44 @@ fn replace(call: &Call<'_>) -> Result<ArrayRef> {
         let place = from.char_indices().nth(skipped).map_or(from.len(), |(place, _)| place);
         let (before, from) = from.split_at_checked(place).unwrap_or((from, ""));
         text.push_str(before);
-        if pattern != regex.as_str() {
-            regex.as_str().clone_into(&mut pattern);
+        if pattern != regex.pattern() {
+            regex.pattern().clone_into(&mut pattern);
             last = Last::new();
         }
-        write_replaced(regex, from, last.get(other, |other| pieces(other, regex))?, text);
+        write_replaced(regex, from, last.get(other, |other| pieces(other, regex))?, text)?;
         Ok(Some(()))
     })
 }
 
 /// Writes a text with other pieces in the place of each match.
-fn write_replaced(regex: &JavaRegex, from: &str, pieces: &[Piece], text: &mut String) {
+fn write_replaced(regex: &JavaRegex, from: &str, pieces: &[Piece], text: &mut String) -> Result<()> {
     let mut end = 0;
     // Where groups are takes much longer to find than where a match is.
     if let [Piece::Text(other)] = pieces {
-        for found in java_regex::matches(regex, from) {
-            text.push_str(from.get(end..found.start()).unwrap_or(""));
+        for found in regex.matches(from) {
+            let found = found?;
+            text.push_str(from.get(end..found.start).unwrap_or(""));
             text.push_str(other);
-            end = found.end();
+            end = found.end;
         }
     } else {
         regex.for_each_match(from, |found, groups| {
-            text.push_str(from.get(end..found.start()).unwrap_or(""));
-            end = found.end();
+            text.push_str(from.get(end..found.start).unwrap_or(""));
+            end = found.end;
             for piece in pieces {
                 text.push_str(match piece {
                     Piece::Text(other) => other.as_str(),
-                    Piece::Group(group) => group_text(groups, *group, from),
+                    Piece::Group(group) => groups.get(*group, from),
                 });
             }
-        });
+        })?;
     }
     text.push_str(from.get(end..).unwrap_or(""));
+    Ok(())
 }
 
 /// `$1` and `${name}` are groups; a backslash takes the meaning from what follows.
-fn pieces(text: &str, regex: &Regex) -> Result<Vec<Piece>> {
+fn pieces(text: &str, regex: &JavaRegex) -> Result<Vec<Piece>> {
     let mut pieces = vec![Piece::Text(String::new())];
     let mut rest = text;
     while let Some(character) = rest.chars().next() {
@@ -293,16 +295,16 @@ fn push(pieces: &mut Vec<Piece>, character: char) {
 }
 
 /// The group that a text begins with: as many digits as still are one, or a name in braces.
-fn group(rest: &mut &str, regex: &Regex) -> Option<usize> {
+fn group(rest: &mut &str, regex: &JavaRegex) -> Option<usize> {
     let text = *rest;
     if let Some((name, after)) = text.strip_prefix('{').and_then(|text| text.split_once('}')) {
         *rest = after;
-        return regex.capture_names().position(|known| known == Some(name));
+        return regex.group_named(name);
     }
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     for length in (1..=digits).rev() {
         let (number, after) = text.split_at_checked(length)?;
-        if let Some(number) = number.parse::<usize>().ok().filter(|number| *number < regex.captures_len()) {
+        if let Some(number) = number.parse::<usize>().ok().filter(|number| *number <= regex.group_count()) {
             *rest = after;
             return Some(number);
         }

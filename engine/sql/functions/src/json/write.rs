@@ -13,6 +13,7 @@ use datafusion::error::Result;
 
 use crate::call::{Call, range};
 use crate::formats::call_options;
+use crate::legacy_casts::java_decimal;
 use crate::records::{Options, TimeWriter};
 use crate::variant::{Variants, variant_type};
 
@@ -179,7 +180,9 @@ fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
             Box::new(move |row, text| {
                 let plain = texts.value(row);
                 // What JSON has no number for, as NaN and Infinity, is a string.
-                if is_bare && !plain.ends_with(['N', 'y']) {
+                if kind.is_decimal() {
+                    text.push_str(&java_decimal(plain));
+                } else if is_bare && !plain.ends_with(['N', 'y']) {
                     text.push_str(plain);
                 } else {
                     text.push_str(&quoted(plain)?);

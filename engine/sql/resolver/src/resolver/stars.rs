@@ -27,7 +27,8 @@ impl Resolver<'_> {
         };
         if let Some(pattern) = &star.pattern {
             let pattern = ColumnPattern::new(pattern)?;
-            items.retain(|item| pattern.matches(&item.name));
+            let chosen = items.iter().map(|item| pattern.matches(&item.name)).collect::<Result<Vec<_>, _>>()?;
+            items = items.into_iter().zip(chosen).filter_map(|(item, is_chosen)| is_chosen.then_some(item)).collect();
         }
         let except: Vec<&[String]> = star.except.iter().map(Vec::as_slice).collect();
         items = self.except(at.into(), items, &except)?;

@@ -186,7 +186,8 @@ impl Resolver<'_> {
         let is_datetime = |data_type: &DataType| matches!(data_type, DataType::Date32 | DataType::Timestamp(..));
         let is_plain = (from.is_numeric() || from.is_string()) && (to.is_numeric() || to.is_string())
             || (from.is_string() || is_datetime(&from)) && is_datetime(to);
-        if !is_plain {
+        // Without ANSI mode a small decimal is written with an exponent.
+        if !is_plain || (to.is_string() && cast_depends_on_mode(&from, to)) {
             return None;
         }
         // Arrow divides two doubles, which rounds twice.
