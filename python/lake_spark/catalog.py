@@ -5,8 +5,14 @@ from typing import Any
 
 from pyspark.sql.connect import catalog
 
+from lake_spark.jvm import JavaCatalog
+
 
 class Catalog(catalog.Catalog):
+    @property
+    def _jcatalog(self) -> JavaCatalog:
+        return JavaCatalog(self)
+
     def createTable(self, tableName: str, *arguments: Any, **options: Any) -> Any:
         # The data frame of Connect would create the table again at each action.
         super().createTable(tableName, *arguments, **options)

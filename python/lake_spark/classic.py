@@ -13,13 +13,15 @@ import pyspark
 from pyspark import cloudpickle
 from pyspark.errors.exceptions import base, captured
 from pyspark.serializers import CloudPickleSerializer
+from pyspark.sql import types, utils
 from pyspark.sql.connect import functions
+from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import LogicalPlan
 from pyspark.sql.connect.udf import UserDefinedFunction
 
-from lake_spark import context, frames, seeds, spark_files, streaming
-from lake_spark.jvm import JavaDataFrame
+from lake_spark import context, ddl, frames, seeds, spark_files, streaming, values
+from lake_spark.jvm import JavaColumn, JavaDataFrame
 from lake_spark.py4j_names import publish
 from lake_spark.rdd import RDD, DataFrameRDD
 from lake_spark.session import SparkSession, SQLContext
@@ -36,6 +38,12 @@ def install() -> None:
     extend_data_frames()
     streaming.install()
     seeds.install()
+    values.install()
+    # PySpark asks the environment at each call, which tests often replace. Many modules have imported this very function.
+    utils.is_remote.__code__ = (lambda: True).__code__
+    setattr(Column, "_jc", property(JavaColumn))  # noqa: B010
+    if hasattr(types.StructType, "toDDL"):
+        setattr(types.StructType, "toDDL", ddl.to_ddl)  # noqa: B010
     check_column_names(DataFrame)
     copy_arguments(LogicalPlan)
     frames.send_call_sites(LogicalPlan)
@@ -60,6 +68,8 @@ def publish_classes() -> None:
         publish(module, SQLContext=SQLContext, HiveContext=SQLContext)
     for module in ("pyspark.sql", "pyspark.sql.session", "pyspark.sql.context"):
         publish(module, SparkSession=SparkSession)
+    for module in ("pyspark.sql.udf", "pyspark.sql.functions"):
+        publish(module, UserDefinedFunction=UserDefinedFunction)
     # Tracebacks of classic PySpark name this module, so programs import from it what they catch.
     publish(captured.__name__, **{name: getattr(base, name) for name in vars(captured) if name.endswith("Exception") and hasattr(base, name)})
     for module, names in CONNECT_CLASSES.items():
@@ -87,6 +97,10 @@ def extend_data_frames() -> None:
         setattr(DataFrame, name, frames.with_sources(getattr(DataFrame, name)))
     for method in (frames.drop, frames.fillna):
         setattr(DataFrame, method.__name__, functools.partialmethod(method, getattr(DataFrame, method.__name__)))
+    to_pandas, schema = DataFrame.toPandas, vars(DataFrame)["schema"]
+    add_attribute("toPandas", lambda frame: functools.partial(values.to_pandas, frame, to_pandas))
+    # Programs change `df.schema` in place, and pass it on. Connect gives a copy each time.
+    add_attribute("schema", lambda frame: vars(frame).get("_own_schema") or vars(frame).setdefault("_own_schema", schema.__get__(frame)))
     persist = DataFrame.persist
     add_attribute("persist", lambda frame: functools.partial(frame._session._views.persist, frame, persist))
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))

@@ -1,11 +1,11 @@
-"""`_jvm`, `_jsc`, `_jsparkSession` and `_jdf`: the few objects of Java that programs reach for."""
+"""`_jvm`, `_jsc`, `_jsparkSession`, `_jcatalog`, `_jdf` and `_jc`: the few objects of Java that programs reach for."""
 from __future__ import annotations
 
 import contextlib
 import io
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from lake_spark import hadoop, hadoop_path, log4j
+from lake_spark import ddl, hadoop, hadoop_path, log4j
 from lake_spark.errors import Substitute, unsupported
 
 if TYPE_CHECKING:
@@ -140,3 +140,22 @@ class JavaDataFrame(Substitute):
         with contextlib.redirect_stdout(io.StringIO()) as output:
             self._frame.printSchema()
         return output.getvalue().removesuffix("\n")
+
+    def toDDL(self) -> str:
+        return ddl.to_ddl(self._frame.schema)
+
+
+class JavaColumn(Substitute):
+    _remedy = "keep the name of the column in a variable"
+
+    def __init__(self, column: Any) -> None:
+        self._expression = column._expr
+
+    def toString(self) -> str:
+        """Only of names and their aliases, because Connect prints other expressions otherwise than Spark."""
+        inner = self._expression
+        if type(inner).__name__ == "ColumnAlias":
+            inner = vars(inner).get("_child", vars(inner).get("_parent"))
+        if type(inner).__name__ != "ColumnReference":
+            raise unsupported("_jc.toString() of a computed column", self._remedy)
+        return repr(self._expression)

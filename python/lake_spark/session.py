@@ -184,7 +184,7 @@ class SparkSession(ConnectSession):
             data = data.collect()
         elif isinstance(data, (Iterator, tuple)):
             data = list(data)
-        if isinstance(data, pandas.DataFrame) and (has_user_type(data) or not self._sends_pandas_by_arrow()):
+        if isinstance(data, pandas.DataFrame) and (has_user_type(data) or not self._uses_arrow_for_pandas()):
             schema = schema or [str(name) for name in data.columns]
             data = self._pandas_rows(data, schema)
         if verifySchema and isinstance(data, list) and isinstance(schema, StructType):
@@ -200,7 +200,7 @@ class SparkSession(ConnectSession):
             return stage.to_frame(StructType(self.createDataFrame(found, schema).schema.fields))
         return None
 
-    def _sends_pandas_by_arrow(self) -> bool:
+    def _uses_arrow_for_pandas(self) -> bool:
         """Connect always does, which turns NaN into NULL. Classic Spark does so on request, and by default since 4.2."""
         default = [int(number) for number in self.version.split(".")[:2]] >= [4, 2]
         chosen = [value for key in ARROW_SETTINGS if (value := self._client.chosen.get(key))]

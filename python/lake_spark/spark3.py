@@ -1,4 +1,4 @@
-"""Calls that classic PySpark 3.5 has and its Connect client lacks."""
+"""Calls that classic PySpark 3.5 has, and that its Connect client lacks or answers otherwise."""
 from __future__ import annotations
 
 import string
@@ -9,12 +9,14 @@ import grpc
 from google.protobuf.unknown_fields import UnknownFieldSet
 from google.protobuf.wrappers_pb2 import BytesValue
 from pyspark.sql import Observation
-from pyspark.sql.connect import plan, proto
+from pyspark.sql.connect import expressions, plan, proto
+from pyspark.sql.connect.catalog import Catalog
 from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 
 from lake_spark import wire
+from lake_spark.client import Client
 from lake_spark.errors import unsupported
 from lake_spark.py4j_names import publish
 from lake_spark.session import SparkSession
@@ -22,13 +24,36 @@ from lake_spark.session import SparkSession
 # Fields of `Command` and `ExecutePlanResponse` in the protocol of Spark 4.
 CHECKPOINT_COMMAND, CHECKPOINT_RESULT = 14, 19
 UNFORMATTED_SQL = SparkSession.sql
+NUMPY_COUNT, NUMPY_CATALOG_ANSWER, LITERAL_ITEM = DataFrame.count, vars(Catalog)["_execute_and_fetch"], Column.__getitem__
 
 
 def install() -> None:
-    for owner, name, member in ((DataFrame, "localCheckpoint", checkpoint), (DataFrame, "checkpoint", checkpoint),
-                                (SparkSession, "sql", sql), (Observation, "get", property(refuse_observation))):
+    members: list[tuple[type, str, Any]] = [
+        (DataFrame, "localCheckpoint", checkpoint),
+        (DataFrame, "checkpoint", checkpoint),
+        (SparkSession, "sql", sql),
+        (Observation, "get", property(refuse_observation)),
+        # Scalars of NumPy are no values for createDataFrame() or JSON.
+        (DataFrame, "count", lambda frame: int(NUMPY_COUNT(frame))),
+        (Catalog, "_execute_and_fetch", lambda catalog, command: NUMPY_CATALOG_ANSWER(catalog, command).astype(object)),
+        (Column, "__getitem__", get_item),
+        (expressions.SQLExpression, "__repr__", lambda expression: expression._expr),
+        (expressions.CastExpression, "__repr__", print_cast),
+        # The client prints each plan for a log that is off, with a call for each step.
+        (Client, "_proto_to_string", lambda *_: ""),
+    ]
+    for owner, name, member in members:
         setattr(owner, name, member)
     publish("pyspark.sql.types", _parse_datatype_string=parse_type)
+
+
+def get_item(column: Any, key: Any) -> Any:
+    return Column(expressions.UnresolvedExtractValue(column._expr, key._expr)) if isinstance(key, Column) else LITERAL_ITEM(column, key)
+
+
+def print_cast(cast: Any) -> str:
+    name = cast._data_type if isinstance(cast._data_type, str) else cast._data_type.simpleString()
+    return f"CAST({cast._expr!r} AS {name.upper()})"
 
 
 def checkpoint(frame: Any, eager: bool = True) -> Any:

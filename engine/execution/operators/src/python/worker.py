@@ -6,6 +6,7 @@ known), B (rows) and E (no more rows). The answers are R (ready), B (rows), E (n
 failure) and M (one that another host may not have). A call is
 followed by rows: for a function of columns each B has its answer, else the rows come and go as the function takes and gives them."""
 import contextlib
+import decimal
 import faulthandler
 import fcntl
 import importlib.util
@@ -86,6 +87,22 @@ except Exception as error:
 
 # Spark's client leaves the values of these types to Arrow, in both directions.
 UNCONVERTED = (pa.bool_(), pa.int8(), pa.int16(), pa.int32(), pa.int64(), pa.float32(), pa.float64(), pa.date32())
+
+
+def round_half_up(create: Callable[..., Any]) -> Callable[..., Any]:
+    """Classic Spark rounds a decimal so. The converters of its Connect client round half to even, or fail."""
+    def create_converter(kind: Any, *arguments: Any, **options: Any) -> Any:
+        convert = create(kind, *arguments, **options)
+        if kind.typeName() != "decimal":
+            return convert
+        unit, context = decimal.Decimal(1).scaleb(-kind.scale), decimal.Context(80, decimal.ROUND_HALF_UP)
+        return lambda value: convert(context.quantize(value, unit) if isinstance(value, decimal.Decimal) else value)
+
+    return create_converter
+
+
+TO_ARROW = conversion.LocalDataToArrowConversion
+TO_ARROW._create_converter = staticmethod(round_half_up(TO_ARROW._create_converter))
 
 
 def limit(memory: int) -> None:

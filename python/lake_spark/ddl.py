@@ -1,0 +1,29 @@
+"""A schema as the columns of `CREATE TABLE`, spelled as Spark spells them. Pure."""
+from __future__ import annotations
+
+import re
+
+from pyspark.sql.types import ArrayType, DataType, MapType, StructField, StructType, UserDefinedType
+
+
+def to_ddl(schema: StructType) -> str:
+    return ",".join(field_ddl(field, " ") for field in schema.fields)
+
+
+def field_ddl(field: StructField, separator: str) -> str:
+    is_plain = re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", field.name)
+    name = field.name if is_plain else "`" + field.name.replace("`", "``") + "`"
+    ddl = name + separator + type_ddl(field.dataType) + ("" if field.nullable else " NOT NULL")
+    if (comment := field.metadata.get("comment")) is not None:
+        ddl += " COMMENT '" + comment.replace("\\", "\\\\").replace("'", "\\'") + "'"
+    return ddl
+
+
+def type_ddl(kind: DataType) -> str:
+    if isinstance(kind, StructType):
+        return f"STRUCT<{', '.join(field_ddl(field, ': ') for field in kind.fields)}>"
+    if isinstance(kind, ArrayType):
+        return f"ARRAY<{type_ddl(kind.elementType)}>"
+    if isinstance(kind, MapType):
+        return f"MAP<{type_ddl(kind.keyType)}, {type_ddl(kind.valueType)}>"
+    return type_ddl(kind.sqlType()) if isinstance(kind, UserDefinedType) else kind.simpleString().upper()

@@ -1,0 +1,75 @@
+"""Where PySpark's Connect client differs from the classic one, a program gets the classic behaviour.
+
+These tests pass on Spark 3.5 and 4.2, too.
+"""
+import json
+import os
+from decimal import Decimal
+from unittest import mock
+
+import pyspark
+from pyspark.sql import Row
+from pyspark.sql import functions as F
+from pyspark.sql.types import ArrayType, DecimalType, IntegerType, MapType, StringType, StructField, StructType
+from pyspark.sql.udf import UserDefinedFunction
+
+
+def test_decimals_from_python_are_rounded_half_up_also_within_other_values(spark):
+    given, rounded = [Decimal("2.665"), Decimal("-0.125"), Decimal(2) / 3, None], [Decimal("2.67"), Decimal("-0.13"), Decimal("0.67"), None]
+    rows = [(value, [value], {"k": value}, (value,)) for value in given]
+    made = spark.createDataFrame(rows, "d decimal(9,2), a array<decimal(9,2)>, m map<string,decimal(9,2)>, s struct<d: decimal(9,2)>")
+    assert made.collect() == [(value, [value], {"k": value}, (value,)) for value in rounded]
+    assert spark.createDataFrame([(Decimal(2) / 3,)]).first()[0] == Decimal("0.666666666666666667")
+    one = F.udf(lambda at: given[at], "decimal(9,2)", useArrow=False)
+    many = F.udf(lambda at: [given[at]], "array<decimal(9,2)>", useArrow=False)
+    assert spark.range(4).select(one("id"), many("id")).collect() == [(value, [value]) for value in rounded]
+
+
+def test_counts_and_answers_of_the_catalog_have_the_types_of_python(spark):
+    spark.range(3).createOrReplaceTempView("rooms")
+    catalog = spark.catalog
+    answers = [spark.table("rooms").count(), catalog.tableExists("rooms"), catalog.databaseExists("nowhere"), catalog.isCached("rooms"),
+               catalog.listTables()[0].isTemporary, catalog._jcatalog.tableExists("halls"), catalog.dropTempView("rooms")]
+    assert json.dumps(answers) == "[3, true, false, false, true, false, true]"
+
+
+def test_without_arrow_pandas_gets_lists_and_rows(spark):
+    frame = spark.sql("SELECT array(9007199254740993, NULL) AS a, named_struct('x', 1) AS s, map('k', array(1)) AS m, 1 AS n, "
+                      "TIMESTAMP '2026-03-01 07:00' AS t, int(NULL) AS n")
+    spark.conf.set("spark.sql.execution.arrow.pyspark.enabled", "false")
+    found = frame.toPandas()
+    assert repr(found.values[0, :3].tolist()) == repr([[9007199254740993, None], Row(x=1), {"k": [1]}])
+    assert (list(found.columns), [str(kind) for kind in found.dtypes[3:]]) == (list("asmntn"), ["int32", "datetime64[ns]", "float64"])
+    assert frame.limit(0).toPandas().shape == (0, 6)
+    spark.conf.set("spark.sql.execution.arrow.pyspark.enabled", "true")
+    assert type(frame.select("a").toPandas().a[0]).__name__ == "ndarray"
+
+
+def test_a_schema_keeps_its_changes_and_is_printed_as_ddl(spark):
+    frame = spark.createDataFrame([(1, "Ida")], "id int, name string")
+    frame.schema["id"].nullable = False
+    assert not spark.createDataFrame(frame.collect(), frame.schema).schema["id"].nullable
+    assert frame.select("id").schema["id"].nullable
+    inner = StructType([StructField("a b", DecimalType(9, 2), False), StructField("c", ArrayType(IntegerType()))])
+    schema = StructType([StructField("1st", StringType(), False, {"comment": "it's"}), StructField("m", MapType(StringType(), inner))])
+    expected = r"`1st` STRING NOT NULL COMMENT 'it\'s',m MAP<STRING, STRUCT<`a b`: DECIMAL(9,2) NOT NULL, c: ARRAY<INT>>>"
+    if pyspark.__version__ >= "4":
+        assert schema.toDDL() == expected
+    plain = spark.createDataFrame([], "id int, `first name` string, s struct<a: array<date>>")
+    assert plain._jdf.schema().toDDL() == "id INT,`first name` STRING,s STRUCT<a: ARRAY<DATE>>"
+
+
+def test_columns_are_printed_and_index_other_columns(spark):
+    assert str(F.expr("trim(name)").cast("int")) == "Column<'CAST(trim(name) AS INT)'>"
+    assert [column._jc.toString() for column in (F.col("name"), F.col("name").alias("guest"))] == ["name", "name AS guest"]
+    frame = spark.sql("SELECT 'no' AS code, 1 AS at")
+    upper = UserDefinedFunction(str.upper, "string")
+    assert frame.select(F.create_map(F.lit("no"), F.lit(7))[F.col("code")], F.array(F.lit(5), F.lit(6))[frame.at], upper("code")).first() == (7, 6, "NO")
+
+
+def test_a_session_outlives_a_replaced_environment_and_many_steps(spark):
+    frame = spark.range(1)
+    with mock.patch.dict(os.environ, clear=True):
+        for _ in range(150):
+            frame = frame.withColumn("id", F.col("id") + F.lit(1))
+        assert frame.first()[0] == 150
