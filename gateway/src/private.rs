@@ -116,6 +116,11 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
     let run = catalogue
         .as_ref()
         .map(|catalogue| ProgramRun::start(catalogue, config.name.clone(), config.parent_run.clone()));
+    if catalogue.as_ref().is_some_and(|catalogue| catalogue.lineage().is_some())
+        || config.run.as_ref().is_some_and(|run| run.file.traces_columns)
+    {
+        warehouse.trace_columns();
+    }
     let answer = json!({
         "port": port,
         "token": token,
@@ -141,8 +146,8 @@ async fn serve(config: Config, directory: &Directory, parent: u32) -> Result<(),
     }
     if let Some(run) = run {
         let lineage = warehouse.program_lineage();
-        let outputs = Vec::from_iter(lineage.outputs().cloned());
-        run.finish(&Vec::from_iter(lineage.inputs), &outputs, failure.as_ref());
+        let (outputs, columns) = (Vec::from_iter(lineage.outputs().cloned()), lineage.column_edges());
+        run.finish(&Vec::from_iter(lineage.inputs), &outputs, &columns, failure.as_ref());
     }
     if let Some(catalogue) = catalogue {
         catalogue.close().await;

@@ -223,7 +223,9 @@ fn assembled(
     })?;
     let written = leadership.pipelines.written(app).or_else(|| pipeline.as_deref().and_then(lake_record::written_in));
     let pipeline = known.or_else(|| pipeline.and_then(|text| Pipeline::from_json(text.as_bytes()).ok()).map(Arc::new));
-    let summary = summary(view.summary, &launches);
+    let mut dates = pipeline.as_ref().map(|pipeline| pipeline.params.clone()).unwrap_or_default();
+    dates.retain(|_, value| value.parse::<chrono::NaiveDate>().is_ok());
+    let summary = ApplicationSummary { dates, ..summary(view.summary, &launches) };
     let recorded: Vec<v1::StepRecord> = view.steps.into_iter().map(Into::into).collect();
     let progress = leadership.progress.steps(app);
     let sources = StepSources { pipeline: pipeline.as_deref(), recorded: &recorded, progress: &progress };

@@ -98,6 +98,8 @@ pub struct RunFile {
     pub allowed_writes: Option<Vec<String>>,
     /// Before its first write the program connects to this port on loopback, and waits for one byte.
     pub first_write_port: Option<u16>,
+    /// The driver reports to OpenLineage, and needs the lineage of columns.
+    pub traces_columns: bool,
 }
 
 /// The exception that has ended a program.

@@ -35,21 +35,28 @@ pub struct Written {
     pub full_refresh: bool,
 }
 
-/// The JSON object of a pipeline with the JSON of a [`Written`] in it; as it was where that is too large.
-pub fn attached(pipeline: &[u8], written: &[u8]) -> Vec<u8> {
-    match pipeline.strip_suffix(b"}").filter(|_| written.len() <= MOST_BYTES) {
-        Some(open) => [open, b",\"written\":".as_slice(), written, b"}".as_slice()].concat(),
-        None => pipeline.to_vec(),
+/// The JSON object of a pipeline with `written` in it; as it was where that is too large.
+pub fn attach(pipeline: &[u8], written: Option<&Written>) -> Vec<u8> {
+    // Schedules replace marks such as `${today}` in the whole JSON, and the job may have a parameter of that name.
+    let written =
+        written.and_then(|written| serde_json::to_string(written).ok()).map(|json| json.replace('$', "\\u0024"));
+    match (pipeline.strip_suffix(b"}"), written.filter(|json| json.len() <= MOST_BYTES)) {
+        (Some(open), Some(json)) => [open, b",\"written\":".as_slice(), json.as_bytes(), b"}".as_slice()].concat(),
+        _ => pipeline.to_vec(),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::schedule::on_day;
 
     #[test]
     fn it_is_one_more_key_of_the_pipeline_unless_it_is_too_large() {
-        assert_eq!(attached(b"{\"a\":1}", b"{}"), b"{\"a\":1,\"written\":{}}");
-        assert_eq!(attached(b"{\"a\":1}", &vec![b' '; MOST_BYTES + 1]), b"{\"a\":1}");
+        let with = |text: String| attach(b"{\"a\":1}", Some(&Written { text, ..Written::default() }));
+        let scheduled = on_day(&String::from_utf8(with("\\${today}".to_owned())).unwrap(), "2026-01-02", "2026-01-01");
+        let json: serde_json::Value = serde_json::from_str(&scheduled).unwrap();
+        assert_eq!((&json["a"], &json["written"]["text"]), (&1.into(), &"\\${today}".into()));
+        assert_eq!(with(" ".repeat(MOST_BYTES + 1)), b"{\"a\":1}");
     }
 }

@@ -46,3 +46,30 @@ fn an_object_runs_its_job_once_whatever_becomes_of_the_controller() -> Result<()
     assert!(second.terminate()?.success());
     Ok(())
 }
+
+#[test]
+fn an_object_runs_a_program_that_the_workers_have() -> Result<()> {
+    let python = std::path::absolute(std::env::var("LAKE_TEST_PYTHON")?)?;
+    let cluster = Cluster::builder().worker_argument(&format!("--python={}", python.display())).start(1)?;
+    let (kubernetes, workspace) = (Kubernetes::start()?, Workspace::with_numbers(1)?);
+    let folder = workspace.path().display();
+    let program = "from pyspark.sql import SparkSession\nspark = SparkSession.builder.getOrCreate()\n\
+                   spark.sql('CREATE SCHEMA bronze')\nspark.range(3).write.format('delta').saveAsTable('bronze.numbers')";
+    std::fs::write(workspace.path().join("main.py"), program)?;
+    let job = |main: &str| {
+        format!(
+            "[job]\nname = \"program\"\npublish = \"together\"\n[warehouse]\nroot = \"{folder}/warehouse\"\n\
+             [program]\nmain = \"{main}\"\n"
+        )
+    };
+    kubernetes.apply("shared", &job(&format!("local://{folder}/main.py")));
+    kubernetes.apply("beside", &job("main.py"));
+    let controller = Submit::new().program(binary("lake")?).arg("controller").args(["--namespace", "lake"]);
+    let _controller =
+        controller.args(["--api", &kubernetes.url(), "--master", &cluster.master_url()]).start(workspace.path())?;
+    state(&kubernetes, "shared", "FINISHED")?;
+    assert_eq!(Oracle::new().query(&workspace.table("bronze.numbers"), "SELECT count(*) FROM t")?, [json!(["3"])]);
+    let refused = state(&kubernetes, "beside", "FAILED")?;
+    assert!(refused["message"].as_str().is_some_and(|why| why.contains("local:///")), "{refused}");
+    Ok(())
+}

@@ -3,18 +3,22 @@
 //! Each value is a submission of its own. Its id is made of all that decides its rows, so that the masters know which values
 //! are done; after a failure the next id is taken. In local mode the tables know it: there each value is a job of its own,
 //! by which their commits are named. Values that run at once are such jobs, too, because runs of one job wait for each other.
-
-mod values;
+//! Whether the value of a program is done, its driver decides ([`BackfillRun`]).
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use lake_job::{Export, ExportMode, ExportTarget, Missing, Pipeline, Publish, Table, WriteMode};
+use chrono::NaiveDate;
+use lake_job::Pipeline;
+use lake_job::backfill::{BackfillRun, ignored_parameters, parse_values, problems};
 use lake_proto::quantity::duration;
+use lake_proto::v1::StepRecord;
 use lake_proto::visible::lines;
-use lake_proto::{ApplicationState, ErrorClass, Fault};
+use lake_proto::written::{Written, attach};
+use lake_proto::{ApplicationState, ErrorClass, Fault, StepState};
 use serde::Serialize;
 use serde_json::Value;
 use tokio::sync::watch;
@@ -133,7 +137,7 @@ impl<'a> Backfill<'a> {
         }
         let today = chrono::Utc::now().date_naive();
         let values =
-            values::of(values, today).map_err(|message| refused(format!("--backfill {parameter}: {message}")))?;
+            parse_values(values, today).map_err(|message| refused(format!("--backfill {parameter}: {message}")))?;
         let run = |value: String| Run { value, state: State::NotRun, failure: None };
         let runs = RefCell::new(values.into_iter().map(run).collect());
         let backfill = Self { options, parameter, runs, next: Cell::new(0), stopped: RefCell::new(None) };
@@ -152,36 +156,23 @@ impl<'a> Backfill<'a> {
             pipelines.push(self.pipeline(value)?);
         }
         let Some(first) = pipelines.first() else { return Ok(()) };
-        let refused = |message: String| Fault::new(ErrorClass::InvalidJob, "backfill", message);
-        if first.trigger.keeps_running() {
-            return Err(refused(format!(
-                "--backfill runs the job once for each value, and this job keeps running ({}): add --trigger once",
-                first.trigger
-            ))
-            .into());
-        }
-        if let Some(problem) = program_problem(first, self.options.deploy_mode) {
-            return Err(refused(problem.to_owned()).into());
+        let mut problems = problems(first, pipelines.get(1), self.parameter);
+        if !problems.is_empty() {
+            return Err(Failed::all(problems.remove(0), problems));
         }
         super::destinations::announce(self.options, first);
-        let other = pipelines.get(1);
-        let tables = first.tables.iter().enumerate().filter_map(|(at, table)| {
-            let problem = problem(table, other.and_then(|other| other.tables.get(at)), self.parameter)?;
-            Some(format!("{}: table {} {problem}", table.origin, table.name))
-        });
-        let exports = first.exports.iter().enumerate().filter_map(|(at, export)| {
-            let problem = export_problem(export, other.and_then(|other| other.exports.get(at)), self.parameter)?;
-            Some(format!("{}: step {} {problem}", export.step.origin, export.step.name))
-        });
-        let mut problems: Vec<Fault> = tables.chain(exports).map(refused).collect();
-        if problems.is_empty() { Ok(()) } else { Err(Failed::all(problems.remove(0), problems)) }
+        Ok(())
+    }
+
+    fn options_with(&self, value: &str) -> Options {
+        let mut options = self.options.clone();
+        options.params.push((self.parameter.to_owned(), value.to_owned()));
+        options
     }
 
     /// The job with this value.
     fn pipeline(&self, value: &str) -> Result<Pipeline, Failed> {
-        let mut options = self.options.clone();
-        options.params.push((self.parameter.to_owned(), value.to_owned()));
-        let mut pipeline = load::pipeline(&options)?;
+        let mut pipeline = load::pipeline(&self.options_with(value))?;
         // Each try of a scheduler has another one.
         pipeline.parent_run = None;
         Ok(pipeline)
@@ -201,7 +192,7 @@ impl<'a> Backfill<'a> {
         let skipped = self.runs.borrow().iter().find(|run| run.state == State::Skipped).map(|run| run.value.clone());
         if skipped.is_some_and(|value| self.pipeline(&value).is_ok_and(|pipeline| pipeline.program.is_some())) {
             say(
-                "note: a value of a program stays done after a change of its code or an undo; a new --submission-id runs it again",
+                "note: a value of a program stays done after a change of its code: undo its run, or give a new --submission-id",
             );
         }
         if let Some(failed) = self.stopped.take() {
@@ -252,31 +243,45 @@ impl<'a> Backfill<'a> {
     /// Runs one value, unless it is done. An error is one of the backfill, not of the run.
     async fn one(&self, value: &str) -> Result<(State, Option<Fault>), Failed> {
         let mut pipeline = self.pipeline(value)?;
-        let is_given =
-            |name: &str| name == self.parameter || self.options.params.iter().any(|(given, _)| given == name);
-        let mut chosen = pipeline.clone();
-        // A default such as `today` must not make tomorrow's try of a program append its values again.
-        chosen.params.retain(|name, _| pipeline.program.is_none() || is_given(name));
+        let written = load::written(&self.options_with(value), &pipeline);
+        let (mut chosen, mut ignored) = (pipeline.clone(), BTreeSet::new());
+        if pipeline.program.is_some() {
+            let another_day = load::pipeline_on(&self.options_with(value), NaiveDate::default())?;
+            ignored = ignored_parameters(value, &pipeline, &another_day);
+            chosen.params.retain(|name, _| !ignored.contains(name));
+        }
         let identity = identity(&chosen, self.options.submission_id)?;
         let name = self.options.name.as_ref().unwrap_or(&pipeline.name);
         let name = format!("{name} {}={value}", self.parameter);
+        if let Some(program) = &mut pipeline.program {
+            program.backfill = Some(BackfillRun {
+                job: pipeline.name.clone(),
+                parameter: self.parameter.to_owned(),
+                ignored,
+                id: self.options.submission_id.map(|id| id.to_string()),
+            });
+        }
         if self.options.deploy_mode == DeployMode::Local || self.options.parallel > 1 {
             pipeline.name = format!("{}.{:016x}", pipeline.name, identity >> 64);
         }
         let ended = match self.options.deploy_mode {
             DeployMode::Local => Box::pin(self.here(pipeline)).await?,
-            DeployMode::Cluster | DeployMode::Client => Box::pin(self.submitted(&pipeline, name, identity)).await?,
+            DeployMode::Cluster | DeployMode::Client => {
+                Box::pin(self.submitted(&pipeline, written, name, identity)).await?
+            }
         };
         Ok(ended)
     }
 
     async fn here(&self, pipeline: Pipeline) -> Result<(State, Option<Fault>), Fault> {
-        if engine::is_done(&pipeline).await? {
+        let is_program = pipeline.program.is_some();
+        if !is_program && engine::is_done(&pipeline).await? {
             return Ok((State::Skipped, None));
         }
         let directory = Directory::create(self.options.local_dir.as_deref())?;
         let (sender, _steps) = watch::channel(Vec::new());
         Ok(match engine::run_local(pipeline, self.options, directory.path(), sender, &engine::Stop::default()).await {
+            Ok(steps) if is_program && are_skipped(&steps) => (State::Skipped, None),
             Ok(_) => (State::Finished, None),
             Err(fault) => (State::Failed, Some(fault)),
         })
@@ -285,30 +290,41 @@ impl<'a> Backfill<'a> {
     async fn submitted(
         &self,
         pipeline: &Pipeline,
+        written: Option<Written>,
         name: String,
         identity: u128,
     ) -> Result<(State, Option<Fault>), Fault> {
-        let client = client(self.options)?;
+        let (client, is_program) = (client(self.options)?, pipeline.program.is_some());
         let mut id = identity;
         let driver_id = loop {
             let submission = Uuid::from_u128(id).to_string();
             match client.status(&submission).await {
-                Ok(status) if ApplicationState::named(&status.state) == ApplicationState::Finished => {
+                Ok(status) if !is_program && ApplicationState::named(&status.state) == ApplicationState::Finished => {
                     return Ok((State::Skipped, None));
                 }
-                // It has failed before: the next id is that of the next try.
+                // The next id is that of the next try.
                 Ok(status) if has_ended(&status.state) => id = id.wrapping_add(1),
                 Ok(status) => break status.driver_id,
                 Err(fault) if fault.class == ErrorClass::NotFound => {
                     let options = Options { name: Some(name), ..self.options.clone() };
-                    break client.submit(request(&options, pipeline, submission)?).await?.driver_id;
+                    let mut request = request(&options, pipeline, submission)?;
+                    request.pipeline = attach(&request.pipeline, written.as_ref()).into();
+                    break client.submit(request).await?.driver_id;
                 }
                 Err(fault) => return Err(fault),
             }
         };
         let status = client.follow(&driver_id, |_| {}).await?;
-        Ok(fault_of(&status).map_or((State::Finished, None), |fault| (State::Failed, Some(fault))))
+        Ok(match fault_of(&status) {
+            Some(fault) => (State::Failed, Some(fault)),
+            None if is_program && are_skipped(&status.steps) => (State::Skipped, None),
+            None => (State::Finished, None),
+        })
     }
+}
+
+fn are_skipped(steps: &[StepRecord]) -> bool {
+    steps.iter().any(|step| StepState::named(&step.outcome) == StepState::Skipped)
 }
 
 type Lane<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
@@ -322,69 +338,13 @@ async fn together(mut lanes: Vec<Lane<'_>>) {
     all.await;
 }
 
-/// Why the program of a job cannot run value by value.
-fn program_problem(pipeline: &Pipeline, mode: DeployMode) -> Option<&'static str> {
-    let program = pipeline.program.as_ref()?;
-    if mode == DeployMode::Local {
-        return Some(
-            "only masters know which values a program has done: start some with 'lake up', and use cluster mode",
-        );
-    }
-    let message = "a value that fails would be written in part, and then once more: set publish = \"together\", or \
-                   repeatable = true for a program that replaces its rows";
-    (pipeline.publish == Publish::Each && !program.is_repeatable).then_some(message)
-}
-
-/// Why the table cannot be filled value by value; `other` is the same table with another value.
-fn problem(table: &Table, other: Option<&Table>, parameter: &str) -> Option<String> {
-    if !table.streams.reads.is_empty() {
-        return Some("reads only what is new, whatever the value is: leave it out with --only".to_owned());
-    }
-    match &table.mode {
-        WriteMode::ReplaceWhere { .. } if other.is_some_and(|other| other.mode == table.mode) => Some(format!(
-            "replaces the same rows for each value: name the parameter in replace_where, such as {parameter} = \
-             '${{{parameter}}}'"
-        )),
-        WriteMode::ReplaceWhere { .. } => None,
-        WriteMode::Merge(merge) if !merge.keyed.sequence_by.is_empty() && merge.missing == Missing::Keep => None,
-        WriteMode::Merge(_) => Some(
-            "is merged without 'sequence_by', or with missing = \"delete\": only the last value would count".to_owned(),
-        ),
-        WriteMode::Append => Some("has mode = \"append\": what is run again would be there twice".to_owned()),
-        _ => Some("is filled as a whole by each run, and not value by value: leave it out with --only".to_owned()),
-    }
-}
-
-/// Why rows cannot be exported value by value; `other` is the same export with another value.
-fn export_problem(export: &Export, other: Option<&Export>, parameter: &str) -> Option<String> {
-    if !export.step.streams.reads.is_empty() {
-        return Some("sends only what is new, whatever the value is: leave it out with --only".to_owned());
-    }
-    if other.is_none_or(|other| other.target != export.target) {
-        return None;
-    }
-    match &export.target {
-        ExportTarget::Postgres(target) if target.mode == ExportMode::Replace => {
-            Some("replaces the rows of the value before: use another mode, or leave it out with --only".to_owned())
-        }
-        ExportTarget::Postgres(_) | ExportTarget::Http(_) => None,
-        ExportTarget::Clickhouse(_) => {
-            Some("replaces the rows of the value before: leave it out with --only".to_owned())
-        }
-        ExportTarget::Files(_) => Some(format!(
-            "writes the same files for each value: name the parameter in 'path', such as ${{{parameter}}}, or leave it out \
-             with --only"
-        )),
-    }
-}
-
 /// A number for all that decides the rows of a run, the same in each release. With another `--submission-id` it is another
 /// one, and so is everything run again.
 fn identity(pipeline: &Pipeline, backfill: Option<Uuid>) -> Result<u128, Fault> {
     let mut job = serde_json::to_value(pipeline)
         .map_err(|error| Fault::new(ErrorClass::Internal, "json", format!("the job has no JSON form: {error}")))?;
     drop_places(&mut job);
-    // A program may append, so a correction of it must not run again the values that are done.
+    // A program may append, so a correction of it must not run beside the same value of its older code.
     if pipeline.program.is_some() {
         job = serde_json::json!([pipeline.name, pipeline.warehouse_root, pipeline.params]);
     }

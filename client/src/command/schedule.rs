@@ -6,6 +6,7 @@ use chrono::NaiveDate;
 use lake_job::{Pipeline, Read, Schedule};
 use lake_proto::schedule::{TODAY, YESTERDAY, on_day};
 use lake_proto::v1::{ListResponse, PutScheduleRequest, ScheduleStatus, SubmitRequest};
+use lake_proto::written::attach;
 use lake_proto::{ErrorClass, Fault};
 use uuid::Uuid;
 
@@ -73,7 +74,7 @@ pub(super) async fn put(options: &Options) -> Result<ScheduleStatus, Failed> {
     super::destinations::announce(options, &pipeline);
     let changed = if on_change { tables_of_others(&pipeline)? } else { Vec::new() };
     let job = SubmitRequest {
-        pipeline: with_marks(options)?.into(),
+        pipeline: attach(with_marks(options)?.as_bytes(), load::written(options, &pipeline).as_ref()).into(),
         ..request(options, &pipeline, Uuid::now_v7().to_string())?
     };
     let schedule = PutScheduleRequest {

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use lake_job::{Language, Pipeline, TableInput};
 use lake_proto::v1::{ApplicationStatus, StepProgress, SubmitOptions, SubmitRequest, SubmitResponse};
-use lake_proto::written::attached;
+use lake_proto::written::attach;
 use lake_proto::{
     ApplicationState, DEFAULT_DRIVER_MEMORY_BYTES, ErrorClass, ErrorCode, Fault, StepState, app_name, pyspark,
 };
@@ -294,9 +294,7 @@ impl Run<'_> {
         let options = self.options;
         let id = options.submission_id.unwrap_or_else(Uuid::now_v7).to_string();
         let mut submission = request(options, pipeline, id)?;
-        if let Some(json) = load::written(options, pipeline).and_then(|job| serde_json::to_vec(&job).ok()) {
-            submission.pipeline = attached(&submission.pipeline, &json).into();
-        }
+        submission.pipeline = attach(&submission.pipeline, load::written(options, pipeline).as_ref()).into();
         self.send(submission).await
     }
 

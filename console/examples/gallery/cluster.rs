@@ -52,6 +52,7 @@ fn application(number: u32, name: &str, state: &str, ago_ms: u64, steps: usize) 
     let submitted_at_ms = NOW_MS - ago_ms;
     let app_id = format!("app-20261121{:02}{:02}12-{number:04}", 9 - ago_ms / 3_600_000 % 9, 59 - ago_ms / 60_000 % 60);
     let summary = ApplicationSummary {
+        dates: std::collections::BTreeMap::new(),
         submission_id: format!("0193a-{number}"),
         driver_id: app_id.replace("app", "driver"),
         app_id,

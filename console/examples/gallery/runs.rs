@@ -21,6 +21,7 @@ pub(crate) fn summary(number: u64, job: &str, state: &str, started_at_ms: u64) -
     let is_over = !matches!(state, "RUNNING" | "SUBMITTED" | "RELAUNCHING");
     let app_id = format!("app-20261121092837-{number:04}");
     ApplicationSummary {
+        dates: std::collections::BTreeMap::new(),
         driver_id: app_id.replace("app", "driver"),
         app_id,
         submission_id: format!("0193a3f2-7b1c-7e4a-9d51-{number:012}"),

@@ -1,10 +1,11 @@
 //! Spark's protocol of submissions, as the REST port of a Spark Standalone master speaks it: what is asked (`create`) and what
-//! is answered. `again` submits what is on record. Pure.
+//! is answered. `again` and `backfill` submit what is on record. Pure.
 //!
 //! A submission is called by the id of its driver here, as in Spark. Answers have Spark's fields in Spark's order and are
 //! laid out as Spark lays them out: programs take them apart line by line.
 
 mod again;
+mod backfill;
 mod create;
 mod layout;
 
@@ -14,6 +15,7 @@ use serde::Serialize;
 
 pub(crate) use self::again::PARAM_FIELD;
 pub use self::again::{Steps, again, params_of_form, with_params};
+pub use self::backfill::{BACKFILL_FIELD, VALUES_FIELD, backfill};
 pub use self::create::{Created, create};
 use crate::api::SPARK_VERSION;
 use crate::start_of;

@@ -242,9 +242,13 @@ pub(super) fn shortened(line: &str) -> String {
     shortened
 }
 
-/// What the steps have written.
+/// What the steps have written. Staged rows are in no table.
 pub(crate) fn rows_out(steps: &[StepRecord]) -> u64 {
-    steps.iter().map(|step| step.rows_out).fold(0, u64::saturating_add)
+    steps
+        .iter()
+        .filter(|step| step.state != lake_record::StepState::Staged)
+        .map(|step| step.rows_out)
+        .fold(0, u64::saturating_add)
 }
 
 /// Read, where that was counted.

@@ -29,6 +29,7 @@ use crate::pages::html::{
 use crate::pages::link::{self as to, linked_job};
 use crate::pages::state::{Marked, WARN};
 
+pub(crate) use self::again::backfill_form;
 pub(crate) use self::again::{form as again_form, quoted};
 pub(crate) use self::course::short;
 pub(crate) use self::program::source_line;

@@ -23,6 +23,7 @@ pub(crate) fn fault() -> Fault {
 pub(crate) fn summary(state: &str) -> ApplicationSummary {
     let is_over = !matches!(state, "RUNNING" | "SUBMITTED" | "RELAUNCHING");
     ApplicationSummary {
+        dates: std::collections::BTreeMap::new(),
         app_id: hostile(),
         driver_id: hostile(),
         submission_id: hostile(),

@@ -9,7 +9,7 @@ use lake_record::table_history::Runs;
 use lake_record::{ApplicationRecord, ApplicationSummary, StepRecord};
 
 use crate::findings::{Comparison, RunTime, compare, rows_out, took_ms, usual_ms};
-use crate::pages::application::{again_form, state};
+use crate::pages::application::{again_form, backfill_form, state};
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::draw::runs::{Column as Drawn, runs};
 use crate::pages::frame::{Freshness, Page, Place};
@@ -72,7 +72,13 @@ pub struct Job<'a> {
 pub fn job(shown: &Job<'_>) -> Page {
     let mut body = vec![shown.head(), shown.figures()];
     body.extend(shown.compared.map(|[before, after]| changes::section_of(before, after)));
-    body.extend([grid::days(shown.runs), shown.chart(), shown.list(), changes::form(shown)]);
+    let backfill = shown.again.and_then(|(record, token)| backfill_form(record, token));
+    body.extend([
+        grid::days(shown.runs, backfill.unwrap_or_default()),
+        shown.chart(),
+        shown.list(),
+        changes::form(shown),
+    ]);
     Page::below(Place::Jobs, shown.name, Freshness::Live, body)
 }
 

@@ -47,8 +47,11 @@ impl Run {
     pub(super) fn write_report(&self, warehouse: &Warehouse) -> Result<(), Fault> {
         let write = || -> io::Result<()> {
             let storage = serde_json::to_vec(&warehouse.stores().program_profiles().storage)?;
-            let inputs = Vec::from_iter(warehouse.program_lineage().inputs);
-            let report = ProgramReport { steps: warehouse.program_steps(), inputs, storage: vec![storage.into()] };
+            let lineage = warehouse.program_lineage();
+            let columns = vec![serde_json::to_vec(&lineage.column_edges())?.into()];
+            let inputs = Vec::from_iter(lineage.inputs);
+            let report =
+                ProgramReport { steps: warehouse.program_steps(), inputs, columns, storage: vec![storage.into()] };
             File::options().create(true).append(true).open(&self.report)?.write_all(&report.encode_to_vec())
         };
         write().map_err(|error| Fault::internal(format!("the report for the driver cannot be written: {error}")))

@@ -139,6 +139,10 @@ impl Schedule {
     /// left out, because runs of its own job have led to it too often.
     pub(crate) fn follow(&mut self, run: &Application, causes: &Causes) -> bool {
         let (job, own) = (&run.options.job_name, self.plan.job_name());
+        // A value of a backfill that was done before has started no program.
+        if run.runs_program() && run.steps.values().any(|step| step.outcome == lake_proto::StepState::Skipped) {
+            return false;
+        }
         let ended_ms = if let Phase::Finished(ended) = &run.phase { Some(ended.at_ms) } else { None };
         let news: Vec<String> = match (&self.plan.when, ended_ms) {
             (When::After(jobs), Some(_)) => {

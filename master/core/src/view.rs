@@ -99,6 +99,9 @@ pub struct ApplicationSummary {
     pub worker_id: String,
     /// `host:port` of that worker.
     pub worker_address: String,
+    /// Its parameters whose values are dates. Only records have them, because the state does not look into pipelines.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub dates: BTreeMap<String, String>,
 }
 
 /// One application, with what the masters agree on beside its summary.
@@ -318,6 +321,7 @@ fn view_of(state: &State, application: &Application, room: &Room) -> Application
     let place = worker.and_then(|id| state.worker(id));
     let address = |worker: &Worker| format!("{}:{}", worker.registration.host, worker.registration.grpc_port);
     let summary = ApplicationSummary {
+        dates: BTreeMap::new(),
         app_id: application.id.to_string(),
         driver_id: application.driver.to_string(),
         submission_id: application.submission.to_string(),

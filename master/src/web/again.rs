@@ -11,8 +11,8 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use lake_http::status_of;
 use lake_proto::{ErrorClass, Fault};
 use lake_web::api::csrf;
-use lake_web::api::submission::{Steps, again, params_of_form, with_params};
-use lake_web::pages::{TOKEN_FIELD, refused};
+use lake_web::api::submission::{BACKFILL_FIELD, Steps, VALUES_FIELD, again, backfill, params_of_form, with_params};
+use lake_web::pages::{TOKEN_FIELD, path_of_job, refused};
 use uuid::Uuid;
 
 use super::kill::admitted;
@@ -21,7 +21,7 @@ use crate::at_leader;
 use crate::master::Master;
 use crate::security::Admitted;
 
-/// Leads to the page of the new run.
+/// Leads to the page of the new run, or after a backfill to that of the job.
 pub(super) async fn by_form(
     State(master): State<Arc<Master>>,
     relayed: Relay,
@@ -32,7 +32,7 @@ pub(super) async fn by_form(
 ) -> Response {
     let Ok(Path(id)) = path else { return StatusCode::BAD_REQUEST.into_response() };
     match submit(&master, &id, &headers, &body, admitted.as_deref()).await {
-        Ok(app_id) => Redirect::to(&format!("/applications/{app_id}")).into_response(),
+        Ok(page) => Redirect::to(&page).into_response(),
         Err(fault) => (status_of(fault.class), Html(refused(&fault.message).document(&page_header(&master, relayed))))
             .into_response(),
     }
@@ -48,18 +48,31 @@ async fn submit(
     by: Option<&Admitted>,
 ) -> Result<String, Fault> {
     let record = admitted(master, id, headers, csrf::token_of_form(body, TOKEN_FIELD).as_deref()).await?;
-    let params = params_of_form(body);
-    if !params.is_empty() {
-        let today = chrono::Utc::now().date_naive();
-        // Reading a job parses all its SQL.
-        let read = move || with_params(&record, params, today, Uuid::now_v7().to_string());
-        let read = tokio::task::spawn_blocking(read).await;
-        let request = read.map_err(|error| Fault::internal(format!("the job was not read: {error}")))??;
-        return Ok(at_leader::submit(master, request, by).await?.app_id);
+    let (params, today, new_id) =
+        (params_of_form(body), chrono::Utc::now().date_naive(), || Uuid::now_v7().to_string());
+    let field = |name: &str| csrf::token_of_form(body, name);
+    if let Some(parameter) = field(BACKFILL_FIELD) {
+        let values = field(VALUES_FIELD).unwrap_or_default();
+        let requests = read_job(move || backfill(&record, (&parameter, &values), today, new_id)).await?;
+        let (count, mut job) = (requests.len(), String::new());
+        for (done, request) in requests.into_iter().enumerate() {
+            job = request.options.as_ref().map(|options| options.job_name.clone()).unwrap_or_default();
+            let submitted = at_leader::submit(master, request, by).await;
+            submitted.map_err(|fault| fault.within(format!("{done} of {count} values are submitted")))?;
+        }
+        return Ok(path_of_job(&job));
     }
-    let steps = csrf::token_of_form(body, "steps").and_then(|steps| Steps::named(&steps));
-    let steps =
-        steps.ok_or_else(|| Fault::new(ErrorClass::InvalidJob, "request", "expected steps=all or steps=left"))?;
-    let request = again(&record, steps, Uuid::now_v7().to_string())?;
-    Ok(at_leader::submit(master, request, by).await?.app_id)
+    let request = if params.is_empty() {
+        let unknown = || Fault::new(ErrorClass::InvalidJob, "request", "expected steps=all or steps=left");
+        again(&record, field("steps").and_then(|steps| Steps::named(&steps)).ok_or_else(unknown)?, new_id())?
+    } else {
+        read_job(move || with_params(&record, params, today, new_id())).await?
+    };
+    Ok(format!("/applications/{}", at_leader::submit(master, request, by).await?.app_id))
+}
+
+/// Reading a job parses all its SQL.
+async fn read_job<T: Send + 'static>(read: impl FnOnce() -> Result<T, Fault> + Send + 'static) -> Result<T, Fault> {
+    let read = tokio::task::spawn_blocking(read).await;
+    read.map_err(|error| Fault::internal(format!("the job was not read: {error}")))?
 }

@@ -18,7 +18,7 @@ pub use self::event::{
     Transformation,
 };
 pub use self::names::{DataSetName, of_postgres, of_url, run_id};
-pub use self::program::ProgramRun;
+pub use self::program::{ColumnEdge, ProgramRun};
 use crate::config::{self, Destination};
 use crate::mlflow::Tracking;
 use crate::post::{self, Habits, Http, LAST_TIME_LIMIT, Post, Receipt, Slot};

@@ -131,6 +131,13 @@ spark.sql(f"SELECT 1 / (2 - day(DATE '{sys.argv[1]}') + id) AS n FROM range(1)")
     expect(first.locator("pre")).to_contain_text("DeltaWrite")
     expect(page.get_by_role("button", name="Run again")).to_be_visible()
 
+    page.goto(f"{lake.url}/jobs/daily")
+    page.get_by_label("Values").fill("2026-03-01,2026-03-03")
+    page.once("dialog", lambda dialog: dialog.accept())
+    page.get_by_role("button", name="Backfill").click()
+    expect(page.locator("main")).to_contain_text("3 / 4runs succeeded", timeout=90_000)
+    expect(page.locator("#days tbody tr").filter(has_text="gold.shares").get_by_role("link")).to_have_text(["✓", "✕", "✓"])
+
 
 def test_a_job_that_fails_in_a_later_round_shows_its_step(lake, open_window):
     job = workload.CLICKS.replace("clicks", "counts").replace('from = "stream(bronze.counts)"', 'sql = "SELECT 6 DIV page AS n FROM stream(bronze.counts)"')

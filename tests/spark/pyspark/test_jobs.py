@@ -1,6 +1,7 @@
 """A program that a job.toml names, on this host: all or nothing, its run in each commit, and its checks."""
 import concurrent.futures
 import json
+import shutil
 import sys
 
 import delta_reader
@@ -266,3 +267,59 @@ def test_the_branch_of_a_failed_run_can_be_published_by_hand(project):
     (failed,) = project.answer("branch", "list")["branches"]
     project.answer("branch", "publish", failed["name"])
     assert project.counts() == [2, 2, 1]
+
+
+def test_a_backfill_skips_the_days_whose_rows_the_tables_have(project, tmp_path):
+    path = project.layers(more='shop = { type = "string", default = "a" }')
+    project.land("2026-03-02", "3,5\n")
+
+    def backfill(*options):
+        return [run["state"] for run in project.submit("--backfill", "day=2026-03-01..2026-03-02", *options)["runs"]]
+
+    project.submit()
+    assert (backfill(), project.counts()) == (["SKIPPED", "FINISHED"], [3, 3, 2])
+    project.answer("table", "undo", project.runs("gold.days")[0])
+    # A copy answers by its own tables.
+    project.warehouse = shutil.copytree(project.warehouse, tmp_path / "copy")
+    path.write_text(path.read_text().replace('"warehouse"', '"copy"'))
+    assert (backfill(), project.counts()) == (["SKIPPED", "FINISHED"], [3, 3, 2])
+    project.answer("table", "undo", project.runs("gold.days")[-1], "--allow-loss")
+    assert (backfill("--param", "shop=b"), project.counts()) == (["FINISHED", "FINISHED"], [3, 3, 2])
+    assert (backfill(), project.counts()[0]) == (["FINISHED", "FINISHED"], 6)
+    assert project.lake("sql", "; ".join(f"DROP TABLE {table}" for table in TABLES)).returncode == 0
+    assert backfill() == ["FINISHED", "FINISHED"]
+
+
+def test_a_backfill_knows_of_a_run_whose_driver_died_in_the_publication(project):
+    project.layers()
+    point = {"LAKE_FAULT_POINTS": "program-after-permit=kill", "LAKE_FAULT_DIR": str(project.folder)}
+    assert project.lake("submit", "--deploy-mode", "local", "job.toml", env=point).returncode < 0
+    (kept,) = project.answer("branch", "list")["branches"]
+    project.answer("branch", "publish", kept["name"])
+    assert [run["state"] for run in project.submit("--backfill", "day=2026-03-01")["runs"]] == ["SKIPPED"]
+    assert project.counts() == [2, 2, 1]
+
+
+@pytest.mark.parametrize("has_job_file", [True, False], ids=["job", "plain"])
+def test_openlineage_gets_the_columns_of_tables_through_views_and_merges(project, has_job_file):
+    project.layers(code="""
+        spark.table("silver.orders").selectExpr("id AS key", "amount * 2 AS doubled").createTempView("doubled")
+        spark.sql("CREATE TABLE gold.merged (key int, value int) USING delta")
+        spark.sql("MERGE INTO gold.merged AS m USING doubled AS d ON m.key = d.key "
+                  "WHEN MATCHED THEN UPDATE SET value = doubled WHEN NOT MATCHED THEN INSERT (key, value) VALUES (d.key, doubled)")
+    """)
+    variables = {"LAKE_OPENLINEAGE_FILE": str(project.folder / "lineage")}
+    command = ["--deploy-mode", "local", "job.toml"] if has_job_file else ["job.py", "2026-03-01"]
+    assert project.lake("submit", *command, env=variables).returncode == 0
+    event = json.loads((project.folder / "lineage").read_text().splitlines()[-1])
+
+    def short(name):
+        return "/".join(name.replace(".db/", "/").split("/")[-2:]).replace(project.folder.name + "/", "")
+
+    found = {(short(output["name"]), column): {(short(one["name"]), one["field"], one["transformations"][0]["subtype"])
+                                               for one in lineage["inputFields"]}
+             for output in event["outputs"] for column, lineage in output["facets"]["columnLineage"]["fields"].items()}
+    assert found["bronze/orders", "id"] == {("2026-03-01.csv", "id", "IDENTITY")} and ("bronze/orders", "day") not in found
+    assert found["silver/orders", "amount"] == {("bronze/orders", "amount", "TRANSFORMATION")}
+    assert found["gold/days", "total"] == {("silver/orders", "amount", "AGGREGATION")}
+    assert {origin[:2] for origin in found["gold/merged", "value"]} - {("gold/merged", "value")} == {("silver/orders", "amount")}

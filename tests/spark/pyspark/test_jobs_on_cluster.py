@@ -3,9 +3,12 @@ import http.server
 import json
 import os
 import queue
+import re
 import signal
 import sys
 import threading
+import urllib.error
+import urllib.parse
 import urllib.request
 
 import processes
@@ -48,7 +51,7 @@ def paused(project):
 
 
 def test_a_backfill_runs_each_day_once_and_starts_the_jobs_that_wait(cluster, project):
-    path = project.layers(more='other = { type = "string", default = "a" }')
+    path = project.layers(more='loaded = { type = "date", default = "today" }')
     project.land("2026-03-02", "3,5\n")
     for name, schedule, reads in [("after", f'after = ["{project.name}"]', ""), ("changed", 'when = "table changed"', '"gold.days"')]:
         waiting = project.job(f'spark.table("gold.days").write.format("delta").mode("overwrite").saveAsTable("{name}")',
@@ -57,7 +60,7 @@ def test_a_backfill_runs_each_day_once_and_starts_the_jobs_that_wait(cluster, pr
         (project.folder / f"{name}.py").unlink()
     for _ in range(2):
         project.submit("--master", cluster.url, "--backfill", "day=2026-03-01..2026-03-02")
-        path.write_text(path.read_text().replace('default = "a"', 'default = "b"'))
+        path.write_text(path.read_text().replace('"today"', '"yesterday"'))
     assert project.counts() == [3, 3, 2]
     for name in ("after", "changed"):
         wait_for(f"the job {name}", lambda name=name: project.rows(name) == [("2026-03-01", 30), ("2026-03-02", 5)], 120)
@@ -150,10 +153,35 @@ def test_an_alert_has_the_exception_and_openlineage_the_tables(project, tmp_path
     assert [len(event["outputs"]) for event in events if event["eventType"] == "COMPLETE"] == [3]
 
 
+def test_a_backfill_by_the_form_of_a_scheduled_job_leaves_out_the_scheduled_day(cluster, project):
+    project.land("2026-03-02", "3,5\n")
+    project.answer("submit", "--master", cluster.url, "--schedule", project.layers(more='[schedule]\ncron = "0 5 29 2 *"'))
+    site = f"http://127.0.0.1:{cluster.ports[0][1]}"
+    urllib.request.urlopen(urllib.request.Request(f"{site}/api/v1/schedules/{project.name}/run", b"{}",
+                                                  {"Content-Type": "application/json"}), timeout=30).close()
+
+    def page():
+        with urllib.request.urlopen(f"{site}/jobs/{project.name}", timeout=30) as answer:
+            return answer.read().decode()
+
+    def backfill(values):
+        wait_for("the form", lambda: "Backfill</button>" in page(), 120)
+        action, field, token = re.search(r'action="([^"]+/again)"[^>]*><input type="hidden" name="(\w+)" value="([^"]+)"', page()).groups()
+        form = urllib.parse.urlencode({field: token, "backfill": "day", "values": values}).encode()
+        urllib.request.urlopen(urllib.request.Request(site + action, form, {"Origin": site}), timeout=30).close()
+
+    with pytest.raises(urllib.error.HTTPError, match="400"):
+        backfill("2026-03-02,soon")
+    for runs in (3, 5):
+        backfill("2026-03-01..2026-03-02")
+        wait_for("the runs", lambda runs=runs: f"{runs} / {runs}" in page(), 120)
+        assert project.counts() == [3, 3, 2]
+
+
 def test_a_repeatable_program_starts_again_and_a_new_submission_id_repeats_a_backfill(cluster, project):
     driver = cluster.detached(project.layers(job="", program="repeatable = true", code=PAUSE))
     os.kill(paused(project)[0], signal.SIGKILL)
     assert (cluster.ended(driver)["state"], project.counts()[0]) == ("FINISHED", 4)
-    for options, rows in [([], 6), (["--submission-id", SUBMISSION], 8)]:
+    for options, rows in [([], 4), (["--submission-id", SUBMISSION], 6), (["--submission-id", SUBMISSION], 6)]:
         project.submit("--master", cluster.url, "--backfill", "day=2026-03-01..2026-03-01", *options)
         assert project.counts()[0] == rows

@@ -6,7 +6,7 @@ use std::path::Path;
 use chrono::NaiveDate;
 use lake_job::{Pipeline, TableName, keep_steps};
 use lake_job_file::LoadOptions;
-use lake_proto::written::{Written, attached};
+use lake_proto::written::{Written, attach};
 use lake_proto::{ErrorClass, Fault, StepState, v1};
 use lake_record::{ApplicationRecord, ApplicationSummary};
 
@@ -43,6 +43,13 @@ pub fn again(record: &ApplicationRecord, steps: Steps, submission_id: String) ->
     let steps = if summary.is_program() { Steps::All } else { steps };
     let continues = matches!(steps, Steps::Left) && record.steps.iter().any(|step| step.state == StepState::Staged);
     let mut pipeline = repeatable(record)?.clone();
+    // A backfill would skip what its user asks for here. Values that run at once have names of their own.
+    let job = pipeline.program.as_mut().and_then(|program| program.backfill.take()).map(|backfill| backfill.job);
+    let renamed = job.filter(|job| *job != pipeline.name).map(|job| {
+        pipeline.name = job;
+        ApplicationSummary { job_name: pipeline.name_at_masters(), ..summary.clone() }
+    });
+    let summary = renamed.as_ref().unwrap_or(summary);
     pipeline.continues = continues && !pipeline.trigger.keeps_running();
     match steps {
         Steps::All => request(summary, pipeline, record.written.as_ref(), submission_id),
@@ -74,6 +81,16 @@ pub fn with_params(
     today: NaiveDate,
     submission_id: String,
 ) -> Result<v1::SubmitRequest, Fault> {
+    let (summary, pipeline) = read_again(record, params, today)?;
+    request(&summary, pipeline, record.written.as_ref(), submission_id)
+}
+
+/// The job of the run with other parameters, and the summary of the run with that job's names.
+pub(super) fn read_again(
+    record: &ApplicationRecord,
+    params: Vec<(String, String)>,
+    today: NaiveDate,
+) -> Result<(ApplicationSummary, Pipeline), Fault> {
     let summary = &record.summary;
     let before = repeatable(record)?;
     let Some(written) = &record.written else {
@@ -82,8 +99,26 @@ pub fn with_params(
     if before.branch.is_some() {
         return Err(refused(summary, "it ran on a branch; submit the file with --branch and --param"));
     }
+    let mut pipeline = parse(written, before.params.clone().into_iter().chain(params).collect(), today)?;
+    if let (Some(program), Some(earlier)) = (&mut pipeline.program, &before.program) {
+        if (&program.main, &program.files, &program.py_files) != (&earlier.main, &earlier.files, &earlier.py_files) {
+            return Err(refused(summary, "the run did not have these files; submit the job with --param"));
+        }
+        program.code.clone_from(&earlier.code);
+    }
+    // A parameter may be a part of the job's name.
+    let job_name = if pipeline.name == before.name { summary.job_name.clone() } else { pipeline.name.clone() };
+    let is_of_value = |(name, value)| summary.name.ends_with(&format!(" {name}={value}"));
+    let has_own_name = summary.name != summary.job_name && !before.params.iter().any(is_of_value);
+    let name = if has_own_name { summary.name.clone() } else { job_name.clone() };
+    Ok((ApplicationSummary { name, job_name, ..summary.clone() }, pipeline))
+}
+
+/// Reads a job as it was written. A parameter without a default or a value gets any.
+pub(super) fn parse(written: &Written, params: Vec<(String, String)>, today: NaiveDate) -> Result<Pipeline, Fault> {
     let options = LoadOptions {
-        params: before.params.clone().into_iter().chain(params).collect(),
+        params,
+        samples_params: true,
         overrides: written.overrides.clone(),
         default_warehouse: written.default_warehouse.clone(),
         only: written.only.clone(),
@@ -95,17 +130,7 @@ pub fn with_params(
         let text = written.files.get(&file.display().to_string()).cloned();
         text.ok_or_else(|| "the run did not use this file; submit the job with --param".to_owned())
     };
-    let mut pipeline = lake_job_file::parse(&written.file, &written.text, &options, &kept)?;
-    if let (Some(program), Some(earlier)) = (&mut pipeline.program, &before.program) {
-        if (&program.main, &program.files, &program.py_files) != (&earlier.main, &earlier.files, &earlier.py_files) {
-            return Err(refused(summary, "the run did not have these files; submit the job with --param"));
-        }
-        program.code.clone_from(&earlier.code);
-    }
-    // A parameter may be a part of the job's name.
-    let job_name = if pipeline.name == before.name { summary.job_name.clone() } else { pipeline.name.clone() };
-    let name = if summary.name == summary.job_name { job_name.clone() } else { summary.name.clone() };
-    request(&ApplicationSummary { name, job_name, ..summary.clone() }, pipeline, Some(written), submission_id)
+    Ok(lake_job_file::parse(&written.file, &written.text, &options, &kept)?)
 }
 
 /// The pipeline of a run that can be repeated.
@@ -128,7 +153,7 @@ fn refused(summary: &ApplicationSummary, why: &str) -> Fault {
 }
 
 /// The submission of a pipeline with the options of an earlier run.
-fn request(
+pub(super) fn request(
     summary: &ApplicationSummary,
     mut pipeline: Pipeline,
     written: Option<&Written>,
@@ -136,10 +161,7 @@ fn request(
 ) -> Result<v1::SubmitRequest, Fault> {
     // The scheduler that started the run does not know of this one.
     pipeline.parent_run = None;
-    let mut json = pipeline.to_json()?;
-    if let Some(text) = written.and_then(|written| serde_json::to_vec(written).ok()) {
-        json = attached(&json, &text);
-    }
+    let json = attach(&pipeline.to_json()?, written);
     let options = v1::SubmitOptions {
         name: summary.name.clone(),
         job_name: summary.job_name.clone(),

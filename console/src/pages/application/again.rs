@@ -4,7 +4,7 @@ use lake_proto::visible::is_obeyed;
 use lake_record::{ApplicationRecord, ApplicationSummary, StepRecord, StepState};
 
 use super::{TOKEN_FIELD, is_settled, shown_name};
-use crate::api::submission::PARAM_FIELD;
+use crate::api::submission::{BACKFILL_FIELD, PARAM_FIELD, VALUES_FIELD};
 use crate::pages::html::{Html, element, link, text, void};
 use crate::pages::link as to;
 
@@ -59,6 +59,30 @@ pub(super) fn params_form(record: &ApplicationRecord, token: Option<&str>) -> Op
     }
     parts.push(element("button", &[], &[text("Run with these parameters")]));
     let question = format!("Run {} with these parameters? {}", shown_name(summary), caution(summary));
+    let action = to::again(&summary.app_id);
+    let attributes =
+        [("method", "post"), ("action", action.as_str()), ("class", "params"), ("data-confirm", question.as_str())];
+    Some(element("form", &attributes, &parts))
+}
+
+/// A parameter and its values; `None` where the masters cannot fill in others.
+pub(crate) fn backfill_form(record: &ApplicationRecord, token: &str) -> Option<Html> {
+    let summary = &record.summary;
+    let pipeline = record.pipeline.as_ref().filter(|_| can_run(summary) && record.written.is_some())?;
+    let mut names: Vec<&String> = pipeline.params.keys().collect();
+    names.sort_by_key(|name| !summary.dates.contains_key(*name));
+    let options: Vec<Html> = names.iter().map(|name| element("option", &[], &[text(*name)])).collect();
+    let values = [("type", "text"), ("name", VALUES_FIELD), ("placeholder", "2026-01-01..yesterday"), ("required", "")];
+    let parts = [
+        void("input", &[("type", "hidden"), ("name", TOKEN_FIELD), ("value", token)]),
+        element("label", &[], &[text("Parameter"), element("select", &[("name", BACKFILL_FIELD)], &options)]),
+        element("label", &[], &[text("Values"), void("input", &values)]),
+        element("button", &[], &[text("Backfill")]),
+    ];
+    let question = format!(
+        "Run {} once for each value? The runs have the job.toml, code and other parameters of its last run.",
+        summary.job_name
+    );
     let action = to::again(&summary.app_id);
     let attributes =
         [("method", "post"), ("action", action.as_str()), ("class", "params"), ("data-confirm", question.as_str())];

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, NaiveDate};
 use lake_record::table_history::Runs;
-use lake_record::{ApplicationSummary, StepRecord};
+use lake_record::{ApplicationSummary, StepRecord, StepState};
 
 use crate::pages::html::{Html, element, scroll, section, span, text};
 use crate::pages::link as to;
@@ -13,11 +13,17 @@ use crate::pages::state::{Mark, Marked};
 const MAX_DAYS: usize = 31;
 const MAX_TABLES: usize = 50;
 
-/// The last run of each day is a column, and the newest day is at the right.
-pub(super) fn days(runs: &Runs) -> Html {
+/// The last run of each day is a column, and the newest day is at the right. `backfill` is a form below it.
+pub(super) fn days(runs: &Runs, backfill: Html) -> Html {
+    let parameter = day_parameter(runs);
     let mut days: BTreeMap<NaiveDate, (&ApplicationSummary, &[StepRecord])> = BTreeMap::new();
-    for (summary, steps) in runs {
-        days.entry(day(summary)).or_insert((summary.as_ref(), steps.as_ref()));
+    let is_skipped =
+        |steps: &[StepRecord]| !steps.is_empty() && steps.iter().all(|step| step.state == StepState::Skipped);
+    // A value that a backfill has skipped shows the run that has done it.
+    let (skipped, others): (Vec<_>, Vec<_>) = runs.iter().partition(|(_, steps)| is_skipped(steps));
+    for (summary, steps) in others.into_iter().chain(skipped) {
+        let day = parameter.and_then(|name| summary.dates.get(name)?.parse().ok());
+        days.entry(day.unwrap_or_else(|| submitted_on(summary))).or_insert((summary.as_ref(), steps.as_ref()));
     }
     let days: Vec<_> = days.iter().skip(days.len().saturating_sub(MAX_DAYS)).collect();
     let tables: BTreeSet<&str> =
@@ -36,19 +42,26 @@ pub(super) fn days(runs: &Runs) -> Html {
     }
     let table =
         element("table", &[("class", "days")], &[element("thead", &[], &[head]), element("tbody", &[], &[body])]);
-    section(
-        "days",
-        "Days",
-        "the last run of each day in UTC; a backfill counts for its value",
-        &[scroll("Days", table)],
-    )
+    let remark = parameter.map_or_else(
+        || "the last run of each day in UTC".to_owned(),
+        |name| format!("the last run for each value of {name}"),
+    );
+    section("days", "Days", remark, &[scroll("Days", table), backfill])
 }
 
-/// The name of a run of a backfill ends with its value.
-fn day(run: &ApplicationSummary) -> NaiveDate {
-    let value = run.name.rsplit_once('=').and_then(|(_, value)| value.parse().ok());
-    let submitted = i64::try_from(run.submitted_at_ms).ok().and_then(DateTime::from_timestamp_millis);
-    value.unwrap_or_else(|| submitted.unwrap_or_default().date_naive())
+/// The date that differs most among the runs. One that has stayed the same for days is a setting, and not the day of a run.
+fn day_parameter(runs: &Runs) -> Option<&str> {
+    let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (name, value) in runs.iter().flat_map(|(run, _)| &run.dates) {
+        values.entry(name).or_default().insert(value);
+    }
+    let submitted: BTreeSet<NaiveDate> = runs.iter().map(|(run, _)| submitted_on(run)).collect();
+    let (name, values) = values.into_iter().rev().max_by_key(|(_, values)| values.len())?;
+    (values.len() > 1 || submitted.len() == 1).then_some(name)
+}
+
+fn submitted_on(run: &ApplicationSummary) -> NaiveDate {
+    i64::try_from(run.submitted_at_ms).ok().and_then(DateTime::from_timestamp_millis).unwrap_or_default().date_naive()
 }
 
 fn cell(run: &ApplicationSummary, state: &str, (colour, sign): Mark) -> Html {

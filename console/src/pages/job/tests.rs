@@ -111,7 +111,10 @@ fn two_ids_belong_together() {
 fn the_grid_has_the_last_run_of_each_day_and_a_backfill_under_its_value() {
     let backfilled = |number: u64, state: &str, day: &str| {
         let (summary, steps) = run(number, state, 1);
-        (Arc::new(ApplicationSummary { name: format!("shop day={day}"), ..(*summary).clone() }), steps)
+        (
+            Arc::new(ApplicationSummary { dates: [("day".to_owned(), day.to_owned())].into(), ..(*summary).clone() }),
+            steps,
+        )
     };
     let runs = [
         backfilled(0, "FINISHED", "2026-03-01"),
@@ -122,4 +125,23 @@ fn the_grid_has_the_last_run_of_each_day_and_a_backfill_under_its_value() {
     let places =
         [">Mar 1<", ">Mar 2<", "title=\"FINISHED in app-0\"", "title=\"FAILED in app-1\""].map(|part| page.find(part));
     assert!(places[0].is_some() && places.is_sorted() && !page.contains("FAILED in app-2"), "{page}");
+}
+
+#[test]
+fn the_grid_goes_by_the_date_that_differs_and_shows_the_run_that_has_done_a_skipped_day() {
+    let dated = |number: u64, day: &str, state: lake_record::StepState| -> Run {
+        let dates = [("a_since", "2020-01-01"), ("day", day)].map(|(name, date)| (name.to_owned(), date.to_owned()));
+        let summary = ApplicationSummary { dates: dates.into(), ..Arc::unwrap_or_clone(run(number, "FINISHED", 1).0) };
+        (Arc::new(summary), Arc::from([StepRecord { table: "a.b".to_owned(), state, ..StepRecord::default() }]))
+    };
+    let runs = [
+        dated(0, "2026-03-02", lake_record::StepState::Skipped),
+        dated(1, "2026-03-01", lake_record::StepState::Committed),
+        dated(2, "2026-03-02", lake_record::StepState::Committed),
+    ];
+    let grid = grid::days(&runs, Html::default()).into_string();
+    for expected in ["Mar 1", "Mar 2", "COMMITTED in app-1", "COMMITTED in app-2"] {
+        assert!(grid.contains(expected), "{expected}: {grid}");
+    }
+    assert!(!grid.contains("app-0") && !grid.contains("Jan 1"), "{grid}");
 }

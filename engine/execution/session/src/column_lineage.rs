@@ -10,7 +10,7 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::common::{Column, DFSchema, JoinType};
 use datafusion::logical_expr::expr::InSubquery;
 use datafusion::logical_expr::utils::grouping_set_to_exprlist;
-use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan};
+use datafusion::logical_expr::{Distinct, Expr, Join, LogicalPlan, TableScan};
 use lake_engine_base::new_rows::plain_name;
 use lake_engine_unnest::shared_rows::as_shared;
 use lake_telemetry::lineage::Transformation;
@@ -18,7 +18,7 @@ use lake_telemetry::lineage::Transformation;
 /// A column of something that is read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Source {
-    /// As the query names it, folded.
+    /// As the query names it, folded; or its URL.
     pub table: String,
     /// As the table names it.
     pub column: String,
@@ -106,20 +106,30 @@ fn named_by(node: &LogicalPlan) -> Vec<Source> {
     found
 }
 
-/// One for each column of the plan.
+/// What each column of a scan is made of.
+pub(crate) type ScanOrigins<'a> = &'a dyn Fn(&TableScan) -> Vec<Origins>;
+
+/// The columns of a scan as those of a table with this name.
+pub(crate) fn own_columns(scan: &TableScan, table: &str) -> Vec<Origins> {
+    let itself = |column: &str| {
+        Origins::from([(Source { table: table.to_owned(), column: column.to_owned() }, Transformation::Identity)])
+    };
+    scan.projected_schema.fields().iter().map(|field| itself(field.name())).collect()
+}
+
 fn origins(plan: &LogicalPlan) -> Vec<Origins> {
+    origins_with(plan, &|scan| own_columns(scan, &plain_name(&scan.table_name)))
+}
+
+/// One for each column of the plan.
+pub(crate) fn origins_with(plan: &LogicalPlan, of_scan: ScanOrigins<'_>) -> Vec<Origins> {
+    let origins = |plan: &LogicalPlan| origins_with(plan, of_scan);
     let found = match plan {
-        LogicalPlan::TableScan(scan) => {
-            let table = plain_name(&scan.table_name);
-            let itself = |column: &str| {
-                Origins::from([(Source { table: table.clone(), column: column.to_owned() }, Transformation::Identity)])
-            };
-            scan.projected_schema.fields().iter().map(|field| itself(field.name())).collect()
-        }
-        LogicalPlan::Projection(projection) => of_expressions(&projection.expr, &projection.input),
+        LogicalPlan::TableScan(scan) => of_scan(scan),
+        LogicalPlan::Projection(projection) => of_expressions(&projection.expr, &projection.input, of_scan),
         LogicalPlan::Aggregate(aggregate) => {
             let input = origins(&aggregate.input);
-            let made = |expression: &Expr| of_expression(expression, aggregate.input.schema(), &input);
+            let made = |expression: &Expr| of_expression(expression, aggregate.input.schema(), &input, of_scan);
             let keys = grouping_set_to_exprlist(&aggregate.group_expr).unwrap_or_default();
             let has_id = matches!(aggregate.group_expr.first(), Some(Expr::GroupingSet(_)));
             let keys = keys.into_iter().map(made).chain(has_id.then(Origins::new));
@@ -129,11 +139,11 @@ fn origins(plan: &LogicalPlan) -> Vec<Origins> {
             let mut all = origins(&window.input);
             let schema = window.input.schema();
             let made: Vec<Origins> =
-                window.window_expr.iter().map(|expression| of_expression(expression, schema, &all)).collect();
+                window.window_expr.iter().map(|expression| of_expression(expression, schema, &all, of_scan)).collect();
             all.extend(made);
             all
         }
-        LogicalPlan::Join(join) => of_join(join),
+        LogicalPlan::Join(join) => of_join(join, of_scan),
         LogicalPlan::Union(union) => {
             let mut all = vec![Origins::new(); plan.schema().fields().len()];
             for input in &union.inputs {
@@ -151,7 +161,9 @@ fn origins(plan: &LogicalPlan) -> Vec<Origins> {
             }
             all
         }
-        LogicalPlan::Distinct(Distinct::On(distinct)) => of_expressions(&distinct.select_expr, &distinct.input),
+        LogicalPlan::Distinct(Distinct::On(distinct)) => {
+            of_expressions(&distinct.select_expr, &distinct.input, of_scan)
+        }
         LogicalPlan::Distinct(Distinct::All(input)) => origins(input),
         LogicalPlan::Unnest(unnest) => {
             let input = origins(&unnest.input);
@@ -174,8 +186,8 @@ fn origins(plan: &LogicalPlan) -> Vec<Origins> {
     if found.len() == columns { found } else { vec![Origins::new(); columns] }
 }
 
-fn of_join(join: &Join) -> Vec<Origins> {
-    let (mut left, mut right) = (origins(&join.left), origins(&join.right));
+fn of_join(join: &Join, of_scan: ScanOrigins<'_>) -> Vec<Origins> {
+    let (mut left, mut right) = (origins_with(&join.left, of_scan), origins_with(&join.right, of_scan));
     match join.join_type {
         JoinType::LeftSemi | JoinType::LeftAnti => left,
         JoinType::RightSemi | JoinType::RightAnti => right,
@@ -195,13 +207,13 @@ fn of_join(join: &Join) -> Vec<Origins> {
     }
 }
 
-fn of_expressions(expressions: &[Expr], input: &LogicalPlan) -> Vec<Origins> {
-    let known = origins(input);
-    expressions.iter().map(|expression| of_expression(expression, input.schema(), &known)).collect()
+fn of_expressions(expressions: &[Expr], input: &LogicalPlan, of_scan: ScanOrigins<'_>) -> Vec<Origins> {
+    let known = origins_with(input, of_scan);
+    expressions.iter().map(|expression| of_expression(expression, input.schema(), &known, of_scan)).collect()
 }
 
 /// What an expression over columns of `schema` is made of, whose own origins are `input`.
-fn of_expression(expression: &Expr, schema: &DFSchema, input: &[Origins]) -> Origins {
+fn of_expression(expression: &Expr, schema: &DFSchema, input: &[Origins], of_scan: ScanOrigins<'_>) -> Origins {
     let kind = kind(expression);
     let mut found = Origins::new();
     let walked = expression.apply(|node| {
@@ -211,7 +223,7 @@ fn of_expression(expression: &Expr, schema: &DFSchema, input: &[Origins]) -> Ori
                 add(&mut found, known.cloned().unwrap_or_default(), kind);
             }
             Expr::ScalarSubquery(subquery) => {
-                let first = origins(&subquery.subquery).into_iter().next();
+                let first = origins_with(&subquery.subquery, of_scan).into_iter().next();
                 add(&mut found, first.unwrap_or_default(), kind);
             }
             _ => {}
@@ -232,7 +244,7 @@ fn kind(expression: &Expr) -> Transformation {
 }
 
 /// Adds `more`, of which something of this `kind` is made: the more is done to a column on its way, the more counts.
-fn add(found: &mut Origins, more: Origins, kind: Transformation) {
+pub(crate) fn add(found: &mut Origins, more: Origins, kind: Transformation) {
     for (source, before) in more {
         let made = before.max(kind);
         let known = found.entry(source).or_insert(made);

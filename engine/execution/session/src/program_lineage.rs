@@ -2,8 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lake_proto::store_url;
-use lake_proto::{Fault, StepState, v1};
+use datafusion::datasource::source_as_provider;
+use datafusion::logical_expr::{LogicalPlan, TableScan};
+use lake_proto::{Fault, StepState, store_url, v1};
+use lake_telemetry::lineage::{ColumnEdge, Transformation};
+
+use crate::column_lineage::{Origins, Source, add, origins_with, own_columns};
+use crate::leakproof::ViewPlan;
+use crate::scan_location::table_location;
+use crate::sensitive::without_clause_conditions;
 
 /// Locations that are recorded of a program's inputs, and of its outputs.
 const MAX_LOCATIONS: usize = 1_000;
@@ -23,6 +30,8 @@ pub struct ProgramLineage {
     outputs: BTreeMap<String, Output>,
     /// By target. One may be temporary, or never get its commit.
     reads: BTreeMap<String, Reads>,
+    /// By target and column. Sources are named by their URLs.
+    columns: BTreeMap<String, BTreeMap<String, Origins>>,
 }
 
 /// All writes to one location together.
@@ -64,6 +73,51 @@ impl ProgramLineage {
                 known.insert(url.clone(), *is_table);
             }
         }
+    }
+
+    /// Notes what the columns at `target` are made of. Columns of temporary rows stand for what they were made of.
+    pub fn add_columns(&mut self, target: &str, columns: Vec<(String, Origins)>) {
+        let target = normalize(target);
+        if self.columns.len() >= MAX_TARGETS && !self.columns.contains_key(&target) {
+            return;
+        }
+        for (name, origins) in columns {
+            let mut found = Origins::new();
+            for (source, kind) in origins {
+                // A MERGE or UPDATE copies the rows that it leaves.
+                let is_copied = source.table == target && source.column == name && kind == Transformation::Identity;
+                if is_internal(&source.table) {
+                    let known = self.columns.get(&source.table).and_then(|columns| columns.get(&source.column));
+                    add(&mut found, known.cloned().unwrap_or_default(), kind);
+                } else if !is_copied {
+                    add(&mut found, Origins::from([(source, kind)]), kind);
+                }
+            }
+            add(
+                self.columns.entry(target.clone()).or_default().entry(name).or_default(),
+                found,
+                Transformation::Identity,
+            );
+        }
+    }
+
+    /// The lineage of the columns of its outputs.
+    pub fn column_edges(&self) -> Vec<ColumnEdge> {
+        let mut edges = Vec::new();
+        for (output, columns) in self.columns.iter().filter(|(url, _)| self.outputs.contains_key(*url)) {
+            for (column, origins) in columns {
+                edges.extend(origins.iter().map(|(Source { table, column: input_column }, transformation)| {
+                    ColumnEdge {
+                        output: output.clone(),
+                        column: column.clone(),
+                        input: table.clone(),
+                        input_column: input_column.clone(),
+                        transformation: *transformation,
+                    }
+                }));
+            }
+        }
+        edges
     }
 
     /// Notes a finished write, and gives the figures of its location unless that is not recorded.
@@ -120,6 +174,24 @@ impl ProgramLineage {
             .filter(|_| is_table && !(path.contains(".db/") && has_twin()))
             .unwrap_or_else(|| path.to_owned())
     }
+}
+
+/// The columns of the rows of a write, each with the columns of tables and files that it is made of, also through views.
+pub fn stored_origins(rows: &LogicalPlan, view_plan: ViewPlan) -> Vec<(String, Origins)> {
+    let Ok(rows) = without_clause_conditions(rows.clone()) else { return Vec::new() };
+    let names = rows.schema().fields().iter().map(|field| field.name().clone());
+    let columns = names.zip(origins_with(&rows, &|scan| scan_origins(scan, view_plan)));
+    columns.filter(|(name, _)| !name.starts_with("_lake_")).collect()
+}
+
+fn scan_origins(scan: &TableScan, view_plan: ViewPlan) -> Vec<Origins> {
+    let Ok(table) = source_as_provider(&scan.source) else { return Vec::new() };
+    if let Some(plan) = view_plan(table.as_ref()) {
+        let (all, schema) = (origins_with(plan, &|scan| scan_origins(scan, view_plan)), table.schema());
+        let origins = |name: &str| all.get(schema.index_of(name).ok()?).cloned();
+        return scan.projected_schema.fields().iter().map(|field| origins(field.name()).unwrap_or_default()).collect();
+    }
+    table_location(table.as_ref()).map(|url| own_columns(scan, &normalize(url.as_str()))).unwrap_or_default()
 }
 
 /// The records of the tables that steps have committed to, also of those whose last write has failed.

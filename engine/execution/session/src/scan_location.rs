@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
+use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::ExecutionPlan;
-use lake_engine_delta::DeltaFilesScanExec;
+use lake_engine_delta::{DeltaFilesScanExec, DeltaTableProvider};
 use lake_engine_files::FilesScanExec;
+use lake_engine_files::spark::FileTable;
 use lake_engine_postgres::PostgresScanExec;
 use url::Url;
 
@@ -12,6 +14,12 @@ use url::Url;
 pub fn scan_location(node: &Arc<dyn ExecutionPlan>) -> Option<&Url> {
     let table = node.downcast_ref::<DeltaFilesScanExec>().map(DeltaFilesScanExec::location);
     table.or_else(|| node.downcast_ref::<FilesScanExec>().map(FilesScanExec::location))
+}
+
+/// As [`scan_location`], for a table of a logical plan.
+pub(crate) fn table_location(table: &dyn TableProvider) -> Option<&Url> {
+    let delta = table.downcast_ref::<DeltaTableProvider>().map(DeltaTableProvider::location);
+    delta.or_else(|| table.downcast_ref::<FileTable>().map(FileTable::base))
 }
 
 /// Whether a node reads a database.

@@ -79,7 +79,7 @@ pub fn with_marks(table: Snapshot, rows: &LogicalPlan, view_plan: ViewPlan) -> R
 
 /// In the plan of a MERGE each column is a CASE over the conditions of all clauses. These only choose rows. Each tests one of
 /// Lake's own columns, by which it is known.
-fn without_clause_conditions(plan: LogicalPlan) -> Result<LogicalPlan> {
+pub(crate) fn without_clause_conditions(plan: LogicalPlan) -> Result<LogicalPlan> {
     let without = |expression: Expr| {
         let Expr::Case(mut case) = expression else { return Ok(Transformed::no(expression)) };
         for (condition, _) in &mut case.when_then_expr {

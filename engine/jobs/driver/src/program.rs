@@ -1,9 +1,10 @@
 //! A run of a PySpark program, in the place of steps (docs/adr/0110-a-program-is-a-job.md). Edge.
 //!
 //! Rooms: `launch` and `folders` (its process), `report` (what it leaves), `failure` (what its end means; pure), `checks`
-//! (freshness and expectations), `publication` (its branch, with `publish = "together"`).
+//! (freshness and expectations), `publication` (its branch, with `publish = "together"`), `completion` (what a backfill skips).
 
 mod checks;
+mod completion;
 mod failure;
 mod folders;
 mod launch;
@@ -92,13 +93,21 @@ impl Attempt<'_> {
         if self.recorded.iter().any(|step| step.table == first_write_marker()) {
             return Err(failure::not_repeatable("the driver of the program was lost"));
         }
+        if Box::pin(completion::skip_if_done(self, &stores)).await? {
+            return Ok(());
+        }
         let parent = self.pipeline.parent_run.as_deref().and_then(Parent::parse).or_else(|| launch.parent_run());
         let is_production = self.pipeline.branch.is_none() && !launch.settings.contains_key(BranchName::SPARK_SETTING);
-        let lineage = is_production.then(|| ProgramRun::start(self.catalogue, self.pipeline.name.clone(), parent));
+        let lineage = is_production.then(|| ProgramRun::start(self.catalogue, self.job_name().to_owned(), parent));
         let mut report = Report::default();
         let outcome = Box::pin(self.run(launch, &stores, &mut report)).await;
         if let Some(lineage) = lineage {
-            lineage.finish(&report.inputs, &report.outputs(), outcome.as_ref().err().map(|error| &error.0));
+            lineage.finish(
+                &report.inputs,
+                &report.outputs(),
+                &report.columns,
+                outcome.as_ref().err().map(|error| &error.0),
+            );
         }
         outcome
     }
@@ -142,6 +151,12 @@ impl Attempt<'_> {
             }
             _ => {
                 self.record_tables(stores).await;
+                // Only a repeatable program gets here in a backfill, so a lost note costs no more than a run.
+                if ended.is_ok()
+                    && let Err(error) = Box::pin(completion::record(self, stores)).await
+                {
+                    tracing::warn!(error.code = error.code(), "a backfill will not know of this run: {error}");
+                }
                 ended
             }
         }
@@ -163,11 +178,9 @@ impl Attempt<'_> {
         settings.extend(branch.map(|branch| (BranchName::SPARK_SETTING.to_owned(), branch.record().name.to_string())));
         let mode = if self.is_on_worker() { "cluster" } else { "client" };
         let master = self.driver.as_ref().map_or("local[*]", |driver| &driver.master_url);
-        for (key, value) in [
-            ("spark.app.name", self.pipeline.name.as_str()),
-            ("spark.master", master),
-            ("spark.submit.deployMode", mode),
-        ] {
+        for (key, value) in
+            [("spark.app.name", self.job_name()), ("spark.master", master), ("spark.submit.deployMode", mode)]
+        {
             settings.entry(key.to_owned()).or_insert_with(|| value.to_owned());
         }
     }
@@ -177,7 +190,7 @@ impl Attempt<'_> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let label = RunLabel {
             run: self.run_id.clone(),
-            job: self.pipeline.name.clone(),
+            job: self.job_name().to_owned(),
             timestamp_us: Utc::now().timestamp_micros(),
             params: self.pipeline.params.clone(),
         };
@@ -188,6 +201,7 @@ impl Attempt<'_> {
             branch: launch.settings.get(BranchName::SPARK_SETTING).cloned(),
             allowed_writes: self.is_staged().then(|| self.program.allowed_writes.clone()),
             first_write_port: (!self.is_staged()).then_some(listener.local_addr()?.port()),
+            traces_columns: self.catalogue.lineage().is_some(),
         };
         // From here on a signal gives the program its time to end, and a publication is finished.
         self.stop.has_rounds();
@@ -268,6 +282,10 @@ impl Attempt<'_> {
     /// Branches do not nest, so on its user's branch a program commits as it goes.
     fn is_staged(&self) -> bool {
         self.pipeline.publish == Publish::Together && self.pipeline.branch.is_none()
+    }
+
+    fn job_name(&self) -> &str {
+        self.program.backfill.as_ref().map_or(&self.pipeline.name, |backfill| &backfill.job)
     }
 
     fn is_on_worker(&self) -> bool {

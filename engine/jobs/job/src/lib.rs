@@ -7,6 +7,7 @@
 #![cfg_attr(not(test), deny(clippy::indexing_slicing))]
 
 mod as_of;
+pub mod backfill;
 mod branch;
 mod branch_name;
 mod code;

@@ -1,6 +1,7 @@
 //! The events of a run, and their JSON. Pure.
 
 use chrono::{DateTime, SecondsFormat, Utc};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
@@ -179,7 +180,7 @@ pub struct Origin {
 }
 
 /// What is made of a column.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Transformation {
     /// Nothing: its values are there as they are.
     Identity,

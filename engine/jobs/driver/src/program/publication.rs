@@ -19,7 +19,7 @@ use lake_proto::pyspark::PUBLICATION_MARKER;
 use lake_proto::v1::{StepDetails, StepProgress, StepRecord};
 use lake_proto::{ErrorClass, StepState, point};
 
-use super::{Attempt, checks, marker};
+use super::{Attempt, checks, completion, marker};
 
 const MAX_CONFLICTS: u32 = 8;
 const CONFLICT_PAUSE: Duration = Duration::from_millis(50);
@@ -34,7 +34,7 @@ pub(super) fn permitted_branch(attempt: &Attempt<'_>) -> Option<BranchName> {
 /// Makes the branch of this attempt. Those of earlier ones stay, because the program may have moved its inputs.
 pub(super) async fn begin(attempt: &Attempt<'_>, stores: &Arc<Stores>) -> Result<Arc<Branch>> {
     let name: BranchName = format!("{}-{}", attempt.run_id, attempt.number).parse().map_err(EngineError::internal)?;
-    let run = StagedRun { job: attempt.pipeline.name.clone(), allowed_writes: attempt.program.allowed_writes.clone() };
+    let run = StagedRun { job: attempt.job_name().to_owned(), allowed_writes: attempt.program.allowed_writes.clone() };
     let branch = Branch::create_for(stores, &parse_url(&attempt.pipeline.warehouse_root)?, &name, run).await?;
     if let Err(error) = Box::pin(runs::expire_branches(&attempt.warehouse(stores)?)).await {
         tracing::warn!(error.code = error.code(), "branches of old runs stay: {error}");
@@ -55,6 +55,7 @@ pub(super) async fn finish(
         Box::pin(checks::check_expectations(attempt, stores, branch)).await?;
         // A conflict that is found before the permission lets the next attempt start the program again.
         let planned = past_races(|| Box::pin(branches::check_publication(&warehouse, name))).await?;
+        Box::pin(completion::record_pending(attempt, &warehouse, &planned.written)).await?;
         let locations = planned.written.into_iter().map(|table| table.location);
         runs::note_tables(&warehouse, &attempt.run_id, locations.collect()).await
     };
@@ -110,6 +111,7 @@ async fn publish(attempt: &Attempt<'_>, stores: &Arc<Stores>, branch: &Arc<Branc
         for table in published.written {
             commits.record(Box::pin(mark_committed(attempt, stores, table)).await?).await?;
         }
+        Box::pin(completion::record(attempt, stores)).await?;
         commits.record(marker(marker_name(name.as_str()), &StepState::Committed)).await
     };
     Box::pin(recorded).await.map_err(|error| in_doubt(attempt, name, error))?;

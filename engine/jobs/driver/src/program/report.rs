@@ -8,6 +8,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_job::{Setting, StorageProfile};
 use lake_proto::pyspark::{EXCEPTION_FILE, ProgramException, REPORT_FILE};
 use lake_proto::v1::{ProgramReport, StepProgress};
+use lake_telemetry::lineage::ColumnEdge;
 use prost::Message as _;
 use tokio::time::{Instant, sleep};
 
@@ -24,6 +25,7 @@ pub(super) struct Report {
     /// One for each location.
     pub(super) steps: Vec<StepProgress>,
     pub(super) inputs: Vec<String>,
+    pub(super) columns: Vec<ColumnEdge>,
     /// As the program has left it, which may have set keys in its code.
     pub(super) storage: Option<BTreeMap<String, StorageProfile>>,
     pub(super) exception: Option<ProgramException>,
@@ -53,7 +55,9 @@ impl Report {
         report.inputs.sort();
         report.inputs.dedup();
         let exception = serde_json::from_slice(&read(EXCEPTION_FILE)).ok();
-        Ok(Self { steps: merge(report.steps), inputs: report.inputs, storage, exception })
+        let columns = report.columns.iter().filter_map(|json| serde_json::from_slice::<Vec<ColumnEdge>>(json).ok());
+        let columns = columns.flatten().collect();
+        Ok(Self { steps: merge(report.steps), inputs: report.inputs, columns, storage, exception })
     }
 
     /// The URLs that the program has written.

@@ -7,6 +7,7 @@ use lake_proto::pyspark::ARCHIVES_SETTING;
 use serde::{Deserialize, Serialize};
 
 use super::{Expectation, Freshness, Maintain, Pipeline, Publish, Setting, TableName, Trigger};
+use crate::backfill::BackfillRun;
 
 /// What `[program]` means. It has no literal secret, and no content of a file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +39,9 @@ pub struct Program {
     pub is_repeatable: bool,
     /// `None` until the submitter has read the files.
     pub code: Option<ProgramCode>,
+    /// Set when the run is one value of a backfill.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backfill: Option<BackfillRun>,
 }
 
 /// A table that a program writes.

@@ -60,6 +60,7 @@ pub(crate) fn program(file: &spec::File, root: &Node, lowering: &mut Lowering<'_
         allowed_writes: written.allow_writes.iter().filter_map(|name| allowed_write(name, node, lowering)).collect(),
         is_repeatable: written.repeatable.unwrap_or(false),
         code: None,
+        backfill: None,
     };
     add_packages(&mut program, written, node, lowering);
     if program.fresh_within.as_ref().is_some_and(|limit| limit.column.is_some() || program.reads.is_empty()) {

@@ -57,6 +57,11 @@ impl FileTable {
         Ok(self.urls().zip(wanted).filter_map(|(url, is_wanted)| is_wanted.then_some(url)).collect())
     }
 
+    /// The file or folder that its scans name.
+    pub const fn base(&self) -> &url::Url {
+        &self.spec.base
+    }
+
     /// The paths that it was opened with.
     pub fn locations(&self) -> &[Location] {
         &self.locations

@@ -36,6 +36,7 @@ use self::commits::commit_request;
 pub(crate) use self::commits::{commit_rows, commit_tables};
 pub(crate) use self::conform::spelled;
 pub(crate) use self::save::inserted;
+use crate::planner::cache::rows::source_plan;
 use crate::planner::own_reads::reads_target;
 use crate::planner::transaction::Sight;
 use crate::session::Session;
@@ -192,6 +193,7 @@ impl Writing<'_> {
         let writer = self.writer(self.session.with_file_options(destination.spec, self.options)?, moment, &runner);
         let placed = Placed { table, files, decisions, checks: destination.checks, operation };
         let mut rows = Box::pin(placed.write(&writer)).await?;
+        self.session.warehouse.record_columns(&location, decisions, source_plan);
         if has_keys(table) {
             rows.change.reads = Reads::Everything;
         }
@@ -320,6 +322,7 @@ impl Writing<'_> {
         let writer = self.writer(self.session.with_file_options(spec, self.options)?, moment, &runner);
         let rows = Rows { query: plan, plan: physical, checks };
         let mut rows = Box::pin(write::mode(&step).write(rows, &target, &writer)).await?;
+        self.session.warehouse.record_columns(location, plan, source_plan);
         if is_read {
             rows.change.reads = Reads::Everything;
         }

@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::program_activity::{Action, ProgramActivity};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{DeltaFilesScanExec, Written};
-use lake_engine_session::program_lineage::{ProgramLineage, Reads};
+use lake_engine_session::leakproof::ViewPlan;
+use lake_engine_session::program_lineage::{ProgramLineage, Reads, stored_origins};
 use lake_engine_session::runner::ProgramOptions;
 use lake_engine_session::runner::offload::Cluster;
 use lake_engine_session::scan_location::scan_location;
@@ -34,6 +37,7 @@ pub(crate) struct ProgramState {
     temporary: OnceLock<Url>,
     driver_folder: OnceLock<PathBuf>,
     sends_secrets: OnceLock<bool>,
+    traces_columns: AtomicBool,
     lineage: Mutex<ProgramLineage>,
     activity: ProgramActivity,
     /// The newest first.
@@ -138,6 +142,19 @@ impl Warehouse {
     /// What the program has read and written so far.
     pub fn program_lineage(&self) -> ProgramLineage {
         self.program.lineage.lock().clone()
+    }
+
+    /// Adds the columns of its tables to the lineage from now on. That walks each plan, so it is done only for a catalogue.
+    pub fn trace_columns(&self) {
+        self.program.traces_columns.store(true, Ordering::Relaxed);
+    }
+
+    /// Notes that the table at `location` gets these rows.
+    pub(crate) fn record_columns(&self, location: &Url, rows: &LogicalPlan, view_plan: ViewPlan) {
+        if self.program.traces_columns.load(Ordering::Relaxed) {
+            let columns = stored_origins(rows, view_plan);
+            self.program.lineage.lock().add_columns(location.as_str(), columns);
+        }
     }
 
     /// Its actions and streams. That of a shared warehouse is never reported.

@@ -9,6 +9,7 @@
 
 pub mod bisect;
 pub mod branches;
+pub mod completed_runs;
 pub mod diff;
 mod figures;
 pub mod history;

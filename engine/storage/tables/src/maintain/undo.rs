@@ -4,7 +4,7 @@
 
 mod commits;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use serde::Serialize;
 use url::Url;
 
 use self::commits::{Seen, Written, readers, recent};
-use super::{UNDO, Warehouse};
+use super::{UNDO, Warehouse, completed_runs};
 use crate::pending_commits;
 
 /// Application id of the transactions.
@@ -109,7 +109,15 @@ type MayChange<'a> = &'a (dyn Fn(&str) -> Result<()> + Send + Sync);
 /// As there; those of `may_change`.
 pub async fn undo_permitted(warehouse: &Warehouse, wanted: &UndoOptions, may_change: MayChange<'_>) -> Result<Undone> {
     let tables = super::runs::tables_for(warehouse, &wanted.run).await?;
-    Box::pin(take_back(&warehouse.tables.stores, &tables, wanted, may_change)).await
+    let undone = Box::pin(take_back(&warehouse.tables.stores, &tables, wanted, may_change)).await?;
+    if !wanted.dry_run && warehouse.tables.stores.branch().is_none() {
+        let lost = undone.tables.iter().flat_map(|table| &table.lost).filter_map(|commit| commit.run.as_deref());
+        let lost: BTreeSet<&str> = lost.collect();
+        let noted = Box::pin(completed_runs::record_undo(warehouse, &wanted.run, &Vec::from_iter(lost))).await;
+        noted
+            .map_err(|error| error.within("the run is taken back, but backfills will skip it until you repeat this"))?;
+    }
+    Ok(undone)
 }
 
 async fn take_back(

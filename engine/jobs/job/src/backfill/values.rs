@@ -1,9 +1,9 @@
-//! The values that `--backfill` names. Pure.
+//! The values of a backfill. Pure.
 
 use chrono::{Days, NaiveDate};
 
 /// Each is a run.
-const MOST: usize = 10_000;
+const MAX_VALUES: usize = 10_000;
 const EXPECTED: &str = "expected a range of days or whole numbers such as 2026-01-01..2026-01-31, or values with commas \
                         between them";
 
@@ -11,19 +11,19 @@ const EXPECTED: &str = "expected a range of days or whole numbers such as 2026-0
 ///
 /// # Errors
 /// What was expected, when it is none of these.
-pub(super) fn of(text: &str, today: NaiveDate) -> Result<Vec<String>, String> {
+pub fn parse_values(text: &str, today: NaiveDate) -> Result<Vec<String>, String> {
     let Some((first, last)) = text.split_once("..") else { return listed(text) };
     let (first, last) = (first.trim(), last.trim());
     let values: Vec<String> = if let (Some(first), Some(last)) = (day(first, today), day(last, today)) {
-        first.iter_days().take_while(|day| *day <= last).take(MOST + 1).map(|day| day.to_string()).collect()
+        first.iter_days().take_while(|day| *day <= last).take(MAX_VALUES + 1).map(|day| day.to_string()).collect()
     } else if let (Ok(first), Ok(last)) = (first.parse::<i64>(), last.parse::<i64>()) {
-        (first..=last).take(MOST + 1).map(|number| number.to_string()).collect()
+        (first..=last).take(MAX_VALUES + 1).map(|number| number.to_string()).collect()
     } else {
         return Err(format!("{EXPECTED}; found '{text}'"));
     };
     match values.len() {
         0 => Err(format!("'{text}' ends before it begins")),
-        count if count > MOST => Err(format!("'{text}' has more than {MOST} values")),
+        count if count > MAX_VALUES => Err(format!("'{text}' has more than {MAX_VALUES} values")),
         _ => Ok(values),
     }
 }
@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn ranges_have_both_ends_and_lists_their_order() {
         let today = NaiveDate::from_ymd_opt(2026, 3, 2).unwrap();
-        let of = |text: &str| of(text, today);
+        let of = |text: &str| parse_values(text, today);
         assert_eq!(of("2024-02-28..2024-03-01").unwrap(), ["2024-02-28", "2024-02-29", "2024-03-01"]);
         assert_eq!(of("2026-02-28 .. yesterday").unwrap(), ["2026-02-28", "2026-03-01"]);
         assert_eq!(of("-1..1").unwrap(), ["-1", "0", "1"]);
