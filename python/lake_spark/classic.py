@@ -38,7 +38,7 @@ def install() -> None:
     extend_data_frames()
     streaming.install()
     seeds.install()
-    values.install()
+    values.install(DataFrame, SparkSession)
     # PySpark asks the environment at each call, which tests often replace. Many modules have imported this very function.
     utils.is_remote.__code__ = (lambda: True).__code__
     setattr(Column, "_jc", property(JavaColumn))  # noqa: B010
@@ -97,10 +97,6 @@ def extend_data_frames() -> None:
         setattr(DataFrame, name, frames.with_sources(getattr(DataFrame, name)))
     for method in (frames.drop, frames.fillna):
         setattr(DataFrame, method.__name__, functools.partialmethod(method, getattr(DataFrame, method.__name__)))
-    to_pandas, schema = DataFrame.toPandas, vars(DataFrame)["schema"]
-    add_attribute("toPandas", lambda frame: functools.partial(values.to_pandas, frame, to_pandas))
-    # Programs change `df.schema` in place, and pass it on. Connect gives a copy each time.
-    add_attribute("schema", lambda frame: vars(frame).get("_own_schema") or vars(frame).setdefault("_own_schema", schema.__get__(frame)))
     persist = DataFrame.persist
     add_attribute("persist", lambda frame: functools.partial(frame._session._views.persist, frame, persist))
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))

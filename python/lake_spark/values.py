@@ -1,6 +1,7 @@
 """Values pass between Python and the engine as in classic PySpark, where its Connect client converts them otherwise."""
 from __future__ import annotations
 
+import copy
 import decimal
 import importlib.util
 import sys
@@ -15,7 +16,31 @@ from pyspark.sql.types import ArrayType, DataType, DecimalType, MapType, StructT
 HALF_UP = decimal.Context(80, decimal.ROUND_HALF_UP)
 
 
-def install() -> None:
+def install(frame_class: Any, session_class: type) -> None:
+    """Data frames of other sessions than these stay as PySpark has them."""
+    by_arrow, copied_schema = frame_class.toPandas, vars(frame_class)["schema"]
+
+    def is_for_program(frame: Any) -> bool:
+        """The Connect client and this package use both members themselves, and expect what Connect gives."""
+        caller = sys._getframe(2).f_globals.get("__name__", "")
+        return isinstance(frame._session, session_class) and not caller.startswith(("pyspark.sql.connect.", "lake_spark."))
+
+    def get_schema(frame: Any) -> Any:
+        """Programs change `df.schema` in place, and pass it on."""
+        if not is_for_program(frame):
+            return copied_schema.__get__(frame)
+        if "_own_schema" not in vars(frame):
+            frame._own_schema = copy.deepcopy(copied_schema.__get__(frame))
+        return frame._own_schema
+
+    def toPandas(frame: Any) -> Any:
+        return to_pandas(frame, by_arrow) if is_for_program(frame) else by_arrow(frame)
+
+    frame_class.schema, frame_class.toPandas = property(get_schema), toPandas
+    round_half_up()
+
+
+def round_half_up() -> None:
     # Older releases have it elsewhere.
     module = "pyspark.sql.conversion" if importlib.util.find_spec("pyspark.sql.conversion") else "pyspark.sql.connect.conversion"
     conversion = importlib.import_module(module).LocalDataToArrowConversion
@@ -35,9 +60,7 @@ def install() -> None:
 def to_pandas(frame: Any, by_arrow: Callable[..., Any]) -> Any:
     """Without Arrow, arrays are lists and structs are rows. Other types are the same either way, and Arrow is quicker."""
     session = frame.sparkSession
-    # PySpark 3 fetches the answers of commands in this way.
-    is_internal = sys._getframe(1).f_globals.get("__name__", "").startswith("pyspark.sql.connect.")
-    if is_internal or session._uses_arrow_for_pandas():
+    if session._uses_arrow_for_pandas():
         return by_arrow(frame)
     fields = frame.schema.fields
     if not any(isinstance(field.dataType, (ArrayType, MapType, StructType)) for field in fields):

@@ -49,7 +49,10 @@ def test_a_schema_keeps_its_changes_and_is_printed_as_ddl(spark):
     frame = spark.createDataFrame([(1, "Ida")], "id int, name string")
     frame.schema["id"].nullable = False
     assert not spark.createDataFrame(frame.collect(), frame.schema).schema["id"].nullable
-    assert frame.select("id").schema["id"].nullable
+    frame.columns.remove("id")
+    assert frame.select("id").schema["id"].nullable and frame.columns == ["id", "name"]
+    frame.schema.add("more", "long")
+    assert frame.union(frame).columns == ["id", "name"]
     inner = StructType([StructField("a b", DecimalType(9, 2), False), StructField("c", ArrayType(IntegerType()))])
     schema = StructType([StructField("1st", StringType(), False, {"comment": "it's"}), StructField("m", MapType(StringType(), inner))])
     expected = r"`1st` STRING NOT NULL COMMENT 'it\'s',m MAP<STRING, STRUCT<`a b`: DECIMAL(9,2) NOT NULL, c: ARRAY<INT>>>"

@@ -286,7 +286,9 @@ def test_a_backfill_skips_the_days_whose_rows_the_tables_have(project, tmp_path)
     project.answer("table", "undo", project.runs("gold.days")[-1], "--allow-loss")
     assert (backfill("--param", "shop=b"), project.counts()) == (["FINISHED", "FINISHED"], [3, 3, 2])
     assert (backfill(), project.counts()[0]) == (["FINISHED", "FINISHED"], 6)
-    assert project.lake("sql", "; ".join(f"DROP TABLE {table}" for table in TABLES)).returncode == 0
+    assert project.lake("sql", "; ".join(f"ALTER TABLE {table} RENAME TO {table}_2" for table in TABLES)).returncode == 0
+    assert backfill() == ["SKIPPED", "SKIPPED"]
+    assert project.lake("sql", "; ".join(f"DROP TABLE {table}_2" for table in TABLES)).returncode == 0
     assert backfill() == ["FINISHED", "FINISHED"]
 
 

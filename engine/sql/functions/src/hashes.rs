@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, BinaryArray, Int64Array, ListArray, StructArray};
-use arrow::compute::cast;
+use arrow::compute::{cast, is_null, nullif};
 use arrow::datatypes::{DataType, Field, Int32Type, TimeUnit};
 use datafusion::common::cast::{
     as_binary_view_array, as_decimal128_array, as_float32_array, as_float64_array, as_int32_array, as_int64_array,
@@ -72,7 +72,12 @@ fn with_plain_decimals(values: ArrayRef) -> Result<ArrayRef> {
         DataType::Struct(fields) => {
             let structs = as_struct_array(&values)?;
             // The fields of a NULL may have any values, and the kernel hashes them.
-            let columns = structs.flatten().1.into_iter().map(with_plain_decimals).collect::<Result<Vec<_>>>()?;
+            let are_null = is_null(structs)?;
+            let plain = |column: &ArrayRef| match column.data_type() {
+                DataType::Null => Ok(column.clone()),
+                _ => with_plain_decimals(nullif(column, &are_null)?),
+            };
+            let columns = structs.columns().iter().map(plain).collect::<Result<Vec<_>>>()?;
             let fields = fields
                 .iter()
                 .zip(&columns)

@@ -12,7 +12,7 @@ use datafusion::common::exec_datafusion_err;
 use datafusion::error::{DataFusionError, Result};
 use regex::{CaptureLocations, Regex, RegexBuilder};
 
-use self::syntax::{Backtracking, Translation, translate};
+use self::syntax::{Approximation, Backtracking, Translation, translate};
 
 /// Expressions that a thread keeps.
 const MAX_CACHED: usize = 32;
@@ -36,13 +36,25 @@ pub(super) struct JavaRegex {
     translation: Translation,
     /// With room for the groups of one match. `None` when each string needs backtracking.
     linear: Option<(Regex, RefCell<CaptureLocations>)>,
+    approximate: OnceCell<Option<Regex>>,
     exact: OnceCell<fancy_regex::Regex>,
 }
+
+/// What searches one string.
+#[derive(Clone, Copy)]
+enum Engine<'a> {
+    Linear(&'a Regex, &'a RefCell<CaptureLocations>),
+    Approximate,
+    Exact,
+}
+
+/// Those of a match, and then of each group.
+type Ranges = Vec<Option<Range<usize>>>;
 
 /// Where the groups of a match are.
 pub(super) enum Groups<'a> {
     Linear(&'a CaptureLocations),
-    Exact(Vec<Option<Range<usize>>>),
+    Exact(Ranges),
 }
 
 impl JavaRegex {
@@ -75,7 +87,13 @@ impl JavaRegex {
             let groups = RefCell::new(regex.capture_locations());
             (regex, groups)
         });
-        let regex = Self { pattern: pattern.to_owned(), translation, linear, exact: OnceCell::new() };
+        let regex = Self {
+            pattern: pattern.to_owned(),
+            translation,
+            linear,
+            approximate: OnceCell::new(),
+            exact: OnceCell::new(),
+        };
         if regex.linear.is_none() {
             regex.exact()?;
         }
@@ -97,9 +115,9 @@ impl JavaRegex {
     }
 
     pub(super) fn is_match(&self, string: &str) -> Result<bool> {
-        match self.linear_for(string) {
-            Some((regex, _)) => Ok(regex.is_match(string)),
-            None => self.exact()?.is_match(string).map_err(|_| self.too_long()),
+        match self.engine(string) {
+            Engine::Linear(regex, _) => Ok(regex.is_match(string)),
+            engine => Ok(!self.search(engine, string, 0)?.is_empty()),
         }
     }
 
@@ -110,12 +128,12 @@ impl JavaRegex {
 
     /// All matches. Unlike the crates, Java also finds an empty one where another one has ended.
     pub(super) fn matches<'a>(&'a self, string: &'a str) -> impl Iterator<Item = Result<Range<usize>>> + 'a {
-        let (linear, mut start) = (self.linear_for(string), Some(0));
+        let (engine, mut start) = (self.engine(string), Some(0));
         std::iter::from_fn(move || {
             let at = start.take()?;
-            let found = match linear {
-                Some((regex, _)) => Ok(regex.find_at(string, at)?.range()),
-                None => self.find_exact(string, at).transpose()?,
+            let found = match engine {
+                Engine::Linear(regex, _) => Ok(regex.find_at(string, at)?.range()),
+                _ => self.search(engine, string, at).map(|groups| groups.into_iter().next().flatten()).transpose()?,
             };
             start = found.as_ref().ok().and_then(|found| after(found, string));
             Some(found)
@@ -128,14 +146,14 @@ impl JavaRegex {
         if group == 0 {
             return Ok(self.find(string)?.and_then(|found| string.get(found)).unwrap_or(""));
         }
-        Ok(self.with_groups(self.linear_for(string), string, 0, |_, groups| groups.get(group, string))?.unwrap_or(""))
+        Ok(self.with_groups(self.engine(string), string, 0, |_, groups| groups.get(group, string))?.unwrap_or(""))
     }
 
     /// Visits all [`Self::matches`] with their groups. `visit` must not look for groups with this expression.
     pub(super) fn for_each_match(&self, string: &str, mut visit: impl FnMut(Range<usize>, &Groups<'_>)) -> Result<()> {
-        let (linear, mut start) = (self.linear_for(string), Some(0));
+        let (engine, mut start) = (self.engine(string), Some(0));
         while let Some(at) = start {
-            let next = self.with_groups(linear, string, at, |found, groups| {
+            let next = self.with_groups(engine, string, at, |found, groups| {
                 visit(found.clone(), groups);
                 after(&found, string)
             });
@@ -146,34 +164,72 @@ impl JavaRegex {
 
     fn with_groups<T>(
         &self,
-        linear: Option<&(Regex, RefCell<CaptureLocations>)>,
+        engine: Engine<'_>,
         string: &str,
         start: usize,
         read: impl FnOnce(Range<usize>, &Groups<'_>) -> T,
     ) -> Result<Option<T>> {
-        if let Some((regex, groups)) = linear {
+        if let Engine::Linear(regex, groups) = engine {
             let mut groups = groups.borrow_mut();
             let found = regex.captures_read_at(&mut groups, string, start);
             return Ok(found.map(|found| read(found.range(), &Groups::Linear(&groups))));
         }
-        let Some(found) = self.exact()?.captures_from_pos(string, start).map_err(|_| self.too_long())? else {
-            return Ok(None);
-        };
-        let groups: Vec<_> = (0..=self.group_count()).map(|group| found.get(group).map(|own| own.range())).collect();
+        let groups = self.search(engine, string, start)?;
         Ok(groups.first().cloned().flatten().map(|whole| read(whole, &Groups::Exact(groups))))
     }
 
-    fn find_exact(&self, string: &str, start: usize) -> Result<Option<Range<usize>>> {
-        Ok(self.exact()?.find_from_pos(string, start).map_err(|_| self.too_long())?.map(|found| found.range()))
+    /// The next match in a string for which the linear form is not enough; empty without one.
+    fn search(&self, engine: Engine<'_>, string: &str, start: usize) -> Result<Ranges> {
+        if matches!(engine, Engine::Approximate)
+            && let Some(groups) = self.search_linearly(string, start)
+        {
+            return Ok(groups);
+        }
+        let found = self.exact()?.captures_from_pos(string, start).map_err(|_| self.too_long())?;
+        let ranges = |found: fancy_regex::Captures<'_, str>| {
+            (0..=self.group_count()).map(|group| found.get(group).map(|own| own.range())).collect()
+        };
+        Ok(found.map(ranges).unwrap_or_default())
     }
 
-    fn linear_for(&self, string: &str) -> Option<&(Regex, RefCell<CaptureLocations>)> {
-        self.linear.as_ref().filter(|_| match self.translation.backtracking {
+    /// As [`Self::search`], unless the approximation may have found what the pattern does not match.
+    fn search_linearly(&self, string: &str, start: usize) -> Option<Ranges> {
+        let (kind, syntax) = self.translation.approximation.as_ref()?;
+        let regex = self.approximate.get_or_init(|| Regex::new(syntax).ok()).as_ref()?;
+        let found = regex.captures_at(string, start);
+        let mut groups: Ranges = found.iter().flat_map(|found| found.iter()).map(|own| Some(own?.range())).collect();
+        let is_doubtful = match kind {
+            Approximation::TerminatorGroup => match (groups.pop().flatten(), groups.first_mut()) {
+                (Some(terminator), Some(Some(whole))) => {
+                    whole.end = terminator.start;
+                    terminator.len() == 1 && string.ends_with("\r\n")
+                }
+                _ => false,
+            },
+            Approximation::Lines => {
+                let end = groups.first().cloned().flatten().map(|whole| whole.end);
+                end == Some(string.len()) && (string.is_empty() || string.ends_with(TERMINATORS))
+            }
+        };
+        (!is_doubtful).then_some(groups)
+    }
+
+    /// It may read the whole string, so it is asked once for all matches.
+    fn engine(&self, string: &str) -> Engine<'_> {
+        let is_linear = match self.translation.backtracking {
             Backtracking::Never => true,
             Backtracking::FinalTerminator => !string.ends_with(TERMINATORS),
             Backtracking::SeveralLines => !string.is_empty() && !string.contains(TERMINATORS),
             Backtracking::Always => false,
-        })
+        };
+        match (&self.linear, &self.translation.approximation) {
+            (Some((regex, groups)), _) if is_linear => Engine::Linear(regex, groups),
+            (_, Some((Approximation::Lines, _))) if string.contains(['\u{85}', '\u{2028}', '\u{2029}']) => {
+                Engine::Exact
+            }
+            (_, Some(_)) => Engine::Approximate,
+            (_, None) => Engine::Exact,
+        }
     }
 
     fn exact(&self) -> Result<&fancy_regex::Regex> {
@@ -217,62 +273,4 @@ fn after(found: &Range<usize>, string: &str) -> Option<usize> {
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
-
-    use super::*;
-
-    #[test]
-    fn a_thread_keeps_the_small_expressions_that_it_used_last() {
-        let is_kept = |pattern: &str, regex: &Rc<JavaRegex>| Rc::ptr_eq(regex, &JavaRegex::compile(pattern).unwrap());
-        let [used, unused, large] = ["a", "b", r"\pL{40}"].map(|pattern| JavaRegex::compile(pattern).unwrap());
-        assert!(large.is_match(&"ä".repeat(40)).unwrap() && !is_kept(r"\pL{40}", &large));
-        for number in 0..MAX_CACHED {
-            assert!(JavaRegex::compile(&format!("^{number}$")).unwrap().is_match(&number.to_string()).unwrap());
-            assert!(is_kept("a", &used));
-        }
-        assert!(!is_kept("b", &unused));
-    }
-
-    #[test]
-    fn a_search_ends_at_its_limit_of_steps() {
-        let mut regex = Rc::into_inner(JavaRegex::new("^(a|aa|(?=a)a)+(?=b)", Regex::new).unwrap()).unwrap();
-        // Without optimisation the real limit takes many seconds.
-        regex.exact =
-            fancy_regex::RegexBuilder::new(&regex.translation.exact).backtrack_limit(1_000).build().unwrap().into();
-        let string = "a".repeat(60);
-        let errors = [regex.is_match(&string).err(), regex.find(&string).err(), regex.extract(&string, 1).err()];
-        assert!(
-            errors.iter().all(|error| error.as_ref().is_some_and(|error| error.to_string().contains("too many steps")))
-        );
-    }
-
-    proptest! {
-        #![proptest_config(ProptestConfig { cases: 500, rng_seed: RngSeed::Fixed(49), ..ProptestConfig::default() })]
-
-        #[test]
-        fn no_group_is_left_from_an_earlier_match(text in "[abä \n]{0,8}") {
-            for pattern in ["(a)|(b)", "^(a)?(b)?", "(a*)(ä)?", "(?:(a)|b)+( )?$", "ab"] {
-                let regex = JavaRegex::compile(pattern).unwrap();
-                for group in 0..=regex.group_count() {
-                    let at = |start| {
-                        let found = regex.exact().unwrap().captures_from_pos(text.as_str(), start).unwrap();
-                        found.and_then(|own| own.get(group)).map_or("", |own| own.as_str())
-                    };
-                    prop_assert_eq!(regex.extract(&text, group).unwrap(), at(0));
-                    let mut found = Vec::new();
-                    regex.for_each_match(&text, |_, groups| found.push(groups.get(group, &text))).unwrap();
-                    prop_assert_eq!(found, regex.matches(&text).map(|own| at(own.unwrap().start)).collect::<Vec<_>>());
-                }
-            }
-        }
-
-        #[test]
-        fn no_pattern_panics(pattern in r"([\[\](){}^$.*+?|&#<>=!:,ä-]|\\[0-9uxpPQEkcZ]?|[aimx1]){0,10}") {
-            if let Ok(regex) = JavaRegex::compile(&pattern) {
-                let _ = regex.for_each_match("aä1\r\n", |_, _| {});
-            }
-        }
-    }
-}
+mod tests;

@@ -2,8 +2,8 @@
 
 use datafusion::error::Result;
 
+use super::java_regex::JavaRegex;
 use super::pattern::Pattern;
-use super::regexes::regex;
 
 /// Their second argument is a pattern of times.
 const OF_TIMES: [&str; 10] = [
@@ -39,7 +39,7 @@ pub fn pattern_check(name: &str) -> Option<fn(&str) -> Result<()>> {
         return Some(|text| Pattern::new(text).map(drop));
     }
     if OF_TEXTS.contains(&name) {
-        return Some(|text| regex(text).map(drop));
+        return Some(|text| JavaRegex::compile(text).map(drop));
     }
     None
 }

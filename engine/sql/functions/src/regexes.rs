@@ -1,6 +1,5 @@
 //! Functions with regular expressions as Java has them. Pure.
 
-use std::rc::Rc;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, BooleanBuilder, ListBuilder, StringBuilder, StructArray};
@@ -29,7 +28,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let mut flags = BooleanBuilder::with_capacity(call.rows);
             for row in 0..call.rows {
                 let found = match (texts.get(row), patterns.get(row)) {
-                    (Some(text), Some(pattern)) => Some(last.get(pattern, regex)?.is_match(text)?),
+                    (Some(text), Some(pattern)) => Some(last.get(pattern, JavaRegex::compile)?.is_match(text)?),
                     _ => None,
                 };
                 flags.append_option(found);
@@ -85,11 +84,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     ]
 }
 
-/// The expression that a pattern of Java means.
-pub(super) fn regex(pattern: &str) -> Result<Rc<JavaRegex>> {
-    JavaRegex::compile(pattern)
-}
-
 /// Writes a text for each row whose first argument and pattern are there.
 fn each(
     call: &Call<'_>,
@@ -98,7 +92,7 @@ fn each(
     let (texts, patterns) = (call.texts(0)?, call.texts(1)?);
     let mut last = Last::new();
     call.write_texts(|row, text| match (texts.get(row), patterns.get(row)) {
-        (Some(from), Some(pattern)) => write(last.get(pattern, regex)?, row, from, text),
+        (Some(from), Some(pattern)) => write(last.get(pattern, JavaRegex::compile)?, row, from, text),
         _ => Ok(None),
     })
 }
@@ -113,7 +107,7 @@ fn lists(
     let mut lists = ListBuilder::new(StringBuilder::new());
     for row in 0..call.rows {
         let is_there = match (texts.get(row), patterns.get(row)) {
-            (Some(from), Some(pattern)) => write(last.get(pattern, regex)?, row, from, lists.values())?,
+            (Some(from), Some(pattern)) => write(last.get(pattern, JavaRegex::compile)?, row, from, lists.values())?,
             _ => false,
         };
         lists.append(is_there);
@@ -126,7 +120,7 @@ fn count(call: &Call<'_>, count: impl Fn(&JavaRegex, &str) -> Result<usize>) -> 
     let mut last = Last::new();
     call.compute::<Int32Type>(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        Ok(i32::try_from(count(last.get(pattern, regex)?, text)?).ok())
+        Ok(i32::try_from(count(last.get(pattern, JavaRegex::compile)?, text)?).ok())
     })
 }
 
@@ -185,7 +179,8 @@ fn split_entries(call: &Call<'_>) -> Result<ArrayRef> {
     for row in 0..call.rows {
         let mut length = 0;
         if let (Some(string), Some(outer), Some(inner)) = (strings.get(row), outer.get(row), inner.get(row)) {
-            let (outer, inner) = (last_outer.get(outer, regex)?, last_inner.get(inner, regex)?);
+            let (outer, inner) =
+                (last_outer.get(outer, JavaRegex::compile)?, last_inner.get(inner, JavaRegex::compile)?);
             let mut start = 0;
             for delimiter in outer.matches(string).chain([Ok(string.len()..string.len())]) {
                 let delimiter = delimiter?;

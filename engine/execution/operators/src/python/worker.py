@@ -90,10 +90,10 @@ UNCONVERTED = (pa.bool_(), pa.int8(), pa.int16(), pa.int32(), pa.int64(), pa.flo
 
 
 def round_half_up(create: Callable[..., Any]) -> Callable[..., Any]:
-    """Classic Spark rounds a decimal so. The converters of its Connect client round half to even, or fail."""
+    """Spark rounds so the decimals of a function without Arrow. Its converters to Arrow round half to even, or fail."""
     def create_converter(kind: Any, *arguments: Any, **options: Any) -> Any:
         convert = create(kind, *arguments, **options)
-        if kind.typeName() != "decimal":
+        if kind.typeName() != "decimal" or not Function.is_pickled:
             return convert
         unit, context = decimal.Decimal(1).scaleb(-kind.scale), decimal.Context(80, decimal.ROUND_HALF_UP)
         return lambda value: convert(context.quantize(value, unit) if isinstance(value, decimal.Decimal) else value)
@@ -125,20 +125,24 @@ def end_with(parent: int) -> None:
 class Function:
     """One function, with what the gateway says about its calls."""
 
+    # Whether Spark would pass the values of the function that runs now without Arrow.
+    is_pickled = False
+
     def __init__(self, settings: dict[str, Any], schema: bytes, command: bytes) -> None:
         self.kind: int = settings["kind"]
         self.names: list[str | None] = settings["names"]
         self.keys: int = settings["keys"]
         self.zone: str = settings["zone"]
         self.schema = pa.ipc.open_stream(schema).schema
-        self.set_zone()
+        self.activate()
         self.call: Callable[..., Any] = pickle.loads(command) if self.kind in TABLES else pickle.loads(command)[0]
         self.takes_parts = self.kind in (*GROUPS, PANDAS_PARTS, ARROW_PARTS)
 
-    def set_zone(self) -> None:
+    def activate(self) -> None:
         """Python's times without a zone are in that of the process."""
         os.environ["TZ"] = self.zone
         time.tzset()
+        Function.is_pickled = self.kind in (ROWS[0], TABLES[0])
 
     def of_columns(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         """One value for each row."""
@@ -493,7 +497,7 @@ def main() -> None:
                 if functions[called].takes_parts:
                     map_rows(functions.pop(called))
             elif letter == b"B":
-                functions[called].set_zone()
+                functions[called].activate()
                 answer(b"B", encoded(functions[called].of_columns(decoded(body))))
         except BaseException as error:
             send(b"M" if is_loading or task.lacks_something(error) else b"X", failure(error))

@@ -60,7 +60,7 @@ pub(super) async fn record(attempt: &Attempt<'_>, stores: &Arc<Stores>) -> Resul
         tables.push(table.committed(&warehouse).await?);
     }
     // A run that has written nothing may have found no input yet.
-    if tables.is_empty() && attempt.program.allowed_writes.is_empty() {
+    if steps.iter().all(|step| step.record.is_none()) {
         return Ok(());
     }
     record_tables(attempt, &warehouse, tables).await

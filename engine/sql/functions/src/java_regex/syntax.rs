@@ -23,6 +23,15 @@ pub(super) enum Backtracking {
     Always,
 }
 
+/// A form that matches in linear time whatever the exact one matches, and a little more.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Approximation {
+    /// The only `$` ends the pattern. A further group takes the terminator, which may be half of `\r\n`.
+    TerminatorGroup,
+    /// The crate's own `(?m)`. It knows only `\r` and `\n`, and its `^` also matches at the end.
+    Lines,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Translation {
     /// For `regex`.
@@ -30,6 +39,8 @@ pub(super) struct Translation {
     /// For `fancy-regex`.
     pub(super) exact: String,
     pub(super) backtracking: Backtracking,
+    /// For `regex` and the strings that have terminators, where the pattern allows that.
+    pub(super) approximation: Option<(Approximation, String)>,
     /// Of each group, from the first one.
     pub(super) names: Vec<Option<String>>,
 }
@@ -48,22 +59,36 @@ impl Flags {
     }
 }
 
+#[derive(Default)]
 struct Translator<'a> {
     rest: &'a str,
     flags: Flags,
     /// The flags outside each open group.
     outer: Vec<Flags>,
     out: Translation,
+    /// For [`Approximation::Lines`].
+    lines: String,
+    /// The length of the linear form after each `$` without `(?m)`.
+    final_anchors: Vec<usize>,
+    has_unix_anchor: bool,
 }
 
 /// What is wrong with a pattern is left for the crates to find.
 pub(super) fn translate(pattern: &str) -> Translation {
-    let mut translator =
-        Translator { rest: pattern, flags: Flags::default(), outer: Vec::new(), out: Translation::default() };
+    let mut translator = Translator { rest: pattern, ..Translator::default() };
     while let Some(character) = translator.next_token() {
         translator.token(character);
     }
-    translator.out
+    let Translator { mut out, lines, final_anchors, has_unix_anchor, .. } = translator;
+    out.approximation = match (out.backtracking, out.linear.strip_suffix(r"\z")) {
+        _ if has_unix_anchor => None,
+        (Backtracking::FinalTerminator, Some(body)) if final_anchors == [out.linear.len()] => {
+            Some((Approximation::TerminatorGroup, format!(r"{body}(\r\n|[{TERMINATORS}])?\z")))
+        }
+        (Backtracking::SeveralLines, _) if final_anchors.is_empty() => Some((Approximation::Lines, lines)),
+        _ => None,
+    };
+    out
 }
 
 impl Translator<'_> {
@@ -142,7 +167,8 @@ impl Translator<'_> {
                 // They hold up to the end of the group around.
                 Some(')') => return drop(self.outer.pop()),
                 Some(':') => return self.push("(?:"),
-                _ => return self.push("(?!!("),
+                // Both crates refuse this.
+                _ => return self.push("(?%"),
             }
         }
     }
@@ -215,7 +241,8 @@ impl Translator<'_> {
 
     /// Writes a class. With `(?i)`, one such as `\p{Lu}` has the letters of each case.
     fn push_folded(&mut self, class: &str) {
-        let has_case = [r"\p{L", r"\P{L", ":lower:", ":upper:"].iter().any(|name| class.contains(name));
+        let has_case =
+            ["Lu}", "Ll}", "Lt}", "Lower", "Upper", ":lower:", ":upper:"].iter().any(|name| class.contains(name));
         match self.flags.folds_unicode() || (self.flags.has('i') && has_case) {
             true => self.push(&format!("(?i:{class})")),
             false => self.push(class),
@@ -223,16 +250,22 @@ impl Translator<'_> {
     }
 
     fn push(&mut self, syntax: &str) {
-        self.push_anchor(syntax, syntax, Backtracking::Never);
+        for form in [&mut self.out.linear, &mut self.out.exact, &mut self.lines] {
+            form.push_str(syntax);
+        }
     }
 
     fn push_backtracking(&mut self, syntax: &str) {
-        self.push_anchor(syntax, syntax, Backtracking::Always);
+        self.push(syntax);
+        self.out.backtracking = Backtracking::Always;
     }
 
     fn push_anchor(&mut self, linear: &str, exact: &str, backtracking: Backtracking) {
         self.out.linear.push_str(linear);
         self.out.exact.push_str(exact);
+        self.lines.push_str(if linear == r"\A" { "(?mR:^)" } else { "(?mR:$)" });
+        self.final_anchors.extend((backtracking == Backtracking::FinalTerminator).then_some(self.out.linear.len()));
+        self.has_unix_anchor |= self.flags.has('d');
         self.out.backtracking = self.out.backtracking.max(backtracking);
     }
 

@@ -21,6 +21,8 @@ struct Formats {
     times: TimeWriter,
     /// Fields that are NULL are written, too.
     keeps_nulls: bool,
+    /// Small decimals have no exponent, by which a variant would take them for doubles.
+    has_plain_decimals: bool,
 }
 
 /// Writes the value of a row, which is there.
@@ -28,7 +30,11 @@ type Write<'a> = Box<dyn Fn(usize, &mut String) -> Result<()> + 'a>;
 
 /// Values as JSON with all of their fields.
 pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> {
-    let formats = Formats { times: TimeWriter::new(&call_options(call, call.len(), "")?)?, keeps_nulls: true };
+    let formats = Formats {
+        times: TimeWriter::new(&call_options(call, call.len(), "")?)?,
+        keeps_nulls: true,
+        has_plain_decimals: true,
+    };
     let write = writer(values, &formats)?;
     let texts =
         call.write_texts(|row, text| if values.is_null(row) { Ok(None) } else { write(row, text).map(Some) })?;
@@ -41,7 +47,7 @@ pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> 
 /// For an invalid pattern, or a timestamp out of range.
 pub fn json_lines(rows: &RecordBatch, options: &Options, keeps_nulls: bool, line_end: &str) -> Result<String> {
     let rows: ArrayRef = Arc::new(StructArray::from(rows.clone()));
-    let formats = Formats { times: TimeWriter::new(options)?, keeps_nulls };
+    let formats = Formats { times: TimeWriter::new(options)?, keeps_nulls, has_plain_decimals: false };
     let (write, mut text) = (writer(&rows, &formats)?, String::new());
     for row in 0..rows.len() {
         write(row, &mut text)?;
@@ -63,6 +69,7 @@ pub(super) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
     let formats = Formats {
         times: TimeWriter::new(&options)?,
         keeps_nulls: options.get("ignoreNullFields").is_some_and(|value| value.eq_ignore_ascii_case("false")),
+        has_plain_decimals: false,
     };
     let mut write = writer(&values, &formats)?;
     if options.get("pretty").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
@@ -180,7 +187,7 @@ fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
             Box::new(move |row, text| {
                 let plain = texts.value(row);
                 // What JSON has no number for, as NaN and Infinity, is a string.
-                if kind.is_decimal() {
+                if kind.is_decimal() && !formats.has_plain_decimals {
                     text.push_str(&java_decimal(plain));
                 } else if is_bare && !plain.ends_with(['N', 'y']) {
                     text.push_str(plain);

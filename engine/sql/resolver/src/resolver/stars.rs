@@ -27,8 +27,11 @@ impl Resolver<'_> {
         };
         if let Some(pattern) = &star.pattern {
             let pattern = ColumnPattern::new(pattern)?;
-            let chosen = items.iter().map(|item| pattern.matches(&item.name)).collect::<Result<Vec<_>, _>>()?;
-            items = items.into_iter().zip(chosen).filter_map(|(item, is_chosen)| is_chosen.then_some(item)).collect();
+            for item in std::mem::take(&mut items) {
+                if pattern.matches(&item.name)? {
+                    items.push(item);
+                }
+            }
         }
         let except: Vec<&[String]> = star.except.iter().map(Vec::as_slice).collect();
         items = self.except(at.into(), items, &except)?;

@@ -9,10 +9,11 @@ use std::sync::Arc;
 
 use futures::TryStreamExt;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_delta::{Snapshot, history};
-use lake_engine_stores::if_there;
+use lake_engine_delta::{DeltaTable, Snapshot, history};
+use lake_engine_stores::{if_there, parse_url};
 use lake_job::backfill::BackfillRun;
 use lake_proto::ErrorClass;
+use lake_proto::store_url::canonical;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt};
 use serde::{Deserialize, Serialize};
@@ -45,8 +46,10 @@ pub struct CompletedRun {
 /// A table that a run has written.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CompletedTable {
-    /// Its name; else its URL, or the end of that below the root, so that a copy of the warehouse means its own tables.
+    /// That of its step.
     pub name: String,
+    /// Its URL, or the end of that below the root, so that a copy of the warehouse means its own tables.
+    place: String,
     /// A table that is dropped and made again has another one. `None` before the publication: only the log can say that it has come.
     id: Option<String>,
 }
@@ -61,12 +64,8 @@ struct Entry {
 impl CompletedTable {
     /// One that is about to be published. `name` is that of its step.
     pub fn pending(warehouse: &Warehouse, name: &str, location: &Url) -> Self {
-        let name = match warehouse.tables.path_below_root(location) {
-            _ if !name.contains('/') => name.to_owned(),
-            Some(path) => format!("./{path}"),
-            None => location.to_string(),
-        };
-        Self { name, id: None }
+        let place = warehouse.tables.path_below_root(location).unwrap_or(location.as_str());
+        Self { name: name.to_owned(), place: place.to_owned(), id: None }
     }
 
     /// The same once it has the rows of the run.
@@ -78,13 +77,20 @@ impl CompletedTable {
         Ok(Self { id, ..self })
     }
 
+    /// The files of a dropped table may stay, so one that had a name must have one now, also another one.
     async fn open(&self, warehouse: &Warehouse) -> Result<Option<Snapshot>> {
         let root = warehouse.tables.root().as_str().trim_end_matches('/');
-        let name = self.name.strip_prefix("./").map_or_else(|| self.name.clone(), |path| format!("{root}/{path}"));
-        match Box::pin(warehouse.open(&name)).await {
-            Err(error) if error.class() == ErrorClass::NotFound => Ok(None),
-            found => found.map(Some),
+        let url = if self.place.contains("://") { self.place.clone() } else { format!("{root}/{}", self.place) };
+        let is_here =
+            |other: &Url| canonical(other.as_str().trim_end_matches('/')) == canonical(url.trim_end_matches('/'));
+        let found = match Box::pin(warehouse.open(if self.name.contains('/') { &url } else { &self.name })).await {
+            Err(error) if error.class() == ErrorClass::NotFound => None,
+            found => Some(found?),
+        };
+        if found.is_some() || !warehouse.tables().await?.values().any(is_here) {
+            return Ok(found);
         }
+        DeltaTable::open(&warehouse.tables.stores, &parse_url(&url)?).await
     }
 }
 
