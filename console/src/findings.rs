@@ -18,8 +18,8 @@ mod time;
 mod why;
 
 pub use self::alerts::alerts;
-pub(crate) use self::comparison::rows_out;
 pub use self::comparison::{Comparison, EARLIER, Verdict, compare, usual_ms};
+pub(crate) use self::comparison::{is_skipped, rows_out};
 pub(crate) use self::difference::{Line, lines};
 pub use self::health::{Failure, Health, Late, Observed, TableAge, health};
 pub(crate) use self::left::left_ms;

@@ -192,7 +192,7 @@ impl<'a> Backfill<'a> {
         let skipped = self.runs.borrow().iter().find(|run| run.state == State::Skipped).map(|run| run.value.clone());
         if skipped.is_some_and(|value| self.pipeline(&value).is_ok_and(|pipeline| pipeline.program.is_some())) {
             say(
-                "note: a value of a program stays done after a change of its code: undo its run, or give a new --submission-id",
+                "note: a value stays done while one of its tables is there, also after a change of the code: undo its run, or give a new --submission-id",
             );
         }
         if let Some(failed) = self.stopped.take() {

@@ -74,6 +74,9 @@ pub fn compare(summary: &ApplicationSummary, steps: &[StepRecord], earlier: &Run
         }
         _ => {}
     }
+    if is_skipped(summary, steps) {
+        return of(Verdict::Usual, "It was skipped: an earlier run has done this value of the backfill.".to_owned());
+    }
     if keeps_running(steps) {
         return of(Verdict::Usual, going_on(summary, steps, now_ms));
     }
@@ -106,6 +109,11 @@ pub fn compare(summary: &ApplicationSummary, steps: &[StepRecord], earlier: &Run
     of(Verdict::Usual, "As usual.".to_owned())
 }
 
+/// Whether it is a value of a backfill for which no program was started.
+pub(crate) fn is_skipped(summary: &ApplicationSummary, steps: &[StepRecord]) -> bool {
+    summary.is_program() && steps.iter().any(|step| step.state == StepState::Skipped)
+}
+
 /// What the last successful runs have in common.
 struct Usual<'a> {
     /// How many they are.
@@ -128,7 +136,7 @@ struct UsualStep {
 impl<'a> Usual<'a> {
     fn of(runs: &'a Runs) -> Option<Self> {
         let is_good = |(run, steps): &&(Arc<ApplicationSummary>, Arc<[StepRecord]>)| {
-            run.state == ApplicationState::Finished && run.is_over() && !keeps_running(steps)
+            run.state == ApplicationState::Finished && run.is_over() && !keeps_running(steps) && !is_skipped(run, steps)
         };
         let good: Vec<_> = runs.iter().filter(is_good).take(COMPARED).collect();
         if good.is_empty() {

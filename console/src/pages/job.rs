@@ -8,7 +8,7 @@ use lake_proto::quantity::counted;
 use lake_record::table_history::Runs;
 use lake_record::{ApplicationRecord, ApplicationSummary, StepRecord};
 
-use crate::findings::{Comparison, RunTime, compare, rows_out, took_ms, usual_ms};
+use crate::findings::{Comparison, RunTime, compare, is_skipped, rows_out, took_ms, usual_ms};
 use crate::pages::application::{again_form, backfill_form, state};
 use crate::pages::asked::{Asked, Bad};
 use crate::pages::draw::runs::{Column as Drawn, runs};
@@ -103,7 +103,8 @@ impl Job<'_> {
     }
 
     fn figures(&self) -> Html {
-        let over = self.runs.iter().take(SHOWN).map(|(run, _)| run).filter(|run| run.is_over());
+        let started = self.runs.iter().take(SHOWN).filter(|(run, steps)| !is_skipped(run, steps));
+        let over = started.map(|(run, _)| run).filter(|run| run.is_over());
         let is_good = |run: &&ApplicationSummary| run.state == ApplicationState::Finished;
         let all: Vec<&ApplicationSummary> = over.map(|run| run.as_ref()).collect();
         let good: Vec<&ApplicationSummary> = all.iter().copied().filter(is_good).collect();
@@ -145,6 +146,9 @@ impl Job<'_> {
             let mut name =
                 element("a", &[("href", &to::application(&summary.app_id))], &[instant(summary.submitted_at_ms)]);
             name.push(&under("mono soft nowrap", text(&summary.app_id)));
+            if let Some(value) = summary.name.strip_prefix(self.name).filter(|rest| rest.contains('=')) {
+                name.push(&under("soft", text(value.trim_start())));
+            }
             rows.push(vec![
                 (Instant("Submitted"), name),
                 (Text("State"), state(summary)),

@@ -135,7 +135,7 @@ spark.sql(f"SELECT 1 / (2 - day(DATE '{sys.argv[1]}') + id) AS n FROM range(1)")
     page.get_by_label("Values").fill("2026-03-01,2026-03-03")
     page.once("dialog", lambda dialog: dialog.accept())
     page.get_by_role("button", name="Backfill").click()
-    expect(page.locator("main")).to_contain_text("3 / 4runs succeeded", timeout=90_000)
+    expect(page.locator("main")).to_contain_text("2 / 3runs succeeded", timeout=90_000)
     expect(page.locator("#days tbody tr").filter(has_text="gold.shares").get_by_role("link")).to_have_text(["✓", "✕", "✓"])
 
 

@@ -43,6 +43,26 @@ name = "partner"
 from = "gold.sales"
 path = "partner.csv"
 """
+PROGRAM_JOB = """
+[job]
+name = "counts"
+publish = "together"
+
+[warehouse]
+root = "warehouse"
+
+[program]
+main = "counts.py"
+reads = ["silver.orders"]
+
+[[program.table]]
+name = "gold.counts"
+expect = [{ name = "is_large", check = "count > 1", action = "warn" }]
+"""
+PROGRAM = """
+from pyspark.sql import SparkSession
+SparkSession.builder.getOrCreate().table("silver.orders").groupBy("city").count().write.format("delta").saveAsTable("gold.counts")
+"""
 ORDERS, SALES, PARTNER = "silver/orders", "gold/sales", "export/partner"
 
 
@@ -58,6 +78,7 @@ def main() -> None:
         check_unchanged(made, instance)
         check_chosen(made, instance)
         check_failure(made, instance)
+        check_program(instance)
 
 
 def check_whole(made: Any, instance: Any) -> None:
@@ -100,6 +121,17 @@ def check_failure(made: Any, instance: Any) -> None:
     message = failure.step_failure_data.error.message
     expect(f"whether '{message}' has the check and the exit code", "is_plausible" in message and "exit code 8" in message, True)
     print("a run that fails says why, and has the assets that it filled before", flush=True)
+
+
+def check_program(instance: Any) -> None:
+    pathlib.Path("counts.toml").write_text(PROGRAM_JOB)
+    pathlib.Path("counts.py").write_text(PROGRAM)
+    made = assets(Job.read("counts.toml", "--deploy-mode", "local"))
+    expect("what the program reads", [key.to_user_string() for keys in made.asset_deps.values() for key in keys], [ORDERS])
+    ran = materialize(made, instance)
+    expect("the assets and rows of a program", (filled(ran), figures(instance, "gold/counts")["rows"]), (["gold/counts"], 1))
+    expect("its checks", [(check.check_name, check.passed) for check in ran.get_asset_check_evaluations()], [("is_large", False)])
+    print("the tables of a PySpark program are assets, too", flush=True)
 
 
 def materialize(made: Any, instance: Any, **options: Any) -> Any:

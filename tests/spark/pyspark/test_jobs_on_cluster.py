@@ -172,9 +172,9 @@ def test_a_backfill_by_the_form_of_a_scheduled_job_leaves_out_the_scheduled_day(
 
     with pytest.raises(urllib.error.HTTPError, match="400"):
         backfill("2026-03-02,soon")
-    for runs in (3, 5):
+    for skipped in (1, 3):
         backfill("2026-03-01..2026-03-02")
-        wait_for("the runs", lambda runs=runs: f"{runs} / {runs}" in page(), 120)
+        wait_for("the runs", lambda skipped=skipped: re.search(r"<b>2 / 2</b>", html := page()) and html.count(">It was skipped") == skipped, 120)
         assert project.counts() == [3, 3, 2]
 
 

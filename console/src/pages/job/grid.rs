@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use chrono::{DateTime, NaiveDate};
 use lake_record::table_history::Runs;
-use lake_record::{ApplicationSummary, StepRecord, StepState};
+use lake_record::{ApplicationSummary, StepRecord};
 
+use crate::findings::is_skipped;
 use crate::pages::html::{Html, element, scroll, section, span, text};
 use crate::pages::link as to;
 use crate::pages::state::{Mark, Marked};
@@ -17,10 +18,8 @@ const MAX_TABLES: usize = 50;
 pub(super) fn days(runs: &Runs, backfill: Html) -> Html {
     let parameter = day_parameter(runs);
     let mut days: BTreeMap<NaiveDate, (&ApplicationSummary, &[StepRecord])> = BTreeMap::new();
-    let is_skipped =
-        |steps: &[StepRecord]| !steps.is_empty() && steps.iter().all(|step| step.state == StepState::Skipped);
     // A value that a backfill has skipped shows the run that has done it.
-    let (skipped, others): (Vec<_>, Vec<_>) = runs.iter().partition(|(_, steps)| is_skipped(steps));
+    let (skipped, others): (Vec<_>, Vec<_>) = runs.iter().partition(|(run, steps)| is_skipped(run, steps));
     for (summary, steps) in others.into_iter().chain(skipped) {
         let day = parameter.and_then(|name| summary.dates.get(name)?.parse().ok());
         days.entry(day.unwrap_or_else(|| submitted_on(summary))).or_insert((summary.as_ref(), steps.as_ref()));

@@ -131,7 +131,11 @@ fn the_grid_has_the_last_run_of_each_day_and_a_backfill_under_its_value() {
 fn the_grid_goes_by_the_date_that_differs_and_shows_the_run_that_has_done_a_skipped_day() {
     let dated = |number: u64, day: &str, state: lake_record::StepState| -> Run {
         let dates = [("a_since", "2020-01-01"), ("day", day)].map(|(name, date)| (name.to_owned(), date.to_owned()));
-        let summary = ApplicationSummary { dates: dates.into(), ..Arc::unwrap_or_clone(run(number, "FINISHED", 1).0) };
+        let summary = ApplicationSummary {
+            dates: dates.into(),
+            kind: "program".to_owned(),
+            ..Arc::unwrap_or_clone(run(number, "FINISHED", 1).0)
+        };
         (Arc::new(summary), Arc::from([StepRecord { table: "a.b".to_owned(), state, ..StepRecord::default() }]))
     };
     let runs = [
@@ -143,5 +147,7 @@ fn the_grid_goes_by_the_date_that_differs_and_shows_the_run_that_has_done_a_skip
     for expected in ["Mar 1", "Mar 2", "COMMITTED in app-1", "COMMITTED in app-2"] {
         assert!(grid.contains(expected), "{expected}: {grid}");
     }
+    let page = drawn(&runs, None);
+    assert!(page.contains("It was skipped") && page.contains("<b>2 / 2</b>"), "{page}");
     assert!(!grid.contains("app-0") && !grid.contains("Jan 1"), "{grid}");
 }
