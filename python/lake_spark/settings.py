@@ -44,7 +44,8 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
     settings["spark.sql.warehouse.dir"] = warehouse_location(settings)
     settings[mounts.TABLE_SETTING] = json.dumps(mounts.parse(settings.get(mounts.SETTING, ""), settings["spark.sql.warehouse.dir"]))
     jvm_zone = re.search(r"-Duser\.timezone=[\"']?([^\s\"']+)", settings.get("spark.driver.extraJavaOptions", ""))
-    settings.setdefault("spark.sql.session.timeZone", jvm_zone[1] if jvm_zone else host_time_zone())
+    host_zone = settings.setdefault("spark.lake.hostTimeZone", host_time_zone())
+    settings.setdefault("spark.sql.session.timeZone", settings.setdefault("spark.lake.jvmTimeZone", jvm_zone[1] if jvm_zone else host_zone))
     return settings
 
 

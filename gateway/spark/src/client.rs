@@ -178,11 +178,15 @@ impl Client {
         self.is_python.store(client_type.starts_with("_SPARK_CONNECT_PYTHON"), Ordering::Relaxed);
         let mut settings = self.settings();
         settings.is_before_4_1 |= ["spark/3.", "spark/4.0."].iter().any(|version| client_type.contains(version));
+        settings.is_before_4_2 |= settings.is_before_4_1 || client_type.contains("spark/4.1.");
         if !settings.is_spark_3 && client_type.split_whitespace().any(|word| word.starts_with("spark/3.")) {
             let mut changed = settings.clone();
             changed.is_spark_3 = true;
             match self.change_engine(&settings, &changed) {
-                Ok(()) => *settings = changed,
+                Ok(()) => {
+                    self.session.set_spark_settings(changed.for_engine());
+                    *settings = changed;
+                }
                 Err(error) => self.warn(format!("ANSI mode stays on for a client of Spark 3: {error}")),
             }
         }
@@ -212,7 +216,7 @@ impl Client {
             self.change_engine(&changed, &settings)?;
             return Err(Fault { code: "setting".to_owned(), ..Fault::from(error) });
         }
-        self.session.set_spark_settings(changed.own().clone());
+        self.session.set_spark_settings(changed.for_engine());
         *settings = changed;
         Ok(answer)
     }
@@ -239,6 +243,18 @@ impl Client {
 
     pub(super) fn time_zone(&self) -> String {
         self.settings().get(TIME_ZONE).unwrap_or("UTC").to_owned()
+    }
+
+    /// The zone in which Python functions get and give times: that of the program's host. Only `lake_spark` says it.
+    pub(super) fn host_time_zone(&self) -> String {
+        let zone = self.settings().get("spark.lake.hostTimeZone").map(str::to_owned);
+        zone.unwrap_or_else(|| self.time_zone())
+    }
+
+    /// The zone that Spark's JVM would have, in which JDBC reads and writes times.
+    pub(super) fn jvm_time_zone(&self) -> String {
+        let zone = self.settings().get("spark.lake.jvmTimeZone").map(str::to_owned);
+        zone.unwrap_or_else(|| self.host_time_zone())
     }
 
     /// The time zone that the engine goes by.

@@ -6,7 +6,7 @@ mod writing;
 use std::fmt;
 use std::sync::Arc;
 
-use lake_engine_postgres::{PostgresProvider, provider};
+use lake_engine_postgres::{JdbcSettings, PostgresProvider, jdbc_provider};
 use lake_engine_stores::{Guard, Profiles, RetryLimit, Stores};
 use lake_gateway_base::apart::apart;
 use lake_job::{ConnectionProfile, PostgresSource, Relation, Setting};
@@ -34,6 +34,7 @@ pub(super) struct Database {
     /// With the parameters of the URL as they are written.
     undecoded: Connection,
     source: PostgresSource,
+    settings: JdbcSettings,
 }
 
 /// A database and the account of the program.
@@ -64,21 +65,24 @@ struct Options {
     truncates: bool,
     cascades: bool,
     column_types: String,
+    prefers_timestamp_ntz: bool,
+    has_untyped_strings: bool,
 }
 
 impl Database {
-    /// What `spark.read` asks for.
+    /// What `spark.read` asks for, in a program whose JVM would have `time_zone`.
     ///
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for other databases and options that are not supported.
-    pub(super) fn of(asked: &DataSource) -> Result<Self, Fault> {
+    pub(super) fn of(asked: &DataSource, time_zone: String) -> Result<Self, Fault> {
         let (connection, options) = Options::parse(Direction::Read, asked.options.iter(), decode)?;
         let (undecoded, _) = Options::parse(Direction::Read, asked.options.iter(), str::to_owned)?;
+        let settings = options.settings(time_zone);
         let relation = relation(options.table, options.query, &asked.predicates)?;
         let partitions = options.partitions.filter(|_| options.partition_by.is_some()).unwrap_or(1).max(1);
         let partition_by = options.partition_by;
         let source = PostgresSource { connection: NAME.to_owned(), relation, partition_by, partitions, changes: None };
-        Ok(Self { connection, undecoded, source })
+        Ok(Self { connection, undecoded, source, settings })
     }
 
     /// A shared gateway takes the account in a URL as it is written, because its programs have passwords with a raw `+` or `%`.
@@ -97,7 +101,7 @@ impl Database {
     /// Connects, and gives the rows as a table.
     ///
     /// # Errors
-    /// `denied` (code `address-denied`) for a server that the operator has not named; as [`provider`].
+    /// `denied` (code `address-denied`) for a server that the operator has not named; as [`jdbc_provider`].
     pub(super) async fn open(self, allowed: &[String]) -> Result<PostgresProvider, Fault> {
         let is_allowed = |host: &&String| allowed.iter().any(|name| with_port(name).eq_ignore_ascii_case(host));
         if let Some(host) = self.connection.hosts.iter().find(|host| !is_allowed(host)) {
@@ -105,9 +109,9 @@ impl Database {
                 format!("this gateway does not read the database at {host}: start it with --allow-databases {host}");
             return Err(Fault::new(ErrorClass::Denied, "address-denied", message));
         }
-        let (stores, source) = (self.connection.stores()?, self.source);
+        let (stores, source, settings) = (self.connection.stores()?, self.source, self.settings);
         let opening = stores.clone();
-        let found = apart(move || async move { provider(opening, NAME, &source).await }).await?;
+        let found = apart(move || async move { jdbc_provider(opening, NAME, &source, &settings).await }).await?;
         Ok(found.opened_by(stores))
     }
 }
@@ -159,6 +163,11 @@ impl Options {
         Ok((Connection { hosts, url, password: options.password.take() }, options))
     }
 
+    fn settings(&self, time_zone: String) -> JdbcSettings {
+        let Self { prefers_timestamp_ntz, has_untyped_strings, .. } = *self;
+        JdbcSettings { time_zone, prefers_timestamp_ntz, has_untyped_strings }
+    }
+
     fn set(&mut self, direction: Direction, option: &str, value: &str) -> Result<(), Fault> {
         check("jdbc", direction, [(&option.to_owned(), &value.to_owned())])?;
         let text = || Some(value.to_owned());
@@ -174,6 +183,8 @@ impl Options {
             "truncate" => self.truncates = value.eq_ignore_ascii_case("true"),
             "cascadetruncate" => self.cascades = value.eq_ignore_ascii_case("true"),
             "createtablecolumntypes" => value.clone_into(&mut self.column_types),
+            "prefertimestampntz" => self.prefers_timestamp_ntz = value.eq_ignore_ascii_case("true"),
+            "stringtype" => self.has_untyped_strings = value.eq_ignore_ascii_case("unspecified"),
             // The table of options says that the others change no result.
             _ => {}
         }
@@ -233,7 +244,10 @@ mod tests {
 
     fn asked(options: &[(&str, &str)]) -> Result<Database, Fault> {
         let options = options.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        Database::of(&DataSource { format: Some("jdbc".to_owned()), options, ..DataSource::default() })
+        Database::of(
+            &DataSource { format: Some("jdbc".to_owned()), options, ..DataSource::default() },
+            "UTC".to_owned(),
+        )
     }
 
     /// `spark.read.jdbc(url, "public.people", properties={…})`

@@ -63,7 +63,8 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
     let chosen = translator.format(format);
     check_layout(write)?;
     if chosen == "jdbc" {
-        let target = Target::Database(Box::new(DatabaseWrite::new(write)?), found(write));
+        let database = DatabaseWrite::new(write, translator.client.jvm_time_zone())?;
+        let target = Target::Database(Box::new(database), found(write));
         return save(translator, write.input.as_ref(), String::new(), target).await;
     }
     if chosen == "kafka" {

@@ -9,6 +9,7 @@ mod verdict;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use lake_engine_sql::legacy_times::TimeParserPolicy;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
@@ -47,6 +48,8 @@ pub(super) struct Settings {
     pub(super) is_spark_3: bool,
     /// Whether the client is older than Spark 4.1, which has no doubled quotes in strings.
     pub(super) is_before_4_1: bool,
+    /// Whether the client is older than Spark 4.2, where plain UDFs do not use Arrow by default.
+    pub(super) is_before_4_2: bool,
     /// Whether files without a format are Parquet, as in Spark. A shared gateway takes them for Delta tables.
     defaults_to_parquet: bool,
 }
@@ -61,7 +64,9 @@ impl Settings {
         match self.own.get(key) {
             Some(value) => Some(value.as_str()),
             None if key == ANSI && self.is_spark_3 => Some("false"),
+            None if key == TimeParserPolicy::SETTING && self.is_spark_3 => Some("EXCEPTION"),
             None if key == JOINED_STRINGS && self.is_before_4_1 => Some("true"),
+            None if key == "spark.sql.execution.pythonUDF.arrow.enabled" && self.is_before_4_2 => Some("false"),
             None if key == "spark.sql.sources.default" && self.defaults_to_parquet => Some("parquet"),
             None => Setting::find(key).default_value(),
         }
@@ -81,6 +86,14 @@ impl Settings {
     /// Those that the client has set.
     pub(super) fn own(&self) -> &BTreeMap<String, String> {
         &self.own
+    }
+
+    /// The same with the defaults of Spark 3 that the engine reads.
+    pub(super) fn for_engine(&self) -> BTreeMap<String, String> {
+        let policy = self.get(TimeParserPolicy::SETTING).filter(|_| self.is_spark_3);
+        let mut settings = self.own.clone();
+        settings.extend(policy.map(|policy| (TimeParserPolicy::SETTING.to_owned(), policy.to_owned())));
+        settings
     }
 
     /// All that have a value.

@@ -2,9 +2,10 @@
 //! and malformed record has the outcome that it has in Spark. Edge.
 //!
 //! `listing`, `pending`, `file_log` and `partitions` find the files, `open` and `inference` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
-//! `json` and `text`. `rows` applies the mode. Records are parsed by `lake_engine_functions::records`. Bytes, pieces,
-//! Parquet and the plan node are those of jobs.
+//! `json`, `xml`, `binary` and `text`. `rows` applies the mode. Records are parsed by `lake_engine_functions::records`. Bytes, pieces,
+//! Parquet, Avro and the plan node are those of jobs.
 
+mod binary;
 mod csv;
 pub mod file_log;
 mod format;
@@ -19,6 +20,7 @@ mod scan;
 mod table;
 mod text;
 mod types;
+mod xml;
 
 pub use lake_engine_functions::records::{Options, Strictness};
 

@@ -5,6 +5,7 @@ use lake_job::Relation;
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
+use super::jdbc::JdbcSettings;
 use super::policies::{self, Visible};
 use super::session::Session;
 use super::sql;
@@ -51,7 +52,7 @@ pub(super) struct Table {
 /// # Errors
 /// `not-found` for a missing table, `invalid-job` for a query that does not plan or a type without counterpart,
 /// `denied` for a relation that may not be read.
-pub(super) async fn describe(session: &Session, relation: &Relation) -> Result<Described> {
+pub(super) async fn describe(session: &Session, relation: &Relation, jdbc: Option<&JdbcSettings>) -> Result<Described> {
     let (from, table, required) = match relation {
         Relation::Table(name) => {
             let (from, table) = find_table(session, name).await?;
@@ -79,7 +80,10 @@ pub(super) async fn describe(session: &Session, relation: &Relation) -> Result<D
                 format!("the query has two columns named '{}': rename one with AS", found.name()),
             ));
         }
-        columns.push(types::column(found.name(), found.type_(), found.type_modifier(), !not_null)?);
+        columns.push(match jdbc {
+            Some(jdbc) => jdbc.column(found.name(), found.type_(), found.type_modifier(), !not_null)?,
+            None => types::column(found.name(), found.type_(), found.type_modifier(), !not_null)?,
+        });
         types.push(found.type_().clone());
     }
     let (rows, bytes) = estimate(session, &statement).await?;

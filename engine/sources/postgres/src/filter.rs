@@ -83,6 +83,7 @@ fn compare(column: &Column, operator: Operator, value: &ScalarValue) -> Option<S
 /// The literal as the server must read it to mean the same.
 fn literal(column: &Column, value: &ScalarValue) -> Option<String> {
     match &column.wire {
+        _ if column.type_name == "time" => None,
         Wire::Bool => match value {
             ScalarValue::Boolean(Some(value)) => Some(value.to_string()),
             _ => None,
@@ -109,12 +110,14 @@ fn literal(column: &Column, value: &ScalarValue) -> Option<String> {
             _ => None,
         },
         Wire::Timestamp => match value {
-            ScalarValue::TimestampMicrosecond(Some(micros), None) => Some(format!("{}::timestamp", instant(*micros)?)),
+            ScalarValue::TimestampMicrosecond(Some(micros), None) => {
+                Some(format!("'{}'::timestamp", instant(*micros)?))
+            }
             _ => None,
         },
         Wire::TimestampTz => match value {
             ScalarValue::TimestampMicrosecond(Some(micros), Some(_)) => {
-                Some(format!("{}::timestamptz", instant(*micros)?))
+                Some(format!("'{}+00'::timestamptz", instant(*micros)?))
             }
             _ => None,
         },
@@ -122,24 +125,24 @@ fn literal(column: &Column, value: &ScalarValue) -> Option<String> {
     }
 }
 
-/// Quoted, in UTC, which is the time zone of every session of ours.
+/// In UTC.
 fn instant(micros: i64) -> Option<String> {
     let instant = DateTime::from_timestamp_micros(micros)?.naive_utc();
-    is_plain_year(instant.year()).then(|| format!("'{}'", instant.format("%Y-%m-%d %H:%M:%S%.6f")))
+    is_plain_year(instant.year()).then(|| instant.format("%Y-%m-%d %H:%M:%S%.6f").to_string())
 }
 
 fn is_plain_year(year: i32) -> bool {
     (1..=9999).contains(&year)
 }
 
-fn named<'a>(expr: &Expr, columns: &'a [Column]) -> Option<&'a Column> {
+pub(super) fn named<'a>(expr: &Expr, columns: &'a [Column]) -> Option<&'a Column> {
     match expr {
         Expr::Column(name) => column(name, columns),
         _ => None,
     }
 }
 
-fn column<'a>(name: &ColumnName, columns: &'a [Column]) -> Option<&'a Column> {
+pub(super) fn column<'a>(name: &ColumnName, columns: &'a [Column]) -> Option<&'a Column> {
     columns.iter().find(|column| column.name == name.name)
 }
 
@@ -188,7 +191,7 @@ mod tests {
         let day = Expr::Literal(ScalarValue::Date32(Some(-1)), None);
         assert_eq!(sql_of(&col("day").lt_eq(day)).unwrap(), "src.\"day\" <= '1969-12-31'::date");
         let at = Expr::Literal(ScalarValue::TimestampMicrosecond(Some(1), Some("UTC".into())), None);
-        assert_eq!(sql_of(&col("at").eq(at)).unwrap(), "src.\"at\" = '1970-01-01 00:00:00.000001'::timestamptz");
+        assert_eq!(sql_of(&col("at").eq(at)).unwrap(), "src.\"at\" = '1970-01-01 00:00:00.000001+00'::timestamptz");
     }
 
     #[test]

@@ -15,6 +15,7 @@ mod decode;
 mod describe;
 mod errors;
 mod filter;
+mod jdbc;
 pub mod options;
 mod policies;
 mod ranges;
@@ -42,6 +43,7 @@ use lake_macros::async_impl;
 
 use self::describe::Described;
 pub use self::describe::get;
+pub use self::jdbc::JdbcSettings;
 use self::ranges::{Key, Piece};
 pub use self::scan::PostgresScanExec;
 use self::scan::ScanSpec;
@@ -65,6 +67,7 @@ pub struct PostgresProvider {
     snapshot: Arc<Snapshot>,
     /// What has the connection; `None` = what the session has that reads it.
     stores: Option<Arc<Stores>>,
+    jdbc: Option<JdbcSettings>,
 }
 
 /// Connects to the source's database, describes the relation and exports a snapshot. Waits while another session reloads
@@ -76,7 +79,20 @@ pub struct PostgresProvider {
 /// that does not plan, a column type without counterpart, a key that rows cannot be divided by, or a URL that
 /// cannot be used.
 pub async fn provider(stores: Arc<Stores>, source_name: &str, spec: &PostgresSource) -> Result<PostgresProvider> {
-    Box::pin(open(&stores, source_name, spec)).await.map_err(|error| error.within(format!("source '{source_name}'")))
+    Box::pin(open(&stores, source_name, spec, None)).await
+}
+
+/// As [`provider`], with the types and filters of `spark.read.jdbc`.
+///
+/// # Errors
+/// As there.
+pub async fn jdbc_provider(
+    stores: Arc<Stores>,
+    source_name: &str,
+    spec: &PostgresSource,
+    settings: &JdbcSettings,
+) -> Result<PostgresProvider> {
+    Box::pin(open(&stores, source_name, spec, Some(settings))).await
 }
 
 /// A session at the server of a connection, without a transaction: for those that write there, which nothing here does.
@@ -88,11 +104,21 @@ pub async fn connected(stores: &Stores, connection: &str) -> Result<Session> {
     connect::open(&stores.connection(connection)?, connection).await
 }
 
-async fn open(stores: &Stores, source_name: &str, spec: &PostgresSource) -> Result<PostgresProvider> {
-    let connection = stores.connection(&spec.connection)?;
-    let session = connect::open(&connection, &spec.connection).await?;
-    session.begin().await?;
-    export(session, stores, source_name, spec).await
+async fn open(
+    stores: &Stores,
+    source_name: &str,
+    spec: &PostgresSource,
+    jdbc: Option<&JdbcSettings>,
+) -> Result<PostgresProvider> {
+    let opening = async {
+        let session = connected(stores, &spec.connection).await?;
+        session.begin().await?;
+        if let Some(jdbc) = jdbc {
+            session.run(&jdbc.set_time_zone()).await?;
+        }
+        export(session, stores, source_name, spec, jdbc).await
+    };
+    opening.await.map_err(|error| error.within(format!("source '{source_name}'")))
 }
 
 /// Describes the relation in the transaction that the session is in, and exports its snapshot.
@@ -101,9 +127,10 @@ async fn export(
     stores: &Stores,
     source_name: &str,
     spec: &PostgresSource,
+    jdbc: Option<&JdbcSettings>,
 ) -> Result<PostgresProvider> {
     // In this order: see there.
-    let relation = locked(&session, &spec.relation, stores.holders()).await?;
+    let relation = locked(&session, &spec.relation, stores.holders(), jdbc).await?;
     let snapshot = Snapshot::export(&session).await?;
     let pieces = match &spec.partition_by {
         Some(column) => {
@@ -127,18 +154,24 @@ async fn export(
         pieces,
         snapshot: Snapshot::hold(session, snapshot, stores.holders()),
         stores: None,
+        jdbc: jdbc.cloned(),
     })
 }
 
 /// Describes a relation, which leaves it locked against changes. Waits while it is reloaded or changed, unless another
 /// session waits for what this application has locked before: that may be the one that changes it, and each would wait for
 /// the other.
-async fn locked(session: &Session, relation: &Relation, holders: &Holders) -> Result<Described> {
+async fn locked(
+    session: &Session,
+    relation: &Relation,
+    holders: &Holders,
+    jdbc: Option<&JdbcSettings>,
+) -> Result<Described> {
     let begun = Instant::now();
     let mut is_waiting = false;
     loop {
         session.run("SAVEPOINT look").await?;
-        let error = match describe::describe(session, relation).await {
+        let error = match describe::describe(session, relation, jdbc).await {
             Err(error) if error.kind() == ErrorCode::SourceLocked => error,
             described => {
                 let described = described?;
@@ -191,12 +224,16 @@ impl PostgresProvider {
     }
 
     async fn reopen(&self, stores: &Arc<Stores>) -> Result<Self> {
-        let reopened = provider(stores.clone(), &self.source, &self.spec).await?;
+        let reopened = Box::pin(open(stores, &self.source, &self.spec, self.jdbc.as_ref())).await?;
         if reopened.schema != self.schema {
             let message = format!("{} has other columns since it was overwritten: read it again", self.relation.from);
             return Err(EngineError::not_found("source-column", message));
         }
         Ok(reopened.opened_by(stores.clone()))
+    }
+
+    fn padded_filter(&self, condition: &Expr) -> Option<String> {
+        self.jdbc.as_ref().and_then(|_| jdbc::padded_filter(condition, &self.relation.columns))
     }
 
     /// Whether it has the same rows each time it is read, because the database only looks them up.
@@ -237,8 +274,9 @@ impl TableProvider for PostgresProvider {
             Some(indexes) => indexes.iter().filter_map(|index| relation.columns.get(*index)).cloned().collect(),
             None => relation.columns.clone(),
         };
-        let conditions: Vec<String> =
-            filters.iter().filter_map(|condition| filter::translate(condition, &relation.columns)).collect();
+        let translate =
+            |condition| self.padded_filter(condition).or_else(|| filter::translate(condition, &relation.columns));
+        let conditions: Vec<String> = filters.iter().filter_map(translate).collect();
         // The estimate holds for all columns; a projection reads its share of them.
         let share =
             |bytes: u64| bytes.saturating_mul((columns.len() as u64).max(1)) / (relation.columns.len() as u64).max(1);
@@ -253,6 +291,7 @@ impl TableProvider for PostgresProvider {
             rows: relation.rows,
             bytes: share(relation.bytes),
             columns,
+            jdbc: self.jdbc.clone(),
         };
         // Tasks of a cluster run as cores are free. In this process all partitions of a plan run at once, and each takes
         // one of the server's connections.
@@ -266,6 +305,7 @@ impl TableProvider for PostgresProvider {
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> PlanResult<Vec<TableProviderFilterPushDown>> {
         let support = filters.iter().map(|condition| match filter::translate(condition, &self.relation.columns) {
+            _ if self.padded_filter(condition).is_some() => TableProviderFilterPushDown::Exact,
             Some(_) => TableProviderFilterPushDown::Inexact,
             None => TableProviderFilterPushDown::Unsupported,
         });

@@ -50,6 +50,8 @@ pub(super) struct ScanSpec {
     pub(super) rows: u64,
     /// Estimated bytes of all pieces.
     pub(super) bytes: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) jdbc: Option<super::JdbcSettings>,
 }
 
 /// Reads pieces of a PostgreSQL relation under one snapshot. Its child is a work list of key or page ranges; the rows
@@ -240,6 +242,9 @@ impl Reader {
             None => {
                 let connection = self.stores.connection(&self.spec.connection)?;
                 let session = connect::join(&connection, &self.spec.connection, &self.spec.snapshot).await?;
+                if let Some(jdbc) = &self.spec.jdbc {
+                    session.run(&jdbc.set_time_zone()).await?;
+                }
                 session.lock(&self.spec.from).await?;
                 session.wait_for_rows().await?;
                 session

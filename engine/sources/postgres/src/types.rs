@@ -82,6 +82,12 @@ impl Column {
     pub(super) fn expression(&self) -> String {
         let column = format!("src.{}", sql::identifier(&self.name));
         match (self.as_text, self.type_name.as_str()) {
+            (false, "timestamp") if self.wire == Wire::TimestampTz => format!("{column}::timestamptz"),
+            (false, "_timestamp") if self.wire != Wire::List(Box::new(Wire::Timestamp)) => {
+                format!("{column}::timestamptz[]")
+            }
+            (false, "time") if self.wire == Wire::TimestampTz => format!("('epoch'::date + {column})::timestamptz"),
+            (false, "time") if self.wire == Wire::Timestamp => format!("('epoch'::date + {column})"),
             (false, _) => column,
             // The cast of an address always writes its mask, psql only one that is not that of a host.
             (true, "inet") => format!("pg_catalog.abbrev({column})"),

@@ -130,7 +130,7 @@ struct Conversion {
 impl Conversion {
     fn of(&self, values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
         if self.mode == EvalMode::Legacy
-            && let Some(converted) = legacy_casts::convert(values, to)?
+            && let Some(converted) = legacy_casts::convert(values, to, self.zone)?
         {
             return Ok(converted);
         }

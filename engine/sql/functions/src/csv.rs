@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, StringArray, StructArray, new_null_array};
 use arrow::datatypes::{DataType, Field};
-use datafusion::common::{exec_err, not_impl_err};
+use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::sql_type::sql_type;
@@ -140,7 +140,11 @@ fn written(column: &ArrayRef, times: &TimeWriter) -> Result<StringArray> {
             };
             Ok((0..lists.len()).map(list).collect())
         }
-        kind if kind.is_binary() => not_impl_err!("{} as CSV", sql_type(kind)),
+        kind if kind.is_binary() => {
+            let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(" ");
+            let values = arrow::compute::cast(column, &DataType::Binary)?;
+            Ok(values.as_binary::<i32>().iter().map(|bytes| Some(format!("[{}]", hex(bytes?)))).collect())
+        }
         _ => times.texts(column),
     }
 }

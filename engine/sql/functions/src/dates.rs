@@ -148,7 +148,7 @@ pub(super) fn first_day(day: NaiveDate, unit: &str) -> Option<NaiveDate> {
 
 /// Whole months where both are the same day of one, or the last one; otherwise also 31sts of a month.
 fn months_between(call: &Call<'_>) -> Result<ArrayRef> {
-    let (ends, starts) = (call.locals(0)?, call.locals(1)?);
+    let (ends, starts, zone) = (call.instants(0)?, call.instants(1)?, call.zone()?);
     let are_rounded = if call.len() > 2 { Some(call.flags(2)?) } else { None };
     let is_last = |day: NaiveDate| day.succ_opt().is_none_or(|next| next.day() == 1);
     call.compute::<Float64Type>(|row| {
@@ -156,13 +156,17 @@ fn months_between(call: &Call<'_>) -> Result<ArrayRef> {
         let (Some(end), Some(start), Some(is_rounded)) = (ends.get(row), starts.get(row), is_rounded) else {
             return Ok(None);
         };
-        let (end_day, start_day) = (naive(day_of(end))?, naive(day_of(start))?);
+        let (end_day, start_day) = (naive(day_of(zone.local(end)))?, naive(day_of(zone.local(start)))?);
         let months = |day: NaiveDate| i64::from(day.year()) * 12 + i64::from(day.month());
         let whole = (months(end_day) - months(start_day)) as f64;
         if end_day.day() == start_day.day() || (is_last(end_day) && is_last(start_day)) {
             return Ok(Some(whole));
         }
-        let seconds = |day: NaiveDate, time| i64::from(day.day()) * SECONDS_PER_DAY + time_of(time) / MICROS_PER_SECOND;
+        // The time since midnight is not what the clock shows on a day when it changes.
+        let seconds = |day: NaiveDate, time: i64| {
+            let midnight = zone.instant(zone.local(time) - time_of(zone.local(time)));
+            i64::from(day.day()) * SECONDS_PER_DAY + (time - midnight) / MICROS_PER_SECOND
+        };
         let rest = (seconds(end_day, end) - seconds(start_day, start)) as f64;
         let between = whole + rest / (DAYS_PER_MONTH * SECONDS_PER_DAY) as f64;
         Ok(Some(if is_rounded { (between * 1e8).round() / 1e8 } else { between }))
@@ -197,7 +201,7 @@ fn to_date(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     let mut last = Last::new();
     call.compute::<Date32Type>(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match last.get(pattern, Pattern::new)?.read(text) {
+        match last.get(pattern, Pattern::new)?.parse(text)? {
             Some((local, own)) => Ok(Some(day_of(own.map_or(local, |own| zone.local(own.instant(local)))))),
             None if on_error == OnError::Null => Ok(None),
             None => exec_err!("'{text}' is not written as {}; try_to_date gives NULL for it", legacy::split(pattern).1),

@@ -13,7 +13,6 @@ use super::ddl;
 use super::function::{function, gives};
 use super::records::JsonSyntax;
 use super::records::json::tape;
-use super::renamed::renamed;
 
 pub(super) mod path;
 pub(super) mod read;
@@ -30,7 +29,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         path::get_json_objects(),
         function("from_json", takes_schema, gives_schema, read::from_json),
         function("to_json", takes(1, &[Kind::Any, Kind::Any]), text(), write::to_json),
-        renamed("json_tuple", &tuple::json_tuple()),
+        tuple::json_tuple(),
         function("schema_of_json", takes(1, &[Kind::Text, Kind::Any]), text(), read::schema_of_json),
         function("json_array_length", takes(1, &[Kind::Text]), gives(DataType::Int32), |call| {
             let texts = call.texts(0)?;

@@ -6,37 +6,70 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryArray, Int64Array, PrimitiveArray, StringArray, new_null_array,
+    Array, ArrayRef, ArrowPrimitiveType, AsArray, BinaryArray, Decimal128Array, Int64Array, ListArray, MapArray,
+    PrimitiveArray, StringArray, StructArray, new_null_array,
 };
 use arrow::compute::cast;
 use arrow::datatypes::{
-    DataType, Decimal128Type, Decimal256Type, Float32Type, Float64Type, Int8Type, Int16Type, Int32Type, Int64Type,
-    TimestampMicrosecondType, i256,
+    DataType, Decimal128Type, Decimal256Type, Field, Float32Type, Float64Type, Int8Type, Int16Type, Int32Type,
+    Int64Type, TimestampMicrosecondType, i256,
 };
 use datafusion::common::exec_err;
 use datafusion::error::Result;
-use lake_engine_base::zone::MICROS_PER_SECOND;
+use lake_engine_base::zone::{MICROS_PER_SECOND, Zone};
+use lake_kernels::java_numbers::scientific_decimal;
 
+use crate::records::cast_strings;
 use crate::times::timestamp;
 use crate::written;
 
 /// No decimal with so few places is written with an exponent.
 const MAX_PLAIN_SCALE: i8 = 6;
 
-/// A decimal as Java's `BigDecimal.toString` has it: `0.00000012` is `1.2E-7`, and `0.00000000` is `0E-8`.
-pub(crate) fn java_decimal(plain: &str) -> Cow<'_, str> {
-    let Some((sign @ ("" | "-"), fraction)) =
-        plain.split_once("0.").filter(|(_, fraction)| fraction.starts_with("000000"))
-    else {
-        return plain.into();
-    };
-    let exponent = fraction.find(|digit| digit != '0').map_or(fraction.len(), |zeros| zeros + 1);
-    match fraction.get(exponent - 1..).and_then(|digits| digits.split_at_checked(1)) {
-        Some((first, rest)) if exponent > MAX_PLAIN_SCALE.unsigned_abs().into() => {
-            format!("{sign}{first}{}{rest}E-{exponent}", if rest.is_empty() { "" } else { "." }).into()
-        }
-        _ => plain.into(),
+/// Decimals as Java's `BigDecimal.toString` has them: `0.00000012` is `1.2E-7`, and `0.00000000` is `0E-8`.
+pub(crate) fn java_decimals(decimals: &Decimal128Array) -> Result<StringArray> {
+    let plain = cast(decimals, &DataType::Utf8)?.as_string::<i32>().clone();
+    if decimals.scale() <= MAX_PLAIN_SCALE {
+        return Ok(plain);
     }
+    let scientific = |unscaled: i128| scientific_decimal(unscaled, decimals.scale().unsigned_abs()).map(Cow::Owned);
+    Ok(decimals
+        .iter()
+        .zip(&plain)
+        .map(|(unscaled, plain)| scientific(unscaled?).or(plain.map(Cow::Borrowed)))
+        .collect())
+}
+
+fn has_small_decimals(kind: &DataType) -> bool {
+    match kind {
+        DataType::List(item) | DataType::Map(item, _) => has_small_decimals(item.data_type()),
+        DataType::Struct(fields) => fields.iter().any(|field| has_small_decimals(field.data_type())),
+        kind => matches!(kind, DataType::Decimal128(_, scale) if *scale > MAX_PLAIN_SCALE),
+    }
+}
+
+/// The values with strings for such decimals at any depth.
+fn with_java_decimals(values: &ArrayRef) -> Result<ArrayRef> {
+    let retyped = |field: &Field, values: &ArrayRef| Arc::new(field.clone().with_data_type(values.data_type().clone()));
+    Ok(match values.data_type() {
+        kind if !has_small_decimals(kind) => values.clone(),
+        DataType::List(_) => {
+            let (field, offsets, items, nulls) = values.as_list::<i32>().clone().into_parts();
+            let items = with_java_decimals(&items)?;
+            Arc::new(ListArray::try_new(retyped(&field, &items), offsets, items, nulls)?)
+        }
+        DataType::Map(..) => {
+            let (field, offsets, entries, nulls, _) = values.as_map().clone().into_parts();
+            let entries = with_java_decimals(&(Arc::new(entries) as ArrayRef))?;
+            Arc::new(MapArray::try_new(retyped(&field, &entries), offsets, entries.as_struct().clone(), nulls, false)?)
+        }
+        DataType::Struct(fields) => {
+            let columns = values.as_struct().columns().iter().map(with_java_decimals).collect::<Result<Vec<_>>>()?;
+            let fields = fields.iter().zip(&columns).map(|(field, column)| retyped(field, column)).collect();
+            Arc::new(StructArray::try_new(fields, columns, values.nulls().cloned())?)
+        }
+        _ => Arc::new(java_decimals(values.as_primitive())?),
+    })
 }
 
 /// Whether a cast has another result for some value when ANSI mode is off.
@@ -51,7 +84,7 @@ pub fn cast_depends_on_mode(from: &DataType, to: &DataType) -> bool {
                 && from.iter().zip(to).any(|(from, to)| cast_depends_on_mode(from.data_type(), to.data_type()))
         }
         (from, to) if from.is_string() => to.is_numeric() || to.is_temporal() || *to == DataType::Boolean,
-        (DataType::Decimal128(_, scale), to) if to.is_string() => *scale > MAX_PLAIN_SCALE,
+        (from, to) if to.is_string() => has_small_decimals(from),
         (DataType::Date32, to) => to.is_numeric() || *to == DataType::Boolean,
         (DataType::Timestamp(_, Some(_)), to) => {
             to.is_decimal() || matches!(to, DataType::Boolean | DataType::Int8 | DataType::Int16 | DataType::Int32)
@@ -73,19 +106,18 @@ pub fn cast_depends_on_mode(from: &DataType, to: &DataType) -> bool {
     }
 }
 
-/// Casts values that are not nested. `None` where `try_cast` gives the same.
-pub(crate) fn convert(values: &ArrayRef, to: &DataType) -> Result<Option<ArrayRef>> {
+/// Casts to a type that is not nested. `None` where `try_cast` gives the same.
+pub(crate) fn convert(values: &ArrayRef, to: &DataType, zone: Zone) -> Result<Option<ArrayRef>> {
     let from = values.data_type();
+    if to.is_string() && has_small_decimals(from) {
+        return Ok(Some(cast(&cast_strings(&with_java_decimals(values)?, zone)?, to)?));
+    }
     if from.is_nested() || !cast_depends_on_mode(from, to) {
         return Ok(None);
     }
     let converted: ArrayRef = match (from, to) {
         (from, _) if from.is_string() => return parse(values, to),
         (DataType::Time64(_), _) | (DataType::Float32 | DataType::Float64, DataType::Timestamp(..)) => return Ok(None),
-        (DataType::Decimal128(..), to) if to.is_string() => {
-            let plain = cast(values, &DataType::Utf8)?;
-            cast(&plain.as_string::<i32>().iter().map(|plain| plain.map(java_decimal)).collect::<StringArray>(), to)?
-        }
         (DataType::Date32, _) => new_null_array(to, values.len()),
         (DataType::Timestamp(..), _) => from_timestamps(values, to)?,
         (_, DataType::Timestamp(_, zone)) => {

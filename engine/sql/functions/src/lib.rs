@@ -102,7 +102,7 @@ pub use self::json::shared_paths::SharedJsonPaths;
 pub use self::json::write::json_lines;
 pub use self::lambdas::with_map_sides;
 pub use self::padding::fit_blanks;
-pub use self::pattern::legacy::legacy_pattern_prefix;
+pub use self::pattern::legacy::TimeParserPolicy;
 pub use self::patterns::pattern_check;
 pub use self::seeded::BY_SEED;
 pub use self::shapes::{has_shape, shape_type_name};

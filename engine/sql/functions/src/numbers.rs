@@ -177,7 +177,7 @@ fn log(call: &Call<'_>) -> Result<ArrayRef> {
 
 /// Writes a number of 64 bits in another base. A base below 0 is one for numbers with a sign.
 fn convert(number: &str, from: i32, to: i32, on_overflow: Option<u64>, text: &mut String) -> Result<Option<()>> {
-    let number = number.trim();
+    let number = number.trim_matches(' ');
     let (Ok(from), base) = (u32::try_from(from), to.unsigned_abs()) else { return Ok(None) };
     if number.is_empty() || !(2..=36).contains(&from) || !(2..=36).contains(&base) {
         return Ok(None);
@@ -238,7 +238,7 @@ fn format_number(call: &Call<'_>) -> Result<ArrayRef> {
         _ => {
             let numbers = cast(&call.array(0)?, &DataType::Float64)?;
             let numbers = as_float64_array(&numbers)?.clone();
-            Box::new(move |row, places| numbers.is_valid(row).then(|| format!("{:.places$}", numbers.value(row))))
+            Box::new(move |row, places| numbers.is_valid(row).then(|| fixed_point(numbers.value(row), places)))
         }
     };
     call.write_texts(|row, text| {
@@ -246,6 +246,15 @@ fn format_number(call: &Call<'_>) -> Result<ArrayRef> {
         let Some(format) = last.get(format, parse)? else { return Ok(None) };
         Ok(write(row, format.scale()).map(|plain| format.write(&plain, text)))
     })
+}
+
+/// Java pads the shortest digits with zeros, and does not show those of the binary value.
+fn fixed_point(value: f64, places: usize) -> String {
+    let shortest = value.to_string();
+    match shortest.split_once('.').unwrap_or((&shortest, "")) {
+        (whole, fraction) if value.is_finite() && fraction.len() <= places => format!("{whole}.{fraction:0<places$}"),
+        _ => format!("{value:.places$}"),
+    }
 }
 
 /// An unscaled decimal as text with so many places.

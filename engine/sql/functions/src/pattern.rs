@@ -19,6 +19,7 @@ use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, ti
 use lake_job::pattern_syntax::{self, Alphabet, Item, read_items};
 
 use self::layout::Layout;
+use self::legacy::TimeParserPolicy;
 use super::written::{fraction, number};
 use super::zone_names;
 
@@ -32,6 +33,8 @@ pub(super) struct Pattern {
     items: Vec<Item<Part>>,
     /// Set for a pattern that is read in the [`legacy`] way.
     legacy_today: Option<NaiveDate>,
+    /// With the policy `EXCEPTION`, the items as the legacy parser has them.
+    legacy_items: Option<Vec<Item<Part>>>,
     layout: Option<Layout>,
     has_era: bool,
 }
@@ -111,13 +114,18 @@ impl Pattern {
     /// # Errors
     /// What is wrong with it and what to write instead.
     pub(super) fn new(pattern: &str) -> Result<Self> {
-        let (legacy_today, pattern) = legacy::split(pattern);
+        let (policy, pattern) = legacy::split(pattern);
+        let (legacy_today, legacy_items) = match policy {
+            Some(TimeParserPolicy::Legacy { today }) => (Some(today), None),
+            Some(TimeParserPolicy::Exception) => (None, pattern_syntax::parse(pattern, legacy::item).ok()),
+            None => (None, None),
+        };
         let alphabet: Alphabet<Part> = if legacy_today.is_some() { legacy::item } else { item };
         let items = pattern_syntax::parse(pattern, alphabet);
         let items = items.map_err(|problem| exec_datafusion_err!("the pattern '{pattern}': {problem}"))?;
         let has_era = items.iter().any(|item| matches!(item, Item::Letters(Part::Era { .. })));
         let layout = Layout::new(&items).filter(|_| legacy_today.is_none());
-        Ok(Self { items, legacy_today, layout, has_era })
+        Ok(Self { items, legacy_today, legacy_items, layout, has_era })
     }
 
     /// Writes what clocks of `zone` show at a moment. `None` when it is out of range, or the zone's name is not known.
@@ -150,6 +158,23 @@ impl Pattern {
         let mut reading = Reading::default();
         let rest = read_items(&self.items, text, &mut reading, &read_part)?;
         if rest.is_empty() { reading.local().map(|local| (local, reading.zone)) } else { None }
+    }
+
+    /// As [`Self::read`].
+    ///
+    /// # Errors
+    /// With the policy `EXCEPTION`, for a text that only the legacy parser reads.
+    pub(super) fn parse(&self, text: &str) -> Result<Option<(i64, Option<Zone>)>> {
+        let read = self.read(text);
+        let legacy_items = self.legacy_items.as_ref().filter(|_| read.is_none());
+        if legacy_items.and_then(|items| legacy::read(items, text, NaiveDate::default())?.local()).is_some() {
+            return Err(exec_datafusion_err!(
+                "only the parser of Spark 2 reads '{text}' by this pattern: set {} to LEGACY for its value, or to \
+                 CORRECTED to take it as invalid",
+                TimeParserPolicy::SETTING
+            ));
+        }
+        Ok(read)
     }
 }
 

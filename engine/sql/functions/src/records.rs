@@ -22,6 +22,7 @@ pub use self::options::{Options, Strictness};
 pub use self::times::TimeParser;
 pub(crate) use self::times::TimeWriter;
 use crate::string_casts;
+pub use crate::xml::{XmlInference, xml_rows};
 
 /// The values of a column as CSV has them, without quotes.
 ///

@@ -174,14 +174,16 @@ pub(super) fn divide(value: i128, unit: Option<i128>, middle: Middle) -> i128 {
 
 /// 2.675 is 2.68 with two places, though its binary value is a little less than 2.675.
 pub(super) fn round_double(value: f64, places: i32, middle: Middle) -> f64 {
-    if !value.is_finite() || value == 0.0 {
+    if !value.is_finite() {
         return value;
     }
-    match round_clear(value, places) {
+    let rounded = match round_clear(value, places) {
         // Both are exact, so that their quotient is the number nearest to the decimal.
         Some(units) => units / 10_f64.powi(places),
         None => round_written(value, places, middle).unwrap_or(value),
-    }
+    };
+    // Spark rounds a decimal, which has no negative zero.
+    rounded + 0.0
 }
 
 /// The digits of the decimal with so many places that a number is rounded to. `None` when there is no room for them.

@@ -138,7 +138,7 @@ fn instants(call: &Call<'_>, on_error: OnError) -> Result<impl Fn(usize) -> Resu
     Ok(move |row: usize| -> Result<Option<i64>> {
         let Some(texts) = &texts else { return Ok(times.as_ref().and_then(|times| times.get(row))) };
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        let read = last.borrow_mut().get(pattern, Pattern::new)?.read(text);
+        let read = last.borrow_mut().get(pattern, Pattern::new)?.parse(text)?;
         match read.map(|(local, own)| own.unwrap_or(zone).instant(local)) {
             None if on_error == OnError::Fail => {
                 exec_err!("cannot read '{text}' as a timestamp; try_to_timestamp gives NULL for it")

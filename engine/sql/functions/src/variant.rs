@@ -9,10 +9,10 @@ use arrow::array::{Array, ArrayRef, AsArray, NullArray, StringArray, StructArray
 use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, Fields};
 use datafusion::common::{exec_datafusion_err, exec_err, plan_err};
-use datafusion::error::Result;
+use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use lake_engine_base::sql_type::sql_type;
-use serde_json::Value;
+use serde::de::IgnoredAny;
 
 use super::arguments::{Kind, cast_type, takes};
 use super::call::{Call, OnError};
@@ -22,19 +22,20 @@ use super::function::{function, gives};
 use super::items::list_of;
 use super::json::{path, read, write};
 use super::last::Last;
+use super::records::JsonSyntax;
+use super::records::json::tape::{self, Token, Value};
 
 mod convert;
 pub(super) mod schema;
+pub(super) mod text;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let parsed = |names: &str, on_error: OnError| {
         function(names, takes(1, &[Kind::Text]), gives(variant_type()), move |call| {
             let texts = call.texts(0)?;
-            let parse = |row: usize| match texts.get(row).map(|json| (json, serde_json::from_str::<Value>(json))) {
-                None => Ok(None),
-                Some((_, Ok(json))) => Ok(Some(json.to_string())),
-                Some(_) if on_error == OnError::Null => Ok(None),
-                Some((json, Err(error))) => exec_err!("'{json}' is no JSON; try_parse_json gives NULL for it: {error}"),
+            let parse = |row: usize| match texts.get(row).map(parse_json).transpose() {
+                Err(_) if on_error == OnError::Null => Ok(None),
+                parsed => parsed,
             };
             variants((0..call.rows).map(parse).collect::<Result<StringArray>>()?)
         })
@@ -52,21 +53,17 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         }),
         function("is_valid_variant", takes_variant, gives(DataType::Boolean), |call| {
             let variants = Variants::of(call, 0)?;
-            Ok(call.check(|row| variants.json(row).map(|json| serde_json::from_str::<Value>(json).is_ok())))
+            Ok(call.check(|row| variants.json(row).map(|json| parse_json(json).is_ok())))
         }),
         function("schema_of_variant", takes_variant, gives(DataType::Utf8), |call| {
             let variants = Variants::of(call, 0)?;
             call.write_texts(|row, text| {
-                let Some(value) = variants.value(row)? else { return Ok(None) };
-                text.push_str(&schema::of(&value).to_string());
-                Ok(Some(()))
+                Ok(variants.value(row, &mut Vec::new())?.map(|value| text.push_str(&schema::of(value).to_string())))
             })
         }),
         function("to_variant_object", takes_nested, gives(variant_type()), |call| {
             let texts = write::all_of(&call.array(0)?, call)?;
-            // What is parsed has its fields in order, as a variant has.
-            let sorted = |json: Option<&str>| -> Result<Option<String>> { json.map(value_of).transpose().map(text_of) };
-            variants(texts.iter().map(sorted).collect::<Result<StringArray>>()?)
+            variants(texts.iter().map(|json| json.map(parse_json).transpose()).collect::<Result<StringArray>>()?)
         }),
     ]
 }
@@ -75,23 +72,18 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
 fn values(call: &Call<'_>) -> Result<ArrayRef> {
     let (given, mut lengths, mut texts) = (Variants::of(call, 0)?, Vec::new(), Vec::new());
     for row in 0..call.rows {
-        let values = match given.value(row)? {
-            Some(Value::Array(elements)) => elements,
-            Some(Value::Object(members)) => members.into_values().collect(),
-            _ => Vec::new(),
-        };
-        lengths.push(values.len());
-        texts.extend(values.iter().map(Value::to_string));
+        let start = texts.len();
+        texts.extend(given.value(row, &mut Vec::new())?.into_iter().flat_map(Value::children).map(text::json));
+        lengths.push(texts.len() - start);
     }
     list_of(call.gives(), lengths, variants(StringArray::from(texts))?, None)
 }
 
-fn text_of(value: Option<Value>) -> Option<String> {
-    value.map(|value| value.to_string())
-}
-
-fn value_of(json: &str) -> Result<Value> {
-    serde_json::from_str(json).map_err(|error| exec_datafusion_err!("a variant is damaged: {error}"))
+fn parse_json(json: &str) -> Result<String> {
+    let refusal =
+        |reason: String| exec_datafusion_err!("'{json}' is no JSON; try_parse_json gives NULL for it: {reason}");
+    serde_json::from_str::<IgnoredAny>(json).map_err(|error| refusal(error.to_string()))?;
+    text::canonical(json).ok_or_else(|| refusal("it is nested too deeply, or a number is out of range".to_owned()))
 }
 
 /// The type of variants.
@@ -129,8 +121,10 @@ impl Variants {
         (self.0.is_valid(row) && self.1.is_valid(row)).then(|| self.1.value(row))
     }
 
-    pub(super) fn value(&self, row: usize) -> Result<Option<Value>> {
-        self.json(row).map(value_of).transpose()
+    pub(super) fn value<'t, 'a>(&'a self, row: usize, tape: &'t mut Vec<Token<'a>>) -> Result<Option<Value<'t>>> {
+        let Some(json) = self.json(row) else { return Ok(None) };
+        let value = JsonSyntax::WITHOUT_OPTIONS.parse(json, tape);
+        value.map(Some).ok_or_else(|| exec_datafusion_err!("a variant is damaged"))
     }
 }
 
@@ -184,9 +178,9 @@ fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     let (variants, paths) = (Variants::of(call, 0)?, call.texts(1)?);
     let (kind, mut last) = (call.gives(), Last::new());
     let is_variant = *kind == variant_type();
-    let mut found = Vec::with_capacity(call.rows);
+    let (mut found, mut tape) = (Vec::with_capacity(call.rows), Vec::new());
     for row in 0..call.rows {
-        let (Some(value), Some(path)) = (variants.value(row)?, paths.get(row)) else {
+        let (Some(value), Some(path)) = (variants.value(row, &mut tape)?, paths.get(row)) else {
             found.push(None);
             continue;
         };
@@ -196,26 +190,29 @@ fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
                 "'{path}' is no path into a variant; write one as '$.user.id' or '$.items[0]', of at most 1,000 steps"
             ),
         })?;
-        let part = path::part(&value, steps).cloned();
-        found.push(match part {
-            Some(part) if is_variant => Some(part),
-            Some(part) if !part.is_null() => match convert::to(&part, kind) {
+        found.push(match path::part(value, steps) {
+            Some(part) if is_variant => Some(text::json(part)),
+            Some(part) if part.token.kind != tape::Kind::Null => match convert::to(part, kind) {
                 Some(converted) => Some(converted),
                 None if on_error == OnError::Null => None,
-                None => return exec_err!("{part} is no {}; try_variant_get gives NULL for it", sql_type(kind)),
+                None => return Err(cast_error(&text::json(part), kind)),
             },
             _ => None,
         });
     }
     if is_variant {
-        return self::variants(found.into_iter().map(text_of).collect());
+        return self::variants(found.into_iter().collect());
     }
-    let values = read::from_values(&found, kind, &call_options(call, call.len(), "")?)?;
+    let values = read::from_records(&found, kind, &call_options(call, call.len(), "")?)?;
     if on_error == OnError::Fail
         && let Some(part) =
             found.iter().enumerate().find_map(|(row, part)| part.as_ref().filter(|_| values.is_null(row)))
     {
-        return exec_err!("{part} is no {}; try_variant_get gives NULL for it", sql_type(kind));
+        return Err(cast_error(part, kind));
     }
     Ok(values)
+}
+
+fn cast_error(json: &str, kind: &DataType) -> DataFusionError {
+    exec_datafusion_err!("{json} is no {}; try_variant_get gives NULL for it", sql_type(kind))
 }

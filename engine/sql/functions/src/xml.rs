@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::ArrayRef;
+use arrow::array::{ArrayRef, StringViewArray};
 use arrow::datatypes::DataType;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
@@ -10,6 +10,7 @@ use datafusion::logical_expr::ScalarUDF;
 use serde_json::Value;
 
 use self::element::Element;
+pub use self::schema::XmlInference;
 use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::formats::call_options;
@@ -60,6 +61,16 @@ fn from_xml(call: &Call<'_>) -> Result<ArrayRef> {
     let (texts, has_attributes) = (call.texts(0)?, has_attributes(&options));
     let nothing = || Value::Object(serde_json::Map::new());
     let parse = |xml| Element::read(xml).map_or_else(|_| nothing(), |element| element.value(kind, has_attributes));
-    let rows: Vec<Option<Value>> = (0..call.rows).map(|row| texts.get(row).map(parse)).collect();
-    read::from_values(&rows, kind, &options)
+    let rows: Vec<Option<String>> = (0..call.rows).map(|row| Some(parse(texts.get(row)?).to_string())).collect();
+    read::from_records(&rows, kind, &options)
+}
+
+/// The records of a file as structs. What a type does not hold is NULL.
+///
+/// # Errors
+/// For a record that is no XML.
+pub fn xml_rows(records: &StringViewArray, row_type: &DataType, options: &Options) -> Result<ArrayRef> {
+    let parse = |xml: &str| Ok(Element::read(xml)?.value(row_type, has_attributes(options)).to_string());
+    let rows = records.iter().map(|xml| xml.map(parse).transpose()).collect::<Result<Vec<_>>>()?;
+    read::from_records(&rows, row_type, options)
 }

@@ -22,6 +22,7 @@ const PYTHON: &str = "org.apache.spark.api.python.PythonException";
 const RUNTIME: &str = "org.apache.spark.SparkRuntimeException";
 pub const SPARK: &str = "org.apache.spark.SparkException";
 pub const UNSUPPORTED: &str = "java.lang.UnsupportedOperationException";
+const UPGRADE: &str = "org.apache.spark.SparkUpgradeException";
 
 const STREAM: &str = "org.apache.spark.sql.streaming.StreamingQueryException";
 /// Only clients that have imported `delta` know the exceptions of this package.
@@ -46,22 +47,31 @@ const CONDITIONS: &[(&str, &str, Thrown<'static>)] = &[
     ("python-exception", "", (PYTHON, "PYTHON_EXCEPTION", "38000")),
     ("python-version", "", (PYTHON, "PYTHON_EXCEPTION", "38000")),
     ("sql-runtime", MISMATCH, (ANALYSIS, "DELTA_REPLACE_WHERE_MISMATCH", "44000")),
+    (
+        "",
+        "only the parser of Spark 2",
+        (UPGRADE, "INCONSISTENT_BEHAVIOR_CROSS_VERSION.PARSE_DATETIME_BY_NEW_PARSER", "42K0B"),
+    ),
+    ("sql-runtime", "try_variant_get gives", (RUNTIME, "INVALID_VARIANT_CAST", "22023")),
     ("sql-runtime", "division by zero", (ARITHMETIC, "DIVIDE_BY_ZERO", "22012")),
     ("sql-runtime", "cannot cast string", (NUMBER_FORMAT, "CAST_INVALID_INPUT", "22018")),
     ("sql-runtime", "' as a date", (DATE_TIME, "CAST_INVALID_INPUT", "22018")),
+    ("sql-runtime", "' as date", (DATE_TIME, "CAST_INVALID_INPUT", "22018")),
+    ("sql-runtime", "' as timestamp", (DATE_TIME, "CAST_INVALID_INPUT", "22018")),
     ("sql-runtime", "' as a timestamp", (DATE_TIME, "CAST_INVALID_INPUT", "22018")),
     ("sql-runtime", "' as boolean", (RUNTIME, "CAST_INVALID_INPUT", "22018")),
     ("sql-runtime", "' is not written as", (DATE_TIME, "CANNOT_PARSE_TIMESTAMP", "22007")),
     ("sql-runtime", "there is no day", (DATE_TIME, "DATETIME_FIELD_OUT_OF_BOUNDS", "22023")),
     ("sql-runtime", "can't cast value", (ARITHMETIC, "CAST_OVERFLOW", "22003")),
     ("sql-runtime", "to store in a decimal", (ARITHMETIC, "NUMERIC_VALUE_OUT_OF_RANGE.WITH_SUGGESTION", "22003")),
+    ("sql-runtime", "is too large for decimal", (ARITHMETIC, "NUMERIC_VALUE_OUT_OF_RANGE.WITH_SUGGESTION", "22003")),
     ("sql-runtime", "overflow", (ARITHMETIC, "ARITHMETIC_OVERFLOW", "22003")),
     ("sql-runtime", "items has no item", (INDEX, "INVALID_ARRAY_INDEX", "22003")),
     ("sql-runtime", "counted from 1, not 0", (RUNTIME, "INVALID_INDEX_OF_ZERO", "22003")),
     ("sql-runtime", "duplicate key found", (RUNTIME, "DUPLICATED_MAP_KEY", "23505")),
     ("sql-runtime", "map key cannot be null", (RUNTIME, "NULL_MAP_KEY", "2200E")),
     ("sql-runtime", "is no number of the format", (ARGUMENT, "INVALID_FORMAT.MISMATCH_INPUT", "42601")),
-    ("sql-runtime", "more than one row", (SPARK, "SCALAR_SUBQUERY_TOO_MANY_ROWS", "21000")),
+    ("sql-runtime", "more than one row", (RUNTIME, "SCALAR_SUBQUERY_TOO_MANY_ROWS", "21000")),
     ("sql-runtime", "' is not true!", (RUNTIME, "USER_RAISED_EXCEPTION", "P0001")),
     ("sql-runtime", "", (RUNTIME, "INVALID_VALUE", "22000")),
     ("", "there is no function", (ANALYSIS, "UNRESOLVED_ROUTINE", "42883")),

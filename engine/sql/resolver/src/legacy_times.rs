@@ -1,8 +1,7 @@
-//! `spark.sql.legacy.timeParserPolicy = LEGACY`: marks the patterns of a plan for the functions that read them. Pure.
+//! `spark.sql.legacy.timeParserPolicy`: marks the patterns of a plan for the functions that read them. Pure.
 
 use std::sync::Arc;
 
-use chrono::NaiveDate;
 use datafusion::common::DFSchema;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::Transformed;
@@ -11,19 +10,18 @@ use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::{Expr, LogicalPlan, Operator, binary_expr, lit};
 use datafusion::optimizer::AnalyzerRule as _;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
-use lake_engine_functions::legacy_pattern_prefix;
+pub use lake_engine_functions::TimeParserPolicy;
 
-pub const POLICY: &str = "spark.sql.legacy.timeParserPolicy";
 const UNIX_TIMESTAMP: &str = "unix_timestamp";
 /// Their second argument is a pattern. The variants that give NULL for an error have these within their names.
 const FUNCTIONS: [&str; 5] = ["to_date", "to_timestamp", UNIX_TIMESTAMP, "date_format", "from_unixtime"];
 
-pub fn mark_patterns(plan: LogicalPlan, today: NaiveDate, options: &ConfigOptions) -> Result<LogicalPlan> {
-    ApplyFunctionRewrites::new(vec![Arc::new(LegacyPatterns(today))]).analyze(plan, options)
+pub fn mark_patterns(plan: LogicalPlan, policy: TimeParserPolicy, options: &ConfigOptions) -> Result<LogicalPlan> {
+    ApplyFunctionRewrites::new(vec![Arc::new(LegacyPatterns(policy))]).analyze(plan, options)
 }
 
 #[derive(Debug)]
-struct LegacyPatterns(NaiveDate);
+struct LegacyPatterns(TimeParserPolicy);
 
 impl FunctionRewrite for LegacyPatterns {
     fn name(&self) -> &str {
@@ -32,20 +30,21 @@ impl FunctionRewrite for LegacyPatterns {
 
     fn rewrite(&self, expression: Expr, _: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
         let mut call = match expression {
-            Expr::ScalarFunction(call) if follows_policy(call.func.name()) => call,
+            Expr::ScalarFunction(call) if follows_policy(call.func.name(), self.0) => call,
             other => return Ok(Transformed::no(other)),
         };
         if call.args.len() == 1 && call.func.name().contains(UNIX_TIMESTAMP) {
             call.args.push(lit("yyyy-MM-dd HH:mm:ss"));
         }
         if let Some(pattern) = call.args.get_mut(1) {
-            *pattern = binary_expr(lit(legacy_pattern_prefix(self.0)), Operator::StringConcat, pattern.clone());
+            *pattern = binary_expr(lit(self.0.prefix()), Operator::StringConcat, pattern.clone());
         }
         Ok(Transformed::yes(Expr::ScalarFunction(call)))
     }
 }
 
-/// Spark has no legacy parser for `TIMESTAMP_NTZ`.
-fn follows_policy(name: &str) -> bool {
-    name.starts_with("spark_") && !name.contains("_ntz") && FUNCTIONS.iter().any(|function| name.contains(function))
+/// Spark has no legacy parser for `TIMESTAMP_NTZ`, but compares with one.
+fn follows_policy(name: &str, policy: TimeParserPolicy) -> bool {
+    let has_parser = policy == TimeParserPolicy::Exception || !name.contains("_ntz");
+    name.starts_with("spark_") && has_parser && FUNCTIONS.iter().any(|function| name.contains(function))
 }

@@ -31,7 +31,7 @@ use lake_engine_activity::Caller;
 use lake_engine_activity::queue::Place;
 use lake_engine_base::Result;
 use lake_engine_base::dialect::EvalMode;
-use lake_engine_sql::legacy_times::POLICY;
+use lake_engine_sql::legacy_times::TimeParserPolicy;
 use lake_engine_tables::catalog::View;
 use lake_job::{Language, TableName};
 use parking_lot::Mutex;
@@ -180,7 +180,7 @@ impl Session {
         let views = self.views.lock().clone();
         let tables = self.tables.lock().clone();
         let caches = self.caches.lock().clone();
-        let has_legacy_times = self.spark_setting(POLICY).is_some_and(|policy| policy.eq_ignore_ascii_case("legacy"));
+        let time_parser_policy = self.spark_setting(TimeParserPolicy::SETTING);
         let functions = self.functions.lock().clone();
         let state = self.context.state_ref();
         let catalogs = state.read().catalog_list().clone();
@@ -190,7 +190,7 @@ impl Session {
         let view_schema = self.answers_as_delta().then(|| in_names(&self.schema()).to_owned());
         let clamps_changes = self.has_setting(CLAMPS_CHANGES, "true");
         let map_keys = state.read().config_options().spark.map_key_dedup_policy;
-        let reader = ReaderSettings { time_zone, has_legacy_times, clamps_changes, map_keys };
+        let reader = ReaderSettings { time_zone, time_parser_policy, clamps_changes, map_keys };
         let (routines, locals) = (self.routines.lock().clone(), LocalVariables::current());
         Own { routines, locals, catalogs, views, tables, caches, functions, view_schema, reader }
     }

@@ -31,7 +31,7 @@ pub(crate) struct DatabaseWrite {
 impl DatabaseWrite {
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for other databases, and for options that are not supported.
-    pub(crate) fn new(asked: &WriteOperation) -> Result<Self, Fault> {
+    pub(crate) fn new(asked: &WriteOperation, time_zone: String) -> Result<Self, Fault> {
         let (connection, options) = Options::parse(Direction::Write, asked.options.iter(), super::decode)?;
         let (schema, table) = match parse_postgres_name(options.table.as_deref().unwrap_or_default()).as_deref() {
             Ok([table]) => (None, table.clone()),
@@ -52,7 +52,8 @@ impl DatabaseWrite {
         let target =
             PostgresTarget { connection: NAME.to_owned(), schema, table, mode: ExportMode::Append, keys: Vec::new() };
         let max_connections = options.partitions.map_or(DEFAULT_CONNECTIONS, |count| count as usize);
-        Ok(Self { connection, table: DatabaseTable { target, replacement, column_types }, max_connections })
+        let table = DatabaseTable { target, replacement, column_types, settings: options.settings(time_zone) };
+        Ok(Self { connection, table, max_connections })
     }
 
     pub(crate) fn stores(&self) -> Result<Arc<Stores>, Fault> {

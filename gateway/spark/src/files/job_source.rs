@@ -95,7 +95,9 @@ fn job_format(format: Format) -> Result<FileFormat, Fault> {
         Format::Csv => Ok(FileFormat::Csv),
         Format::Json => Ok(FileFormat::Json),
         Format::Parquet => Ok(FileFormat::Parquet),
-        Format::Text => Err(unsupported("the format 'text' in a stream or pipeline", INSTEAD)),
+        Format::Text | Format::Avro | Format::BinaryFile | Format::Xml => {
+            Err(unsupported(&format!("the format '{}' in a stream or pipeline", format.name()), INSTEAD))
+        }
     }
 }
 

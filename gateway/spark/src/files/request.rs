@@ -6,6 +6,7 @@ use std::path::Path;
 use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_connectors::export::SUCCESS_OPTION;
 use lake_engine_files::spark::{Format, Options, Strictness};
+use lake_engine_sql::legacy_times::TimeParserPolicy;
 use lake_engine_warehouse::resolve_mount;
 use lake_job::resolve_location;
 use lake_proto::store_url::FORMS;
@@ -18,9 +19,10 @@ use crate::problem::unsupported;
 use crate::settings::OVERWRITE;
 
 /// Options, and the settings of the session that give their defaults.
-const DEFAULTS: [(&str, &str); 11] = [
+const DEFAULTS: [(&str, &str); 12] = [
     ("columnNameOfCorruptRecord", "spark.sql.columnNameOfCorruptRecord"),
     ("columnPruning", "spark.sql.csv.parser.columnPruning.enabled"),
+    ("ignoreCorruptFiles", "spark.sql.files.ignoreCorruptFiles"),
     ("ignoreMissingFiles", "spark.sql.files.ignoreMissingFiles"),
     ("ignoreNullFields", "spark.sql.jsonGenerator.ignoreNullFields"),
     ("maxRecordsPerFile", "spark.sql.files.maxRecordsPerFile"),
@@ -47,7 +49,7 @@ pub(crate) fn path_option<'a>(options: impl IntoIterator<Item = (&'a String, &'a
 /// `invalid-job` (code `spark-unsupported`) for another format.
 pub(crate) fn file_format(name: &str, call: &str) -> Result<Format, Fault> {
     let own = name.trim_start_matches("com.databricks.spark.").trim_start_matches("org.apache.spark.sql.");
-    let remedy = "use delta, parquet, csv, json, text, kafka, or jdbc with PostgreSQL; a job also reads Avro and Excel";
+    let remedy = "use delta, parquet, csv, json, text, avro, xml, binaryFile, kafka, or jdbc with PostgreSQL; a job also reads Excel";
     Format::parse(own).ok_or_else(|| unsupported(&format!("{call} in the format '{name}'"), remedy))
 }
 
@@ -70,7 +72,7 @@ pub(super) fn engine_options(
         options.set_default(name, value);
     }
     options.set_default("timeZone", &client.time_zone());
-    add_defaults(&mut options, client.settings().own());
+    add_defaults(&mut options, &client.settings().for_engine());
     Ok(options)
 }
 
@@ -112,8 +114,9 @@ fn add_defaults(options: &mut Options, settings: &BTreeMap<String, String>) {
             options.set_default(name, value);
         }
     }
-    if settings.get("spark.sql.legacy.timeParserPolicy").is_some_and(|policy| policy.eq_ignore_ascii_case("legacy")) {
-        options.use_legacy_patterns(chrono::Utc::now().date_naive());
+    let policy = settings.get(TimeParserPolicy::SETTING);
+    if let Some(policy) = policy.and_then(|policy| TimeParserPolicy::parse(policy, chrono::Utc::now().date_naive())) {
+        options.set_parser_policy(policy);
     }
 }
 

@@ -12,6 +12,7 @@ const SINKS: &[&str] = &[
     "json",
     "parquet",
     "text",
+    "avro",
     "console",
     "memory",
     "noop",

@@ -12,6 +12,8 @@ const JSON: &[&str] = &["json"];
 const CSV_JSON: &[&str] = &["csv", "json"];
 const TEXT: &[&str] = &["text"];
 const PARQUET: &[&str] = &["parquet"];
+const AVRO: &[&str] = &["avro"];
+const XML: &[&str] = &["xml"];
 const JDBC: &[&str] = &["jdbc"];
 pub(super) const KAFKA: &[&str] = &["kafka"];
 /// Tables with Iceberg metadata are Delta tables.
@@ -41,9 +43,8 @@ pub const OPTIONS: &[OptionRow] = &[
     // All plain files.
     row(FILES, BOTH, "path timeZone", Honoured),
     row(FILES, READ, "basePath pathGlobFilter recursiveFileLookup modifiedBefore modifiedAfter", Honoured),
-    row(FILES, READ, "ignoreMissingFiles", Honoured),
+    row(FILES, READ, "ignoreMissingFiles ignoreCorruptFiles", Honoured),
     row(FILES, READ, "maxFilesPerTrigger maxBytesPerTrigger", NoEffect),
-    row(FILES, READ, "ignoreCorruptFiles", Only("false", "move damaged files away, or choose files by pathGlobFilter")),
     row(FILES, READ, "ignoreInvalidPartitionPaths", Only("false", "name the folders, and set basePath")),
     row(FILES, READ, "ignoredPathSegmentRegex", Refused("choose files by pathGlobFilter")),
     row(FILES, READ, "paths", Refused("pass a list of paths to load()")),
@@ -84,6 +85,22 @@ pub const OPTIONS: &[OptionRow] = &[
     row(PARQUET, BOTH, "datetimeRebaseMode int96RebaseMode", Only("CORRECTED", LEAVE_OUT)),
     row(PARQUET, WRITE, "parquet.compression", Honoured),
     row(PARQUET, WRITE, "parquet.block.size parquet.page.* parquet.enable.dictionary parquet.bloom.*", NoEffect),
+    // Avro and XML.
+    row(AVRO, BOTH, "avroSchema avroSchemaUrl", Refused("declare a schema, or cast the columns")),
+    row(AVRO, BOTH, "recordName recordNamespace recursiveFieldMaxDepth", Refused(LEAVE_OUT)),
+    row(AVRO, BOTH, "positionalFieldMatching enableStableIdentifiersForUnionType", Only("false", LEAVE_OUT)),
+    row(AVRO, READ, "ignoreExtension", Only("true", "choose files by pathGlobFilter")),
+    row(AVRO, READ, "datetimeRebaseMode", Only("CORRECTED", LEAVE_OUT)),
+    row(XML, READ, "rowTag inferSchema excludeAttribute encoding charset dateFormat timestampFormat", Honoured),
+    row(XML, READ, "rootTag samplingRatio", NoEffect),
+    row(XML, READ, "mode", Only("PERMISSIVE", CONVERT)),
+    row(XML, READ, "attributePrefix", Only("_", "rename the columns")),
+    row(XML, READ, "valueTag", Only("_VALUE", "rename the columns")),
+    row(XML, READ, "ignoreSurroundingSpaces multiLine preferDate", Only("true", LEAVE_OUT)),
+    row(XML, READ, "ignoreNamespace prefersDecimal treatEmptyValuesAsNulls", Only("false", LEAVE_OUT)),
+    row(XML, READ, "locale", Only("en-US", CONVERT)),
+    row(XML, READ, "nullValue timestampNTZFormat singleVariantColumn", Refused(CONVERT)),
+    row(XML, READ, "rowValidationXSDPath wildcardColName", Refused(LEAVE_OUT)),
     // Writing Delta tables.
     row(DELTA, WRITE, "path mergeSchema overwriteSchema partitionOverwriteMode replaceWhere", Honoured),
     row(DELTA, WRITE, "txnAppId txnVersion userMetadata dataChange compression maxRecordsPerFile delta.*", Honoured),
@@ -131,9 +148,9 @@ pub const OPTIONS: &[OptionRow] = &[
     row(KAFKA, READ, "maxOffsetsPerTrigger minOffsetsPerTrigger maxTriggerDelay", NoEffect),
     // PostgreSQL. Parameters of the URL count as options.
     row(JDBC, BOTH, "url user password ssl sslmode dbtable", Honoured),
-    row(JDBC, READ, "query partitionColumn numPartitions", Honoured),
-    row(JDBC, WRITE, "truncate cascadeTruncate createTableColumnTypes numPartitions", Honoured),
-    row(JDBC, BOTH, "driver fetchsize batchsize lowerBound upperBound partitionColumn", NoEffect),
+    row(JDBC, READ, "query partitionColumn numPartitions preferTimestampNTZ", Honoured),
+    row(JDBC, WRITE, "truncate cascadeTruncate createTableColumnTypes numPartitions stringtype", Honoured),
+    row(JDBC, BOTH, "driver fetchsize batchsize lowerBound upperBound partitionColumn preferTimestampNTZ", NoEffect),
     row(JDBC, BOTH, "ApplicationName isolationLevel reWriteBatchedInserts stringtype truncate pushDown*", NoEffect),
     row(JDBC, BOTH, "connectTimeout loginTimeout socketTimeout tcpKeepAlive prepareThreshold", NoEffect),
     row(JDBC, BOTH, "queryTimeout", Only("0", LEAVE_OUT)),

@@ -97,9 +97,17 @@ impl Function {
     ///
     /// # Errors
     /// `internal` when the columns cannot be written.
-    pub(super) fn message(&self, columns: &Schema, keys: usize, zone: &str) -> Result<Bytes, EngineError> {
-        let about =
-            json!({ "kind": self.number, "names": self.names, "keys": keys, "zone": zone, "options": self.options });
+    pub(super) fn message(
+        &self,
+        columns: &Schema,
+        keys: usize,
+        zone: &str,
+        host_zone: &str,
+    ) -> Result<Bytes, EngineError> {
+        let about = json!({
+            "kind": self.number, "names": self.names, "keys": keys, "zone": zone, "host_zone": host_zone,
+            "options": self.options,
+        });
         let about = about.to_string();
         let columns = stream(columns, &[])?;
         framed(&[about.as_bytes(), &columns, &self.command])

@@ -89,7 +89,7 @@ impl Mapped {
 
 /// The function, which gives rows with these columns, of groups with so many `keys`.
 fn ready(client: &Client, function: &Function, columns: SchemaRef, keys: usize, pool: Pool) -> Result<Ready, Fault> {
-    let message = function.message(&columns, keys, &client.time_zone())?;
+    let message = function.message(&columns, keys, &client.time_zone(), &client.host_time_zone())?;
     let (name, version, owner) = (function.name.clone(), function.version.clone(), client.id.clone());
     Ok(Ready::new(Pickled { name, version, message, owner, environment: environment(client, &pool)? }, columns, pool))
 }

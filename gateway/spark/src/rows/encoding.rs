@@ -1,7 +1,7 @@
 //! Values that clients read in another form than the engine has: variants, in Parquet's binary encoding, and year-month
 //! intervals, for which PyArrow has no array. Pure.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray as _, BinaryBuilder, ListArray, MapArray, StructArray};
@@ -10,7 +10,7 @@ use arrow::datatypes::{DataType, Field, FieldRef};
 use arrow::error::ArrowError;
 use lake_engine_sql::interval_units::{CALENDAR, YEAR_MONTH};
 use lake_engine_sql::variant_type;
-use serde_json::{Number, Value};
+use serde_json::value::RawValue;
 
 // The first byte of each kind of value. All counts, ids and offsets have four bytes.
 const NULL: u8 = 0;
@@ -57,10 +57,9 @@ fn variants(structs: &StructArray) -> Result<StructArray, ArrowError> {
     let (mut values, mut dictionaries) = (BinaryBuilder::new(), BinaryBuilder::new());
     for (row, json) in structs.column(0).as_string::<i32>().iter().enumerate() {
         let json = json.filter(|_| structs.is_valid(row)).unwrap_or("null");
-        let value: Value = serde_json::from_str(json).map_err(|error| ArrowError::JsonError(error.to_string()))?;
         let mut ids = HashMap::new();
-        values.append_value(variant(&value, &mut ids));
-        let mut keys: Vec<(usize, &str)> = ids.into_iter().map(|(key, id)| (id, key)).collect();
+        values.append_value(variant(json, &mut ids).map_err(|error| ArrowError::JsonError(error.to_string()))?);
+        let mut keys: Vec<(usize, String)> = ids.into_iter().map(|(key, id)| (id, key)).collect();
         keys.sort_unstable();
         let keys: Vec<Vec<u8>> = keys.into_iter().map(|(_, key)| key.into()).collect();
         dictionaries.append_value(sequence(METADATA, &[], &keys));
@@ -75,37 +74,40 @@ fn variants(structs: &StructArray) -> Result<StructArray, ArrowError> {
     )
 }
 
-fn variant<'a>(value: &'a Value, ids: &mut HashMap<&'a str, usize>) -> Vec<u8> {
-    match value {
-        Value::Null => vec![NULL],
-        Value::Bool(flag) => vec![if *flag { TRUE } else { FALSE }],
-        Value::Number(value) => number(value),
-        Value::String(string) => [&[STRING][..], &word(string.len()), string.as_bytes()].concat(),
-        Value::Array(items) => sequence(ARRAY, &[], &items.iter().map(|item| variant(item, ids)).collect::<Vec<_>>()),
-        Value::Object(fields) => {
-            let mut fields: Vec<(&String, &Value)> = fields.iter().collect();
-            fields.sort_unstable_by_key(|(key, _)| *key);
+/// A tree of `serde_json` would round decimals to doubles.
+fn variant(json: &str, ids: &mut HashMap<String, usize>) -> serde_json::Result<Vec<u8>> {
+    Ok(match json.as_bytes().first() {
+        Some(b'n') => vec![NULL],
+        Some(b't') => vec![TRUE],
+        Some(b'f') => vec![FALSE],
+        Some(b'"') => {
+            let string: String = serde_json::from_str(json)?;
+            [&[STRING][..], &word(string.len()), string.as_bytes()].concat()
+        }
+        Some(b'[') => {
+            let items: Vec<&RawValue> = serde_json::from_str(json)?;
+            sequence(ARRAY, &[], &items.iter().map(|item| variant(item.get(), ids)).collect::<Result<Vec<_>, _>>()?)
+        }
+        Some(b'{') => {
             let (mut keys, mut parts) = (Vec::new(), Vec::new());
-            for (key, value) in fields {
+            for (key, value) in serde_json::from_str::<BTreeMap<String, &RawValue>>(json)? {
                 let next = ids.len();
-                keys.extend(word(*ids.entry(key.as_str()).or_insert(next)));
-                parts.push(variant(value, ids));
+                keys.extend(word(*ids.entry(key).or_insert(next)));
+                parts.push(variant(value.get(), ids)?);
             }
             sequence(OBJECT, &keys, &parts)
         }
-    }
+        _ => number(json),
+    })
 }
 
 /// Only a number with an exponent is a double.
-fn number(value: &Number) -> Vec<u8> {
-    let digits = value.to_string();
+fn number(digits: &str) -> Vec<u8> {
     let scale = digits.split_once('.').map_or(0, |(_, fraction)| fraction.len());
-    match (value.as_i64(), digits.replace('.', "").parse::<i128>(), u8::try_from(scale)) {
-        (Some(integer), ..) => [&[INT64][..], &integer.to_le_bytes()].concat(),
-        (_, Ok(unscaled), Ok(scale)) if digits.len() <= 38 => {
-            [&[DECIMAL16, scale][..], &unscaled.to_le_bytes()].concat()
-        }
-        _ => [&[DOUBLE][..], &value.as_f64().unwrap_or(f64::NAN).to_le_bytes()].concat(),
+    match (digits.parse::<i64>(), digits.replace('.', "").parse::<i128>(), u8::try_from(scale)) {
+        (Ok(integer), ..) => [&[INT64][..], &integer.to_le_bytes()].concat(),
+        (_, Ok(unscaled), Ok(scale)) => [&[DECIMAL16, scale][..], &unscaled.to_le_bytes()].concat(),
+        _ => [&[DOUBLE][..], &digits.parse().unwrap_or(f64::NAN).to_le_bytes()].concat(),
     }
 }
 

@@ -4,7 +4,7 @@ use super::verdict::Verdict::{Catalog, DefaultOnly, FailsInstead, Honoured, NoEf
 use super::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, SettingRow};
 
 const UNSET: &str = "unset it";
-const FILE_READS: &str = "read:csv read:json read:parquet read:text";
+const FILE_READS: &str = "read:csv read:json read:parquet read:text read:avro read:xml";
 const WRITES: &str = "table insert update delete merge vacuum restore write:delta";
 
 /// A key has the row that names it, or else the one with its longest prefix.
@@ -38,7 +38,7 @@ pub const SETTINGS: &[SettingRow] = &[
         prefix: "spark.sql.",
         keys: "parquet.mergeSchema=false parquet.compression.codec=snappy columnNameOfCorruptRecord=_corrupt_record \
                csv.parser.columnPruning.enabled=true sources.partitionColumnTypeInference.enabled=true \
-               files.ignoreMissingFiles=false files.maxRecordsPerFile=0",
+               files.ignoreCorruptFiles=false files.ignoreMissingFiles=false files.maxRecordsPerFile=0",
         verdict: Honoured,
     },
     SettingRow {
@@ -62,7 +62,7 @@ pub const SETTINGS: &[SettingRow] = &[
                execution.arrow.pyspark.selfDestruct.enabled=false execution.arrow.useLargeVarTypes=false \
                execution.pandas.convertToArrowArraySafely=false execution.pandas.inferPandasDictAsMap=false \
                execution.pandas.structHandlingMode=legacy execution.pyspark.binaryAsBytes=true \
-               execution.pythonUDF.arrow.enabled=false execution.pythonUDTF.arrow.enabled=false \
+               execution.pythonUDF.arrow.enabled=true execution.pythonUDTF.arrow.enabled=false \
                pyspark.inferNestedDictAsStruct.enabled=false pyspark.jvmStacktrace.enabled=false \
                pyspark.legacy.inferArrayTypeFromFirstElement.enabled=false \
                pyspark.legacy.inferMapTypeFromFirstPair.enabled=false pyspark.plotting.max_rows=1000 \
@@ -137,7 +137,7 @@ pub const SETTINGS: &[SettingRow] = &[
     // They decide whether Spark accepts a statement or a file, not what comes of it.
     SettingRow {
         prefix: "spark.sql.",
-        keys: "files.ignoreCorruptFiles=false storeAssignmentPolicy=ANSI \
+        keys: "storeAssignmentPolicy=ANSI \
                allowNamedFunctionArguments ansi.enforceReservedKeywords binByRelationOperator.* collation.* \
                defaultColumn.* dropTableOnView.* geospatial.* insertInto* kafka.* legacy.allow* legacy.db2.* \
                legacy.hive.* legacy.mssqlserver.* legacy.mysql.* legacy.oracle.* operatorPipeSyntaxEnabled \

@@ -48,11 +48,14 @@ pub fn integers(values: &[Option<&str>]) -> Int64Array {
 
 /// Appends a checked value without whitespace. `write_double` gets the numbers with a point or an exponent on which writers differ.
 pub fn write_compact(json: &str, text: &mut String, write_double: fn(f64, &mut String)) {
-    let mut cursor = Cursor::default();
+    let (mut cursor, mut buffer) = (Cursor::default(), String::new());
     cursor.start(json);
     while let Some(token) = next_token(&mut cursor) {
         let is_double = matches!(token.as_bytes(), [b'-' | b'0'..=b'9', ..]) && token.contains(['.', 'e', 'E']);
-        if !is_double {
+        let may_differ = token.starts_with('"') && token.bytes().any(|byte| byte == b'\\' || byte >= 0xF0);
+        if may_differ && let Some(string) = string(token, &mut buffer) {
+            write_escaped(string, text);
+        } else if !is_double {
             text.push_str(token);
         } else if let Some(plain) = plain_number(token) {
             text.push_str(plain);
@@ -60,6 +63,22 @@ pub fn write_compact(json: &str, text: &mut String, write_double: fn(f64, &mut S
             write_double(number, text);
         }
     }
+}
+
+/// A string as Jackson writes it to bytes.
+fn write_escaped(string: &str, text: &mut String) {
+    text.push('"');
+    for character in string.chars() {
+        match character {
+            '"' | '\\' => text.extend(['\\', character]),
+            '\u{8}' => text.push_str("\\b"),
+            '\u{c}' => text.push_str("\\f"),
+            '\n' | '\r' | '\t' => text.extend(character.escape_default()),
+            ' '..='\u{ffff}' => text.push(character),
+            _ => text.extend(character.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04X}"))),
+        }
+    }
+    text.push('"');
 }
 
 /// Appends one value of [`texts`].

@@ -19,11 +19,13 @@ pub enum Step {
     AllItems,
 }
 
-/// Appends a value for each text to the column of each path: NULL where the path finds nothing or `null`, or is `None`.
+/// Appends a value for each text to the column of each path: NULL where the path finds nothing or a member that is `null`, or is
+/// `None`. `repair` may give another text for a row that is no JSON.
 ///
 /// A string loses its quotes. With [`Step::AllItems`] it keeps them, and several values make an array.
-pub fn append_paths(
-    texts: &[Option<&str>],
+pub fn append_paths<'a>(
+    texts: &[Option<&'a str>],
+    repair: &dyn Fn(usize) -> Option<&'a str>,
     paths: &[Option<Vec<Step>>],
     spell: Spelling,
     columns: &mut [StringBuilder],
@@ -31,8 +33,8 @@ pub fn append_paths(
     let mut selection = Selection::new(Duplicates::First);
     let routes: Vec<Option<Route<'_>>> =
         paths.iter().map(|steps| steps.as_deref().map(|steps| Route::new(steps, &mut selection))).collect();
-    for group in texts.chunks(GROUP_ROWS) {
-        let found = scan_unpadded(group, &selection, &|_| None);
+    for (index, group) in texts.chunks(GROUP_ROWS).enumerate() {
+        let found = scan_unpadded(group, &selection, &|row| repair(index * GROUP_ROWS + row));
         for (route, column) in routes.iter().zip(columns.iter_mut()) {
             match route {
                 Some(route) => route.append(&found, group.len(), spell, column),
@@ -64,14 +66,18 @@ impl<'a> Route<'a> {
 
     fn append(&self, found: &SelectedValues<'_>, rows: usize, spell: Spelling, column: &mut StringBuilder) {
         let values = found.values(self.parts.last().copied().unwrap_or(Part::ROOT));
-        let value = |slot: usize| values.get(slot).copied().flatten().filter(|json| *json != "null");
+        let is_member = matches!(self.steps.last(), Some(Step::Key(_)));
+        let value = |slot: usize| values.get(slot).copied().flatten().filter(|json| !is_member || *json != "null");
         let mut hits =
             self.slots(found, rows).into_iter().filter_map(|(row, slot)| Some((row, value(slot)?))).peekable();
         let (has_wildcard, mut buffer) = (self.steps.contains(&Step::AllItems), String::new());
         for row in 0..rows {
             let mut next = || hits.next_if(|(own, _)| *own == row).map(|(_, json)| json);
             if !has_wildcard {
-                append_text(next(), spell, &mut buffer, column);
+                match next() {
+                    Some("null") => column.append_value("null"),
+                    json => append_text(json, spell, &mut buffer, column),
+                }
                 continue;
             }
             buffer.clear();

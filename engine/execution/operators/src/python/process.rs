@@ -30,6 +30,7 @@ use super::pool::{Host, Place};
 use super::refusal;
 
 const TASK_MODULE: &str = include_str!("task.py");
+const PICKLED_MODULE: &str = include_str!("pickled.py");
 /// Python writes into it where a signal has ended it.
 const TRACEBACK_FILE: &str = ".traceback";
 const MAX_TRACEBACK_BYTES: u64 = 600;
@@ -105,7 +106,7 @@ impl Process {
             .arg(memory_bytes.to_string())
             .arg(std::process::id().to_string())
             .arg(folder.join(TRACEBACK_FILE))
-            .arg(TASK_MODULE)
+            .args([PICKLED_MODULE, TASK_MODULE])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .process_group(0)

@@ -6,7 +6,6 @@ known), B (rows) and E (no more rows). The answers are R (ready), B (rows), E (n
 failure) and M (one that another host may not have). A call is
 followed by rows: for a function of columns each B has its answer, else the rows come and go as the function takes and gives them."""
 import contextlib
-import decimal
 import faulthandler
 import fcntl
 import importlib.util
@@ -82,27 +81,13 @@ try:
     conversion: Any = importlib.import_module("pyspark.sql.conversion" if is_new else "pyspark.sql.connect.conversion")
     task: Any = sys.modules.setdefault("lake_task", ModuleType("lake_task"))
     exec(sys.argv.pop(), vars(task))
+    pickled: Any = ModuleType("lake_pickled")
+    exec(sys.argv.pop(), vars(pickled))
 except Exception as error:
     refuse(f"{error}: install pyspark-client and pandas for {sys.executable}")
 
 # Spark's client leaves the values of these types to Arrow, in both directions.
 UNCONVERTED = (pa.bool_(), pa.int8(), pa.int16(), pa.int32(), pa.int64(), pa.float32(), pa.float64(), pa.date32())
-
-
-def round_half_up(create: Callable[..., Any]) -> Callable[..., Any]:
-    """Spark rounds so the decimals of a function without Arrow. Its converters to Arrow round half to even, or fail."""
-    def create_converter(kind: Any, *arguments: Any, **options: Any) -> Any:
-        convert = create(kind, *arguments, **options)
-        if kind.typeName() != "decimal" or not Function.is_pickled:
-            return convert
-        unit, context = decimal.Decimal(1).scaleb(-kind.scale), decimal.Context(80, decimal.ROUND_HALF_UP)
-        return lambda value: convert(context.quantize(value, unit) if isinstance(value, decimal.Decimal) else value)
-
-    return create_converter
-
-
-TO_ARROW = conversion.LocalDataToArrowConversion
-TO_ARROW._create_converter = staticmethod(round_half_up(TO_ARROW._create_converter))
 
 
 def limit(memory: int) -> None:
@@ -125,14 +110,15 @@ def end_with(parent: int) -> None:
 class Function:
     """One function, with what the gateway says about its calls."""
 
-    # Whether Spark would pass the values of the function that runs now without Arrow.
-    is_pickled = False
-
     def __init__(self, settings: dict[str, Any], schema: bytes, command: bytes) -> None:
         self.kind: int = settings["kind"]
         self.names: list[str | None] = settings["names"]
         self.keys: int = settings["keys"]
         self.zone: str = settings["zone"]
+        # POSIX has another sign for an offset.
+        self.host_zone: str = settings["host_zone"]
+        if self.host_zone.startswith(("+", "-")):
+            self.host_zone = "HOST" + self.host_zone.translate(str.maketrans("+-", "-+"))
         self.schema = pa.ipc.open_stream(schema).schema
         self.activate()
         self.call: Callable[..., Any] = pickle.loads(command) if self.kind in TABLES else pickle.loads(command)[0]
@@ -140,9 +126,14 @@ class Function:
 
     def activate(self) -> None:
         """Python's times without a zone are in that of the process."""
-        os.environ["TZ"] = self.zone
+        os.environ["TZ"] = self.host_zone
         time.tzset()
-        Function.is_pickled = self.kind in (ROWS[0], TABLES[0])
+
+    def declared(self, values: list[Any], kind: pa.DataType) -> list[Any]:
+        """The results as Spark gets them for this type."""
+        if self.kind not in (ROWS[0], TABLES[0]):
+            return values
+        return pickled.convert_all(values, with_vectors(from_arrow_schema(pa.schema([("value", kind)]), True))[0].dataType)
 
     def of_columns(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         """One value for each row."""
@@ -175,10 +166,9 @@ class Function:
         if rows == 0:
             return pa.array([], type=self.schema.field(0).type)
         arguments = to_python(columns, rows)
-        if self.names in ([], [None] * len(columns)):
-            call = self.call
-            return column_from_python([call(*row) for row in arguments], self.schema)
-        return column_from_python([self.called(row) for row in arguments], self.schema)
+        call, has_names = self.call, self.names not in ([], [None] * len(columns))
+        values = [self.called(row) for row in arguments] if has_names else [call(*row) for row in arguments]
+        return column_from_python(self.declared(values, self.schema.field(0).type), self.schema)
 
     def total(self, rows: pa.StructArray) -> Any:
         """One value for the rows of a group."""
@@ -244,7 +234,10 @@ class Function:
         if isinstance(values, (pa.Array, pa.ChunkedArray)):
             return joined(values.cast(kind))
         if isinstance(values, pd.DataFrame) and pa.types.is_struct(kind):
-            return pa.StructArray.from_arrays([self.array(values[field.name], field.type) for field in kind], fields=list(kind))
+            labels = [field.name for field in kind] if any(isinstance(label, str) for label in values.columns) else values.columns
+            if len(labels) != kind.num_fields:
+                raise ValueError(f"the function gave {len(labels)} columns, expected {kind.num_fields}")
+            return pa.StructArray.from_arrays([self.array(values[label], field.type) for label, field in zip(labels, kind)], fields=list(kind))
         if not isinstance(values, pd.Series):
             values = pd.Series(values)
         if pa.types.is_timestamp(kind) and kind.tz and values.dtype.kind == "M" and getattr(values.dt, "tz", None) is None:
@@ -274,7 +267,7 @@ class TableFunction(Function):
         found: list[list[Any]] = [[] for _ in range(batch.num_rows)]
         for index, row in self.run(to_python(batch.columns, batch.num_rows)):
             found[index].append(checked_row(row, self.schema.field(0).type.value_type.num_fields))
-        return from_python([(rows,) for rows in found], self.schema)
+        return from_python([(rows,) for rows in self.declared(found, self.schema.field(0).type)], self.schema)
 
     def of_parts(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         partitions = itertools.groupby((call for batch in numbered(batches) for call in self.calls(batch)), lambda call: call[0])
@@ -283,7 +276,7 @@ class TableFunction(Function):
             yield from self.frames(found)
             return
         while rows := [checked_row(row, len(self.schema)) for row in itertools.islice(found, BATCH_ROWS)]:
-            yield from_python(rows, self.schema)
+            yield from_python(self.declared(rows, pa.struct(self.schema)), self.schema)
 
     def calls(self, batch: pa.RecordBatch) -> Iterator[Any]:
         """The partition and the arguments of each call of `eval`."""
@@ -321,8 +314,8 @@ class TableFunction(Function):
         divides = bool(result.withSinglePartition or result.partitionBy or result.orderBy)
         if (divides or result.select) and table is None:
             raise ValueError("analyze() divides a table or selects from it, but no argument is a table")
-        pickled = importlib.import_module("pyspark.cloudpickle").dumps(result).hex()
-        return json.dumps({"schema": result.schema.jsonValue(), "divides": divides, "pickled": pickled, **lists})
+        analysis = importlib.import_module("pyspark.cloudpickle").dumps(result).hex()
+        return json.dumps({"schema": result.schema.jsonValue(), "divides": divides, "pickled": analysis, **lists})
 
 
 def checked_row(row: Any, width: int) -> Any:

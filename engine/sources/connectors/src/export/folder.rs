@@ -1,5 +1,6 @@
 //! Rows as new files of a folder, beside those that are there or in their place: what programs of people write. Edge.
 
+mod avro;
 mod encoder;
 mod parts;
 pub(super) mod tasks;

@@ -19,23 +19,32 @@ pub enum Format {
     Parquet,
     /// Lines as one column of strings.
     Text,
+    /// Apache Avro's object container files.
+    Avro,
+    /// Each file as one row.
+    BinaryFile,
+    /// The elements of one name as rows.
+    Xml,
 }
 
 impl Format {
     /// The format with this name, in any case of letters.
     pub fn parse(name: &str) -> Option<Self> {
-        [Self::Csv, Self::Json, Self::Parquet, Self::Text]
+        [Self::Csv, Self::Json, Self::Parquet, Self::Text, Self::Avro, Self::BinaryFile, Self::Xml]
             .into_iter()
             .find(|format| name.eq_ignore_ascii_case(format.name()))
     }
 
-    /// Spark's name.
+    /// Spark's name, in lower case.
     pub fn name(self) -> &'static str {
         match self {
             Self::Csv => "csv",
             Self::Json => "json",
             Self::Parquet => "parquet",
             Self::Text => "text",
+            Self::Avro => "avro",
+            Self::BinaryFile => "binaryfile",
+            Self::Xml => "xml",
         }
     }
 
@@ -47,7 +56,7 @@ impl Format {
         let fits = |at: usize, kind: &DataType| match self {
             Self::Csv => !kind.is_nested(),
             Self::Text => at == 0 && matches!(kind, DataType::Utf8 | DataType::Utf8View),
-            Self::Json | Self::Parquet => true,
+            Self::Json | Self::Parquet | Self::Avro | Self::BinaryFile | Self::Xml => true,
         };
         let misfit = columns.fields().iter().enumerate().find(|(at, field)| !fits(*at, field.data_type()));
         let Some((_, field)) = misfit else { return Ok(()) };

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 
 use super::listing::ListedFile;
+use super::scan::is_ignored;
 use super::{Options, csv, json, text};
 use crate::input::OpenFile;
 use crate::pieces::{self, Part, Piece};
@@ -84,11 +85,16 @@ impl SchemaInference {
 
     async fn read(&self, file: OpenFile, part: Part) -> Result<InferredTypes> {
         let (options, mut types) = (self.options.clone(), InferredTypes::default());
-        match self.csv_columns.clone() {
-            Some(names) => types.csv = Box::pin(csv::infer::piece_types(file, part, options, names)).await?,
-            None => types.json = Box::pin(json::infer::piece_type(file, part, options)).await?,
+        let read = match self.csv_columns.clone() {
+            Some(names) => {
+                Box::pin(csv::infer::piece_types(file, part, options, names)).await.map(|csv| types.csv = csv)
+            }
+            None => Box::pin(json::infer::piece_type(file, part, options)).await.map(|json| types.json = json),
+        };
+        match read {
+            Err(error) if !is_ignored(&error, &self.options) => Err(error),
+            _ => Ok(types),
         }
-        Ok(types)
     }
 
     fn merge(&self, found: Vec<InferredTypes>) -> InferredTypes {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, stream};
 use lake_engine_base::sink::Offload;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Stores, parse_url};
@@ -13,14 +13,14 @@ use lake_job::{FileFormat, FilesSource, ParseMode};
 use super::inference::{MAX_CONCURRENT_READS, in_own_task};
 use super::listing::{self, ListedFile};
 use super::rows::{RowPlan, mode};
-use super::scan::{ColumnSource, SparkScan, file_url};
-use super::{FileTable, Format, Options, Strictness, csv, json, partitions, types};
+use super::scan::{ColumnSource, IGNORE_CORRUPT, SparkScan, file_url, is_ignored};
+use super::{FileTable, Format, Options, Strictness, binary, csv, json, partitions, types, xml};
 use crate::exec::ScanSpec;
 use crate::listing::SourceFile;
 use crate::parquet::{self, Footer};
 use crate::schema::{check_names, column_of};
 use crate::spark::declared_encoding;
-use crate::{bounds, discover, union};
+use crate::{avro, bounds, discover, union};
 
 /// A path of a read.
 #[derive(Debug, Clone)]
@@ -75,7 +75,7 @@ impl Listing {
         let partitions = partitions::discover(&mut files, request, &mut warnings)?;
         Box::pin(listing::check_delta_tables(&files, &request.options, &mut warnings)).await?;
         let has_files = files.iter().any(|file| file.open.file.size > 0 || request.format != Format::Parquet);
-        files.retain(|file| file.open.file.size > 0);
+        files.retain(|file| file.open.file.size > 0 || request.format == Format::BinaryFile);
         Ok(Self { files, partitions, has_files, warnings })
     }
 
@@ -120,9 +120,13 @@ pub async fn open_with(
     listing: Listing,
     offload: Option<Offload<'_>>,
 ) -> Result<(FileTable, Vec<String>)> {
-    let Listing { files, partitions, has_files, mut warnings } = listing;
+    let Listing { mut files, partitions, has_files, mut warnings } = listing;
     let partitions = Schema::new(partitions);
-    let footers = if request.format == Format::Parquet { footers(&files).await? } else { Vec::new() };
+    let footers = if request.format == Format::Parquet {
+        footers(&mut files, &request.options, &mut warnings).await?
+    } else {
+        Vec::new()
+    };
     let declared = request
         .schema
         .as_ref()
@@ -133,6 +137,7 @@ pub async fn open_with(
             Schema::new(own.cloned().collect::<Fields>())
         }
         (None, Format::Text) => Schema::new(vec![Field::new("value", DataType::Utf8View, true)]),
+        (None, Format::BinaryFile) => binary::schema(),
         (None, format) if !has_files => {
             let remedy = "declare a schema, or set recursiveFileLookup for files in subfolders";
             let message = format!("Unable to infer schema for {} without a file: {remedy}", format.name());
@@ -140,6 +145,12 @@ pub async fn open_with(
         }
         (None, Format::Csv) => Box::pin(csv::infer::schema(&files, &request.options, offload)).await?,
         (None, Format::Json) => Box::pin(json_schema(&files, &mut request.options, offload, &mut warnings)).await?,
+        (None, Format::Xml) => Box::pin(xml::schema(&files, &request.options)).await?,
+        // As in Spark, one file gives the columns.
+        (None, Format::Avro) => match files.iter().min_by_key(|file| &file.open.name) {
+            Some(first) => avro::columns(first.open.clone()).await?,
+            None => Schema::empty(),
+        },
         (None, Format::Parquet) => parquet_schema(&files, &footers, &request.options, &mut warnings)?,
     };
     check(&data, &request)?;
@@ -173,9 +184,20 @@ impl FileTable {
     }
 }
 
-async fn footers(files: &[ListedFile]) -> Result<Vec<Footer>> {
+/// Takes out the files that `ignoreCorruptFiles` passes over.
+async fn footers(files: &mut Vec<ListedFile>, options: &Options, warnings: &mut Vec<String>) -> Result<Vec<Footer>> {
     let looks: Vec<_> = files.iter().map(|file| in_own_task(parquet::footer(file.open.clone(), files.len()))).collect();
-    stream::iter(looks).buffered(MAX_CONCURRENT_READS).try_collect().await
+    let (mut looks, mut footers) = (stream::iter(looks).buffered(MAX_CONCURRENT_READS), Vec::new());
+    for file in std::mem::take(files) {
+        match looks.next().await {
+            Some(Err(error)) if is_ignored(&error, options) => warnings.push(format!("ignoreCorruptFiles: {error}")),
+            footer => {
+                footers.extend(footer.transpose()?);
+                files.push(file);
+            }
+        }
+    }
+    Ok(footers)
 }
 
 async fn json_schema(
@@ -221,10 +243,13 @@ fn check(data: &Schema, request: &ReadRequest) -> Result<()> {
     check_names(data.fields().iter().map(|field| field.name().as_str()), "the schema")?;
     request.format.check_columns(data)?;
     declared_encoding(options)?;
+    options.flag(IGNORE_CORRUPT, false)?;
     match request.format {
         Format::Csv => csv::CsvDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
         Format::Json => json::JsonRowDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
-        Format::Parquet | Format::Text => Ok(()),
+        Format::BinaryFile => binary::check_columns(data),
+        Format::Xml => xml::check(data, options),
+        Format::Avro | Format::Parquet | Format::Text => Ok(()),
     }
 }
 
@@ -267,7 +292,8 @@ fn with_partitions(data: &Schema, partitions: &Schema, declared: Option<&Schema>
 /// What the plan node shows and estimates.
 fn scan_spec(format: Format, files: &[ListedFile], footers: &[Footer], data: &Schema) -> Result<ScanSpec> {
     let shown = match format {
-        Format::Csv | Format::Text => FileFormat::Csv,
+        Format::Csv | Format::Text | Format::BinaryFile | Format::Xml => FileFormat::Csv,
+        Format::Avro => FileFormat::Avro,
         Format::Json => FileFormat::Json,
         Format::Parquet => FileFormat::Parquet,
     };

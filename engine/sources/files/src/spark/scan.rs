@@ -1,6 +1,7 @@
 //! Reads the pieces of a [`FileTable`](super::FileTable) within a task. Edge.
 
 use std::borrow::Cow;
+use std::future::ready;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Int64Array, StringArray, StructArray, TimestampMicrosecondArray, UInt32Array};
@@ -22,15 +23,17 @@ use super::json::JsonRowDecoder;
 use super::json::records::read_records;
 use super::listing::split_name;
 use super::rows::{self, RowPlan};
-use super::text::{self, Batches};
-use super::{Format, Options};
+use super::text::{self, BATCH_ROWS, Batches};
+use super::{Format, Options, binary, xml};
 use crate::exec::Reader;
 use crate::input::OpenFile;
 use crate::listing::display_name;
 use crate::lossless::TypeOrigin;
 use crate::pieces::{Part, Piece};
 use crate::schema::UTC;
-use crate::{ahead, parquet};
+use crate::{ahead, avro, parquet};
+
+pub(super) const IGNORE_CORRUPT: &str = "ignoreCorruptFiles";
 
 /// What tasks must know to read files as Spark does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,6 +84,11 @@ pub(crate) fn metadata_type() -> DataType {
     DataType::Struct(metadata_fields())
 }
 
+/// Whether `ignoreCorruptFiles` passes over the rest of the file.
+pub(super) fn is_ignored(error: &EngineError, options: &Options) -> bool {
+    error.kind() == ErrorCode::BadFile && options.flag(IGNORE_CORRUPT, false).unwrap_or(false)
+}
+
 async fn read_piece(reader: Arc<Reader>, piece: FilePiece) -> Result<Batches> {
     let (spec, table) = (&reader.scan.spec, &reader.scan.table);
     let scan = spec.spark.as_ref().ok_or_else(|| EngineError::internal("a scan has no options of Spark"))?;
@@ -98,7 +106,11 @@ async fn read_piece(reader: Arc<Reader>, piece: FilePiece) -> Result<Batches> {
         constants.push(constant);
     }
     let file = OpenFile { store, name: display_name(&piece.base, &file.key), file };
-    let batches = Box::pin(scan.read_data(&reader, file, &piece, &projection)).await?;
+    let batches = Box::pin(scan.read_data(&reader, file, &piece, &projection)).await;
+    let options = scan.options.clone();
+    let batches = batches.unwrap_or_else(|error| stream::iter([Err(error)]).boxed());
+    let batches =
+        batches.take_while(move |batch| ready(!batch.as_ref().is_err_and(|error| is_ignored(error, &options))));
     let output = Arc::new(table.project(&spec.projection)?);
     let complete = batches.map(move |batch| {
         let batch = batch?;
@@ -127,6 +139,11 @@ impl SparkScan {
         let (data, options) = (Arc::new(Schema::new(fields)), &self.options);
         match (self.format, part) {
             (Format::Text, _) => text::read_lines(file, part, options).await,
+            (Format::Avro, _) => Ok(avro::read(file, Arc::new(data.project(projection)?), BATCH_ROWS)),
+            (Format::Xml, _) => xml::read(file, Arc::new(data.project(projection)?), options).await,
+            (Format::BinaryFile, _) => {
+                Ok(stream::iter([binary::read(&file, &Arc::new(data.project(projection)?)).await]).boxed())
+            }
             (Format::Csv, _) => {
                 let decoder = CsvDecoder::new(RowPlan::new(&data, projection, options)?, options)?;
                 text::decode(file, part, options, decoder).await

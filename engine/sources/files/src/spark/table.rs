@@ -137,6 +137,9 @@ impl FileTable {
             let shares = usize::try_from(file.size.div_ceil(share)).unwrap_or(partitions);
             let own = match self.row_groups.get(at) {
                 Some(groups) => pieces::of_row_groups(&[(file, groups.clone())], shares),
+                None if matches!(self.scan.format, Format::Avro | Format::BinaryFile | Format::Xml) => {
+                    pieces::of_whole(&[file])
+                }
                 None => pieces::of_text(&[file], shares, can_split),
             };
             for piece in own {

@@ -206,7 +206,7 @@ impl Following<'_> {
             // Nobody waits for the process that has it: it ends before tasks begin.
             let held = Held { id, server, started: started.clone(), process: 0 };
             let session = connect::join(&connection, &self.source.connection, &held).await?;
-            let rows = Box::pin(super::export(session, self.stores, self.source_name, self.source)).await?;
+            let rows = Box::pin(super::export(session, self.stores, self.source_name, self.source, None)).await?;
             // To a snapshot that is older, a table that was written anew is empty, and the fingerprint must not have a change
             // that the rows lack. Now the table is locked against that.
             let locked = rows.relation.table.as_ref().map_or(0, |table| table.oid);
@@ -446,7 +446,7 @@ async fn look(
     session.begin().await?;
     // Estimates for recursive queries over a large catalogue would have them compiled in each round.
     session.run("SET LOCAL jit = off").await?;
-    let relation = super::locked(session, &source.relation, stores.holders()).await?;
+    let relation = super::locked(session, &source.relation, stores.holders(), None).await?;
     let stored = relation.table.as_ref().ok_or_else(|| logged::no_table(&name))?;
     logged::check(session, stored, &name).await?;
     let id = stored.oid;

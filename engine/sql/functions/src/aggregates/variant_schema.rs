@@ -36,8 +36,8 @@ impl Accumulator for Together {
         let [values] = columns else { return internal_err!("it takes one variant") };
         let variants = Variants::new(values)?;
         for row in 0..values.len() {
-            if let Some(value) = variants.value(row)? {
-                self.add(schema::of(&value));
+            if let Some(value) = variants.value(row, &mut Vec::new())? {
+                self.add(schema::of(value));
             }
         }
         Ok(())

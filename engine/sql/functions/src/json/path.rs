@@ -8,12 +8,12 @@ use datafusion::common::{internal_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use lake_kernels::json::{self, Step};
-use serde_json::Value;
 
 use crate::arguments::{Kind, takes_many};
 use crate::call::Call;
 use crate::function::function;
-use crate::records::json::standard::write_compact;
+use crate::records::json::standard::{Repairs, write_compact};
+use crate::records::json::tape::{self, Value};
 
 /// Spark reads no JSON that nests more deeply, and the scanner recurses once for each step.
 const MAX_STEPS: usize = 1_000;
@@ -47,11 +47,11 @@ pub(crate) fn steps(path: &str) -> Option<Vec<Step>> {
 }
 
 /// What is at the end of a path into a value; nothing for one with `[*]`.
-pub(crate) fn part<'a>(value: &'a Value, steps: &[Step]) -> Option<&'a Value> {
-    steps.iter().try_fold(value, |value, step| match step {
-        Step::Key(key) => value.get(key.as_str()),
-        Step::Item(place) => value.get(*place),
-        Step::AllItems => None,
+pub(crate) fn part<'a>(value: Value<'a>, steps: &[Step]) -> Option<Value<'a>> {
+    steps.iter().try_fold(value, |value, step| match (step, value.token.kind) {
+        (Step::Key(key), tape::Kind::Object) => value.children().find(|member| member.name() == key),
+        (Step::Item(place), tape::Kind::Array) => value.children().nth(*place),
+        _ => None,
     })
 }
 
@@ -64,7 +64,8 @@ pub(super) fn get_json_object(call: &Call<'_>) -> Result<ArrayRef> {
     for run in paths.chunk_by(|one, other| one == other) {
         let path = run.first().copied().flatten().and_then(steps);
         let texts = texts.get(start..start + run.len()).unwrap_or_default();
-        json::append_paths(texts, &[path], write_compact, std::slice::from_mut(&mut column));
+        let repairs = Repairs::new(texts);
+        json::append_paths(texts, &|row| repairs.get(row), &[path], write_compact, std::slice::from_mut(&mut column));
         start += run.len();
     }
     Ok(Arc::new(column.finish()))
@@ -78,7 +79,8 @@ pub(super) fn get_json_objects() -> Arc<ScalarUDF> {
         let texts: Vec<Option<&str>> = (0..call.rows).map(|row| texts.get(row)).collect();
         let paths = (1..call.len()).map(|at| Ok(call.texts(at)?.get(0).and_then(steps))).collect::<Result<Vec<_>>>()?;
         let mut columns: Vec<StringBuilder> = paths.iter().map(|_| builder(call)).collect();
-        json::append_paths(&texts, &paths, write_compact, &mut columns);
+        let repairs = Repairs::new(&texts);
+        json::append_paths(&texts, &|row| repairs.get(row), &paths, write_compact, &mut columns);
         let columns = columns.iter_mut().map(|column| Arc::new(column.finish()) as ArrayRef).collect();
         Ok(Arc::new(StructArray::try_new(fields.clone(), columns, None)?))
     })

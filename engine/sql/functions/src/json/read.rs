@@ -5,7 +5,6 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, AsArray, StructArray};
 use arrow::datatypes::DataType;
 use datafusion::error::Result;
-use serde_json::Value;
 
 use crate::call::Call;
 use crate::formats::{call_error, call_options, report_malformed};
@@ -48,8 +47,7 @@ pub(super) fn schema_of_json(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 /// The values of variants or of XML as a column.
-pub(crate) fn from_values(values: &[Option<Value>], data_type: &DataType, options: &Options) -> Result<ArrayRef> {
-    let written: Vec<Option<String>> = values.iter().map(|value| value.as_ref().map(Value::to_string)).collect();
+pub(crate) fn from_records(written: &[Option<String>], data_type: &DataType, options: &Options) -> Result<ArrayRef> {
     let records: Vec<Option<&str>> = written.iter().map(Option::as_deref).collect();
     Ok(JsonDecoder::new(options, JsonOrigin::Conversion)?.decode(&records, data_type).map_err(call_error)?.values)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, MapBuilder, StringArray, StringBuilder};
+use arrow::array::{ArrayRef, AsArray, MapBuilder, StringArray, StringBuilder};
 use arrow::datatypes::Field;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{ColumnarValue, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF};
@@ -154,9 +154,12 @@ fn check_schemas(texts: &[Option<String>], (option, setting): (&str, &str)) {
 }
 
 fn check_tuples(texts: &[Option<String>]) {
-    let keys = ["b", "a", "ä", "", "a"].map(constant);
-    let expected = invoke(&datafusion_spark::function::json::json_tuple(), texts, &keys).unwrap();
-    assert_eq!(invoke(&named("json_tuple"), texts, &keys).unwrap().to_data(), expected.to_data());
+    let keys = ["b", "a", "ä", "", "a"];
+    let found = invoke(&named("json_tuple"), texts, &keys.map(constant)).unwrap();
+    for (key, column) in keys.iter().zip(found.as_struct().columns()) {
+        let expected: StringArray = texts.iter().map(|json| plain_paths::member(json.as_deref()?, key)).collect();
+        assert_eq!(column.as_string::<i32>(), &expected, "{key}");
+    }
 }
 
 proptest! {

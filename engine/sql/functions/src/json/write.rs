@@ -10,11 +10,11 @@ use base64::engine::general_purpose::STANDARD;
 use datafusion::common::cast::{as_list_array, as_map_array, as_struct_array};
 use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::error::Result;
+use lake_engine_base::zone::Zone;
 
 use crate::call::{Call, range};
 use crate::formats::call_options;
-use crate::legacy_casts::java_decimal;
-use crate::records::{Options, TimeWriter};
+use crate::records::{Options, TimeWriter, cast_strings};
 use crate::variant::{Variants, variant_type};
 
 struct Formats {
@@ -183,13 +183,12 @@ fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
         }
         kind => {
             let is_bare = kind.is_numeric() || *kind == DataType::Boolean;
-            let texts = formats.times.texts(values)?;
+            let is_plain = formats.has_plain_decimals && kind.is_decimal();
+            let texts = if is_plain { cast_strings(values, Zone::UTC)? } else { formats.times.texts(values)? };
             Box::new(move |row, text| {
                 let plain = texts.value(row);
                 // What JSON has no number for, as NaN and Infinity, is a string.
-                if kind.is_decimal() && !formats.has_plain_decimals {
-                    text.push_str(&java_decimal(plain));
-                } else if is_bare && !plain.ends_with(['N', 'y']) {
+                if is_bare && !plain.ends_with(['N', 'y']) {
                     text.push_str(plain);
                 } else {
                     text.push_str(&quoted(plain)?);
@@ -212,7 +211,11 @@ fn key_names(keys: &ArrayRef, formats: &Formats) -> Result<StringArray> {
         let fields = structs.columns().iter().map(|field| key_names(field, formats)).collect::<Result<Vec<_>>>()?;
         return Ok(rows.map(|row| row.map(|row| join(fields.iter().map(|field| (field, row))))).collect());
     }
-    let Some(lists) = keys.as_list_opt::<i32>() else { return formats.times.texts(keys) };
+    let Some(lists) = keys.as_list_opt::<i32>() else {
+        // Spark writes the days or microseconds since 1970.
+        let is_time = matches!(keys.data_type(), DataType::Date32 | DataType::Timestamp(..));
+        return formats.times.texts(&if is_time { cast(keys, &DataType::Int64)? } else { keys.clone() });
+    };
     let items = key_names(lists.values(), formats)?;
     Ok(rows.map(|row| Some(join(range(lists.value_offsets(), row?)?.map(|at| (&items, at))))).collect())
 }
@@ -234,5 +237,16 @@ fn is_there(values: &dyn Array, row: usize) -> bool {
 }
 
 fn quoted(plain: &str) -> Result<String> {
-    serde_json::to_string(plain).map_err(|error| exec_datafusion_err!("{error}"))
+    let mut json = serde_json::to_string(plain).map_err(|error| exec_datafusion_err!("{error}"))?;
+    // Jackson has hexadecimal digits in upper case.
+    let mut start = 0;
+    while let Some(escape) = json.get_mut(start..).and_then(|rest| rest.find('\\')).map(|at| start + at) {
+        if json.as_bytes().get(escape + 1) == Some(&b'u')
+            && let Some(digits) = json.get_mut(escape + 2..escape + 6)
+        {
+            digits.make_ascii_uppercase();
+        }
+        start = escape + 2;
+    }
+    Ok(json)
 }

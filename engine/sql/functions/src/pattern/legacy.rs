@@ -1,7 +1,7 @@
 //! Patterns as Java's `SimpleDateFormat` reads them, which Spark takes with `timeParserPolicy = LEGACY`. Pure.
 //!
 //! A number has any count of digits, a name is short or long, `S` counts milliseconds, and text behind the time is ignored. A
-//! pattern asks for this by a prefix, so that the choice travels in the plan.
+//! pattern has the policy in a prefix, so that the choice travels in the plan.
 
 use chrono::{Datelike as _, NaiveDate};
 use lake_job::pattern_syntax::{Item, read_items};
@@ -15,15 +15,37 @@ const MARK: char = '\u{1}';
 const YEARS_BACK: i32 = 80;
 const MAX_DIGITS: usize = 9;
 
-/// What stands before a pattern that is read in the legacy way. `today` decides the century of years with two digits.
-pub fn legacy_pattern_prefix(today: NaiveDate) -> String {
-    format!("{MARK}{today}{MARK}")
+/// The values of `spark.sql.legacy.timeParserPolicy` other than `CORRECTED`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TimeParserPolicy {
+    /// `today` decides the century of years with two digits.
+    Legacy { today: NaiveDate },
+    /// A string that only the legacy parser reads is an error, where it would be NULL.
+    Exception,
 }
 
-/// The date of the prefix, if there is one, and the pattern itself.
-pub(crate) fn split(pattern: &str) -> (Option<NaiveDate>, &str) {
+impl TimeParserPolicy {
+    pub const SETTING: &str = "spark.sql.legacy.timeParserPolicy";
+
+    pub fn parse(value: &str, today: NaiveDate) -> Option<Self> {
+        let policies = [("legacy", Self::Legacy { today }), ("exception", Self::Exception)];
+        policies.into_iter().find(|(name, _)| value.trim().eq_ignore_ascii_case(name)).map(|(_, policy)| policy)
+    }
+
+    /// What stands before a pattern that follows this policy.
+    pub fn prefix(self) -> String {
+        match self {
+            Self::Legacy { today } => format!("{MARK}{today}{MARK}"),
+            Self::Exception => format!("{MARK}{MARK}"),
+        }
+    }
+}
+
+/// The policy of the prefix, if there is one, and the pattern itself.
+pub(crate) fn split(pattern: &str) -> (Option<TimeParserPolicy>, &str) {
     match pattern.strip_prefix(MARK).and_then(|rest| rest.split_once(MARK)) {
-        Some((today, pattern)) => (today.parse().ok(), pattern),
+        Some(("", pattern)) => (Some(TimeParserPolicy::Exception), pattern),
+        Some((today, pattern)) => (today.parse().ok().map(|today| TimeParserPolicy::Legacy { today }), pattern),
         None => (None, pattern),
     }
 }

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use chrono::NaiveDate;
 use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, Result};
 use serde::{Deserialize, Serialize};
 
-use crate::legacy_pattern_prefix;
+use crate::TimeParserPolicy;
 
 /// What becomes of a read that Spark refuses and a shared gateway accepts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,11 +37,11 @@ impl Options {
         self.values.entry(name.to_lowercase()).or_insert_with(|| value.to_owned());
     }
 
-    /// Has the patterns of dates read as with `timeParserPolicy = LEGACY`.
-    pub fn use_legacy_patterns(&mut self, today: NaiveDate) {
+    /// Has the patterns of dates read by this policy.
+    pub fn set_parser_policy(&mut self, policy: TimeParserPolicy) {
         for name in ["dateformat", "timestampformat"] {
             if let Some(pattern) = self.values.get_mut(name) {
-                pattern.insert_str(0, &legacy_pattern_prefix(today));
+                pattern.insert_str(0, &policy.prefix());
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Strings to scalar columns, by the rules of Spark's readers, which are stricter than its casts. Pure.
 
 use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -46,7 +47,13 @@ impl ScalarParser {
         cells: impl ExactSizeIterator<Item = Option<Cow<'a, str>>>,
         failed: &mut Vec<usize>,
     ) -> Result<ArrayRef> {
-        Ok(match kind {
+        let error = OnceCell::new();
+        let note_invalid = |text: &str| {
+            if let Err(found) = self.times.check_invalid(text, kind) {
+                error.get_or_init(|| found);
+            }
+        };
+        let column = match kind {
             DataType::Null => new_null_array(kind, cells.len()),
             DataType::Utf8View | DataType::Utf8 | DataType::BinaryView | DataType::Binary => {
                 let mut builder = StringViewBuilder::with_capacity(cells.len());
@@ -68,9 +75,13 @@ impl ScalarParser {
                 let parse = |digits: &str| rounded_decimal(digits, *precision, *scale);
                 parse(&text).or_else(|| parse(&text.replace(',', "")))
             }),
-            DataType::Date32 => primitives::<Date32Type, _>(kind, cells, failed, |text| self.times.date(&text)),
+            DataType::Date32 => primitives::<Date32Type, _>(kind, cells, failed, |text| {
+                self.times.date(&text).ok_or_else(|| note_invalid(&text)).ok()
+            }),
             DataType::Timestamp(TimeUnit::Microsecond, Some(_)) => {
-                primitives::<TimestampMicrosecondType, _>(kind, cells, failed, |text| self.times.timestamp(&text))
+                primitives::<TimestampMicrosecondType, _>(kind, cells, failed, |text| {
+                    self.times.timestamp(&text).ok_or_else(|| note_invalid(&text)).ok()
+                })
             }
             DataType::Timestamp(TimeUnit::Microsecond, None) => {
                 primitives::<TimestampMicrosecondType, _>(kind, cells, failed, |text| self.times.timestamp_ntz(&text))
@@ -84,7 +95,8 @@ impl ScalarParser {
                 let message = format!("{} is not read from text: declare a string, and cast it", sql_type(other));
                 return Err(EngineError::invalid(ErrorCode::FileType, message));
             }
-        })
+        };
+        error.into_inner().map_or(Ok(column), |error| Err(error.into()))
     }
 
     /// The type that Spark infers for a field of CSV.

@@ -8,6 +8,7 @@ use datafusion::error::Result;
 use lake_engine_base::zone::{Zone, day_of};
 
 use super::Options;
+use crate::legacy_casts::java_decimals;
 use crate::pattern::Pattern;
 use crate::times::timestamp;
 use crate::{string_casts, written};
@@ -36,6 +37,13 @@ impl TimeParser {
     /// Whether dates have a pattern.
     pub fn has_date_pattern(&self) -> bool {
         self.date.is_some()
+    }
+
+    /// # Errors
+    /// For a string that gave no value of the type, if the policy of its pattern asks for one.
+    pub(super) fn check_invalid(&self, text: &str, data_type: &DataType) -> Result<()> {
+        let pattern = if *data_type == DataType::Date32 { &self.date } else { &self.timestamp };
+        pattern.as_ref().map_or(Ok(()), |pattern| pattern.parse(text).map(drop))
     }
 
     /// Days since the epoch.
@@ -79,12 +87,13 @@ impl TimeWriter {
         })
     }
 
-    /// The values of a column; all but dates and times as a cast has them.
+    /// The values of a column; all but dates and times as a cast has them without ANSI mode.
     pub(crate) fn texts(&self, column: &ArrayRef) -> Result<StringArray> {
         let (pattern, zone) = match column.data_type() {
             DataType::Date32 => (&self.date, Zone::UTC),
             DataType::Timestamp(_, None) => (&self.wall_clock, Zone::UTC),
             DataType::Timestamp(_, Some(_)) => (&self.time, self.zone),
+            DataType::Decimal128(..) => return java_decimals(column.as_primitive()),
             _ => return Ok(string_casts::written(column, "UTC")?.as_string::<i32>().clone()),
         };
         let write = |moment: i64| -> Result<String> {

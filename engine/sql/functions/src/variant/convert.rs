@@ -3,66 +3,74 @@
 use arrow::datatypes::DataType;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Number, Value};
 
+use super::text::{decimal_digits, json};
 use super::variant_type;
 use crate::csv::double;
+use crate::records::json::tape::{Kind, Value};
 
-/// The value as JSON has it for the type, which a column is read of; `None` for one that is no value of the type.
-pub(super) fn to(value: &Value, kind: &DataType) -> Option<Value> {
-    match (kind, value) {
-        (_, Value::Null) => Some(Value::Null),
-        (DataType::Utf8, Value::String(_)) | (DataType::Boolean, Value::Bool(_)) => Some(value.clone()),
-        (DataType::Utf8, other) => Some(Value::String(other.to_string())),
-        (DataType::Boolean, Value::String(text)) => match text.trim().to_ascii_lowercase().as_str() {
-            "true" | "t" | "yes" | "y" | "1" => Some(Value::Bool(true)),
-            "false" | "f" | "no" | "n" | "0" => Some(Value::Bool(false)),
+/// The JSON that a column of the type is read from; `None` for what is no value of the type.
+pub(super) fn to(value: Value<'_>, kind: &DataType) -> Option<String> {
+    let text = value.text();
+    match (kind, value.token.kind) {
+        (_, Kind::Null) | (DataType::Boolean, Kind::Boolean) => Some(text.to_owned()),
+        (DataType::Utf8, _) | (DataType::Date32 | DataType::Timestamp(..), Kind::String) => Some(quoted(text)),
+        (DataType::Boolean, Kind::String) => match text.trim().to_ascii_lowercase().as_str() {
+            "true" | "t" | "yes" | "y" | "1" => Some(true.to_string()),
+            "false" | "f" | "no" | "n" | "0" => Some(false.to_string()),
             _ => None,
         },
-        (DataType::Boolean, Value::Number(number)) => Some(Value::Bool(number.as_f64()? != 0.0)),
-        (DataType::Binary, Value::String(text)) => Some(Value::String(STANDARD.encode(text))),
-        (DataType::Date32 | DataType::Timestamp(..), Value::String(_)) => Some(value.clone()),
-        (DataType::List(item), Value::Array(items)) => {
-            items.iter().map(|inner| to(inner, item.data_type())).collect::<Option<Vec<_>>>().map(Value::Array)
+        (DataType::Boolean, Kind::Integer | Kind::Float) => Some((double(text)? != 0.0).to_string()),
+        (DataType::Binary, Kind::String) => Some(quoted(&STANDARD.encode(text))),
+        (DataType::List(item), Kind::Array) => {
+            let items = value.children().map(|inner| to(inner, item.data_type())).collect::<Option<Vec<_>>>()?;
+            Some(format!("[{}]", items.join(",")))
         }
-        (DataType::Struct(_), _) if *kind == variant_type() => Some(value.clone()),
-        (DataType::Struct(fields), Value::Object(members)) => {
-            let member =
-                |name: &String, kind| Some((name.clone(), to(members.get(name).unwrap_or(&Value::Null), kind)?));
-            let members = fields.iter().map(|field| member(field.name(), field.data_type()));
-            members.collect::<Option<Map<_, _>>>().map(Value::Object)
+        (DataType::Struct(_), _) if *kind == variant_type() => Some(json(value)),
+        (DataType::Struct(fields), Kind::Object) => {
+            object(value.children().filter_map(|member| Some((member, fields.find(member.name())?.1.data_type()))))
         }
-        (DataType::Map(entries, _), Value::Object(members)) => {
+        (DataType::Map(entries, _), Kind::Object) => {
             let DataType::Struct(sides) = entries.data_type() else { return None };
             let side = sides.get(1)?.data_type();
-            let member = |(name, inner): (&String, &Value)| Some((name.clone(), to(inner, side)?));
-            members.iter().map(member).collect::<Option<Map<_, _>>>().map(Value::Object)
+            object(value.children().map(|member| (member, side)))
         }
-        (kind, value) if kind.is_numeric() => number(value, kind),
+        (kind, _) if kind.is_numeric() => number(value, kind),
         _ => None,
     }
 }
 
+fn object<'a>(members: impl Iterator<Item = (Value<'a>, &'a DataType)>) -> Option<String> {
+    let members = members.map(|(member, kind)| Some(format!("{}:{}", quoted(member.name()), to(member, kind)?)));
+    Some(format!("{{{}}}", members.collect::<Option<Vec<_>>>()?.join(",")))
+}
+
 /// An integer loses what is after the point.
-fn number(value: &Value, kind: &DataType) -> Option<Value> {
-    let text = match value {
-        Value::Bool(flag) => u8::from(*flag).to_string(),
-        Value::Number(number) => number.to_string(),
-        Value::String(text) => text.trim().to_owned(),
+fn number(value: Value<'_>, kind: &DataType) -> Option<String> {
+    let text = match value.token.kind {
+        Kind::Boolean => ["0", "1"].get(usize::from(value.text() == "true"))?,
+        Kind::Integer | Kind::Float | Kind::String => value.text().trim(),
         _ => return None,
     };
     if kind.is_decimal() {
-        return double(&text).map(|_| Value::String(text));
+        return double(text).map(|_| quoted(text));
     }
     if kind.is_floating() {
-        let number = double(&text)?;
-        return Some(Number::from_f64(number).map_or(Value::String(text), Value::Number));
+        return double(text).map(|number| if number.is_finite() { format!("{number:e}") } else { quoted(text) });
     }
-    let whole = text.parse::<i64>().ok();
-    whole.or_else(|| if value.is_string() { None } else { whole_part(double(&text)?) }).map(Value::from)
+    let whole = match value.token.kind {
+        Kind::Float if decimal_digits(text).is_some() => text.split('.').next()?.parse().ok(),
+        Kind::Float => whole_part(double(text)?),
+        _ => text.parse().ok(),
+    };
+    whole.as_ref().map(i64::to_string)
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "it is in range")]
 fn whole_part(number: f64) -> Option<i64> {
     (number.abs() < 9e18).then_some(number as i64)
+}
+
+fn quoted(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
 }

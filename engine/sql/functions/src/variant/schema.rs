@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+
+use super::text::decimal_digits;
+use crate::records::json::tape::{Kind, Value};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Schema {
@@ -22,24 +24,19 @@ pub(crate) enum Schema {
     Object(BTreeMap<String, Schema>),
 }
 
-pub(crate) fn of(value: &Value) -> Schema {
-    match value {
-        Value::Null => Schema::Void,
-        Value::Bool(_) => Schema::Boolean,
-        Value::String(_) => Schema::Text,
-        Value::Number(number) if !number.is_f64() => Schema::Long,
-        Value::Number(number) => match number.to_string().trim_start_matches('-').split_once('.') {
-            Some((whole, fraction)) if fraction.bytes().all(|digit| digit.is_ascii_digit()) => {
-                Schema::Decimal(whole.trim_start_matches('0').len(), fraction.len())
-            }
-            _ => Schema::Double,
+pub(crate) fn of(value: Value<'_>) -> Schema {
+    match value.token.kind {
+        Kind::Null => Schema::Void,
+        Kind::Boolean => Schema::Boolean,
+        Kind::String => Schema::Text,
+        Kind::Integer if value.text().parse::<i64>().is_ok() => Schema::Long,
+        Kind::Integer | Kind::Float => match decimal_digits(value.text()) {
+            Some(("", "")) => Schema::Decimal(1, 0),
+            Some((whole, fraction)) => Schema::Decimal(whole.len(), fraction.len()),
+            None => Schema::Double,
         },
-        Value::Array(items) => {
-            Schema::Array(Box::new(items.iter().map(of).reduce(Schema::with).unwrap_or(Schema::Void)))
-        }
-        Value::Object(members) => {
-            Schema::Object(members.iter().map(|(name, value)| (name.clone(), of(value))).collect())
-        }
+        Kind::Array => Schema::Array(Box::new(value.children().map(of).reduce(Schema::with).unwrap_or(Schema::Void))),
+        Kind::Object => Schema::Object(value.children().map(|member| (member.name().to_owned(), of(member))).collect()),
     }
 }
 

@@ -183,7 +183,7 @@ fn equal_ignoring_case(left: &str, right: &str) -> bool {
 fn scalar(text: &str, kind: &DataType) -> Value {
     let text = text.trim();
     match kind {
-        kind if text.is_empty() && *kind != DataType::Utf8 => Value::Null,
+        kind if text.is_empty() && !kind.is_string() => Value::Null,
         DataType::Boolean => match text.to_ascii_lowercase().as_str() {
             "true" | "1" => Value::Bool(true),
             "false" | "0" => Value::Bool(false),

@@ -2,24 +2,60 @@
 
 use std::collections::BTreeMap;
 
-use arrow::datatypes::{DataType, Field, FieldRef};
+use arrow::datatypes::{DataType, Field, FieldRef, Fields};
+use datafusion::error::Result;
 
 use super::element::Element;
-use super::{ATTRIBUTE, TEXT};
+use super::{ATTRIBUTE, TEXT, has_attributes};
 use crate::csv::double;
+use crate::records::Options;
 use crate::times::timestamp;
 use crate::{ddl, written};
 
 /// How long a date is: `2026-01-05`.
 const DATE: usize = 10;
 
+/// Finds the columns that the records of files have together.
+#[derive(Debug)]
+pub struct XmlInference {
+    found: DataType,
+    has_attributes: bool,
+    infers_types: bool,
+}
+
+impl XmlInference {
+    /// # Errors
+    /// For an invalid option.
+    pub fn new(options: &Options) -> Result<Self> {
+        let infers_types = options.flag("inferSchema", true)?;
+        Ok(Self { found: DataType::Null, has_attributes: has_attributes(options), infers_types })
+    }
+
+    /// # Errors
+    /// For a record that is no XML.
+    pub fn add(&mut self, record: &str) -> Result<()> {
+        let own = kind(&Element::read(record)?, self.has_attributes);
+        self.found = common(std::mem::replace(&mut self.found, DataType::Null), own);
+        Ok(())
+    }
+
+    pub fn finish(self) -> Fields {
+        let leaf = |kind: DataType| if self.infers_types { kind } else { DataType::Utf8 };
+        if self.found.is_null() { Fields::empty() } else { fields(settled(self.found, &leaf)) }
+    }
+}
+
 /// As `STRUCT<a: BIGINT>`.
 pub(super) fn of(element: &Element, has_attributes: bool) -> String {
-    let kind = match kind(element, has_attributes) {
-        fields @ DataType::Struct(_) => fields,
-        plain => DataType::Struct(vec![Field::new(TEXT, plain, true)].into()),
-    };
-    ddl::write(&settled(kind))
+    ddl::write(&DataType::Struct(fields(settled(kind(element, has_attributes), &|kind| kind))))
+}
+
+/// An element with nothing but a text has that as its one field.
+fn fields(kind: DataType) -> Fields {
+    match kind {
+        DataType::Struct(fields) => fields,
+        plain => vec![Field::new(TEXT, plain, true)].into(),
+    }
 }
 
 fn kind(element: &Element, has_attributes: bool) -> DataType {
@@ -71,7 +107,12 @@ fn common(left: DataType, right: DataType) -> DataType {
         (DataType::List(left), DataType::List(right)) => {
             DataType::new_list(common(left.data_type().clone(), right.data_type().clone()), true)
         }
-        (DataType::Struct(left), DataType::Struct(right)) => {
+        (DataType::List(item), one) | (one, DataType::List(item)) => {
+            DataType::new_list(common(item.data_type().clone(), one), true)
+        }
+        (DataType::Date32, time @ DataType::Timestamp(..)) | (time @ DataType::Timestamp(..), DataType::Date32) => time,
+        (DataType::Struct(left), right) | (right, DataType::Struct(left)) => {
+            let right = fields(right);
             let mut fields: BTreeMap<&String, DataType> = BTreeMap::new();
             for field in left.iter().chain(right.iter()) {
                 let known = fields.remove(field.name()).unwrap_or(DataType::Null);
@@ -84,14 +125,15 @@ fn common(left: DataType, right: DataType) -> DataType {
 }
 
 /// What has no example is a string.
-fn settled(kind: DataType) -> DataType {
+fn settled(kind: DataType, leaf: &dyn Fn(DataType) -> DataType) -> DataType {
     match kind {
         DataType::Null => DataType::Utf8,
-        DataType::List(item) => DataType::new_list(settled(item.data_type().clone()), true),
+        DataType::List(item) => DataType::new_list(settled(item.data_type().clone(), leaf), true),
         DataType::Struct(fields) => {
-            let settle = |field: &FieldRef| field.as_ref().clone().with_data_type(settled(field.data_type().clone()));
+            let settle =
+                |field: &FieldRef| field.as_ref().clone().with_data_type(settled(field.data_type().clone(), leaf));
             DataType::Struct(fields.iter().map(settle).collect())
         }
-        other => other,
+        other => leaf(other),
     }
 }

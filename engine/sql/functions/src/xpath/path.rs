@@ -3,7 +3,7 @@
 use datafusion::common::plan_datafusion_err;
 use datafusion::error::Result;
 
-/// `a/b`, `//b`, `a/*`, `a/b/text()` or `a/@id`, and the sum or count of one.
+/// `a/b`, `//b`, `a/*`, `a/b[@id=1]/text()` or `a/@id`, and the sum or count of one.
 pub(super) struct Path {
     pub(super) aggregate: Option<Aggregate>,
     pub(super) steps: Vec<Step>,
@@ -21,6 +21,42 @@ pub(super) struct Step {
     pub(super) name: Option<String>,
     /// Whether it follows `//`.
     pub(super) is_descendant: bool,
+    pub(super) predicate: Option<Predicate>,
+}
+
+/// `[@id]`, `[@id='a']` or `[@id=1]`.
+pub(super) struct Predicate {
+    pub(super) attribute: String,
+    /// As it is written; `None` asks only whether the attribute is there.
+    literal: Option<String>,
+}
+
+impl Predicate {
+    fn parse(text: &str) -> Option<Self> {
+        let text = text.strip_suffix(']')?.trim().strip_prefix('@')?;
+        let (name, literal) =
+            text.split_once('=').map_or((text, None), |(name, literal)| (name.trim(), Some(literal.trim())));
+        let is_valid =
+            is_name(name) && literal.is_none_or(|literal| unquoted(literal).is_some() || number(literal).is_some());
+        is_valid.then(|| Self { attribute: name.to_owned(), literal: literal.map(str::to_owned) })
+    }
+
+    pub(super) fn accepts(&self, value: &str) -> bool {
+        let equals = |literal: &str| {
+            unquoted(literal).map_or_else(|| number(literal) == number(value), |string| string == value)
+        };
+        self.literal.as_deref().is_none_or(equals)
+    }
+}
+
+fn unquoted(literal: &str) -> Option<&str> {
+    let inside =
+        |quote: char| literal.strip_prefix(quote)?.strip_suffix(quote).filter(|inside| !inside.contains(quote));
+    inside('\'').or_else(|| inside('"'))
+}
+
+fn number(text: &str) -> Option<f64> {
+    text.trim().parse().ok().filter(|_| !text.contains(|character: char| character.is_alphabetic() || character == '+'))
 }
 
 /// The kind of nodes that a path selects.
@@ -53,6 +89,12 @@ impl Path {
             if target != Target::Element {
                 return Err(unsupported());
             }
+            let (part, predicate) = match part.split_once('[') {
+                Some((name, rest)) if name == "*" || is_name(name) => {
+                    (name, Some(Predicate::parse(rest).ok_or_else(unsupported)?))
+                }
+                _ => (part, None),
+            };
             match part {
                 "" => {
                     is_descendant = at > 0;
@@ -60,10 +102,10 @@ impl Path {
                 }
                 "." => continue,
                 "text()" if !is_descendant => target = Target::Text,
-                "*" => steps.push(Step { name: None, is_descendant }),
+                "*" => steps.push(Step { name: None, is_descendant, predicate }),
                 _ => match part.strip_prefix('@') {
                     Some(name) if is_name(name) && !is_descendant => target = Target::Attribute(name.to_owned()),
-                    None if is_name(part) => steps.push(Step { name: Some(part.to_owned()), is_descendant }),
+                    None if is_name(part) => steps.push(Step { name: Some(part.to_owned()), is_descendant, predicate }),
                     _ => return Err(unsupported()),
                 },
             }

@@ -7,7 +7,7 @@ use quick_xml::events::{BytesStart, Event};
 use quick_xml::name::QName;
 use quick_xml::{Reader, XmlVersion};
 
-use super::path::{Path, Step, Target};
+use super::path::{Path, Predicate, Step, Target};
 use crate::xml::events::{characters, malformed};
 
 /// Selected nodes in document order. Nested elements share their text, which copies would multiply by the depth.
@@ -72,7 +72,7 @@ pub(super) fn select(path: &Path, xml: &str) -> Result<Nodes> {
             Event::Eof if states.len() > 1 => return Err(malformed(&"an element is not closed")),
             Event::Eof => return Ok(nodes),
             Event::Start(element) => {
-                let state = advance(path, state, element.name());
+                let state = advance(path, state, element);
                 match &path.target {
                     Target::Element if is_selected(&state) => nodes.start(),
                     Target::Attribute(name) if is_selected(&state) => {
@@ -103,15 +103,25 @@ fn is_selected(state: &[bool]) -> bool {
 }
 
 /// The state of an element from that of its parent. It matches the next step, or is skipped by a `//`.
-fn advance(path: &Path, parent: &[bool], name: QName<'_>) -> Vec<bool> {
+fn advance(path: &Path, parent: &[bool], element: &BytesStart<'_>) -> Vec<bool> {
+    let name = element.name();
     // Spark ignores the prefixes of a document, except where the whole path is `//name`.
-    let is_exact = matches!(&*path.steps, [only] if only.is_descendant) && path.target == Target::Element;
+    let is_exact = matches!(&*path.steps, [only] if only.is_descendant && only.predicate.is_none())
+        && path.target == Target::Element;
     let matches = |step: &Step| match &step.name {
         Some(wanted) if is_exact => name.as_ref() == wanted.as_bytes(),
         Some(wanted) => has_name(name, wanted),
         None => true,
     };
-    let matched = path.steps.iter().zip(parent).map(|(step, is_reached)| *is_reached && matches(step));
+    let fulfils = |predicate: &Predicate| {
+        attributes(element, &predicate.attribute)
+            .is_ok_and(|values| values.iter().any(|value| predicate.accepts(value)))
+    };
+    let matched = path
+        .steps
+        .iter()
+        .zip(parent)
+        .map(|(step, is_reached)| *is_reached && matches(step) && step.predicate.as_ref().is_none_or(fulfils));
     let skipped = path.steps.iter().zip(parent).map(|(step, is_reached)| *is_reached && step.is_descendant);
     [false]
         .into_iter()

@@ -20,6 +20,7 @@ use datafusion::error::DataFusionError;
 use datafusion::logical_expr::ScalarUDF;
 use lake_engine_activity::Caller;
 use lake_engine_base::{Result, older_versions};
+use lake_engine_sql::legacy_times::TimeParserPolicy;
 use lake_engine_tables::catalog::{User, View, is_audit_table};
 use lake_job::{Language, TableName};
 use lake_macros::async_impl;
@@ -87,8 +88,8 @@ pub(crate) struct Own {
 pub(crate) struct ReaderSettings {
     /// In which views count; `None` is UTC.
     pub(crate) time_zone: Option<String>,
-    /// Whether patterns of times are read as Spark 2 read them.
-    pub(crate) has_legacy_times: bool,
+    /// The value of [`TimeParserPolicy::SETTING`].
+    pub(crate) time_parser_policy: Option<String>,
     /// Whether a range of changes may have a time after the last commit.
     pub(crate) clamps_changes: bool,
     pub(crate) map_keys: MapKeyDedupPolicy,
@@ -167,8 +168,8 @@ impl Names {
         self.own.reader.map_keys
     }
 
-    pub(crate) fn has_legacy_times(&self) -> bool {
-        self.own.reader.has_legacy_times
+    pub(crate) fn time_parser_policy(&self) -> Option<TimeParserPolicy> {
+        TimeParserPolicy::parse(self.own.reader.time_parser_policy.as_deref()?, self.moment.date_naive())
     }
 
     pub(crate) fn clamps_changes(&self) -> bool {

@@ -133,8 +133,8 @@ pub(crate) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             let has_time = asks_for_time(&plan)?;
             let mut plan = rounded(with_constants(names, plan, &state)?, &state)?;
             plan = CharComparisons { view_plan }.analyze(plan, state.config_options())?;
-            if names.has_legacy_times() {
-                plan = mark_patterns(plan, names.moment.date_naive(), state.config_options())?;
+            if let Some(policy) = names.time_parser_policy() {
+                plan = mark_patterns(plan, policy, state.config_options())?;
             }
             if language == Language::DataFusion {
                 plan = with_bytes(plan)?;

@@ -7,13 +7,15 @@ use arrow::datatypes::SchemaRef;
 use bytes::Bytes;
 use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::Result;
 use lake_engine_base::parquet_file::ParquetWriter;
+use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::spark::{Format, Options, declared_encoding};
 use lake_engine_functions::json_lines;
 use lake_engine_functions::records::{CsvWriter, csv_strings};
 use parquet::basic::{Compression, GzipLevel, ZstdLevel};
 use parquet::file::properties::WriterProperties;
+
+use super::avro::AvroEncoder;
 
 /// Text is compressed in members of about this size, which readers take for one stream.
 const MEMBER_BYTES: usize = 8 << 20;
@@ -34,6 +36,7 @@ enum Body {
     Json,
     Text,
     Parquet(Box<ParquetWriter<Vec<u8>>>),
+    Avro(Box<AvroEncoder>),
 }
 
 impl Encoder {
@@ -66,9 +69,18 @@ impl Encoder {
                 let properties = WriterProperties::builder().set_compression(codec);
                 (Body::Parquet(Box::new(ParquetWriter::try_new(Vec::new(), columns.clone(), properties)?)), extension)
             }
+            Format::Avro => (Body::Avro(Box::new(AvroEncoder::new(columns, options)?)), "avro"),
+            Format::BinaryFile | Format::Xml => {
+                let message =
+                    format!("{} files are only read: write JSON, Parquet, or to_xml() as text", format.name());
+                return Err(EngineError::invalid(ErrorCode::FileType, message));
+            }
         };
-        let (compression, suffix) =
-            if format == Format::Parquet { (FileCompressionType::UNCOMPRESSED, "") } else { text_codec(options)? };
+        let (compression, suffix) = if matches!(format, Format::Avro | Format::Parquet) {
+            (FileCompressionType::UNCOMPRESSED, "")
+        } else {
+            text_codec(options)?
+        };
         Ok(Self { extension: format!("{extension}{suffix}"), body, options: options.clone(), compression, text })
     }
 
@@ -80,9 +92,14 @@ impl Encoder {
 
     /// Appends the end of the file.
     pub(super) async fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
-        let Body::Parquet(writer) = &mut self.body else { return self.flush_text(out).await };
-        writer.finish()?;
-        out.append(writer.inner_mut());
+        match &mut self.body {
+            Body::Parquet(writer) => {
+                writer.finish()?;
+                out.append(writer.inner_mut());
+            }
+            Body::Avro(encoder) => encoder.drain(out),
+            Body::Csv(_) | Body::Json | Body::Text => self.flush_text(out).await?,
+        }
         Ok(())
     }
 
@@ -102,6 +119,10 @@ impl Encoder {
             Body::Json => {
                 let keeps_nulls = !self.options.flag("ignoreNullFields", true)?;
                 self.text.push_str(&json_lines(rows, &self.options, keeps_nulls, line_end)?);
+            }
+            Body::Avro(encoder) => {
+                encoder.write(rows)?;
+                encoder.drain(out);
             }
             Body::Text => {
                 for line in rows.columns().iter().filter_map(|column| column.as_string_opt::<i32>()).flatten() {

@@ -3,7 +3,7 @@
 use arrow::datatypes::{Field, Schema};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_postgres::identifier;
+use lake_engine_postgres::{JdbcSettings, identifier};
 
 use super::types::{Kind, Way, Wire};
 
@@ -38,6 +38,27 @@ pub(super) struct Assigned {
 /// # Errors
 /// `invalid-job` with all that does not fit: code `export-type` with both types, `export-column` for names.
 pub(super) fn assign(rows: &Schema, table: &str, columns: &[Column]) -> Result<Vec<Assigned>> {
+    assign_by(rows, table, columns, Wire::way, "in the query of the export")
+}
+
+/// As [`assign`], with the conversions of `df.write.jdbc`.
+pub(super) fn assign_jdbc(
+    rows: &Schema,
+    table: &str,
+    columns: &[Column],
+    settings: &JdbcSettings,
+) -> Result<Vec<Assigned>> {
+    assign_by(rows, table, columns, |wire, kind| wire.jdbc_way(kind, settings), "before the write")
+}
+
+/// `place` says where the user can mend the rows.
+fn assign_by(
+    rows: &Schema,
+    table: &str,
+    columns: &[Column],
+    way: impl Fn(&Wire, &Kind) -> Option<Way>,
+    place: &str,
+) -> Result<Vec<Assigned>> {
     let (mut assigned, mut types, mut names) = (Vec::new(), Vec::new(), Vec::new());
     for field in rows.fields() {
         let Some(column) = find(columns, field.name()) else {
@@ -48,7 +69,7 @@ pub(super) fn assign(rows: &Schema, table: &str, columns: &[Column]) -> Result<V
             names.push(format!("column '{}' gets its values from the server", column.name));
             continue;
         }
-        match Wire::of(field.data_type()).and_then(|wire| Some((wire.way(&column.kind)?, wire))) {
+        match Wire::of(field.data_type()).and_then(|wire| Some((way(&wire, &column.kind)?, wire))) {
             Some((way, wire)) => {
                 let read_as = (way == Way::Read).then(|| column.type_name.clone());
                 assigned.push(Assigned { wire, column: column.name.clone(), read_as });
@@ -68,15 +89,12 @@ pub(super) fn assign(rows: &Schema, table: &str, columns: &[Column]) -> Result<V
         names.extend(twice.map(|(_, given)| format!("column '{}' would get two values", given.column)));
     }
     if !types.is_empty() {
-        let message =
-            format!("columns do not fit table {table}: {}; cast them in the query of the export", types.join("; "));
+        let message = format!("columns do not fit table {table}: {}; cast them {place}", types.join("; "));
         return Err(EngineError::invalid("export-type", message));
     }
     if !names.is_empty() {
-        let message = format!(
-            "columns do not fit table {table}: {}; name the columns of the table in the query of the export",
-            names.join("; ")
-        );
+        let message =
+            format!("columns do not fit table {table}: {}; name the columns of the table {place}", names.join("; "));
         return Err(EngineError::invalid("export-column", message));
     }
     Ok(assigned)

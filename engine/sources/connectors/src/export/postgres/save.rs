@@ -3,7 +3,7 @@
 use arrow::datatypes::Schema;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_base::{EngineError, ErrorCode, Result};
-use lake_engine_postgres::{connected, identifier, release_snapshots};
+use lake_engine_postgres::{JdbcSettings, connected, identifier, release_snapshots};
 use lake_engine_stores::Stores;
 use lake_job::PostgresTarget;
 use lake_proto::ErrorClass;
@@ -21,6 +21,8 @@ pub struct DatabaseTable {
     pub replacement: Replacement,
     /// Columns of a new table with their types in PostgreSQL's SQL, where these are not the usual ones.
     pub column_types: Vec<(String, String)>,
+    /// How values are converted to the types of a table that is there.
+    pub settings: JdbcSettings,
 }
 
 /// What the mode `overwrite` does with a table that is there.
@@ -99,9 +101,10 @@ pub(super) async fn prepare(
         }
     };
     let assigned = match &target.columns {
-        Some(there) => columns::assign(rows, &target.shown, there)?,
+        Some(there) => columns::assign_jdbc(rows, &target.shown, there, &to.settings)?,
         None => columns::of_new_table(rows)?,
     };
+    statements.push(to.settings.set_time_zone());
     if target.columns.is_none() {
         statements.push(format!("CREATE TABLE {name} ({})", columns::definitions(&assigned, &[])));
         for (column, kind) in &to.column_types {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{DECIMAL128_MAX_PRECISION, DataType, Field, TimeUnit};
+use lake_engine_postgres::JdbcSettings;
 
 /// Types with values of their own: text is not read as one of them.
 const COUNTERPARTS: [&str; 13] = [
@@ -171,6 +172,24 @@ impl Wire {
             Self::List(_) => false,
         };
         fits.then_some(Way::Assigned)
+    }
+
+    /// As [`Self::way`] for `df.write.jdbc`, which leaves each conversion to the server's INSERT, also one that rounds.
+    pub(super) fn jdbc_way(&self, column: &Kind, settings: &JdbcSettings) -> Option<Way> {
+        let base = column.base.as_str();
+        let is_assigned = match (self, &column.element) {
+            (Self::List(element), Some(inner)) => return element.jdbc_way(inner, settings),
+            (Self::List(_), None) | (_, Some(_)) => false,
+            (Self::Text, None) if column.is_text => false,
+            (Self::Text, None) if settings.has_untyped_strings => return Some(Way::Read),
+            (Self::Text | Self::Bool | Self::Bytea, None) => column.is_text,
+            (Self::Date, None) => column.is_text || matches!(base, "date" | "timestamp" | "timestamptz"),
+            (Self::Timestamp | Self::TimestampTz, None) => {
+                column.is_text || matches!(base, "date" | "time" | "timestamp" | "timestamptz")
+            }
+            (_, None) => column.is_text || matches!(base, "int2" | "int4" | "int8" | "float4" | "float8" | "numeric"),
+        };
+        if is_assigned { Some(Way::Assigned) } else { self.way(column) }
     }
 }
 

@@ -20,7 +20,6 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::MICROS_PER_SECOND;
 use lake_kernels::numerals::rounded_decimal;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
-use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::plain_paths::write_compact;
@@ -109,7 +108,7 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, rules: Rules<'_>) -> Re
             there().map(|value| rules.times.timestamp_ntz(&string(value?)?)).collect::<TimestampMicrosecondArray>(),
         ),
         DataType::Struct(fields) if *kind == variant_type() => {
-            let sorted = |value: &RawValue| Some(serde_json::from_str::<Value>(value.get()).ok()?.to_string());
+            let sorted = |value: &RawValue| crate::variant::text::canonical(value.get());
             let json: StringArray = values.iter().map(|value| sorted((*value)?)).collect();
             let columns: Vec<ArrayRef> = vec![Arc::new(json.clone()), Arc::new(NullArray::new(json.len()))];
             Arc::new(StructArray::try_new(fields.clone(), columns, json.nulls().cloned())?)

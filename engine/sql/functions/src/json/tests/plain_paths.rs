@@ -1,5 +1,6 @@
 //! What a path finds, by `serde_json`, which reads the text again for each step.
 
+use std::collections::HashMap;
 use std::fmt::{self, Formatter};
 
 use lake_kernels::java_numbers::write_number;
@@ -7,10 +8,29 @@ use lake_kernels::json::Step;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
+use crate::records::JsonSyntax;
+use crate::records::json::standard::to_standard;
+
+fn standard(json: &str) -> Option<String> {
+    match serde_json::from_str::<&RawValue>(json) {
+        Ok(value) => Some(value.get().to_owned()),
+        Err(_) => to_standard(json, JsonSyntax::WITHOUT_OPTIONS, None),
+    }
+}
+
+/// The last member with this key.
+pub(super) fn member(json: &str, key: &str) -> Option<String> {
+    let (json, mut text) = (standard(json)?, String::new());
+    let members: HashMap<String, &RawValue> = serde_json::from_str(&json).ok()?;
+    write_found(members.get(key).map(|value| value.get()).filter(|value| *value != "null")?, &[], &mut text)?;
+    Some(text)
+}
+
 /// Writes what is at the end of a path: a string without its quotes, all that a `[*]` finds as an array.
 pub(super) fn write_found(json: &str, steps: &[Step], text: &mut String) -> Option<()> {
-    let mut found = Vec::new();
-    find(serde_json::from_str(json).ok()?, steps, &mut found);
+    let (json, mut found) = (standard(json)?, Vec::new());
+    find(serde_json::from_str(&json).ok()?, steps, &mut found);
+    found.retain(|value| *value != "null" || !matches!(steps.last(), Some(Step::Key(_))));
     let is_any = steps.iter().any(|step| matches!(step, Step::AllItems));
     match found.as_slice() {
         [] => None,
@@ -39,10 +59,7 @@ pub(super) fn write_found(json: &str, steps: &[Step], text: &mut String) -> Opti
 
 fn find<'a>(json: &'a RawValue, steps: &[Step], found: &mut Vec<&'a str>) {
     let Some((step, rest)) = steps.split_first() else {
-        if json.get() != "null" {
-            found.push(json.get());
-        }
-        return;
+        return found.push(json.get());
     };
     let mut parts = Vec::new();
     let mut reader = serde_json::Deserializer::from_str(json.get());
@@ -138,6 +155,16 @@ pub(super) fn write_compact(json: &str, text: &mut String) {
                 let _ = write_number(number, text);
             }
             _ if first.is_ascii_whitespace() => {}
+            _ if let Ok(string) = serde_json::from_str::<String>(part) => {
+                text.push('"');
+                for unit in string.encode_utf16() {
+                    match char::from_u32(unit.into()).map(|character| serde_json::to_string(&character).unwrap()) {
+                        Some(quoted) if !quoted.starts_with("\"\\u") => text.push_str(&quoted[1..quoted.len() - 1]),
+                        _ => text.push_str(&format!("\\u{unit:04X}")),
+                    }
+                }
+                text.push('"');
+            }
             _ => text.push_str(part),
         }
         rest = after;

@@ -24,6 +24,7 @@ use super::standard::{has_lone_surrogate, to_standard, write_compact};
 use crate::call::range;
 use crate::records::Options;
 use crate::records::scalars::ScalarParser;
+use crate::variant::text::canonical;
 use crate::variant_type;
 
 /// Where records come from. Spark converts some of their values differently.
@@ -186,14 +187,17 @@ impl JsonDecoder {
                     Some(string) => times.timestamp(&string),
                     None => (*value)?.parse::<i64>().ok()?.checked_mul(MICROS_PER_SECOND),
                 });
-                Arc::new(micros.collect::<TimestampMicrosecondArray>().with_timezone(zone.clone()))
+                let micros = micros.collect::<TimestampMicrosecondArray>();
+                for (value, _) in values.iter().zip(&micros).filter(|(_, micros)| micros.is_none()) {
+                    value.and_then(unquote).map_or(Ok(()), |string| times.check_invalid(&string, data_type))?;
+                }
+                Arc::new(micros.with_timezone(zone.clone()))
             }
             DataType::Binary | DataType::BinaryView => {
                 cast(&strings.map(|string| STANDARD.decode(&*string?).ok()).collect::<BinaryArray>(), data_type)?
             }
             DataType::Struct(variant) => {
-                let sorted = |value: &str| Some(serde_json::from_str::<serde_json::Value>(value).ok()?.to_string());
-                let texts: StringArray = values.iter().map(|value| sorted((*value)?)).collect();
+                let texts: StringArray = values.iter().map(|value| canonical((*value)?)).collect();
                 let columns: Vec<ArrayRef> = vec![Arc::new(texts.clone()), Arc::new(NullArray::new(texts.len()))];
                 Arc::new(StructArray::try_new(variant.clone(), columns, texts.nulls().cloned())?)
             }

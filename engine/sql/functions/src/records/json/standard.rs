@@ -1,5 +1,6 @@
 //! Rewrites a record that takes Spark's liberties as JSON by RFC 8259. Pure.
 
+use std::cell::OnceCell;
 use std::fmt::Write as _;
 
 use arrow::datatypes::DataType;
@@ -14,6 +15,23 @@ pub(crate) fn to_standard(record: &str, syntax: JsonSyntax, verbatim: Option<&Da
     let mut json = String::with_capacity(record.len());
     write_value(syntax.parse(record, &mut Vec::new())?, verbatim, &mut json);
     Some(json)
+}
+
+/// The standard form of the records that a scanner asks for, in the syntax of functions without options.
+pub(crate) struct Repairs<'a> {
+    records: &'a [Option<&'a str>],
+    rewritten: OnceCell<Vec<OnceCell<Option<String>>>>,
+}
+
+impl<'a> Repairs<'a> {
+    pub(crate) fn new(records: &'a [Option<&'a str>]) -> Self {
+        Self { records, rewritten: OnceCell::new() }
+    }
+
+    pub(crate) fn get(&self, row: usize) -> Option<&str> {
+        let rewritten = self.rewritten.get_or_init(|| vec![OnceCell::new(); self.records.len()]).get(row)?;
+        rewritten.get_or_init(|| to_standard((*self.records.get(row)?)?, JsonSyntax::WITHOUT_OPTIONS, None)).as_deref()
+    }
 }
 
 /// Whether an escape may be half of a surrogate pair, which the scanner does not decode.

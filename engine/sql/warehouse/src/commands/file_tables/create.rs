@@ -87,7 +87,9 @@ pub(crate) async fn save_file_table(
         }
         let is_taken =
             sight.objects.views.contains_key(name) || sight.open(&session.warehouse.tables, name).await?.is_some();
-        let can_create = !is_taken && session.resolve_options.get().is_some() && Format::parse(format).is_some();
+        // A table of Avro without a location takes UPDATE and DELETE, so it has to be a Delta table.
+        let is_plain = Format::parse(format).is_some_and(|format| format != Format::Avro || write.location.is_some());
+        let can_create = !is_taken && session.resolve_options.get().is_some() && is_plain;
         if !can_create && write.location.is_none() {
             warn_of_delta(session, name, format);
             return Ok(None);

@@ -1,0 +1,72 @@
+//! The JSON that a variant is kept as: compact, with sorted keys, and with each digit of a decimal. Pure.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use arrow::datatypes::DECIMAL128_MAX_PRECISION;
+use lake_kernels::java_numbers::write_number;
+
+use crate::records::JsonSyntax;
+use crate::records::json::tape::{Kind, Value};
+
+/// `None` for what is no JSON, is nested too deeply, or has a number beyond doubles. Of equal keys the last one counts.
+pub(crate) fn canonical(json: &str) -> Option<String> {
+    let mut text = String::with_capacity(json.len());
+    write(JsonSyntax::WITHOUT_OPTIONS.parse(json, &mut Vec::new())?, &mut text)?;
+    Some(text)
+}
+
+/// The digits before and after the point, without zeros at either end; `None` for a number that a variant keeps as a double.
+pub(super) fn decimal_digits(number: &str) -> Option<(&str, &str)> {
+    let unsigned = number.trim_start_matches('-');
+    let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
+    let (whole, fraction) = (whole.trim_start_matches('0'), fraction.trim_end_matches('0'));
+    let fits = whole.len() + fraction.len() <= DECIMAL128_MAX_PRECISION.into();
+    (fits && !number.contains(['e', 'E'])).then_some((whole, fraction))
+}
+
+fn write(value: Value<'_>, text: &mut String) -> Option<()> {
+    match value.token.kind {
+        Kind::Null | Kind::Boolean => text.push_str(value.text()),
+        Kind::String => write!(text, "{}", serde_json::Value::from(value.text())).ok()?,
+        Kind::Integer | Kind::Float => match decimal_digits(value.text()) {
+            Some((whole, fraction)) => {
+                let is_negative = value.text().starts_with('-') && whole.len() + fraction.len() > 0;
+                text.extend([if is_negative { "-" } else { "" }, if whole.is_empty() { "0" } else { whole }]);
+                // The point keeps 1.0 a decimal.
+                if value.token.kind == Kind::Float {
+                    text.extend([".", if fraction.is_empty() { "0" } else { fraction }]);
+                }
+            }
+            None => write_number(value.text().parse::<f64>().ok().filter(|number| number.is_finite())?, text).ok()?,
+        },
+        Kind::Array => {
+            text.push('[');
+            for (index, element) in value.children().enumerate() {
+                text.extend((index > 0).then_some(','));
+                write(element, text)?;
+            }
+            text.push(']');
+        }
+        Kind::Object => {
+            let members: BTreeMap<&str, Value<'_>> = value.children().map(|member| (member.name(), member)).collect();
+            text.push('{');
+            for (index, (name, member)) in members.into_iter().enumerate() {
+                text.extend((index > 0).then_some(','));
+                write!(text, "{}:", serde_json::Value::from(name)).ok()?;
+                write(member, text)?;
+            }
+            text.push('}');
+        }
+    }
+    Some(())
+}
+
+/// The JSON of a part of a variant.
+pub(super) fn json(value: Value<'_>) -> String {
+    if value.token.kind == Kind::String {
+        serde_json::Value::from(value.text()).to_string()
+    } else {
+        value.text().to_owned()
+    }
+}
