@@ -44,6 +44,9 @@ def install() -> None:
     setattr(Column, "_jc", property(JavaColumn))  # noqa: B010
     if hasattr(types.StructType, "toDDL"):
         setattr(types.StructType, "toDDL", ddl.to_ddl)  # noqa: B010
+        from_ddl = types.DataType.fromDDL
+        # The comment asks the gateway to keep CHAR(n) and VARCHAR(n).
+        setattr(types.DataType, "fromDDL", staticmethod(lambda ddl: from_ddl(f"/* lengths */ {ddl}")))  # noqa: B010
     check_column_names(DataFrame)
     copy_arguments(LogicalPlan)
     frames.send_call_sites(LogicalPlan)

@@ -9,6 +9,7 @@ import shutil
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Iterable, Iterator
 from types import SimpleNamespace
 from typing import Any, ClassVar, NoReturn
@@ -59,6 +60,7 @@ class SparkContext(Substitute):
         self.master, self.appName, self.sparkHome = self._settings["spark.master"], self._settings["spark.app.name"], sparkHome
         self.startTime = int(time.time() * 1000)
         self._clients: list[Client] = []
+        self._cached_frames: weakref.WeakSet[Any] = weakref.WeakSet()
         self._thread = threading.local()
         self._checkpoint_folder: str | None = None
         self._hadoop = hadoop.SessionConfiguration(self._settings, self._clients)

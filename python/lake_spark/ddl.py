@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import re
 
-from pyspark.sql.types import ArrayType, DataType, MapType, StructField, StructType, UserDefinedType
+from pyspark.sql.types import ArrayType, CharType, DataType, MapType, StringType, StructField, StructType, UserDefinedType, VarcharType
 
 
 def to_ddl(schema: StructType) -> str:
@@ -27,3 +27,14 @@ def type_ddl(kind: DataType) -> str:
     if isinstance(kind, MapType):
         return f"MAP<{type_ddl(kind.keyType)}, {type_ddl(kind.valueType)}>"
     return type_ddl(kind.sqlType()) if isinstance(kind, UserDefinedType) else kind.simpleString().upper()
+
+
+def without_lengths(kind: DataType) -> DataType:
+    """The Connect client cannot send values of CHAR(n) and VARCHAR(n)."""
+    if isinstance(kind, StructType):
+        return StructType([StructField(field.name, without_lengths(field.dataType), field.nullable, field.metadata) for field in kind.fields])
+    if isinstance(kind, ArrayType):
+        return ArrayType(without_lengths(kind.elementType), kind.containsNull)
+    if isinstance(kind, MapType):
+        return MapType(without_lengths(kind.keyType), without_lengths(kind.valueType), kind.valueContainsNull)
+    return StringType() if isinstance(kind, (CharType, VarcharType)) else kind

@@ -80,6 +80,11 @@ class JavaSparkContext(Substitute):
     def applicationId(self) -> str:
         return self._context.applicationId
 
+    def getPersistentRDDs(self) -> dict[int, Any]:
+        """The cached data frames stand for the RDDs that hold their rows."""
+        cached = [frame for frame in self._context._cached_frames if frame.storageLevel.useMemory or frame.storageLevel.useDisk]
+        return dict(enumerate(cached))
+
     def clearJobGroup(self) -> None:
         self._context.setJobGroup(None, None)
 

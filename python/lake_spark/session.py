@@ -8,17 +8,20 @@ from collections.abc import Iterator
 from typing import Any
 
 import pandas
+import pyarrow
 import pyspark
 from pyspark._globals import _NoValue
+from pyspark.errors import PySparkTypeError, PySparkValueError
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 from pyspark.sql.session import SparkSession as ClassicSession
 from pyspark.sql.session import classproperty
-from pyspark.sql.types import DataType, StructType
+from pyspark.sql.types import ArrayType, DataType, MapType, StructType
 
 from lake_spark import packages
 from lake_spark.catalog import Catalog
 from lake_spark.client import Client
 from lake_spark.context import SparkContext
+from lake_spark.ddl import without_lengths
 from lake_spark.errors import Substitute, unsupported
 from lake_spark.jvm import JavaSparkSession
 from lake_spark.listeners import StreamingQueryManager
@@ -28,8 +31,9 @@ from lake_spark.rdd_stage import warn_of_one_host
 from lake_spark.rdd_tasks import MAX_SHAPES, distinct_shapes, verify_rows
 from lake_spark.reader import DataFrameReader
 from lake_spark.settings import BRANCH, launch_settings
-from lake_spark.views import Views
+from lake_spark.views import VIEW_STATEMENT, Views
 
+ARROW_FALLBACK = "spark.sql.execution.arrow.pyspark.fallback.enabled"
 DICT_AS_STRUCT = "spark.sql.pyspark.inferNestedDictAsStruct.enabled"
 ARROW_SETTINGS = ("spark.sql.execution.arrow.pyspark.enabled", "spark.sql.execution.arrow.enabled")
 # A later builder cannot change these, as in Spark.
@@ -87,6 +91,7 @@ class SparkSession(ConnectSession):
 
     Builder: Any = SessionBuilder
     builder: Any = classproperty(lambda _: SessionBuilder())
+    _has_streams = False
     _instantiatedSession: Any = classproperty(lambda _: ConnectSession._default_session)
     _activeSession: Any = classproperty(lambda _: ConnectSession.getActiveSession())
     _client: Client
@@ -158,11 +163,28 @@ class SparkSession(ConnectSession):
         return JavaSparkSession(self)
 
     def sql(self, sqlQuery: str, args: Any = None, **kwargs: Any) -> Any:
+        if self._has_streams and not (args or kwargs) and self._create_stream_view(sqlQuery):
+            return self.createDataFrame([], StructType())
         with self._views.using(sqlQuery):
             with self._names.running(sqlQuery), self._views.running(sqlQuery, bool(args or kwargs)):
                 frame: Any = super().sql(sqlQuery, args, **kwargs)
             frame._plan = self._names.bind(frame._plan)
         return frame
+
+    @property
+    def readStream(self) -> Any:
+        self._has_streams = True
+        return super().readStream
+
+    def _create_stream_view(self, statement: str) -> bool:
+        """A temporary view of a query over a stream is a stream."""
+        match = VIEW_STATEMENT.match(statement)
+        if not (match and match["create"] and match["query"]):
+            return False
+        frame = self.sql(match["query"].rstrip("; \t\r\n"))
+        if is_stream := bool(frame.isStreaming):
+            self._views.create(match["name"], frame._plan, replace=bool(match["replace"]))
+        return is_stream
 
     def newSession(self) -> SparkSession:
         """A session with the same tables, and with its own settings and temporary views."""
@@ -172,6 +194,10 @@ class SparkSession(ConnectSession):
         """Also takes an RDD. Types are inferred from all rows, whatever `samplingRatio` says."""
         if isinstance(schema, str):
             schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
+        if isinstance(schema, DataType):
+            schema = without_lengths(schema)
+        if isinstance(schema, (ArrayType, MapType)) and isinstance(data, list):
+            data, schema = [(value,) for value in data], StructType().add("value", schema)
         if isinstance(data, RDD):
             if isinstance(schema, StructType):
                 if stage := (data.mapPartitions(functools.partial(verify_rows, schema)) if verifySchema else data)._stage():
@@ -184,7 +210,13 @@ class SparkSession(ConnectSession):
             data = data.collect()
         elif isinstance(data, (Iterator, tuple)):
             data = list(data)
-        if isinstance(data, pandas.DataFrame) and (has_user_type(data) or not self._uses_arrow_for_pandas()):
+        if isinstance(data, pandas.DataFrame) and not has_user_type(data) and self._uses_arrow_for_pandas():
+            try:
+                return super().createDataFrame(data, schema)
+            except (PySparkTypeError, PySparkValueError, pyarrow.ArrowException):
+                if (self._client.chosen.get(ARROW_FALLBACK) or "true").lower() != "true":
+                    raise
+        if isinstance(data, pandas.DataFrame):
             schema = schema or [str(name) for name in data.columns]
             data = self._pandas_rows(data, schema)
         if verifySchema and isinstance(data, list) and isinstance(schema, StructType):

@@ -51,7 +51,9 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
 
 def warehouse_location(settings: dict[str, str]) -> str:
     """As in Spark, a configured folder without a scheme is in the default file system, and the default folder is on this host."""
-    folder, default = settings.get("spark.sql.warehouse.dir"), settings.get("spark.hadoop.fs.defaultFS", "file:///")
+    # The session catalogue of Iceberg has a setting of its own for it.
+    folder = settings.get("spark.sql.warehouse.dir") or settings.get("spark.sql.catalog.spark_catalog.warehouse")
+    default = settings.get("spark.hadoop.fs.defaultFS", "file:///")
     if folder and ":/" not in folder and not default.startswith("file:"):
         scheme, _, rest = default.partition("://")
         if folder.startswith("/") and any(scheme in schemes for schemes in STORE_SETTINGS):

@@ -49,6 +49,10 @@ class DataStreamWriter(readwriter.DataStreamWriter):
         self.format("foreachBatch")
         return self
 
+    def table(self, *arguments: Any, **options: Any) -> Any:
+        """The name that Databricks has for it."""
+        return self.toTable(*arguments, **options)
+
     def foreach(self, f: Any) -> DataStreamWriter:
         if not callable(f) and not callable(getattr(f, "process", None)):
             raise PySparkTypeError("foreach() takes a function of a row, or an object with the method process()")

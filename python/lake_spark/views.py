@@ -23,8 +23,9 @@ from lake_spark import wire
 WITH_RELATIONS = 41
 GAP = r"(?:\s|--[^\n]*\n|/\*(?:(?!\*/).)*\*/)"
 VIEW_STATEMENT = re.compile(
-    rf"{GAP}*(?:(?:(?:CREATE{GAP}+(?:OR{GAP}+REPLACE{GAP}+)?TEMP(?:ORARY)?|ALTER){GAP}+VIEW|DROP{GAP}+(?:VIEW|TABLE)(?:{GAP}+IF{GAP}+EXISTS)?)"
-    rf"{GAP}+)(?P<name>`[^`]+`|\w+\b)(?!\.)(?:{GAP}+AS\b(?P<query>.*))?", re.IGNORECASE | re.DOTALL)
+    rf"{GAP}*(?:(?:(?P<create>CREATE){GAP}+(?P<replace>OR{GAP}+REPLACE{GAP}+)?TEMP(?:ORARY)?|ALTER){GAP}+VIEW"
+    rf"|DROP{GAP}+(?:VIEW|TABLE)(?:{GAP}+IF{GAP}+EXISTS)?)"
+    rf"{GAP}+(?P<name>`[^`]+`|\w+\b)(?!\.)(?:{GAP}+AS\b(?P<query>.*))?", re.IGNORECASE | re.DOTALL)
 # Gathers the views that a plan reads by name, while it is serialized.
 READ_VIEWS: ContextVar[set[View]] = ContextVar("read_views")
 
@@ -102,6 +103,7 @@ class Views:
     def persist(self, frame: Any, persist: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         with self._lock, gathering() as reads:
             persist(frame, *arguments, **options)
+            frame._sc._cached_frames.add(frame)
             if reads:
                 self._persisted[frame] = reads
         return frame

@@ -2,7 +2,7 @@
 
 use arrow::array::AsArray as _;
 use arrow::compute::cast;
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, Field};
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_gateway_base::apart::apart;
@@ -16,7 +16,7 @@ use lake_spark_proto::analyze_plan_response::{
 
 use super::answers::{columns, explanation, semantic_key};
 use super::client::Client;
-use super::columns::{of_field, of_row, tree};
+use super::columns::{of_field, of_row, of_written, tree};
 use super::lending::lend;
 use super::names::columns_of;
 use super::plan::{is_local, is_streaming, query_of};
@@ -25,6 +25,8 @@ use super::rows::Rows;
 
 /// The release of Spark whose SQL this is.
 const VERSION: &str = "4.0.0";
+/// By this comment `lake_spark` asks for `CHAR(n)` and `VARCHAR(n)`. Connect's own clients cannot send rows of these types.
+const KEEP_LENGTHS: &str = "/* lengths */";
 /// A plan of EXPLAIN VERBOSE that is like the one above.
 const SAME: &str = "SAME TEXT AS ABOVE";
 /// A `StorageLevel` of Spark that keeps nothing, and has one replica.
@@ -181,12 +183,15 @@ fn cut(tree: &str, depth: usize) -> String {
 
 /// Columns or one type as SQL writes them.
 async fn parsed(client: &Client, text: &str) -> Result<Bytes, Fault> {
-    if let Some(query) = columns_of(text)
-        && let Ok(columns) = client.columns(&query).await
-    {
-        return Ok(of_row(&columns));
-    }
-    Ok(of_field(Box::pin(client.field_of_type(text)).await?.as_ref()))
+    let keeps_lengths = text.starts_with(KEEP_LENGTHS);
+    let field = match columns_of(text) {
+        Some(query) if let Ok(columns) = client.columns(&query).await => {
+            Field::new_struct("", columns.fields().clone(), true).into()
+        }
+        _ => Box::pin(client.field_of_type(text)).await?,
+    };
+    Ok(lake_syntax::parse_schema(text)
+        .map_or_else(|_| of_field(&field), |written| of_written(&field, &written, keeps_lengths)))
 }
 
 #[cfg(test)]

@@ -307,7 +307,7 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
             if !matches!(request.statement.kind, StatementKind::Show(_)) =>
         {
             let _lent = lend(client, &request.lent).await?;
-            return Box::pin(client.statement_columns(request.statement)).await;
+            return Ok(Box::pin(client.statement_columns(request.statement)).await?.reported);
         }
         // It would change the table.
         Frame { source: Source::Change(change), .. } => {
@@ -316,7 +316,8 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
         }
         frame => return Ok(Box::pin(find(client, frame)).await?.columns),
     };
-    columns_of_query(client, query).await
+    let _lent = lend(client, &query.lent).await?;
+    Ok(Box::pin(client.check_query(&query)).await?.reported)
 }
 
 /// A data frame as a text that is the same for two that do the same.

@@ -54,7 +54,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
             let parts = named(&asked.table_name, asked.db_name.as_deref());
             let entry = description(client, &parts).await?.entry;
             let name = entry.as_ref().map(|entry| &entry.name.table).or(parts.last()).cloned().unwrap_or_default();
-            tables(client, &[ListedTable { name, entry }]).await
+            tables(client, &[ListedTable { name, entry, is_global: false }]).await
         }
         CatType::TableExists(asked) => {
             let parts = named(&asked.table_name, asked.db_name.as_deref());

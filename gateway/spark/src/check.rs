@@ -84,7 +84,7 @@ impl<'a> Fact<'a> {
 
     fn check_format(&self) -> Result<(), Fault> {
         match (self.call, self.format) {
-            (_, "delta" | "iceberg") | (READ | WRITE, "jdbc" | "kafka") => Ok(()),
+            (_, "delta" | "iceberg") | (READ | WRITE, "jdbc" | "kafka") | (WRITE, "noop") => Ok(()),
             (WRITE_STREAM, name) => check_sink_format(name),
             (READ_STREAM, name) => check_source_format(name),
             (call, name) => file_format(name, call).map(drop),

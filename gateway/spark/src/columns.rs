@@ -106,6 +106,44 @@ pub(super) fn of_field(field: &Field) -> Bytes {
     encode(&SparkType { kind: Some(kind) })
 }
 
+/// The same with the NOT NULL and the comments that a cast to the `written` type has dropped.
+pub(super) fn of_written(field: &Field, written: &lake_syntax::DataType, keeps_lengths: bool) -> Bytes {
+    use lake_syntax::DataType::{Array, Char, Map, Struct, Varchar};
+    let part = |field: &Field, written| Some(of_written(field, written, keeps_lengths));
+    let length = |length| i32::try_from(length).unwrap_or(i32::MAX);
+    let kind = match (written, spark_type(field)) {
+        (Char(own), _) if keeps_lengths => Kind::Char(kinds::Char { length: length(*own), ..Default::default() }),
+        (Varchar(own), _) if keeps_lengths => {
+            Kind::VarChar(kinds::VarChar { length: length(*own), ..Default::default() })
+        }
+        (Array(own), DataType::List(item)) => Kind::Array(kinds::Array {
+            element_type: part(&element(field, &item), own),
+            contains_null: true,
+            ..Default::default()
+        }),
+        (Map(key, value), DataType::Map(ref entries, _)) if let DataType::Struct(sides) = entries.data_type() => {
+            let side = |at: usize, written| part(sides.get(at)?, written);
+            Kind::Map(kinds::Map {
+                key_type: side(0, key),
+                value_type: side(1, value),
+                value_contains_null: true,
+                ..Default::default()
+            })
+        }
+        (Struct(own), DataType::Struct(fields)) if own.len() == fields.len() => {
+            let fields = own.iter().zip(&fields).map(|(own, field)| kinds::StructField {
+                name: field.name().clone(),
+                data_type: part(field, &own.data_type),
+                nullable: own.is_nullable,
+                metadata: own.metadata.clone(),
+            });
+            Kind::Struct(kinds::Struct { fields: fields.collect(), ..Default::default() })
+        }
+        _ => return of_field(field),
+    };
+    encode(&SparkType { kind: Some(kind) })
+}
+
 fn of_interval(field: &Field) -> Kind {
     let Some(units) = Units::from_field(field) else {
         return Kind::CalendarInterval(kinds::CalendarInterval::default());

@@ -107,7 +107,12 @@ async fn spark_names(client: &Client, written: &[String]) -> Result<SparkNames, 
         Box::pin(client.bind_tables(query.insert(client.parse(&format!("SELECT * FROM {}", quote_parts(written)))?)))
             .await?;
     }
-    Ok(SparkNames { written: written.to_vec(), query, is_path: delta_path(written).is_some(), views: client.views() })
+    Ok(SparkNames {
+        written: written.to_vec(),
+        query,
+        is_path: delta_path(written).is_some(),
+        views: client.all_views(),
+    })
 }
 
 async fn is_delta_table(client: &Client, name: &[String]) -> Result<bool, Fault> {

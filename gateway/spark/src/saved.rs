@@ -52,6 +52,8 @@ pub(super) enum Target {
     Database(Box<DatabaseWrite>, Found),
     /// It is a topic of Kafka, by the options of its writer.
     Topic(Options),
+    /// The format `noop` computes the rows and drops them.
+    Discard,
 }
 
 /// `df.write.save(…)`, `df.write.saveAsTable(…)` and `df.write.insertInto(…)`
@@ -66,6 +68,9 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
         let database = DatabaseWrite::new(write, translator.client.jvm_time_zone())?;
         let target = Target::Database(Box::new(database), found(write));
         return save(translator, write.input.as_ref(), String::new(), target).await;
+    }
+    if chosen == "noop" {
+        return save(translator, write.input.as_ref(), String::new(), Target::Discard).await;
     }
     if chosen == "kafka" {
         if !matches!(found(write), Found::Keep | Found::Refuse) {
@@ -243,7 +248,7 @@ async fn save(
             rows.plan = Box::pin(translator.number_files(rows.plan)).await?
         }
         Target::Files(files, _) => rows.plan = translator.sort_stably(rows.plan, &files.partition_by),
-        Target::Database(..) | Target::Topic(_) => {}
+        Target::Database(..) | Target::Topic(_) | Target::Discard => {}
     }
     let keeps_order =
         matches!(&target, Target::Files(files, _) if !files.partition_by.is_empty()) && translator.is_sorted(unsorted);

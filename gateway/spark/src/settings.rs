@@ -10,6 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use lake_engine_sql::legacy_times::TimeParserPolicy;
+use lake_engine_sql::spark::RetainFractionDigits;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
@@ -38,13 +39,24 @@ pub(super) const MAP_KEYS: &str = "spark.sql.mapKeyDedupPolicy";
 /// The setting for whether `'o''neil'` is two strings.
 const JOINED_STRINGS: &str = "spark.sql.legacy.consecutiveStringLiterals.enabled";
 
+/// The setting for whether a JSON value that is read as a string keeps the spelling of its file.
+pub(super) const EXACT_JSON_STRINGS: &str = "spark.sql.json.enableExactStringParsing";
+
+/// What Spark 4 has changed, with the value that gives the behaviour of Spark 3.
+const SPARK_3_DEFAULTS: [(&str, &str); 4] = [
+    (ANSI, "false"),
+    (EXACT_JSON_STRINGS, "false"),
+    (RetainFractionDigits::SETTING, "true"),
+    (TimeParserPolicy::SETTING, "EXCEPTION"),
+];
+
 /// What a client has set.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Settings {
     own: BTreeMap<String, String>,
     /// Those of the session's builder, to which `RESET` goes back.
     initial: BTreeMap<String, String>,
-    /// Whether the client is of Spark 3, where ANSI mode is off by default.
+    /// Whether the client is of Spark 3, which has other defaults.
     pub(super) is_spark_3: bool,
     /// Whether the client is older than Spark 4.1, which has no doubled quotes in strings.
     pub(super) is_before_4_1: bool,
@@ -63,8 +75,7 @@ impl Settings {
     pub(super) fn get(&self, key: &str) -> Option<&str> {
         match self.own.get(key) {
             Some(value) => Some(value.as_str()),
-            None if key == ANSI && self.is_spark_3 => Some("false"),
-            None if key == TimeParserPolicy::SETTING && self.is_spark_3 => Some("EXCEPTION"),
+            None if let Some((_, value)) = self.spark_3_defaults().find(|(known, _)| *known == key) => Some(value),
             None if key == JOINED_STRINGS && self.is_before_4_1 => Some("true"),
             None if key == "spark.sql.execution.pythonUDF.arrow.enabled" && self.is_before_4_2 => Some("false"),
             None if key == "spark.sql.sources.default" && self.defaults_to_parquet => Some("parquet"),
@@ -88,12 +99,14 @@ impl Settings {
         &self.own
     }
 
-    /// The same with the defaults of Spark 3 that the engine reads.
+    /// The same with the defaults of the client's release.
     pub(super) fn for_engine(&self) -> BTreeMap<String, String> {
-        let policy = self.get(TimeParserPolicy::SETTING).filter(|_| self.is_spark_3);
-        let mut settings = self.own.clone();
-        settings.extend(policy.map(|policy| (TimeParserPolicy::SETTING.to_owned(), policy.to_owned())));
-        settings
+        let defaults = self.spark_3_defaults().map(|(key, value)| (key.to_owned(), value.to_owned()));
+        defaults.chain(self.own.clone()).collect()
+    }
+
+    fn spark_3_defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        SPARK_3_DEFAULTS.into_iter().filter(|_| self.is_spark_3)
     }
 
     /// All that have a value.

@@ -54,8 +54,8 @@ pub(super) fn delta_path(name: &[String]) -> Option<&str> {
 
 /// The name with the engine's schema for Spark's `default`.
 pub(super) fn in_public(name: &[String]) -> Name {
-    match (name, in_spark_catalog(name)) {
-        ([catalog @ .., _, _], [schema, table]) if schema.eq_ignore_ascii_case(DEFAULT) => {
+    match name {
+        [catalog @ .., schema, table] if catalog.len() < 2 && schema.eq_ignore_ascii_case(DEFAULT) => {
             [catalog, &[PUBLIC.to_owned(), table.clone()]].concat()
         }
         _ => name.to_vec(),

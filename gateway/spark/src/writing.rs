@@ -1,6 +1,8 @@
 //! Writes the rows of data frames into tables and folders. Edge.
 
 use datafusion::physical_plan::SendableRecordBatchStream;
+use futures::TryStreamExt as _;
+use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, ExportRows, Matching, TableWrite};
 use lake_gateway_base::apart::apart;
 use lake_job::PostgresTarget;
@@ -41,6 +43,10 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
             Box::pin(database.write(&client.files, found, query_rows(client, &query).await?)).await
         }
         Target::Topic(options) => Box::pin(topics::write(options, query_rows(client, &query).await?)).await,
+        Target::Discard => {
+            let rows = query_rows(client, &query).await?;
+            Ok(rows.try_for_each(|_| std::future::ready(Ok(()))).await.map_err(EngineError::from)?)
+        }
         Target::Table(write) => {
             if let Some(buckets) = buckets {
                 let columns = Box::pin(client.query_columns(&query)).await?;
@@ -55,7 +61,7 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
 /// Only Delta tables have branches.
 fn check_on_branch(client: &Client, target: &Target) -> Result<(), Fault> {
     let names = match target {
-        Target::Table(_) => return Ok(()),
+        Target::Table(_) | Target::Discard => return Ok(()),
         Target::Files(files, _) => vec![files.target(client)?.url],
         Target::Database(database, _) => {
             let PostgresTarget { schema, table, .. } = &database.table.target;
@@ -87,7 +93,7 @@ async fn write_on_workers(client: &Client, target: &Target, rows: ExportRows) ->
         Target::Topic(_) => {
             Ok(apart(move || async move { session.warn_of_topic_write(rows).await.map(|()| false) }).await?)
         }
-        Target::Table(_) => Ok(false),
+        Target::Table(_) | Target::Discard => Ok(false),
     }
 }
 

@@ -52,6 +52,31 @@ def index_to_string(params: Params, frame: Any) -> Any:
     return append(frame, Step([name], {output: (F.element_at(F.array(*map(F.lit, labels)), index.cast("int") + 1), None)}))
 
 
+def bucketize(params: Params, frame: Any) -> Any:
+    pairs, outputs, conditions = column_pairs(params), {}, []
+    all_splits = [params.get("splits", [])] if "inputCol" in params else params.get("splitsArray", [])
+    require(len(all_splits) == len(pairs), "Bucketizer needs splits for inputCol, or splitsArray with a list for each of inputCols")
+    for (name, output), splits in zip(pairs, all_splits):
+        require(len(splits) >= 3 and all(low < high for low, high in zip(splits, splits[1:])), "splits needs three or more ascending numbers")
+        value = columns.find(frame, name, NUMBER).column.cast("double")
+        index = (F.size(F.filter(F.array(*map(F.lit, splits[:-1])), at_most(value))) - 1).cast("double")
+        index = columns.checked(index, value.between(splits[0], splits[-1]), f"a value of {name} is out of the Bucketizer's bounds: widen splits")
+        invalid = columns.checked(F.lit(len(splits) - 1.0), F.lit(params["handleInvalid"] == "keep"), f"{name} has NaN: set handleInvalid")
+        labels = [f"{java_double(low)}, {java_double(high)}" for low, high in zip(splits, splits[1:])]
+        outputs[output] = (F.when(F.isnan(value), invalid).when(value.isNotNull(), index), {"type": "nominal", "ord": True, "vals": labels, "name": output})
+        if params["handleInvalid"] == "skip":
+            conditions.append(value.isNotNull() & ~F.isnan(value))
+    return append(frame, Step([name for name, _ in pairs], outputs, conditions))
+
+
+def at_most(value: Any) -> Any:
+    return lambda split: split <= value
+
+
+def java_double(value: float) -> str:
+    return repr(float(value)).replace("inf", "Infinity")
+
+
 @dataclass
 class StringIndexerModel(Fitted):
     SCHEMA = {"labelsArray": [["string"]]}

@@ -18,7 +18,7 @@ FITTED: dict[str, type[Fitted]] = {
     "StringIndexer": feature.StringIndexerModel, "OneHotEncoder": feature.OneHotEncoderModel, "StandardScaler": feature.StandardScalerModel,
     "LogisticRegression": linear.LogisticRegressionModel, "LinearRegression": linear.LinearRegressionModel,
     "RandomForestClassifier": ForestModel, "RandomForestRegressor": ForestModel}
-TRANSFORMERS = {"VectorAssembler": feature.assemble, "IndexToString": feature.index_to_string}
+TRANSFORMERS = {"VectorAssembler": feature.assemble, "IndexToString": feature.index_to_string, "Bucketizer": feature.bucketize}
 PREDICTIONS = {"predict": "predictionCol", "predictRaw": "rawPredictionCol", "predictProbability": "probabilityCol"}
 
 

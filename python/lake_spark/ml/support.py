@@ -12,6 +12,7 @@ EVALUATOR = "metricName labelCol weightCol"
 HONOURED = {
     "VectorAssembler": f"{COLUMNS} handleInvalid",
     "StringIndexer": f"{COLUMNS} handleInvalid stringOrderType",
+    "Bucketizer": f"{COLUMNS} splits splitsArray handleInvalid",
     "IndexToString": f"{COLUMNS} labels",
     "OneHotEncoder": f"{COLUMNS} handleInvalid dropLast",
     "StandardScaler": f"{COLUMNS} withMean withStd",
@@ -47,7 +48,7 @@ STAR_IMPORTS = {
     "classification": "DecisionTreeClassifier GBTClassifier LinearSVC NaiveBayes MultilayerPerceptronClassifier OneVsRest FMClassifier",
     "regression": "DecisionTreeRegressor GBTRegressor GeneralizedLinearRegression IsotonicRegression AFTSurvivalRegression FMRegressor",
     "clustering": "KMeans BisectingKMeans GaussianMixture LDA",
-    "feature": "Binarizer Bucketizer ChiSqSelector CountVectorizer HashingTF IDF Imputer MaxAbsScaler MinMaxScaler NGram Normalizer PCA "
+    "feature": "Binarizer ChiSqSelector CountVectorizer HashingTF IDF Imputer MaxAbsScaler MinMaxScaler NGram Normalizer PCA "
                "QuantileDiscretizer RFormula RegexTokenizer RobustScaler SQLTransformer StopWordsRemover Tokenizer VectorIndexer Word2Vec",
     "evaluation": "ClusteringEvaluator RankingEvaluator", "stat": "ChiSquareTest Correlation Summarizer",
     "fpm": "FPGrowth PrefixSpan", "recommendation": "ALS",

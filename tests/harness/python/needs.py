@@ -19,6 +19,7 @@ INSTALLED_BY = {
     "java": "apt-get install default-jre-headless",
     "jdbc": "apt-get install default-jdk-headless libpostgresql-jdbc-java",
     "micromamba": "the installer of conda-forge's packages, from mamba-org",
+    "mvn": "apt-get install maven",
     "nft": "apt-get install nftables",
     "odbc": "apt-get install unixodbc odbc-postgresql",
     "openssl": "apt-get install openssl",

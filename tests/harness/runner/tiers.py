@@ -98,6 +98,7 @@ SUITES = {
     "reference": Suite(Tier.CI),
     "rights": Suite(Tier.CI, is_split=True),
     "scripts": Suite(Tier.CI),
+    "twins": Suite(Tier.CI),
     "airflow": Suite(Tier.RELEASE),
     "chaos": Suite(Tier.RELEASE, needs=("root",), is_exclusive=True),
     "clickhouse": Suite(Tier.RELEASE),
@@ -129,6 +130,7 @@ SUITES = {
     "spark-sql": Suite(Tier.RELEASE, needs=("spark-golden-files",)),
     "streams": Suite(Tier.RELEASE, needs=("java",)),
     "tpcds": Suite(Tier.RELEASE),
+    "twins --spark 3": Suite(Tier.RELEASE),
     "upgrade": Suite(Tier.RELEASE, ("--earlier", "$LAKE_EARLIER_BIN")),
 }
 

@@ -7,7 +7,9 @@ import os
 from decimal import Decimal
 from unittest import mock
 
+import pandas
 import pyspark
+import pytest
 from pyspark.sql import Row
 from pyspark.sql import functions as F
 from pyspark.sql.types import ArrayType, DecimalType, IntegerType, MapType, StringType, StructField, StructType
@@ -76,3 +78,55 @@ def test_a_session_outlives_a_replaced_environment_and_many_steps(spark):
         for _ in range(150):
             frame = frame.withColumn("id", F.col("id") + F.lit(1))
         assert frame.first()[0] == 150
+
+
+def test_results_of_plain_functions_are_converted_as_by_the_jvm(spark):
+    def result(value, kind):
+        return spark.range(1).select(F.udf(lambda _: value, kind, useArrow=False)("id")).first()[0]
+
+    assert [result(1.5, "int"), result(1, "double"), result(300, "tinyint"), result("7", "int")] == [None, None, 44, None]
+    assert [result([1, "a", True], "string"), result(1e7, "string"), result([1, "a"], "array<int>")] == ["[1, a, true]", "1.0E7", [1, None]]
+
+
+def test_plain_functions_have_times_in_the_zone_of_the_host(spark):
+    spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
+    assert spark.sql("SELECT timestamp'2026-01-05 09:00:00' AS t").select(F.udf(str, useArrow=False)("t")).first()[0] == "2026-01-05 00:00:00"
+
+
+def test_pandas_columns_that_arrow_refuses_are_converted_row_by_row(spark):
+    spark.conf.set("spark.sql.execution.arrow.pyspark.enabled", "true")
+    assert spark.createDataFrame(pandas.DataFrame({"code": [17, 18]}), "code string").collect() == [("17",), ("18",)]
+    assert spark.createDataFrame([[1, 2]], "ARRAY<INT>").first().value == [1, 2]
+
+
+def test_a_view_that_sql_makes_of_a_stream_is_a_stream(spark, tmp_path):
+    spark.range(4).write.parquet(str(tmp_path / "in"))
+    spark.readStream.schema("id BIGINT").parquet(str(tmp_path / "in")).createOrReplaceTempView("arrivals")
+    spark.sql("CREATE OR REPLACE TEMP VIEW even AS SELECT id FROM arrivals WHERE id % 2 = 0")
+    spark.sql("CREATE TEMP VIEW one AS SELECT 1")
+    assert (spark.table("even").isStreaming, spark.table("one").isStreaming) == (True, False)
+    spark.table("even").writeStream.format("memory").queryName("seen").trigger(availableNow=True).start().awaitTermination()
+    assert sorted(spark.table("seen").collect()) == [(0,), (2,)]
+
+
+def test_global_views_are_listed_and_cached_frames_are_found(spark):
+    numbers = spark.range(3).cache()
+    numbers.createOrReplaceGlobalTempView("shared")
+    assert numbers.count() == 3
+    assert spark.sql("SHOW TABLES IN global_temp").collect() == [("global_temp", "shared", True)]
+    assert spark.sql("SHOW TABLES").collect() == []
+    assert len(spark.sparkContext._jsc.getPersistentRDDs()) > 0
+    for cached in spark.sparkContext._jsc.getPersistentRDDs().values():
+        cached.unpersist()
+    assert len(spark.sparkContext._jsc.getPersistentRDDs()) == 0
+
+
+def test_bucketizer_puts_numbers_into_bands(spark):
+    from pyspark.ml.feature import Bucketizer
+    beds = spark.createDataFrame([(0.0,), (10.0,), (50.0,), (float("nan"),), (None,)], "beds double")
+    bands = Bucketizer(splits=[0, 10, 50], inputCol="beds", outputCol="band", handleInvalid="keep")
+    assert [row.band for row in bands.transform(beds).collect()] == [0.0, 1.0, 1.0, 2.0, None]
+    assert bands.transform(beds).schema["band"].metadata["ml_attr"]["vals"] == ["0.0, 10.0", "10.0, 50.0"]
+    assert bands.setHandleInvalid("skip").transform(beds).count() == 3
+    with pytest.raises(Exception, match="bounds|FAILED_EXECUTE_UDF"):
+        bands.transform(spark.createDataFrame([(51.0,)], "beds double")).collect()

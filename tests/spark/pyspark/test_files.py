@@ -8,7 +8,7 @@ import processes
 import pytest
 from conftest import PROGRAMS
 from file_cases import ANSWERS, CASES, answer, put
-from pyspark.errors import AnalysisException
+from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import functions as F
 
 
@@ -146,6 +146,22 @@ def test_a_shared_gateway_takes_the_account_in_a_jdbc_url_as_written(tmp_path, s
         finally:
             gateway.kill()
     assert found == [("a+b%41",)]
+
+
+def test_jdbc_has_the_types_and_conversions_of_spark(spark):
+    spark.conf.set("spark.lake.jvmTimeZone", "America/Chicago")
+    with tempfile.TemporaryDirectory() as folder, processes.Postgres(pathlib.Path(folder) / "server") as server:
+        url = f"jdbc:postgresql://127.0.0.1:{server.port}/postgres?user=lake"
+        server.sql("CREATE TABLE t (state char(6), at timestamp, amount numeric(10,2), code text, day date)")
+        written = spark.sql("SELECT 'open' AS state, timestamp'2026-07-02 03:00:00Z' AS at, 2.675D AS amount, 7 AS code, '2026-01-05' AS day")
+        with pytest.raises(PySparkException, match="day"):
+            written.write.jdbc(url, "t", "append")
+        written.write.option("stringtype", "unspecified").jdbc(url, "t", "append")
+        assert server.sql("SELECT * FROM t") == "open  |2026-07-01 22:00:00|2.68|7|2026-01-05"
+        read = spark.read.jdbc(url, "t")
+        assert rows(read.filter("state = 'open'").selectExpr("state", "string(at)")) == [("open  ", "2026-07-02 03:00:00")]
+        assert read.filter("state NOT IN ('open', 'done')").count() == 0
+        assert dict(spark.read.option("preferTimestampNTZ", True).jdbc(url, "t").dtypes)["at"] == "timestamp_ntz"
 
 
 def test_jdbc_writes_are_whole_or_nothing(spark):

@@ -17,6 +17,10 @@ pub fn write_number<T: Debug + LowerExp + Into<f64> + Copy>(value: T, text: &mut
     if size == 0.0 || (1e-3..1e7).contains(&size) {
         return write!(text, "{value:?}");
     }
+    // Java has two digits at least, and takes the nearest ones.
+    if size == f64::from_bits(1) {
+        return text.write_str(if value.into() > 0.0 { "4.9E-324" } else { "-4.9E-324" });
+    }
     let start = text.len();
     write!(text, "{value:e}")?;
     let written = text.get(start..).unwrap_or_default();

@@ -32,6 +32,7 @@ use lake_engine_optimizer::rules::whole_batches::WholeBatches;
 use lake_engine_optimizer::workarounds::computed_keys::ComputedKeys;
 use lake_engine_optimizer::workarounds::distinct_aggregates::DistinctAggregates;
 use lake_engine_optimizer::workarounds::distinct_limits::DistinctLimits;
+use lake_engine_optimizer::workarounds::empty_sorts::EmptySorts;
 use lake_engine_optimizer::workarounds::filter_constants::FilterConstants;
 use lake_engine_optimizer::workarounds::float_extremes::FloatExtremes;
 use lake_engine_optimizer::workarounds::null_xor::NullXor;
@@ -227,6 +228,7 @@ pub fn builder(
     summed_sums::guard(&mut optimizer);
     chance_rows::guard(&mut optimizer);
     unique_keys::guard(&mut optimizer);
+    optimizer.rules.push(Arc::new(EmptySorts));
     optimizer.rules.insert(0, Arc::new(NullXor));
     optimizer.rules.insert(0, Arc::new(MarkedRows));
     optimizer.rules.insert(0, Arc::new(GroupConjuncts));

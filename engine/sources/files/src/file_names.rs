@@ -221,6 +221,6 @@ fn selected(columns: Vec<Expr>, input: LogicalPlan) -> Result<LogicalPlan> {
 fn refused<T>() -> Result<T> {
     plan_err!(
         "input_file_name() and _metadata know only rows that come straight from a source of files: make a column where the \
-         files are read, before a join, a group, a view, a table or foreachBatch()"
+         files are read, before a join, a group, a view of tables or foreachBatch()"
     )
 }

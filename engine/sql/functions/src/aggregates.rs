@@ -71,6 +71,8 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         variant_schema::schema_of_variants(),
         moments::moment("skewness", moments::skewness),
         moments::moment("kurtosis", moments::kurtosis),
+        moments::moment("pandas_kurt", moments::pandas_kurt),
+        moments::moment("pandas_skew", moments::pandas_skew),
         percentile::exact(),
         percentile::exact_from_above(),
         percentile::discrete(),

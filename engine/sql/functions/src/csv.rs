@@ -128,7 +128,7 @@ pub(super) fn double(text: &str) -> Option<f64> {
 }
 
 /// The values of a column as texts.
-fn written(column: &ArrayRef, times: &TimeWriter) -> Result<StringArray> {
+pub(crate) fn written(column: &ArrayRef, times: &TimeWriter) -> Result<StringArray> {
     match column.data_type() {
         DataType::List(_) => {
             let lists = column.as_list::<i32>();

@@ -29,7 +29,7 @@ pub use crate::xml::{XmlInference, xml_rows};
 /// # Errors
 /// For an invalid pattern, or a timestamp out of range.
 pub fn csv_strings(column: &ArrayRef, options: &Options) -> Result<StringArray> {
-    TimeWriter::new(options)?.texts(column)
+    crate::csv::written(column, &TimeWriter::new(options)?)
 }
 
 /// The values of a column as a cast to string gives them.

@@ -46,8 +46,9 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let groups = groups(call)?;
             each(call, |regex, row, from, text| {
                 let Some(group) = groups(row) else { return Ok(None) };
-                check_group(regex, group)?;
-                text.push_str(regex.extract(from, group)?);
+                if has_group(regex, group, from)? {
+                    text.push_str(regex.extract(from, group)?);
+                }
                 Ok(Some(()))
             })
         }),
@@ -55,7 +56,9 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let groups = groups(call)?;
             lists(call, |regex, row, from, found| {
                 let Some(group) = groups(row) else { return Ok(false) };
-                check_group(regex, group)?;
+                if !has_group(regex, group, from)? {
+                    return Ok(true);
+                }
                 if group == 0 {
                     for own in regex.matches(from) {
                         found.append_value(from.get(own?).unwrap_or(""));
@@ -131,12 +134,13 @@ fn groups(call: &Call<'_>) -> Result<impl Fn(usize) -> Option<usize>> {
     Ok(move |row: usize| groups.get(row).map(|group| usize::try_from(group).unwrap_or(usize::MAX)))
 }
 
-fn check_group(regex: &JavaRegex, group: usize) -> Result<()> {
+/// As in Spark, a missing group is an error only for a string that matches.
+fn has_group(regex: &JavaRegex, group: usize, string: &str) -> Result<bool> {
     let last = regex.group_count();
-    if group > last {
+    if group > last && regex.is_match(string)? {
         return exec_err!("the pattern '{}' has groups from 0 to {last}; there is no other", regex.pattern());
     }
-    Ok(())
+    Ok(group <= last)
 }
 
 /// Parts between matches; with a limit, the last one is the rest.

@@ -14,7 +14,7 @@ use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of};
 
 use super::arguments::{Kind, takes};
-use super::call::{Call, OnError};
+use super::call::{Call, Column, OnError};
 use super::dates::first_day;
 use super::function::{function, gives};
 use super::last::Last;
@@ -49,6 +49,9 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             call.compute::<Int64Type>(|row| Ok(times(row)?.map(|time| time / MICROS_PER_SECOND)))
         }),
         function("to_timestamp_ntz", takes(1, &[Kind::Time, Kind::Text]), gives(wall_clock()), |call| {
+            if call.len() > 1 && !call.is_text(0)? {
+                return Ok(Arc::new(call.each(unconverted(call)?).with_timezone_opt(None::<&str>)));
+            }
             if call.len() > 1 {
                 let (times, zone) = (instants(call, OnError::Fail)?, call.zone()?);
                 let local = |row| Ok(times(row)?.map(|time| zone.local(time)));
@@ -125,8 +128,16 @@ fn read_times(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
         };
         return Ok(Arc::new(call.each(times).with_timezone("UTC")));
     }
+    if !call.is_text(0)? {
+        return Ok(Arc::new(call.each(unconverted(call)?).with_timezone("UTC")));
+    }
     let times = instants(call, on_error)?;
     moments(call, times)
+}
+
+/// Beside a pattern, Spark takes the microseconds of a timestamp with or without a zone for those of either type.
+fn unconverted(call: &Call<'_>) -> Result<Column<TimestampMicrosecondArray>> {
+    if *call.array(0)?.data_type() == wall_clock() { call.locals(0) } else { call.instants(0) }
 }
 
 /// The moments that the first argument says: times as they are, texts by the pattern that may be the second argument.

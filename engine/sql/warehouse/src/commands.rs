@@ -9,6 +9,7 @@ pub(crate) mod copy;
 pub(crate) mod ddl;
 pub(crate) mod dml;
 pub(crate) mod file_tables;
+mod identity;
 pub(crate) mod maintenance;
 pub(crate) mod roles;
 pub(crate) mod routines;
@@ -179,7 +180,10 @@ pub(crate) async fn run_command(session: &Session, statement: &BoundStatement) -
                     format!("there is no catalogue '{name}': expected {own} [CATALOG_NOT_FOUND]"),
                 )
             };
-            return name.eq_ignore_ascii_case(own).then(|| done("SET")).ok_or_else(missing);
+            // That is its name in Databricks.
+            let is_own = name.eq_ignore_ascii_case(own)
+                || (own == "spark_catalog" && name.eq_ignore_ascii_case("hive_metastore"));
+            return is_own.then(|| done("SET")).ok_or_else(missing);
         }
         BoundStatement::UseSchema(name) => {
             session.set_schema(name)?;

@@ -188,6 +188,8 @@ pub struct Prepared {
     /// As its client has written it.
     text: Arc<str>,
     columns: SchemaRef,
+    /// The same with Spark's nullability, for a query of a Spark client.
+    spark_columns: Option<SchemaRef>,
     parameters: Vec<Option<DataType>>,
     /// A hash of the plan of a query. While that stays the same, so do its columns.
     fingerprint: Option<u64>,
@@ -199,6 +201,11 @@ impl Prepared {
     /// Columns of the answer; without fields for commands.
     pub fn columns(&self) -> &SchemaRef {
         &self.columns
+    }
+
+    /// The same as `df.schema` has them.
+    pub fn spark_columns(&self) -> &SchemaRef {
+        self.spark_columns.as_ref().unwrap_or(&self.columns)
     }
 
     /// Types of `$1`, `$2`, …; `None` where the statement does not say.

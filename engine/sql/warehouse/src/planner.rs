@@ -5,6 +5,7 @@ pub(crate) mod column_metadata;
 pub(crate) mod errors;
 pub(crate) mod modifiers;
 pub(crate) mod names;
+pub(crate) mod nullability;
 pub(crate) mod own_reads;
 pub(crate) mod result_key;
 pub(crate) mod routines;

@@ -25,6 +25,20 @@ pub(super) struct Checked {
     query: Held<Prepared>,
 }
 
+/// The columns of a query.
+pub(crate) struct QueryColumns {
+    /// Those of its rows.
+    pub(crate) stored: SchemaRef,
+    /// With Spark's nullability, for `df.schema`.
+    pub(crate) reported: SchemaRef,
+}
+
+impl QueryColumns {
+    fn new(query: &Prepared) -> Self {
+        Self { stored: query.columns().clone(), reported: query.spark_columns().clone() }
+    }
+}
+
 impl Client {
     /// # Errors
     /// What is wrong with the text.
@@ -45,7 +59,7 @@ impl Client {
 
     /// The columns of a query that the gateway asks itself.
     pub(crate) async fn columns(&self, text: &str) -> Result<SchemaRef, Fault> {
-        Box::pin(self.statement_columns(self.parse(text)?)).await
+        Ok(Box::pin(self.statement_columns(self.parse(text)?)).await?.stored)
     }
 
     /// A column of the type that a client has written.
@@ -60,11 +74,11 @@ impl Client {
     ///
     /// # Errors
     /// What is wrong with the statement.
-    pub(crate) async fn statement_columns(&self, mut statement: Statement) -> Result<SchemaRef, Fault> {
+    pub(crate) async fn statement_columns(&self, mut statement: Statement) -> Result<QueryColumns, Fault> {
         Box::pin(self.bind_tables(&mut statement)).await?;
         let key = self.query_key(&statement);
         let query = apart::prepare_statement(&self.session, statement).await?;
-        let columns = query.columns().clone();
+        let columns = QueryColumns::new(&query);
         *self.checked.lock() = key.map(|key| Checked { key, query });
         Ok(columns)
     }
@@ -119,11 +133,17 @@ impl Client {
 
     /// The columns of such a query.
     pub(crate) async fn query_columns(&self, query: &Query) -> Result<SchemaRef, Fault> {
-        let Some(tree) = query.tree.clone() else { return self.columns(&query.text).await };
-        Ok(Box::pin(apart::prepare_statement(&self.session, Statement::from_query(tree, &query.text)))
-            .await?
-            .columns()
-            .clone())
+        Ok(Box::pin(self.check_query(query)).await?.stored)
+    }
+
+    /// The same in both forms.
+    pub(crate) async fn check_query(&self, query: &Query) -> Result<QueryColumns, Fault> {
+        let Some(tree) = query.tree.clone() else {
+            return Box::pin(self.statement_columns(self.parse(&query.text)?)).await;
+        };
+        let prepared =
+            Box::pin(apart::prepare_statement(&self.session, Statement::from_query(tree, &query.text))).await?;
+        Ok(QueryColumns::new(&prepared))
     }
 
     /// The parts of the name that the engine has for a table with this name in SQL.

@@ -59,6 +59,11 @@ impl Client {
     pub(crate) fn views(&self) -> Vec<String> {
         self.views.lock().keys().filter(|view| !is_global(view)).cloned().collect()
     }
+
+    /// The same and the global ones, with their schema.
+    pub(crate) fn all_views(&self) -> Vec<String> {
+        self.views.lock().keys().cloned().collect()
+    }
 }
 
 /// Global ones are kept with their schema.

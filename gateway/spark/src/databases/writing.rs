@@ -86,6 +86,7 @@ fn postgres_type(column: &ColumnDefinition) -> Option<String> {
         comment: None,
         default: None,
         generated: None,
+        identity: None,
         ..
     } = column
     else {

@@ -2,12 +2,11 @@
 
 use bytes::Bytes;
 use lake_proto::Fault;
-use lake_syntax::{ColumnDefinition, CreateMode, CreateTable, Statement, path_name, quote_name};
+use lake_syntax::{ColumnDefinition, CreateMode, CreateTable, Statement, path_name};
 use prost::Message;
 
 use super::name_or_path;
 use crate::columns::unreadable;
-use crate::problem::unsupported;
 use crate::settings::Settings;
 use crate::types::{column_definition, create_statement};
 
@@ -43,11 +42,21 @@ struct NewColumn {
     generated: Option<String>,
     #[prost(string, optional, tag = "5")]
     comment: Option<String>,
-    #[prost(bytes = "bytes", optional, tag = "6")]
-    identity: Option<Bytes>,
+    #[prost(message, optional, tag = "6")]
+    identity: Option<IdentityInfo>,
     /// A JSON object. Only `lake_spark` sends it.
     #[prost(string, optional, tag = "1000")]
     metadata: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct IdentityInfo {
+    #[prost(int64, tag = "1")]
+    start: i64,
+    #[prost(int64, tag = "2")]
+    step: i64,
+    #[prost(bool, tag = "3")]
+    allows_explicit: bool,
 }
 
 impl Create {
@@ -86,14 +95,16 @@ impl Create {
 impl NewColumn {
     fn definition(self, settings: &Settings) -> Result<ColumnDefinition, Fault> {
         let Self { name, kind, is_nullable, generated, comment, identity, metadata: annotations } = self;
-        if identity.is_some() {
-            let instead = "compute the keys in the query, with row_number(), uuid() or a hash";
-            return Err(unsupported(&format!("the identity column {}", quote_name(&name)), instead));
-        }
+        let identity = identity.map(|IdentityInfo { start, step, allows_explicit }| lake_syntax::Identity {
+            start,
+            step,
+            allows_explicit,
+        });
         let generated = generated.map(|formula| settings.with_plain_strings(formula.trim().into()).into_owned());
         Ok(ColumnDefinition {
             is_required: !is_nullable,
             generated,
+            identity,
             comment,
             annotations,
             ..column_definition(name, &kind)?

@@ -16,12 +16,13 @@ use super::{Files, is_in_store};
 use crate::client::Client;
 use crate::options::{Direction, Verdict, check, verdict};
 use crate::problem::unsupported;
-use crate::settings::OVERWRITE;
+use crate::settings::{EXACT_JSON_STRINGS, OVERWRITE};
 
 /// Options, and the settings of the session that give their defaults.
-const DEFAULTS: [(&str, &str); 12] = [
+const DEFAULTS: [(&str, &str); 13] = [
     ("columnNameOfCorruptRecord", "spark.sql.columnNameOfCorruptRecord"),
     ("columnPruning", "spark.sql.csv.parser.columnPruning.enabled"),
+    ("exactStringParsing", EXACT_JSON_STRINGS),
     ("ignoreCorruptFiles", "spark.sql.files.ignoreCorruptFiles"),
     ("ignoreMissingFiles", "spark.sql.files.ignoreMissingFiles"),
     ("ignoreNullFields", "spark.sql.jsonGenerator.ignoreNullFields"),

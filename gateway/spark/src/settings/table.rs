@@ -33,12 +33,14 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow { prefix: "fs.", keys: "s3a.* azure.* gs.*", verdict: Honoured },
     SettingRow { prefix: "google.cloud.auth.", keys: "*", verdict: Honoured },
+    SettingRow { prefix: "spark.sql.legacy.", keys: "decimal.retainFractionDigitsOnTruncate=false", verdict: Honoured },
     // Defaults for the options of readers and writers.
     SettingRow {
         prefix: "spark.sql.",
         keys: "parquet.mergeSchema=false parquet.compression.codec=snappy columnNameOfCorruptRecord=_corrupt_record \
                csv.parser.columnPruning.enabled=true sources.partitionColumnTypeInference.enabled=true \
-               files.ignoreCorruptFiles=false files.ignoreMissingFiles=false files.maxRecordsPerFile=0",
+               json.enableExactStringParsing=true files.ignoreCorruptFiles=false \
+               files.ignoreMissingFiles=false files.maxRecordsPerFile=0",
         verdict: Honoured,
     },
     SettingRow {
@@ -233,7 +235,7 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow {
         prefix: "spark.sql.",
-        keys: "json.enableExactStringParsing=true json.enablePartialResults=true \
+        keys: "json.enablePartialResults=true \
                legacy.json.allowEmptyString.enabled=false legacy.json.enableDateTimeParsingFallback",
         verdict: DefaultOnly { triggers: "read:json from_json", remedy: UNSET },
     },
@@ -340,7 +342,7 @@ pub const SETTINGS: &[SettingRow] = &[
                collationAwareHashFunctions=false \
                createEmptyCollectionUsingStringType=false cteDuplicateAttributeNames=false \
                dataFrameWriterV2IgnorePathOption=false dataset.nameNonStructGroupingKeyAsValue=false \
-               decimal.retainFractionDigitsOnTruncate=false disableMapKeyNormalization=false doLooseUpcast=false \
+               disableMapKeyNormalization=false doLooseUpcast=false \
                duplicateBetweenInput=false earlyEvalCurrentTime=false emptyCurrentDBInCli=false \
                execution.pandas.groupedMap.assignColumnsByName=true \
                execution.pythonUDF.pandas.conversion.enabled=false \

@@ -264,7 +264,26 @@ impl Translator<'_> {
             }
             ("unwrap_udt", _, &[value]) => return Ok(value),
             // Its argument says whether Spark should keep the rows for a second pass.
-            ("distributed_sequence_id", ..) => return Ok(self.call("monotonically_increasing_id", Vec::new())),
+            ("distributed_id" | "distributed_sequence_id", ..) => {
+                return Ok(self.call("monotonically_increasing_id", Vec::new()));
+            }
+            ("pandas_covar" | "pandas_stddev" | "pandas_var", _, &[.., ddof]) => {
+                let suffix = match self.tree[ddof] {
+                    Expr::Literal(Literal::Int(0)) => "pop",
+                    Expr::Literal(Literal::Int(1)) => "samp",
+                    _ => return Err(unsupported("a ddof other than 0 and 1", "scale the result by the count")),
+                };
+                call.name = format!("{}_{suffix}", call.name.trim_start_matches("pandas_"));
+                call.arguments.pop();
+                Expr::Call(call)
+            }
+            ("collect_top_k", _, &[value, count, is_ascending]) => {
+                let values = self.call("collect_list", vec![value]);
+                let (sorted, first) =
+                    (self.call("sort_array", vec![values, is_ascending]), self.expr(Expr::Literal(Literal::Int(1))));
+                return Ok(self.call("slice", vec![sorted, first, count]));
+            }
+            ("timestamp_ntz_to_long", _, &[value]) => return Ok(self.call("unix_timestamp", vec![value])),
             ("rand" | "randn" | "uuid", _, &[seed]) => {
                 let id = self.call(&call.name, Vec::new());
                 self.seeds.insert(id, seed);

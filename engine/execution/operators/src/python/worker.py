@@ -51,6 +51,7 @@ GROUPS = (PANDAS_GROUPS, ARROW_GROUPS, PANDAS_COGROUPS, ARROW_COGROUPS)
 TABLES, ARROW_TABLE = (300, 301, 302), 302
 BATCH_ROWS = 8192
 VECTOR = "struct<type:tinyint,size:int,indices:array<int>,values:array<double>>"
+VARIANT = "struct<json:string,variant:void>"
 
 
 def send(letter: bytes, body: bytes = b"") -> None:
@@ -74,6 +75,7 @@ try:
     import numpy as np
     import pandas as pd
     import pyarrow as pa
+    from pyspark.sql import types
     from pyspark.sql.pandas.types import from_arrow_schema
 
     # Older releases have it elsewhere.
@@ -133,7 +135,7 @@ class Function:
         """The results as Spark gets them for this type."""
         if self.kind not in (ROWS[0], TABLES[0]):
             return values
-        return pickled.convert_all(values, with_vectors(from_arrow_schema(pa.schema([("value", kind)]), True))[0].dataType)
+        return pickled.convert_all(values, with_user_types(from_arrow_schema(pa.schema([("value", kind)]), True))[0].dataType)
 
     def of_columns(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         """One value for each row."""
@@ -335,14 +337,14 @@ def column_to_python(column: pa.Array) -> Iterable[Any]:
     """The values as Spark's client makes them, without its `Row` around those of each row."""
     if column.type in UNCONVERTED or pa.types.is_string(column.type) or pa.types.is_decimal128(column.type):
         return column.to_pylist()
-    [field] = with_vectors(from_arrow_schema(pa.schema([("value", column.type)]), True))
+    [field] = with_user_types(from_arrow_schema(pa.schema([("value", column.type)]), True))
     return map(conversion.ArrowTableToRowsConversion._create_converter(field.dataType), column.to_pylist())
 
 
 def from_python(rows: list[Any], schema: pa.Schema) -> pa.RecordBatch:
     to_arrow = conversion.LocalDataToArrowConversion.convert
     more = [False] if "use_large_var_types" in inspect.signature(to_arrow).parameters else []
-    found = to_arrow(rows, with_vectors(from_arrow_schema(schema, True)), *more)
+    found = to_arrow(rows, with_user_types(from_arrow_schema(schema, True)), *more)
     return pa.record_batch([joined(column.cast(field.type)) for column, field in zip(found.columns, schema)], schema=schema)
 
 
@@ -355,14 +357,30 @@ def column_from_python(values: list[Any], schema: pa.Schema) -> pa.Array:
     return from_python([(value,) for value in values], schema).column(0)
 
 
-def with_vectors(kind: Any) -> Any:
-    """Changes a type of Spark so that the structs of MLlib's vectors are vectors."""
+class VariantAsJson(types.UserDefinedType):
+    """The engine keeps a variant as its JSON."""
+
+    @classmethod
+    def sqlType(cls) -> Any:
+        return types.StructType().add("json", types.StringType()).add("variant", types.NullType())
+
+    def serialize(self, value: Any) -> Any:
+        return (value.toJson(), None) if hasattr(value, "toJson") else value
+
+    def deserialize(self, value: Any) -> Any:
+        return vars(types)["VariantVal"].parseJson(value[0]) if hasattr(types, "VariantVal") else value
+
+
+def with_user_types(kind: Any) -> Any:
+    """Changes a type of Spark so that the structs of MLlib's vectors are vectors, and those of variants are variants."""
+    if kind.simpleString() == VARIANT:
+        return VariantAsJson()
     if kind.simpleString() == VECTOR:
         return importlib.import_module("pyspark.ml.linalg").VectorUDT()
     for field in getattr(kind, "fields", []):
-        field.dataType = with_vectors(field.dataType)
+        field.dataType = with_user_types(field.dataType)
     for part in {"elementType", "valueType"} & vars(kind).keys():
-        setattr(kind, part, with_vectors(getattr(kind, part)))
+        setattr(kind, part, with_user_types(getattr(kind, part)))
     return kind
 
 

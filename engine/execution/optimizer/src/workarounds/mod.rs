@@ -8,6 +8,7 @@ mod decimal_remainders;
 pub mod distinct_aggregates;
 pub mod distinct_limits;
 pub mod dynamic_filters;
+pub mod empty_sorts;
 pub mod filter_constants;
 mod flipped_comparisons;
 pub mod float_extremes;

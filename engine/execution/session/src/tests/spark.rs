@@ -168,7 +168,7 @@ async fn what_is_not_supported_is_refused_at_its_place() {
     for (query, place) in [
         ("SELECT date_part('epoch', ordered) FROM orders", (1, 8)),
         ("SELECT date_format(ordered, 'YYYY') FROM orders", (1, 29)),
-        ("SELECT *\nFROM orders WHERE note RLIKE '(?<=a)b'", (2, 30)),
+        ("SELECT *\nFROM orders WHERE note RLIKE '(?<=a'", (2, 30)),
         ("SELECT *\nFROM orders LATERAL VIEW explode(items) v", (2, 26)),
         ("SELECT *\nFROM orders PIVOT (sum(total) FOR note IN (ANY))", (2, 43)),
     ] {

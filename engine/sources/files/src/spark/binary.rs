@@ -1,4 +1,4 @@
-//! The format `binaryFile`: a row for each file. Edge.
+//! The format `binaryFile`: a row for each file that is not empty. Edge.
 
 use std::sync::Arc;
 
@@ -52,7 +52,6 @@ pub(super) async fn read(file: &OpenFile, output: &SchemaRef) -> Result<RecordBa
                 let message = format!("'{}' has more than 2 GiB: leave it out by pathGlobFilter", file.name);
                 return Err(EngineError::invalid(ErrorCode::FileType, message));
             }
-            _ if size == 0 => Arc::new(BinaryViewArray::from_iter_values([b""])),
             _ => Arc::new(BinaryViewArray::from_iter_values([file.range(0..size).await?])),
         });
     }

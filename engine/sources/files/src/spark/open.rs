@@ -75,7 +75,7 @@ impl Listing {
         let partitions = partitions::discover(&mut files, request, &mut warnings)?;
         Box::pin(listing::check_delta_tables(&files, &request.options, &mut warnings)).await?;
         let has_files = files.iter().any(|file| file.open.file.size > 0 || request.format != Format::Parquet);
-        files.retain(|file| file.open.file.size > 0 || request.format == Format::BinaryFile);
+        files.retain(|file| file.open.file.size > 0);
         Ok(Self { files, partitions, has_files, warnings })
     }
 

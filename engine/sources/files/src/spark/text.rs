@@ -8,6 +8,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_functions::records::LineEnd;
 
 use super::Options;
+use super::scan::IGNORE_CORRUPT;
 use crate::input::{self, Blocks, Input, OpenFile};
 use crate::lines::{self, Decoded, RecordDecoder, Window};
 use crate::pieces::Part;
@@ -78,6 +79,10 @@ pub(super) async fn decode<D: RecordDecoder>(
     let (start, end) = crate::exec::range(part, &file);
     let (input, is_plain) =
         input::open_text(&file, if start == 0 { end } else { 0 }, declared_encoding(options)?).await?;
+    // Spark goes by the name. Without this option such a file is read as what it is.
+    if is_plain && input::compression(&file.file.key).is_compressed() && options.flag(IGNORE_CORRUPT, false)? {
+        return Err(file.bad("it is not compressed as its name says"));
+    }
     Ok(match (start, is_plain) {
         (0, true) => lines::batches(input, file, (0, 0), end, false, decoder),
         (0, false) => lines::batches(input, file, (0, 0), u64::MAX, false, decoder),

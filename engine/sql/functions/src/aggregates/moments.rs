@@ -27,6 +27,23 @@ pub(super) fn kurtosis(moments: &Moments) -> Option<f64> {
     (moments.second != 0.0).then(|| moments.count * moments.fourth / (moments.second * moments.second) - 3.0)
 }
 
+/// Below this, pandas takes a sum for a rounding error.
+const PANDAS_EPSILON: f64 = 1e-14;
+
+/// The unbiased measure of the pandas API.
+pub(super) fn pandas_skew(moments: &Moments) -> Option<f64> {
+    let count = moments.count;
+    let biased = skewness(moments).filter(|_| moments.second.abs() >= PANDAS_EPSILON).unwrap_or(0.0);
+    (count >= 3.0).then(|| biased * (count * (count - 1.0)).sqrt() / (count - 2.0))
+}
+
+/// The unbiased measure of the pandas API.
+pub(super) fn pandas_kurt(moments: &Moments) -> Option<f64> {
+    let count = moments.count;
+    let unbiased = |biased: f64| ((count + 1.0) * biased + 6.0) * (count - 1.0) / ((count - 2.0) * (count - 3.0));
+    (count >= 4.0).then(|| kurtosis(moments).filter(|_| moments.second.abs() >= PANDAS_EPSILON).map_or(0.0, unbiased))
+}
+
 /// Count, mean, and the sums of the second to fourth powers of the distances from the mean.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Moments {

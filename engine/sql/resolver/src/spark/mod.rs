@@ -44,6 +44,14 @@ pub(crate) use self::totals::Sums;
 /// The zone of jobs that name none.
 const DEFAULT_ZONE: &str = "UTC";
 
+/// The value of [`Self::SETTING`], as an extension of a session's configuration.
+#[derive(Debug)]
+pub struct RetainFractionDigits(pub bool);
+
+impl RetainFractionDigits {
+    pub const SETTING: &str = "spark.sql.legacy.decimal.retainFractionDigitsOnTruncate";
+}
+
 /// The session that `builder` begins with this configuration, but its SQL is Spark's, and times without a zone are in `time_zone`.
 /// It has the [`EvalMode`] of the configuration.
 ///

@@ -59,6 +59,15 @@ pub enum TableSource {
     },
 }
 
+/// `GENERATED ALWAYS AS IDENTITY (START WITH 1 INCREMENT BY 1)`
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Identity {
+    pub start: i64,
+    pub step: i64,
+    /// `BY DEFAULT` stands in the place of `ALWAYS`.
+    pub allows_explicit: bool,
+}
+
 /// A Delta table keeps `default` and `generated` as Spark's SQL.
 #[derive(Debug, Clone)]
 pub struct ColumnDefinition {
@@ -70,6 +79,7 @@ pub struct ColumnDefinition {
     pub comment: Option<String>,
     pub default: Option<String>,
     pub generated: Option<String>,
+    pub identity: Option<Identity>,
     /// What a program attaches to it, as a JSON object.
     pub annotations: Option<String>,
     pub position: Option<ColumnPosition>,
@@ -282,6 +292,7 @@ impl ColumnDefinition {
             comment: None,
             default: None,
             generated: None,
+            identity: None,
             annotations: None,
             position: None,
             conversion: None,

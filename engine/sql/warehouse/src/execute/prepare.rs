@@ -18,6 +18,7 @@ use crate::commands::ddl::views::find_altered_view;
 use crate::commands::dml::plan_change;
 use crate::commands::show::output;
 use crate::planner::column_metadata::annotated;
+use crate::planner::nullability::with_spark_nullability;
 use crate::planner::result_key::fingerprint;
 use crate::planner::view::Planned;
 use crate::session::Session;
@@ -114,7 +115,9 @@ impl Session {
         };
         let is_checked = matches!(*statement, BoundStatement::Query(_));
         let fingerprint = planned.as_ref().filter(|_| is_checked).map(fingerprint);
-        Ok(Prepared { statement, text: text.into(), columns, parameters, fingerprint, part: None })
+        let for_spark = planned.as_ref().filter(|_| is_checked && self.answers_as_delta());
+        let spark_columns = for_spark.map(|planned| with_spark_nullability(&columns, &planned.plan));
+        Ok(Prepared { statement, text: text.into(), columns, spark_columns, parameters, fingerprint, part: None })
     }
 
     /// As [`Self::prepare`]. `declared` has the types that the client has given to parameters. A name without a schema is looked for

@@ -50,7 +50,7 @@ impl Insert {
         if let Matching::ByPosition(columns) = &self.write.matching { columns } else { &[] }
     }
 
-    /// The query with the default of its column in the place of each DEFAULT. That of a generated column stays, and is refused.
+    /// The query with the default of its column in the place of each DEFAULT. That of a generated or identity column stays, and is refused.
     /// Where VALUES mixes strings with other values, each is cast by itself: their common type would make 7 of `'007'`.
     pub(crate) fn fit_values(&self, query: &ast::Query, table: &Snapshot) -> Result<Query> {
         let (mut tree, fields, mut columns) = (query.tree.clone(), table.schema().fields(), self.columns().to_vec());
@@ -62,7 +62,7 @@ impl Insert {
         }
         for (index, id) in written_values(query).filter(|(_, id)| is_default(&query.tree[*id])) {
             let column = columns.get(index).and_then(|name| find(fields, name));
-            if let Some(column) = column.filter(|column| table.generation_expression(column.name()).is_none()) {
+            if let Some(column) = column.filter(|column| !table.generates(column.name())) {
                 let value = match table.default_expression(column.name()) {
                     Some(text) => {
                         add_formula(&mut tree, text).map(|value| add_cast(&mut tree, value, column.data_type()))?

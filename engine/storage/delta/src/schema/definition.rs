@@ -167,6 +167,7 @@ impl TableDefinition {
             ("columnMapping", self.mapping()? != Mapping::None, (2, 5)),
             (ICEBERG_COMPAT, is_true(&self.properties, COMPATIBILITY), (1, 1)),
             ("generatedColumns", is_used(GENERATED), (1, 4)),
+            ("identityColumns", is_used(super::identity::START), (1, 6)),
             ("allowColumnDefaults", is_used(DEFAULT), (1, 1)),
         ];
         for (feature, _, versions) in needed.into_iter().filter(|(_, is_needed, _)| *is_needed) {

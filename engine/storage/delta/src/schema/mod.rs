@@ -7,6 +7,7 @@ pub mod columns;
 pub mod constraints;
 pub mod definition;
 pub(crate) mod fit;
+pub mod identity;
 pub(crate) mod metadata;
 pub mod new_table;
 pub mod protocol;

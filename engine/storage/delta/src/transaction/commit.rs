@@ -155,7 +155,10 @@ impl<'a> Attempt<'a> {
             app_ids: named.chain(&request.change.states).cloned().collect(),
         };
         let id = uuid::Uuid::new_v4().to_string();
-        let mut draft = draft(snapshot, &request, &removed, &id)?;
+        // Files that a RESTORE brings back, or that only move rows, have no new values.
+        let has_new_rows = request.change.changes_rows() && request.change.operation != RESTORE;
+        let marked = if has_new_rows { snapshot.with_high_water_marks(&request.adds)? } else { None };
+        let mut draft = draft(marked.as_ref().unwrap_or(snapshot), &request, &removed, &id)?;
         run::check_publishable(snapshot.stores(), snapshot.location(), |key| {
             snapshot.properties().get(key).map(String::as_str)
         })?;

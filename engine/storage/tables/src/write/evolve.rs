@@ -31,6 +31,13 @@ pub(super) struct Evolved {
 /// # Errors
 /// `invalid-job`, code `write-columns` for a column that the query must give; as [`Snapshot::reshaped`].
 pub(super) fn evolved(step: &Table, mode: &dyn Mode, known: Snapshot, query: &Schema) -> Result<Evolved> {
+    // A statement, whose step names no input, has numbered its rows. A job would bring values of its own.
+    let is_job = !matches!(&step.input, TableInput::From(name) if name.is_empty());
+    if let Some(column) = known.identity_columns().find(|column| is_job && !column.allows_explicit) {
+        let message =
+            format!("a job cannot fill the identity column '{}': write the table with PySpark or SQL", column.name);
+        return Err(lake_engine_base::EngineError::invalid("write-columns", message));
+    }
     let given = mode.columns(query);
     let is_taken = |field: &&FieldRef| !step.omit.iter().any(|name| name.eq_ignore_ascii_case(field.name()));
     let given: Fields = given.fields().iter().filter(is_taken).cloned().collect();

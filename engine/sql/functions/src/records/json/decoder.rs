@@ -45,6 +45,8 @@ pub struct JsonDecoder {
     pub syntax: JsonSyntax,
     scalars: ScalarParser,
     origin: JsonOrigin,
+    /// A value that is read as a string keeps its spelling.
+    is_verbatim: bool,
 }
 
 /// What [`JsonDecoder::decode`] gives.
@@ -60,7 +62,8 @@ impl JsonDecoder {
     /// # Errors
     /// `invalid-job` for an option with an invalid value.
     pub fn new(options: &Options, origin: JsonOrigin) -> Result<Self> {
-        Ok(Self { syntax: JsonSyntax::new(options)?, scalars: ScalarParser::new(options)?, origin })
+        let is_verbatim = origin == JsonOrigin::File && options.flag("exactStringParsing", true)?;
+        Ok(Self { syntax: JsonSyntax::new(options)?, scalars: ScalarParser::new(options)?, origin, is_verbatim })
     }
 
     /// The records as values of a type. For an array of structs, one object is an array of one.
@@ -75,7 +78,7 @@ impl JsonDecoder {
         {
             selection.wrap_objects();
         }
-        let verbatim = (self.origin == JsonOrigin::File).then_some(data_type);
+        let verbatim = self.is_verbatim.then_some(data_type);
         let rewritten = vec![OnceCell::new(); records.len()];
         let record = |row: usize| records.get(row).copied().flatten();
         let rewrite = |row: usize| {
@@ -171,7 +174,9 @@ impl JsonDecoder {
         let times = &self.scalars.times;
         let strings = values.iter().map(|value| unquote((*value)?));
         Ok(match data_type {
-            DataType::Utf8 if self.origin != JsonOrigin::File => Arc::new(json::texts(values, write_compact)),
+            DataType::Utf8 | DataType::Utf8View if !self.is_verbatim => {
+                cast(&json::texts(values, write_compact), data_type)?
+            }
             DataType::Boolean => Arc::new(json::booleans(values)),
             // A number that does not fit becomes NULL by the cast.
             DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {

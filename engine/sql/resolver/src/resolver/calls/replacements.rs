@@ -12,9 +12,15 @@ use lake_syntax::{BinaryOp, LikeKind, NodeId};
 
 use super::arguments::{empty_struct, string_literal};
 use crate::resolver::collations::Strength;
-use crate::resolver::state::Resolver;
+use crate::resolver::state::{Naming, Resolver};
 
 impl Resolver<'_> {
+    /// Whether both are exact numbers, and one is a decimal.
+    fn is_decimal_pair(&self, left: &Expr, right: &Expr) -> Result<bool> {
+        let types = [self.data_type(left)?, self.data_type(right)?];
+        Ok(types.iter().any(DataType::is_decimal) && types.iter().all(|own| own.is_decimal() || own.is_integer()))
+    }
+
     /// Operators may call functions of these names in turn, so only calls that a user wrote come here.
     pub(super) fn operator_call(&mut self, at: NodeId, name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
         let result = match (name, arguments) {
@@ -23,7 +29,21 @@ impl Resolver<'_> {
                 let message = "typeof does not know the SRID of this geometry or geography: write st_srid(value)";
                 shape_type_name(value, &self.data_type(value)?).map(lit).ok_or_else(|| self.unsupported(at, message))
             }
+            // To DataFusion a NULL in an array is the greatest value, and one in a struct equals any.
+            ("greatest" | "least", [first, _, ..]) if self.data_type(first)?.is_nested() => {
+                let values = self.function(at, "array", arguments.to_vec())?;
+                self.function(at, if name == "least" { "array_min" } else { "array_max" }, vec![values])
+            }
             ("mod", [left, right]) => self.binary(at, left.clone(), BinaryOp::Modulo, right.clone()),
+            // A common type may not have room for all digits of both.
+            ("pmod", [left, right]) if self.dialect.naming != Naming::Job && self.is_decimal_pair(left, right)? => {
+                let remainder = self.binary(at, left.clone(), BinaryOp::Modulo, right.clone())?;
+                let shifted = self.binary(at, remainder.clone(), BinaryOp::Plus, right.clone())?;
+                let shifted = self.binary(at, shifted, BinaryOp::Modulo, right.clone())?;
+                let shifted = self.cast(at, shifted, &self.data_type(&remainder)?)?;
+                let is_negative = self.binary(at, remainder.clone(), BinaryOp::Lt, lit(0_i32))?;
+                self.case(at, vec![(is_negative, shifted)], Some(remainder))
+            }
             ("div", [left, right]) => self.binary(at, left.clone(), BinaryOp::IntegerDivide, right.clone()),
             ("equal_null", [left, right]) => self.binary(at, left.clone(), BinaryOp::NullSafeEq, right.clone()),
             ("try_add", [left, right]) => self.try_binary(at, left.clone(), BinaryOp::Plus, right.clone()),

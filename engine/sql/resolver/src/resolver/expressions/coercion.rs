@@ -24,7 +24,21 @@ impl Resolver<'_> {
         let mode = self.dialect.mode;
         // A date and a number have a common type only by way of a string.
         let first = types.iter().find(|data_type| mode == EvalMode::Legacy && data_type.is_string());
-        first.into_iter().chain(types).try_fold(DataType::Null, |common, next| wider_type(&common, next, mode))
+        let common =
+            first.into_iter().chain(types).try_fold(DataType::Null, |common, next| wider_type(&common, next, mode));
+        common.map(|common| self.with_fraction_digits(common, types))
+    }
+
+    /// Where a decimal has no room for all digits of `types`, Spark 3 gives up those before the point, and Spark 4 the others.
+    pub(super) fn with_fraction_digits(&self, common: DataType, types: &[DataType]) -> DataType {
+        let scales =
+            types.iter().filter_map(|own| if let DataType::Decimal128(_, scale) = own { Some(*scale) } else { None });
+        match (common, scales.max()) {
+            (DataType::Decimal128(precision, _), Some(scale)) if self.dialect.retains_fraction_digits => {
+                DataType::Decimal128(precision, scale)
+            }
+            (common, _) => common,
+        }
     }
 
     /// The values with their common type. Fields of structs that are in different orders are paired by name.

@@ -77,9 +77,11 @@ impl Resolver<'_> {
         if data_type == variant_type() || data_type.is_null() {
             return self.kernel("variant_get", vec![value, lit(path)]);
         }
-        let (found, name) = (sql_type(&data_type), self.output_name(id, scope));
-        let message =
-            format!("a path after ':' needs a variant, found {found}: write get_json_object({name}, '{path}')");
+        // As in Databricks.
+        if data_type.is_string() {
+            return self.kernel("get_json_object", vec![value, lit(path)]);
+        }
+        let message = format!("a path after ':' needs a variant or JSON in a string, found {}", sql_type(&data_type));
         Err(self.error(at, "COLUMN_IS_NOT_VARIANT_TYPE", message))
     }
 

@@ -73,7 +73,10 @@ impl Resolver<'_> {
             .then(|| left.data_type.clone())
             .or_else(|| self.compared_type(&left, &right))
             .or_else(|| self.compared_type(&right, &left))
-            .or_else(|| wider_type(&left.data_type, &by_position, self.dialect.mode));
+            .or_else(|| {
+                let common = wider_type(&left.data_type, &by_position, self.dialect.mode)?;
+                Some(self.with_fraction_digits(common, &[left.data_type.clone(), right.data_type.clone()]))
+            });
         let Some(common) = common else {
             let (left, right) = (sql_type(&left.data_type), sql_type(&right.data_type));
             let hint = match (left.as_str(), right.as_str()) {

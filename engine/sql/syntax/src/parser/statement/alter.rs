@@ -219,5 +219,5 @@ fn combine(parts: Vec<Alteration>) -> Alteration {
 }
 
 const fn constrains_values(column: &ColumnDefinition) -> bool {
-    column.is_required || column.default.is_some() || column.generated.is_some()
+    column.is_required || column.default.is_some() || column.generated.is_some() || column.identity.is_some()
 }

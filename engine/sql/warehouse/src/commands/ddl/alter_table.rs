@@ -39,6 +39,7 @@ use crate::commands::char_types::{check_lengths, declare_lengths};
 use crate::commands::ddl::alter_table::rewrite::rewrite_table;
 use crate::commands::ddl::views::alter_view;
 use crate::commands::dml::{check_not_temporary, table_writer};
+use crate::commands::identity::declare_identity;
 use crate::commands::show::quoted;
 use crate::commands::{done, writes};
 use crate::planner::target;
@@ -264,6 +265,7 @@ pub(crate) fn describe_column(column: &ColumnDefinition, definition: &mut TableD
     for (key, value) in column_metadata(column) {
         definition.set_column_metadata(&path, key, Some(value))?;
     }
+    declare_identity(column, definition)?;
     definition.set_nullable(&path, !column.is_required)?;
     let ColumnType::Tree(data_type, _) = &column.data_type else { return Ok(()) };
     let mut pending = vec![(path, data_type)];

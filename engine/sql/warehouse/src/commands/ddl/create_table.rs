@@ -241,6 +241,7 @@ pub(crate) fn define_table(
             replace_collations(&mut definition, columns.fields())?;
         }
     }
+    definition.partition_by = writes::spelled(&clauses.partition_by, definition.schema()?.fields());
     for column in &clauses.columns {
         describe_column(column, &mut definition)?;
     }
@@ -252,7 +253,6 @@ pub(crate) fn define_table(
     declare_modifiers(session.language, &clauses.columns, &mut definition)?;
     declare_lengths(session, &clauses.columns, &mut definition)?;
     check_expressions(&session.context, &columns, clauses)?;
-    definition.partition_by = writes::spelled(&clauses.partition_by, definition.schema()?.fields());
     definition.description = clauses.comment.clone().or(definition.description);
     definition.properties.remove(HIDDEN_PARTITIONING);
     set_properties(&mut definition, &clauses.properties)?;

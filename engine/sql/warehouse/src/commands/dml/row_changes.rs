@@ -35,6 +35,7 @@ use lake_syntax::When;
 
 use crate::commands::char_types::fit_lengths;
 use crate::commands::dml::table_writer;
+use crate::commands::identity::check_outside_transaction;
 use crate::planner::cache::rows::source_plan;
 use crate::planner::names::Names;
 use crate::planner::target;
@@ -102,6 +103,9 @@ impl PlannedChange {
         // A column of that name comes first.
         if has_defaults && find(table.schema().fields(), "default").is_none() {
             change.assign_defaults(&table)?;
+        }
+        if change.assign_identities(&table)? {
+            check_outside_transaction(session, &table)?;
         }
         let change = if computes { change.assign_computed(&table)? } else { change };
         let numbered = DeltaTableProvider::numbered(&table, files.iter().enumerate())?;

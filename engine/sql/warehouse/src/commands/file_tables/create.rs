@@ -274,8 +274,10 @@ impl FileStorage {
 }
 
 fn check_clauses(clauses: &TableClauses, mode: CreateMode) -> Result<()> {
-    let has_formula =
-        clauses.columns.iter().any(|column| column.default.as_deref().or(column.generated.as_deref()).is_some());
+    let has_formula = clauses
+        .columns
+        .iter()
+        .any(|column| column.default.is_some() || column.generated.is_some() || column.identity.is_some());
     if mode == CreateMode::OrReplace || has_formula || !clauses.properties.is_empty() {
         return Err(refused(
             "a table of plain files takes no REPLACE, TBLPROPERTIES, constraints, defaults or generated columns: write USING delta",

@@ -13,6 +13,7 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_tables::catalog::{Objects, User};
 use lake_engine_tables::maintain::commits_in_full;
 use lake_job::TableName;
+use lake_syntax::GLOBAL_TEMP;
 use lake_syntax::{Statement, quote_parts};
 
 use self::history::History;
@@ -37,12 +38,16 @@ pub struct ListedTable {
     pub name: String,
     /// `None` for a temporary view.
     pub entry: Option<Entry>,
+    /// Whether it is a view of `global_temp`.
+    pub is_global: bool,
 }
 
 impl ListedTable {
-    /// Empty for a temporary view.
+    /// Empty for a temporary view that is not global.
     pub fn namespace(&self) -> &str {
-        self.entry.as_ref().map_or("", |entry| schema_name(&entry.name.schema))
+        self.entry
+            .as_ref()
+            .map_or(if self.is_global { GLOBAL_TEMP } else { "" }, |entry| schema_name(&entry.name.schema))
     }
 }
 
@@ -58,7 +63,7 @@ pub async fn schemas(warehouse: &Warehouse) -> Result<Vec<String>> {
     Ok(names)
 }
 
-/// The tables and views of a schema and the temporary `views` that fit a pattern.
+/// The tables and views of a schema and the temporary `views` that fit a pattern. Global ones have `global_temp.` before them.
 ///
 /// # Errors
 /// `not-found` (code `schema`) when there is no such schema.
@@ -68,11 +73,21 @@ pub async fn list(
     pattern: Option<&str>,
     views: &[String],
 ) -> Result<Vec<ListedTable>> {
-    check_schema(warehouse, schema_name(schema)).await?;
+    let is_global = schema.eq_ignore_ascii_case(GLOBAL_TEMP);
+    if !is_global {
+        check_schema(warehouse, schema_name(schema)).await?;
+    }
     let entries = warehouse.entries().await?;
     let stored = entries.iter().filter(|entry| entry.name.schema == folder_name(schema));
-    let stored = stored.map(|entry| ListedTable { name: entry.name.table.clone(), entry: Some(entry.clone()) });
-    let temporary = views.iter().map(|name| ListedTable { name: name.clone(), entry: None });
+    let stored = stored.map(|entry| ListedTable {
+        name: entry.name.table.clone(),
+        entry: Some(entry.clone()),
+        is_global: false,
+    });
+    let temporary = views.iter().filter_map(|name| match name.split_once('.') {
+        Some((GLOBAL_TEMP, name)) => is_global.then(|| ListedTable { name: name.to_owned(), entry: None, is_global }),
+        _ => Some(ListedTable { name: name.clone(), entry: None, is_global: false }),
+    });
     Ok(stored.chain(temporary).filter(|table| matches_pattern(&table.name, pattern)).collect())
 }
 

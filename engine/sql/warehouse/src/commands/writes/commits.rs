@@ -101,6 +101,7 @@ fn takes_same_files(one: &Snapshot, other: &Snapshot) -> bool {
         && one.columns().physical == other.columns().physical
         && one.partition_columns() == other.partition_columns()
         && one.constraints() == other.constraints()
+        && one.identity_columns().eq(other.identity_columns())
         && !has_keys(one)
 }
 

@@ -9,6 +9,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::constraints::{DEFAULT, GENERATED};
 use lake_engine_delta::schema::definition::{CLUSTER_BY, TableDefinition};
+use lake_engine_delta::schema::identity::{ALLOWS_EXPLICIT, HIGH_WATER_MARK, START, STEP};
 use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_iceberg::properties::has_metadata;
@@ -25,6 +26,7 @@ use crate::commands::char_types::{fit_lengths, forget_lengths, replace_collation
 use crate::commands::ddl::alter_table::{set_clustering, set_properties};
 use crate::commands::ddl::create_table::reset_properties;
 use crate::commands::dml::row_changes::placed;
+use crate::commands::identity::{check_outside_transaction, with_identity};
 use crate::planner::column_metadata::annotated;
 use crate::planner::view::with_columns;
 use crate::statement::write::{Creation, Matching, SaveMode, TableWrite};
@@ -116,7 +118,9 @@ impl Writing<'_> {
         for objection in self.objections(&table, &input, write)? {
             match objection.kind() {
                 ErrorCode::WriteTypes
-                    if write.matching == Matching::LikeParquet || has_metadata(table.properties()) => {}
+                    if write.is_streaming
+                        || write.matching == Matching::LikeParquet
+                        || has_metadata(table.properties()) => {}
                 ErrorCode::WriteTypes => {
                     self.session.tolerate(objection, "casts the values unless that changes one")?
                 }
@@ -175,7 +179,7 @@ impl Writing<'_> {
         forget_lengths(&mut definition)?;
         replace_collations(&mut definition, &input.columns)?;
         for column in table.computed_columns() {
-            for key in [GENERATED, DEFAULT] {
+            for key in [GENERATED, DEFAULT, START, STEP, ALLOWS_EXPLICIT, HIGH_WATER_MARK] {
                 definition.set_column_metadata(&[column.to_owned()], key, None)?;
             }
         }
@@ -200,12 +204,23 @@ impl Writing<'_> {
         fixed: &[(String, Expr)],
     ) -> Result<Input> {
         let (state, language) = (self.context.state(), self.session.language);
-        for column in table.computed_columns().filter(|_| language == Language::Spark) {
-            let is_given = names.is_empty()
+        let is_given = |names: &[String], column: &str| {
+            names.is_empty()
                 || names.iter().any(|name| name.eq_ignore_ascii_case(column))
-                || fixed.iter().any(|(name, _)| name == column);
+                || fixed.iter().any(|(name, _)| name == column)
+        };
+        for column in table.identity_columns() {
+            if !is_given(&names, &column.name) {
+                check_outside_transaction(self.session, table)?;
+                plan = with_identity(with_columns(plan, &names)?, &column)?;
+                names.push(column.name);
+            } else if !column.allows_explicit {
+                return Err(column.explicit_value_error());
+            }
+        }
+        for column in table.computed_columns().filter(|_| language == Language::Spark) {
             let formula = table.generation_expression(column).or_else(|| table.default_expression(column));
-            let Some(formula) = formula.filter(|_| !is_given) else { continue };
+            let Some(formula) = formula.filter(|_| !is_given(&names, column)) else { continue };
             plan = with_columns(plan, &names)?;
             let mut all = values(&plan);
             all.push(spark_sql::expression(&state, formula, plan.schema())?.alias(column));

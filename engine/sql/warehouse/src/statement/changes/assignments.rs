@@ -12,18 +12,10 @@ use crate::statement::bind::parse_error;
 impl RowChange {
     /// The columns of the source that the table gets by schema evolution: all for a star, else those that are assigned by name.
     pub(crate) fn evolving_columns(&self, source: &Fields) -> Vec<FieldRef> {
-        let is_assigned = |field: &&FieldRef| {
-            let is_it = |name: &String| name.eq_ignore_ascii_case(field.name());
-            self.clauses.iter().any(|clause| {
-                matches!(clause.action, RowAction::UpdateAll | RowAction::InsertAll)
-                    || clause
-                        .action
-                        .assignments()
-                        .iter()
-                        .any(|(path, _)| self.without_alias(path).first().is_some_and(is_it))
-            })
-        };
-        source.iter().filter(is_assigned).filter(|field| !field.data_type().is_null()).cloned().collect()
+        let assignments = self.clauses.iter().flat_map(|clause| clause.action.assignments());
+        let paths: Vec<&[String]> = assignments.map(|(path, _)| self.without_alias(path)).collect();
+        let fields = if self.has_stars() { source.to_vec() } else { assigned_fields(source, &paths) };
+        fields.into_iter().filter(|field| !field.data_type().is_null()).collect()
     }
 
     pub(crate) fn has_stars(&self) -> bool {
@@ -114,6 +106,25 @@ impl RowChange {
             _ => path,
         }
     }
+}
+
+/// The fields that the paths lead to. A struct keeps only those of its own, unless a path ends at it.
+fn assigned_fields(fields: &Fields, paths: &[&[String]]) -> Vec<FieldRef> {
+    let prune = |field: &FieldRef| {
+        let own = paths
+            .iter()
+            .filter_map(|path| path.split_first().filter(|(first, _)| first.eq_ignore_ascii_case(field.name())));
+        let below: Vec<&[String]> = own.map(|(_, rest)| rest).collect();
+        match field.data_type() {
+            _ if below.is_empty() => None,
+            DataType::Struct(children) if below.iter().all(|rest| !rest.is_empty()) => {
+                let children = DataType::Struct(assigned_fields(children, &below).into());
+                Some(field.as_ref().clone().with_data_type(children).into())
+            }
+            _ => Some(field.clone()),
+        }
+    };
+    fields.iter().filter_map(prune).collect()
 }
 
 /// The new value of `field`, which is below `above`; `None` when no assignment begins with its name.

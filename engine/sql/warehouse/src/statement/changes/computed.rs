@@ -16,12 +16,11 @@ use super::{RowAction, RowChange, TARGET, assigned, last_name};
 use crate::statement::assignment::default_value;
 
 impl RowChange {
-    /// The statement without stars, if generated columns are all that its source lacks.
+    /// The statement without stars, if generated and identity columns are all that its source lacks.
     pub(crate) fn without_generated_stars(self, source: &Fields, table: &Snapshot) -> Self {
         let columns = table.schema().fields();
         let mut missing = columns.iter().filter(|column| find(source, column.name()).is_none()).peekable();
-        let lacks_generated =
-            missing.peek().is_some() && missing.all(|column| table.generation_expression(column.name()).is_some());
+        let lacks_generated = missing.peek().is_some() && missing.all(|column| table.generates(column.name()));
         if lacks_generated { self.expand_stars(source, columns) } else { self }
     }
 
@@ -62,6 +61,33 @@ impl RowChange {
         Ok(self)
     }
 
+    /// Gives new rows the next values of the identity columns that they leave out. Rows that are not inserted leave gaps. Says
+    /// whether there are such rows.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `write-columns`) for a value that such a column does not take.
+    pub(crate) fn assign_identities(&mut self, table: &Snapshot) -> Result<bool> {
+        let mut is_any = false;
+        for column in table.identity_columns() {
+            for clause in &mut self.clauses {
+                let is_star = matches!(clause.action, RowAction::UpdateAll | RowAction::InsertAll);
+                if is_star || assigned(clause.action.assignments(), &column.name).is_some() {
+                    if !column.allows_explicit {
+                        return Err(column.explicit_value_error());
+                    }
+                } else if let RowAction::Insert(assignments) = &mut clause.action
+                    && self.language == Language::Spark
+                {
+                    let (next, step) = (column.next_value()?, column.step);
+                    let formula = format!("CAST({next}BD + monotonically_increasing_id() * {step}BD AS bigint)");
+                    assignments.push((vec![column.name.clone()], add_formula(&mut self.tree, &formula)?));
+                    is_any = true;
+                }
+            }
+        }
+        Ok(is_any)
+    }
+
     /// Whether a column is assigned DEFAULT.
     pub(crate) fn has_defaults(&self) -> bool {
         let mut assignments = self.clauses.iter().flat_map(|clause| clause.action.assignments());
@@ -83,7 +109,7 @@ impl RowChange {
                         assignments.push((path, self.tree.new_expr(default_value(table, column)?)));
                         continue;
                     }
-                    if table.generation_expression(column.name()).is_some() {
+                    if table.generates(column.name()) {
                         continue;
                     }
                     value = add_formula(&mut self.tree, table.default_expression(column.name()).unwrap_or("NULL"))?;

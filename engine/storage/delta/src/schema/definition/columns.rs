@@ -117,11 +117,19 @@ impl TableDefinition {
     /// # Errors
     /// As [`Self::move_column`].
     pub fn set_column_metadata(&mut self, path: &[String], key: &str, value: Option<&str>) -> Result<()> {
+        self.set_column_json(path, key, value.map(Value::from))
+    }
+
+    /// The same for a value that is no string.
+    ///
+    /// # Errors
+    /// As [`Self::move_column`].
+    pub fn set_column_json(&mut self, path: &[String], key: &str, value: Option<Value>) -> Result<()> {
         let (siblings, at) = self.find(path)?;
         let metadata = siblings.get_mut(at).and_then(|field| field.get_mut("metadata")?.as_object_mut());
         let metadata = metadata.ok_or_else(|| EngineError::internal("a column has no metadata"))?;
         metadata.remove(key);
-        metadata.extend(value.map(|value| (key.to_owned(), json!(value))));
+        metadata.extend(value.map(|value| (key.to_owned(), value)));
         Ok(())
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lake_engine_base::{EngineError, Result};
 
-use super::{COLUMN_MAPPING, IMPLIED, NAMED, PROTECTION, Protocol, READ, WRITE, WRITE_WHEN_UNUSED, has_constraints};
+use super::{COLUMN_MAPPING, IMPLIED, NAMED, PROTECTION, Protocol, READ, WRITE, has_constraints};
 
 /// Features that leave nothing behind in files or in older versions.
 const DROPPABLE: [&str; 2] = ["checkConstraints", "vacuumProtocolCheck"];
@@ -113,7 +113,7 @@ impl Protocol {
 
 /// The name of a feature as the log spells it.
 fn known_feature(name: &str) -> Result<&'static str> {
-    let all = READ.into_iter().chain(WRITE).chain([WRITE_WHEN_UNUSED]);
+    let all = READ.into_iter().chain(WRITE);
     let all: Vec<&'static str> = all.filter(|known| *known != PROTECTION).collect();
     all.iter().copied().find(|known| known.eq_ignore_ascii_case(name)).ok_or_else(|| {
         EngineError::invalid(

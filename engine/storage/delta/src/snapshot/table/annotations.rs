@@ -5,12 +5,15 @@
 use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
+use deltalake_core::kernel::Add;
+use lake_engine_base::Result;
 use serde_json::Value;
 
 use super::Snapshot;
 use crate::schema::char_type;
 use crate::schema::constraints::DEFAULT;
 use crate::schema::definition::COMMENT;
+use crate::schema::identity::{HIGH_WATER_MARK, IdentityColumn};
 use crate::schema::metadata::is_reserved;
 
 impl Snapshot {
@@ -43,6 +46,33 @@ impl Snapshot {
     /// The default of a column, in Spark's SQL.
     pub fn default_expression(&self, column: &str) -> Option<&str> {
         self.inner.schema.field_with_name(column).ok()?.metadata().get(DEFAULT).map(String::as_str)
+    }
+
+    /// Whether it is a generated column or an identity column.
+    pub fn generates(&self, column: &str) -> bool {
+        self.generation_expression(column).is_some() || self.identity_columns().any(|identity| identity.name == column)
+    }
+
+    pub fn identity_columns(&self) -> impl Iterator<Item = IdentityColumn> {
+        self.inner.schema.fields().iter().filter_map(|field| IdentityColumn::from_field(field))
+    }
+
+    /// The table with the high-water marks that it has once these files are added; `None` when no mark moves.
+    pub(crate) fn with_high_water_marks(&self, adds: &[Add]) -> Result<Option<Self>> {
+        if self.identity_columns().next().is_none() {
+            return Ok(None);
+        }
+        let parse = |add: &Add| serde_json::from_str(add.stats.as_deref()?).ok();
+        let statistics: Vec<Value> = adds.iter().map(|add| parse(add).unwrap_or_default()).collect();
+        let (mut definition, mut has_moved) = (self.definition()?, false);
+        for column in self.identity_columns() {
+            let physical = self.columns().find(&column.name).map_or(&column.name, |found| &found.physical);
+            if let Some(mark) = column.moved_mark(physical, &statistics)? {
+                definition.set_column_json(&[column.name], HIGH_WATER_MARK, Some(mark.into()))?;
+                has_moved = true;
+            }
+        }
+        has_moved.then(|| self.redefined(definition)).transpose()
     }
 
     /// The expression of a generated column, in Spark's SQL.

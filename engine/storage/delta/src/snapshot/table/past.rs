@@ -12,10 +12,10 @@ use serde_json::Value;
 
 use super::{Inner, Snapshot};
 use crate::log::replay::{self, Removed};
+use crate::schema::identity::{HIGH_WATER_MARK, START};
 use crate::schema::metadata::{Reshaping, damaged, set};
 use crate::schema::protocol::is_true;
 
-const IDENTITY_MARK: &str = "delta.identity.highWaterMark";
 /// As jobs have it.
 const TARGET_BYTES: u64 = 128 << 20;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -136,7 +136,7 @@ impl Snapshot {
 
 /// The `older` metadata with the high-water marks that its identity columns have in the `newest`, so that no id is given out twice.
 fn with_identity_marks(older: &Metadata, newest: &Metadata) -> serde_json::Result<Metadata> {
-    if older == newest || !newest.schema_string().contains(IDENTITY_MARK) {
+    if older == newest || !newest.schema_string().contains(HIGH_WATER_MARK) {
         return Ok(older.clone());
     }
     let name =
@@ -147,11 +147,11 @@ fn with_identity_marks(older: &Metadata, newest: &Metadata) -> serde_json::Resul
         let wanted = name(field);
         let same =
             current.get("fields").and_then(Value::as_array).into_iter().flatten().find(|other| name(other) == wanted);
-        if let Some(mark) = same.and_then(|same| same.get("metadata")?.get(IDENTITY_MARK))
+        if let Some(mark) = same.and_then(|same| same.get("metadata")?.get(HIGH_WATER_MARK))
             && let Some(Value::Object(metadata)) = field.get_mut("metadata")
-            && metadata.contains_key("delta.identity.start")
+            && metadata.contains_key(START)
         {
-            metadata.insert(IDENTITY_MARK.to_owned(), mark.clone());
+            metadata.insert(HIGH_WATER_MARK.to_owned(), mark.clone());
         }
     }
     let mut metadata: serde_json::Map<String, Value> = serde_json::from_value(serde_json::to_value(older)?)?;

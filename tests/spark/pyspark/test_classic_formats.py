@@ -1,0 +1,107 @@
+"""Files of XML, Avro and bytes, damaged files, and the defaults of each release for CSV and JSON.
+
+These tests pass on Spark 4.2, too, and those without XML on Spark 3.5.
+"""
+import datetime
+import gzip
+from decimal import Decimal
+
+import pyspark
+import pytest
+from pyspark.sql import functions as F
+
+IS_SPARK_3 = pyspark.__version__.startswith("3.")
+STOCK = """<?xml version="1.0"?><!DOCTYPE stock>
+<stock><!-- <item id="0"/> -->
+  <item id="1"><name>Nut &amp; bolt</name><price unit="EUR">2.5</price><tag>a</tag><tag>b</tag><day>2026-01-05</day></item>
+  <items/><item id="2"><name><![CDATA[</item>]]></name><price>3</price><tag>c</tag></item>
+  <shelf><item id="3"/></shelf>
+</stock>"""
+
+
+def test_the_elements_of_xml_files_are_rows(spark, tmp_path):
+    (tmp_path / "stock.xml").write_text(STOCK)
+    reader = spark.read.format("xml").option("rowTag", "item")
+    items = reader.load(str(tmp_path / "stock.xml"))
+    assert items.schema.simpleString() == "struct<_id:bigint,day:date,name:string,price:struct<_VALUE:double,_unit:string>,tag:array<string>>"
+    assert items.collect() == [(1, datetime.date(2026, 1, 5), "Nut & bolt", (2.5, "EUR"), ["a", "b"]),
+                               (2, None, "</item>", (3.0, None), ["c"]), (3, None, None, None, None)]
+    assert items.count() == 3
+    assert reader.option("inferSchema", False).load(str(tmp_path / "stock.xml")).first()["_id"] == "1"
+    assert reader.schema("_id int, other string").load(str(tmp_path / "stock.xml")).collect() == [(1, None), (2, None), (3, None)]
+
+
+def test_xml_that_is_longer_than_a_read_loses_no_row(spark, tmp_path):
+    text = "<all>" + "".join(f"<row><id>{n}</id><text>{'ä&lt;' * (n % 200)}</text></row>" for n in range(30_000)) + "</all>"
+    (tmp_path / "rows.xml").write_text(text)
+    rows = spark.read.format("xml").option("rowTag", "row").load(str(tmp_path / "rows.xml"))
+    assert rows.agg(F.count("*"), F.sum("id"), F.sum(F.length("text"))).first() == (30_000, 449_985_000, 5_970_000)
+
+
+@pytest.mark.parametrize("compression", ["snappy", "deflate", "uncompressed"])
+def test_avro_files_keep_each_type(spark, tmp_path, compression):
+    row = (1, 2**40, 1.5, "ä", True, Decimal("-1.25"), datetime.date(1969, 12, 31), datetime.datetime(2026, 1, 5, 7, 8, 9, 123456),
+           [1, None], {"k": "v"}, (1, "x"), "a")
+    columns = ("i int, l bigint, f double, s string, b boolean, m decimal(20,2), d date, t timestamp, a array<int>, k map<string,string>, "
+               "r struct<x:int,y:string>, p string")
+    written = spark.createDataFrame([row, (None,) * 11 + ("b",)], columns)
+    written.write.format("avro").option("compression", compression).partitionBy("p").save(str(tmp_path / "out"))
+    read = spark.read.format("avro").load(str(tmp_path / "out"))
+    assert read.dtypes == written.dtypes
+    assert read.orderBy("p").collect() == written.collect()
+    assert read.filter("p = 'a'").count() == 1
+
+
+def test_each_binary_file_is_a_row(spark, tmp_path):
+    (tmp_path / "in").mkdir()
+    (tmp_path / "in/a b.gz").write_bytes(b"\x1f\x8b\x00")
+    (tmp_path / "in/empty").write_bytes(b"")
+    files = spark.read.format("binaryFile").load(str(tmp_path / "in"))
+    assert files.columns == ["path", "modificationTime", "length", "content"]
+    assert files.drop("modificationTime").collect() == [(f"file:{tmp_path}/in/a b.gz", 3, b"\x1f\x8b\x00")]
+
+
+def test_damaged_files_are_passed_over_only_on_request(spark, tmp_path):
+    spark.range(3).coalesce(1).write.parquet(str(tmp_path / "parquet"))
+    (tmp_path / "parquet/z.parquet").write_text("still uploading")
+    (tmp_path / "csv").mkdir()
+    (tmp_path / "csv/a.csv.gz").write_bytes(gzip.compress(b"1\n"))
+    (tmp_path / "csv/b.csv.gz").write_bytes(gzip.compress(b"2\n")[:12])
+    for format_name, count in [("parquet", 3), ("csv", 1)]:
+        assert len(spark.read.load(str(tmp_path / format_name), format_name, "id bigint", ignoreCorruptFiles=True).collect()) == count
+        with pytest.raises(Exception, match=r"z\.parquet|b\.csv\.gz"):
+            spark.read.load(str(tmp_path / format_name), format_name, "id bigint").collect()
+
+
+def test_a_date_that_only_the_old_parser_reads_stops_spark_3(spark, tmp_path):
+    spark.conf.set("spark.sql.ansi.enabled", "false")
+    (tmp_path / "days.csv").write_text("3/7/2026\n")
+    queries = [lambda: spark.read.csv(str(tmp_path / "days.csv"), "day date", dateFormat="MM/dd/yyyy"),
+               lambda: spark.read.text(str(tmp_path / "days.csv")).select(F.to_date("value", "MM/dd/yyyy"))]
+    if not IS_SPARK_3:
+        assert [query().first()[0] for query in queries] == [None, None]
+        spark.conf.set("spark.sql.legacy.timeParserPolicy", "EXCEPTION")
+    for query in queries:
+        with pytest.raises(Exception, match="PARSE_DATETIME_BY_NEW_PARSER"):
+            query().collect()
+    assert spark.sql("SELECT to_date('soon', 'MM/dd/yyyy'), to_date('03/07/2026', 'MM/dd/yyyy')").first() == (None, datetime.date(2026, 3, 7))
+
+
+def test_strings_of_json_files_and_wide_decimals_follow_the_release(spark, tmp_path):
+    (tmp_path / "a.json").write_text('{"a": [ 1e2 ]}\n')
+    assert spark.read.json(str(tmp_path / "a.json"), "a string").first().a == ("[100.0]" if IS_SPARK_3 else "[ 1e2 ]")
+    united = spark.sql("SELECT CAST(1.25 AS decimal(10,2)) AS v UNION ALL SELECT CAST(7 AS decimal(38,0))")
+    assert min(row.v for row in united.collect()) == Decimal("1.25" if IS_SPARK_3 else "1")
+
+
+def test_the_name_of_a_file_is_known_behind_a_temporary_view(spark, tmp_path):
+    (tmp_path / "a.csv").write_text("1\n")
+    spark.read.csv(str(tmp_path / "a.csv")).createOrReplaceTempView("landed")
+    spark.sql("CREATE TEMP VIEW filtered AS SELECT _c0 AS id FROM landed WHERE _c0 = '1'")
+    assert spark.sql("SELECT id, input_file_name() FROM filtered").collect() == [("1", f"file://{tmp_path}/a.csv")]
+
+
+def test_the_format_noop_computes_the_rows(spark):
+    spark.range(3).write.format("noop").mode("overwrite").save()
+    with pytest.raises(Exception, match="it was computed"):
+        spark.range(3).select(F.raise_error(F.concat(F.lit("it was computed "), "id"))).write.format("noop").mode("overwrite").save()

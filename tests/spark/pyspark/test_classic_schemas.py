@@ -1,0 +1,43 @@
+"""Schemas say NOT NULL where Spark's do, because the tests of pipelines compare them.
+
+These tests pass on Spark 3.5 and 4.2, too. tests/answers/twins has the single functions.
+"""
+import pytest
+from pyspark.sql import Window
+from pyspark.sql import functions as F
+
+
+def required(frame):
+    return [field.name for field in frame.schema if not field.nullable]
+
+
+@pytest.fixture
+def orders(spark):
+    return spark.createDataFrame([(1, 5, "x")], "id INT NOT NULL COMMENT 'key', units INT, note STRING")
+
+
+def test_a_schema_in_ddl_keeps_not_null_and_comments(spark, orders):
+    assert (required(orders), orders.schema["id"].metadata) == (["id"], {"comment": "key"})
+    nested = spark.createDataFrame([((1,),)], "s STRUCT<a: INT NOT NULL>")
+    assert not nested.schema["s"].dataType["a"].nullable
+    with pytest.raises(ValueError, match="None"):
+        spark.createDataFrame([(None,)], "id INT NOT NULL").collect()
+
+
+def test_steps_keep_or_lose_not_null(spark, orders):
+    other = spark.range(2).select(F.col("id").alias("key"))
+    assert required(orders.fillna("none").filter("units > 0").distinct().orderBy("id").limit(1)) == ["id", "note"]
+    assert [required(orders.union(rows)) for rows in (orders, orders.select("units", "id", "note"))] == [["id"], []]
+    joined = {how: required(orders.join(other, orders.id == other.key, how)) for how in ("inner", "left", "right", "full", "anti")}
+    assert joined == {"inner": ["id", "key"], "left": ["id"], "right": ["key"], "full": [], "anti": ["id"]}
+    totals = [F.count("units").alias("n"), F.sum("id").alias("sum"), F.collect_list("units").alias("all")]
+    assert required(orders.groupBy("id").agg(*totals)) == ["id", "n", "all"]
+    assert required(orders.select(F.row_number().over(Window.orderBy("id")).alias("n"), F.lag("id").over(Window.orderBy("id")))) == ["n"]
+    orders.select((F.col("id") + 1).alias("next"), (F.col("id") / 2).alias("half")).createOrReplaceTempView("computed")
+    assert required(spark.table("computed")) == ["next"]
+
+
+def test_a_table_takes_null_in_a_column_that_its_first_rows_had_as_not_null(spark, orders, tmp_path):
+    orders.select(F.coalesce("units", F.lit(0)).alias("units")).write.format("delta").save(str(tmp_path / "t"))
+    spark.createDataFrame([(None,)], "units INT").write.format("delta").mode("append").save(str(tmp_path / "t"))
+    assert spark.read.format("delta").load(str(tmp_path / "t")).filter("units IS NULL").count() == 1
