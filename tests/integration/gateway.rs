@@ -1054,10 +1054,12 @@ fn with_the_first_grant_tables_are_closed_to_others_over_each_protocol() -> Resu
     {
         let (output, notices) = psql("root", grant)?;
         let is_first = grant.starts_with("grant select");
+        let has_new_name = grant.ends_with("ann");
         assert_eq!(
-            (output.as_str(), notices.contains("jobs do not check"), notices.is_empty()),
-            ("", is_first, !is_first)
+            (output.as_str(), notices.contains("jobs do not check"), notices.contains("check its spelling")),
+            ("", is_first, has_new_name)
         );
+        assert_eq!(notices.is_empty(), !is_first && !has_new_name, "{notices}");
     }
     assert_eq!(psql("ann", read)?.0, "10\n");
     for (user, command) in [("bob", read), ("ann", "delete from gold.buckets"), ("ann", "create table gold.t (a int)")]

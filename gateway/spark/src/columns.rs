@@ -8,7 +8,7 @@ pub(super) use lake_engine_base::batches::{plain, plain_columns};
 use lake_engine_base::dialect::COLLATION;
 use lake_engine_base::ml_vector::{self, is_vector};
 use lake_engine_delta::COLUMN_METADATA;
-use lake_engine_sql::interval_units::{CALENDAR, DAY, Units, time_precision};
+use lake_engine_sql::interval_units::{CALENDAR, DAY, Units, qualified_type, time_precision};
 use lake_engine_sql::variant_type;
 pub(super) use lake_engine_warehouse::spark::tree;
 use lake_engine_warehouse::spark::{element, spark_type};
@@ -111,7 +111,7 @@ pub(super) fn of_written(field: &Field, written: &lake_syntax::DataType, keeps_l
     use lake_syntax::DataType::{Array, Char, Map, Struct, Varchar};
     let part = |field: &Field, written| Some(of_written(field, written, keeps_lengths));
     let length = |length| i32::try_from(length).unwrap_or(i32::MAX);
-    let kind = match (written, spark_type(field)) {
+    let kind = match (written, qualified_type(field)) {
         (Char(own), _) if keeps_lengths => Kind::Char(kinds::Char { length: length(*own), ..Default::default() }),
         (Varchar(own), _) if keeps_lengths => {
             Kind::VarChar(kinds::VarChar { length: length(*own), ..Default::default() })

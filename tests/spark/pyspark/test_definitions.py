@@ -111,7 +111,7 @@ def test_what_would_not_be_followed_is_refused(spark: SparkSession) -> None:
     spark.sql("CREATE TABLE firm (a INT, b INT) PARTITIONED BY (p INT) OPTIONS (delta.columnMapping.mode 'name')")
     spark.sql("ALTER TABLE firm ADD CONSTRAINT small CHECK (a < 9)")
     for statement, words in [
-        ("CREATE TABLE no (a BIGINT GENERATED ALWAYS AS IDENTITY)", "row_number"),
+        ("ALTER TABLE firm ADD COLUMN k BIGINT GENERATED ALWAYS AS IDENTITY", "new column"),
         ("CREATE TABLE no (a INT, b INT GENERATED ALWAYS AS (c))", "no column"),
         ("CREATE TABLE no (a INT, PRIMARY KEY (a))", "no keys"),
         ("CREATE TABLE no (a INT) USING hudi", "USING delta"),

@@ -16,7 +16,7 @@ use super::formats::{call_error, call_options, report_malformed};
 use super::function::{function, gives};
 use super::json::{gives_schema, takes_schema};
 use super::records::scalars::ScalarParser;
-use super::records::{CsvSyntax, CsvValues, CsvWriter, FieldBuffer, Options, TimeWriter};
+use super::records::{CsvSyntax, CsvValues, CsvWriter, FieldBuffer, Options, TimeWriter, csv_values};
 
 /// As in Spark, all three functions take the same options, and `header` means nothing to a single record.
 const OPTIONS: &str = "columnNameOfCorruptRecord dateFormat delimiter emptyValue escape escapeQuotes header \
@@ -93,7 +93,7 @@ fn to_csv(call: &Call<'_>) -> Result<ArrayRef> {
     let options = csv_options(call, 1)?;
     let times = TimeWriter::new(&options)?;
     let writer = CsvWriter::new(&options)?;
-    let columns = rows.columns().iter().map(|column| written(column, &times)).collect::<Result<Vec<_>>>()?;
+    let columns = rows.columns().iter().map(|column| csv_values(column, &times)).collect::<Result<Vec<_>>>()?;
     call.write_texts(|row, line| {
         let start = line.len();
         if rows.is_valid(row) {
@@ -124,27 +124,5 @@ pub(super) fn double(text: &str) -> Option<f64> {
         "-Inf" | "-Infinity" => Some(f64::NEG_INFINITY),
         // Rust knows more names, as `nan`.
         number => number.parse().ok().filter(|_| number.ends_with(|last: char| !last.is_alphabetic())),
-    }
-}
-
-/// The values of a column as texts.
-pub(crate) fn written(column: &ArrayRef, times: &TimeWriter) -> Result<StringArray> {
-    match column.data_type() {
-        DataType::List(_) => {
-            let lists = column.as_list::<i32>();
-            let items = written(lists.values(), times)?;
-            let item = |place: usize| if items.is_valid(place) { items.value(place) } else { "null" };
-            let list = |row: usize| {
-                let items: Vec<&str> = range(lists.value_offsets(), row)?.map(item).collect();
-                lists.is_valid(row).then(|| format!("[{}]", items.join(", ")))
-            };
-            Ok((0..lists.len()).map(list).collect())
-        }
-        kind if kind.is_binary() => {
-            let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(" ");
-            let values = arrow::compute::cast(column, &DataType::Binary)?;
-            Ok(values.as_binary::<i32>().iter().map(|bytes| Some(format!("[{}]", hex(bytes?)))).collect())
-        }
-        _ => times.texts(column),
     }
 }

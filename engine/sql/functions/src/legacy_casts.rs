@@ -19,9 +19,8 @@ use datafusion::error::Result;
 use lake_engine_base::zone::{MICROS_PER_SECOND, Zone};
 use lake_kernels::java_numbers::scientific_decimal;
 
-use crate::records::cast_strings;
 use crate::times::timestamp;
-use crate::written;
+use crate::{string_casts, written};
 
 /// No decimal with so few places is written with an exponent.
 const MAX_PLAIN_SCALE: i8 = 6;
@@ -110,7 +109,7 @@ pub fn cast_depends_on_mode(from: &DataType, to: &DataType) -> bool {
 pub(crate) fn convert(values: &ArrayRef, to: &DataType, zone: Zone) -> Result<Option<ArrayRef>> {
     let from = values.data_type();
     if to.is_string() && has_small_decimals(from) {
-        return Ok(Some(cast(&cast_strings(&with_java_decimals(values)?, zone)?, to)?));
+        return Ok(Some(cast(&string_casts::written(&with_java_decimals(values)?, &zone.to_string())?, to)?));
     }
     if from.is_nested() || !cast_depends_on_mode(from, to) {
         return Ok(None);

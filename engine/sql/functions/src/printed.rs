@@ -65,7 +65,6 @@ fn write(how: ConversionSpecifier, value: &ScalarValue, text: &mut String) -> Re
             let plain = ConversionSpecifier { conversion_type, zero_pad: false, grouping_separator: false, ..how };
             return plain.format(text, &ScalarValue::from(if is_flag { "false" } else { "null" }));
         }
-        _ if is_flag && value.data_type() != DataType::Boolean => return how.format(text, &ScalarValue::from(true)),
         ScalarValue::Float32(Some(number)) if is_text => write_number(*number, &mut written)?,
         ScalarValue::Float64(Some(number)) if is_text => write_number(*number, &mut written)?,
         ScalarValue::Float32(Some(number)) => return write_rounded(how, f64::from(*number), text),

@@ -23,11 +23,11 @@ use super::items::list_of;
 use super::json::{path, read, write};
 use super::last::Last;
 use super::records::JsonSyntax;
+use super::records::json::variant as text;
 use super::records::json::tape::{self, Token, Value};
 
 mod convert;
 pub(super) mod schema;
-pub(super) mod text;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let parsed = |names: &str, on_error: OnError| {

@@ -6,7 +6,7 @@ use arrow::array::{ArrayRef, AsArray, RecordBatch, StringViewArray};
 use arrow::datatypes::{DataType, Schema, SchemaRef};
 use futures::{StreamExt, TryStreamExt};
 use lake_engine_base::{EngineError, ErrorCode, Result};
-use lake_engine_functions::records::{XmlInference, xml_rows};
+use lake_engine_functions::{XmlInference, xml_rows};
 use lake_proto::ErrorClass;
 use quick_xml::Reader;
 use quick_xml::events::Event;

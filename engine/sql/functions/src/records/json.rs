@@ -5,6 +5,7 @@ mod decoder;
 mod inference;
 pub(crate) mod standard;
 pub(crate) mod tape;
+pub(crate) mod variant;
 
 pub use self::decoder::{DecodedJson, JsonDecoder, JsonOrigin};
 pub use self::inference::{InferredType, JsonInference};

@@ -4,10 +4,10 @@ use arrow::datatypes::DataType;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::text::{decimal_digits, json};
 use super::variant_type;
 use crate::csv::double;
 use crate::records::json::tape::{Kind, Value};
+use crate::records::json::variant::{decimal_digits, json};
 
 /// The JSON that a column of the type is read from; `None` for what is no value of the type.
 pub(super) fn to(value: Value<'_>, kind: &DataType) -> Option<String> {

@@ -5,8 +5,8 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
 
-use super::text::decimal_digits;
 use crate::records::json::tape::{Kind, Value};
+use crate::records::json::variant::decimal_digits;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Schema {

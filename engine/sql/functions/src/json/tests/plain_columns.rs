@@ -108,7 +108,7 @@ fn column(values: &[Option<&RawValue>], kind: &DataType, rules: Rules<'_>) -> Re
             there().map(|value| rules.times.timestamp_ntz(&string(value?)?)).collect::<TimestampMicrosecondArray>(),
         ),
         DataType::Struct(fields) if *kind == variant_type() => {
-            let sorted = |value: &RawValue| crate::variant::text::canonical(value.get());
+            let sorted = |value: &RawValue| crate::records::json::variant::canonical(value.get());
             let json: StringArray = values.iter().map(|value| sorted((*value)?)).collect();
             let columns: Vec<ArrayRef> = vec![Arc::new(json.clone()), Arc::new(NullArray::new(json.len()))];
             Arc::new(StructArray::try_new(fields.clone(), columns, json.nulls().cloned())?)

@@ -32,7 +32,14 @@ impl Resolver<'_> {
             // To DataFusion a NULL in an array is the greatest value, and one in a struct equals any.
             ("greatest" | "least", [first, _, ..]) if self.data_type(first)?.is_nested() => {
                 let values = self.function(at, "array", arguments.to_vec())?;
-                self.function(at, if name == "least" { "array_min" } else { "array_max" }, vec![values])
+                return self.operator_call(at, if name == "least" { "array_min" } else { "array_max" }, &[values]);
+            }
+            ("array_max" | "array_min", [array])
+                if matches!(self.data_type(array)?, DataType::List(element) if element.data_type().is_nested()) =>
+            {
+                let present = self.function(at, "array_compact", vec![array.clone()])?;
+                let sorted = self.function(at, "sort_array", vec![present, lit(name == "array_min")])?;
+                self.function(at, "get", vec![sorted, lit(0_i32)])
             }
             ("mod", [left, right]) => self.binary(at, left.clone(), BinaryOp::Modulo, right.clone()),
             // A common type may not have room for all digits of both.

@@ -6,8 +6,7 @@ use std::fmt::Write as _;
 use arrow::datatypes::DECIMAL128_MAX_PRECISION;
 use lake_kernels::java_numbers::write_number;
 
-use crate::records::JsonSyntax;
-use crate::records::json::tape::{Kind, Value};
+use super::tape::{JsonSyntax, Kind, Value};
 
 /// `None` for what is no JSON, is nested too deeply, or has a number beyond doubles. Of equal keys the last one counts.
 pub(crate) fn canonical(json: &str) -> Option<String> {
@@ -17,7 +16,7 @@ pub(crate) fn canonical(json: &str) -> Option<String> {
 }
 
 /// The digits before and after the point, without zeros at either end; `None` for a number that a variant keeps as a double.
-pub(super) fn decimal_digits(number: &str) -> Option<(&str, &str)> {
+pub(crate) fn decimal_digits(number: &str) -> Option<(&str, &str)> {
     let unsigned = number.trim_start_matches('-');
     let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
     let (whole, fraction) = (whole.trim_start_matches('0'), fraction.trim_end_matches('0'));
@@ -63,7 +62,7 @@ fn write(value: Value<'_>, text: &mut String) -> Option<()> {
 }
 
 /// The JSON of a part of a variant.
-pub(super) fn json(value: Value<'_>) -> String {
+pub(crate) fn json(value: Value<'_>) -> String {
     if value.token.kind == Kind::String {
         serde_json::Value::from(value.text()).to_string()
     } else {
