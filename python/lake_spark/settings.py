@@ -51,8 +51,10 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
 
 def warehouse_location(settings: dict[str, str]) -> str:
     """As in Spark, a configured folder without a scheme is in the default file system, and the default folder is on this host."""
-    # The session catalogue of Iceberg has a setting of its own for it.
-    folder = settings.get("spark.sql.warehouse.dir") or settings.get("spark.sql.catalog.spark_catalog.warehouse")
+    folder = settings.get("spark.sql.warehouse.dir")
+    # Iceberg's session catalog has a setting of its own, which must not hide the tables of earlier runs.
+    if not folder and settings.get("spark.sql.catalog.spark_catalog.type") == "hadoop" and not os.path.isdir(SPARK_WAREHOUSE):
+        folder = settings.get("spark.sql.catalog.spark_catalog.warehouse")
     default = settings.get("spark.hadoop.fs.defaultFS", "file:///")
     if folder and ":/" not in folder and not default.startswith("file:"):
         scheme, _, rest = default.partition("://")

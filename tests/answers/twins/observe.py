@@ -15,7 +15,8 @@ from typing import Any
 from pyspark import errors
 from pyspark.sql import Row, SparkSession, functions
 
-Case = Answer = dict[str, Any]
+Case = dict[str, Any]
+Answer = dict[str, Any]
 # What programs catch, most specific first.
 ERROR_CLASSES = ["ParseException", "AnalysisException", "NumberFormatException", "ArithmeticException", "DateTimeException",
                  "ArrayIndexOutOfBoundsException", "SparkUpgradeException", "IllegalArgumentException", "SparkRuntimeException", "PythonException"]

@@ -73,6 +73,21 @@ def test_damaged_files_are_passed_over_only_on_request(spark, tmp_path):
             spark.read.load(str(tmp_path / format_name), format_name, "id bigint").collect()
 
 
+def test_corrupt_files_are_ignored_by_inference_and_limits_are_not(spark, tmp_path):
+    spark.range(2).write.format("avro").save(str(tmp_path / "avro"))
+    (tmp_path / "avro/a.avro").write_bytes(b"no Avro")
+    assert sorted(spark.read.load(str(tmp_path / "avro"), "avro", ignoreCorruptFiles=True).collect()) == [(0,), (1,)]
+    # A whole frame of zstd with a window of 1 GiB.
+    (tmp_path / "wide.csv.zst").write_bytes(bytes.fromhex("28b52ffd00a0110000") + b"1\n")
+    with pytest.raises(Exception, match="--long=27"):
+        spark.read.load(str(tmp_path / "wide.csv.zst"), "csv", "id int", ignoreCorruptFiles=True).collect()
+
+
+def test_a_nested_name_that_avro_lacks_is_refused(spark, tmp_path):
+    with pytest.raises(Exception, match="a b"):
+        spark.sql("SELECT array(named_struct('a b', 1)) AS items").write.format("avro").save(str(tmp_path / "avro"))
+
+
 def test_a_date_that_only_the_old_parser_reads_stops_spark_3(spark, tmp_path):
     spark.conf.set("spark.sql.ansi.enabled", "false")
     (tmp_path / "days.csv").write_text("3/7/2026\n")

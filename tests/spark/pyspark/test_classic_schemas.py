@@ -37,6 +37,14 @@ def test_steps_keep_or_lose_not_null(spark, orders):
     assert required(spark.table("computed")) == ["next"]
 
 
+def test_parts_that_hold_null_say_so(spark):
+    maps = spark.sql("SELECT map(1, CAST(NULL AS int)), map(1, 2, 3, 4)").schema
+    assert [field.dataType.valueContainsNull for field in maps] == [True, False]
+    one, other = spark.sql("SELECT named_struct('a', 1, 'b', 2) AS s"), spark.sql("SELECT named_struct('a', 1, 'c', 3) AS s")
+    both = one.unionByName(other, allowMissingColumns=True)
+    assert [field.nullable for field in both.schema["s"].dataType][1:] == [True, True]
+
+
 def test_a_table_takes_null_in_a_column_that_its_first_rows_had_as_not_null(spark, orders, tmp_path):
     orders.select(F.coalesce("units", F.lit(0)).alias("units")).write.format("delta").save(str(tmp_path / "t"))
     spark.createDataFrame([(None,)], "units INT").write.format("delta").mode("append").save(str(tmp_path / "t"))

@@ -38,7 +38,7 @@ def test_each_kind_of_write_goes_on_after_the_last_value(spark, tmp_path, proper
 
 def test_only_by_default_takes_values(spark):
     create(spark, "ALWAYS AS IDENTITY")
-    for statement in ["INSERT INTO t VALUES (7, 'a')", "UPDATE t SET key = 7",
+    for statement in ["INSERT INTO t VALUES (7, 'a')", "UPDATE t SET key = 7", "UPDATE t SET key = DEFAULT",
                       "MERGE INTO t USING (SELECT 7 AS key, 'a' AS name) s ON false WHEN NOT MATCHED THEN INSERT *"]:
         with pytest.raises(AnalysisException, match="identity column 'key' gets its values from the table"):
             spark.sql(statement)
@@ -88,11 +88,25 @@ def test_invalid_declarations_are_refused(spark, definition, problem):
     assert not spark.catalog.tableExists("t")
 
 
-def test_the_last_value_and_missing_statistics_stop_a_write(spark):
+def test_the_last_value_stops_a_write(spark):
     create(spark, "ALWAYS AS IDENTITY (START WITH 9223372036854775807)")
     with pytest.raises(PySparkException, match="CAST_OVERFLOW"):
         append(spark, "a", "b")
-    spark.sql("ALTER TABLE t SET TBLPROPERTIES ('delta.dataSkippingStatsColumns' = 'name')")
-    with pytest.raises(AnalysisException, match="has no statistics"):
-        append(spark, "a")
     assert keys(spark) == []
+
+
+def test_the_mark_moves_without_statistics_and_without_data_change(spark, tmp_path):
+    create(spark, "BY DEFAULT AS IDENTITY", "TBLPROPERTIES ('delta.dataSkippingStatsColumns' = 'name')")
+    append(spark, "a")
+    rows = spark.createDataFrame([(5, "b")], "key bigint, name string").write.format("delta")
+    rows.mode("overwrite").option("dataChange", "false").save(str(tmp_path / "spark-warehouse/t"))
+    append(spark, "c")
+    assert keys(spark) == [5, 6]
+
+
+def test_overwrite_schema_with_the_same_columns_keeps_the_identity(spark, tmp_path):
+    create(spark, "BY DEFAULT AS IDENTITY")
+    rows = spark.createDataFrame([(5, "a")], "key bigint, name string").write.format("delta")
+    rows.mode("overwrite").option("overwriteSchema", "true").save(str(tmp_path / "spark-warehouse/t"))
+    append(spark, "b")
+    assert keys(spark) == [5, 6]

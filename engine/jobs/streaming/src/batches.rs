@@ -277,6 +277,8 @@ impl MicroBatches {
             return Ok(None);
         }
         let mut conf = self.committed.head.conf.clone();
+        // Spark 4.2 cannot repeat a batch whose offsets lack this setting. The value is its default.
+        conf.entry("spark.sql.shuffle.partitions".to_owned()).or_insert_with(|| "200".into());
         conf.insert(POLICY.to_owned(), if self.query.policy == WatermarkPolicy::Max { "max" } else { "min" }.into());
         let head = BatchMetadata { batch_watermark_ms: self.tracker.watermark_ms, batch_timestamp_ms: now_ms, conf };
         Ok(Some(Offsets { head, ends }))

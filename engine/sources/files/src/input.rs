@@ -94,6 +94,18 @@ impl OpenFile {
     pub(super) fn bad(&self, what: impl std::fmt::Display) -> EngineError {
         EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, format!("'{}' cannot be read: {what}", self.name))
     }
+
+    /// For a file that may be whole, and is past what Lake reads.
+    fn past_limit(&self, what: impl std::fmt::Display) -> EngineError {
+        self.bad(format!("{what}{PAST_LIMIT}"))
+    }
+}
+
+const PAST_LIMIT: &str = " (a limit of Lake)";
+
+/// Limits share the code `bad-file` with damage, so the message tells them apart.
+pub(crate) fn is_damage(error: &EngineError) -> bool {
+    error.kind() == ErrorCode::BadFile && !error.to_string().contains(PAST_LIMIT)
 }
 
 /// The compression that a file name's ending says: good for guesses, the content decides.
@@ -239,7 +251,7 @@ impl Input {
             Some(block) => {
                 if self.window.len() > RECORD_LIMIT_BYTES {
                     let start = self.offset;
-                    return Err(file.bad(format!(
+                    return Err(file.past_limit(format!(
                         "the record at byte {start} is larger than {RECORD_LIMIT_BYTES} bytes; check quotes and line ends"
                     )));
                 }
@@ -349,11 +361,10 @@ fn unreadable(file: &OpenFile, error: &io::Error) -> EngineError {
         return own;
     }
     match error.kind() {
-        io::ErrorKind::Unsupported => file.bad(error),
+        io::ErrorKind::Unsupported => file.past_limit(error),
         // The decoder of zstd has only its words for this. Each task would hold up to 2 GiB that no pool counts.
-        _ if error.to_string().contains("requires too much memory") => {
-            file.bad("it is compressed with a window of more than 128 MiB; compress it with zstd --long=27 or less")
-        }
+        _ if error.to_string().contains("requires too much memory") => file
+            .past_limit("it is compressed with a window of more than 128 MiB; compress it with zstd --long=27 or less"),
         _ => file.bad(format!("its compressed data is damaged or cut off ({error})")),
     }
 }

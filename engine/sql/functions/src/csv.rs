@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, StringArray, StructArray, new_null_array};
+use arrow::array::{Array, ArrayRef, AsArray, StructArray, new_null_array};
 use arrow::datatypes::{DataType, Field};
 use datafusion::common::exec_err;
 use datafusion::error::Result;
@@ -10,7 +10,7 @@ use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::sql_type::sql_type;
 
 use super::arguments::{Kind, takes};
-use super::call::{Call, range};
+use super::call::Call;
 use super::ddl;
 use super::formats::{call_error, call_options, report_malformed};
 use super::function::{function, gives};

@@ -23,8 +23,8 @@ use super::items::list_of;
 use super::json::{path, read, write};
 use super::last::Last;
 use super::records::JsonSyntax;
-use super::records::json::variant as text;
 use super::records::json::tape::{self, Token, Value};
+use super::records::json::variant as text;
 
 mod convert;
 pub(super) mod schema;

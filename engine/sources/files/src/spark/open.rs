@@ -146,11 +146,7 @@ pub async fn open_with(
         (None, Format::Csv) => Box::pin(csv::infer::schema(&files, &request.options, offload)).await?,
         (None, Format::Json) => Box::pin(json_schema(&files, &mut request.options, offload, &mut warnings)).await?,
         (None, Format::Xml) => Box::pin(xml::schema(&files, &request.options)).await?,
-        // As in Spark, one file gives the columns.
-        (None, Format::Avro) => match files.iter().min_by_key(|file| &file.open.name) {
-            Some(first) => avro::columns(first.open.clone()).await?,
-            None => Schema::empty(),
-        },
+        (None, Format::Avro) => avro_schema(&files, &request.options).await?,
         (None, Format::Parquet) => parquet_schema(&files, &footers, &request.options, &mut warnings)?,
     };
     check(&data, &request)?;
@@ -198,6 +194,19 @@ async fn footers(files: &mut Vec<ListedFile>, options: &Options, warnings: &mut 
         }
     }
     Ok(footers)
+}
+
+/// As in Spark, one file gives the columns.
+async fn avro_schema(files: &[ListedFile], options: &Options) -> Result<Schema> {
+    let mut by_name: Vec<&ListedFile> = files.iter().collect();
+    by_name.sort_by(|one, other| one.open.name.cmp(&other.open.name));
+    for file in by_name {
+        match avro::columns(file.open.clone()).await {
+            Err(error) if is_ignored(&error, options) => {}
+            columns => return columns,
+        }
+    }
+    Ok(Schema::empty())
 }
 
 async fn json_schema(

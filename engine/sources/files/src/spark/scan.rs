@@ -26,7 +26,7 @@ use super::rows::{self, RowPlan};
 use super::text::{self, BATCH_ROWS, Batches};
 use super::{Format, Options, binary, xml};
 use crate::exec::Reader;
-use crate::input::OpenFile;
+use crate::input::{OpenFile, is_damage};
 use crate::listing::display_name;
 use crate::lossless::TypeOrigin;
 use crate::pieces::{Part, Piece};
@@ -86,7 +86,11 @@ pub(crate) fn metadata_type() -> DataType {
 
 /// Whether `ignoreCorruptFiles` passes over the rest of the file.
 pub(super) fn is_ignored(error: &EngineError, options: &Options) -> bool {
-    error.kind() == ErrorCode::BadFile && options.flag(IGNORE_CORRUPT, false).unwrap_or(false)
+    let is_ignored = is_damage(error) && options.flag(IGNORE_CORRUPT, false).unwrap_or(false);
+    if is_ignored {
+        tracing::warn!(%error, "ignoreCorruptFiles skips the rest of a file");
+    }
+    is_ignored
 }
 
 async fn read_piece(reader: Arc<Reader>, piece: FilePiece) -> Result<Batches> {

@@ -12,6 +12,7 @@ use quick_xml::Reader;
 use quick_xml::events::Event;
 
 use super::listing::ListedFile;
+use super::scan::is_ignored;
 use super::text::{self, BATCH_ROWS, Batches};
 use super::{Options, rows, types};
 use crate::input::OpenFile;
@@ -23,15 +24,21 @@ use crate::text::Place;
 pub(super) async fn schema(files: &[ListedFile], options: &Options) -> Result<Schema> {
     let mut inference = XmlInference::new(options)?;
     for file in files {
-        let mut batches = read_records(file.open.clone(), options).await?;
-        while let Some(batch) = batches.try_next().await? {
-            let mut records = text::lines_in(&batch)?.iter().flatten();
-            records
-                .try_for_each(|record| inference.add(record))
-                .map_err(|error| file.open.bad(EngineError::from(error)))?;
+        match add_records(&mut inference, &file.open, options).await {
+            Err(error) if !is_ignored(&error, options) => return Err(error),
+            _ => {}
         }
     }
     Ok(Schema::new(inference.finish().iter().map(types::declared).collect::<Vec<_>>()))
+}
+
+async fn add_records(inference: &mut XmlInference, file: &OpenFile, options: &Options) -> Result<()> {
+    let mut batches = read_records(file.clone(), options).await?;
+    while let Some(batch) = batches.try_next().await? {
+        let mut records = text::lines_in(&batch)?.iter().flatten();
+        records.try_for_each(|record| inference.add(record)).map_err(|error| file.bad(EngineError::from(error)))?;
+    }
+    Ok(())
 }
 
 pub(super) fn check(data: &Schema, options: &Options) -> Result<()> {

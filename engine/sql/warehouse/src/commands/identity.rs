@@ -6,7 +6,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, iden
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::Snapshot;
 use lake_engine_delta::schema::definition::TableDefinition;
-use lake_engine_delta::schema::identity::{ALLOWS_EXPLICIT, IdentityColumn, START, STEP};
+use lake_engine_delta::schema::identity::{ALLOWS_EXPLICIT, IdentityColumn, KEYS, START, STEP};
 use lake_syntax::{self as ast, ColumnDefinition, ColumnType};
 
 use crate::session::Session;
@@ -15,6 +15,8 @@ use crate::statement::bound::refused;
 const ROW_NUMBER: &str = "__identity_row";
 
 pub(super) fn declare_identity(column: &ColumnDefinition, definition: &mut TableDefinition) -> Result<()> {
+    // A replaced table may have had a column of this name.
+    KEYS.into_iter().try_for_each(|key| definition.set_column_json(&column.path(), key, None))?;
     let Some(identity) = column.identity else { return Ok(()) };
     let is_partition = definition.partition_by.iter().any(|name| name.eq_ignore_ascii_case(&column.name));
     let problem = if !matches!(column.data_type, ColumnType::Tree(ast::DataType::BigInt, _)) {

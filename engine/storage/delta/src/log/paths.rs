@@ -33,6 +33,12 @@ pub(crate) fn absolute(root: &Url, path: &str) -> Result<String> {
     Ok(url.into())
 }
 
+/// [`absolute`] as Hadoop spells it. Spark compares the paths of files with deletion vectors as strings.
+pub(crate) fn hadoop_url(root: &Url, path: &str) -> Result<String> {
+    let url = absolute(root, path)?;
+    Ok(url.strip_prefix("file:///").map(|path| format!("file:/{path}")).unwrap_or(url))
+}
+
 /// Whether it begins with `/` or with a scheme. A partition's folder may have a colon further on.
 pub(super) fn is_absolute(path: &str) -> bool {
     let is_scheme = |text: &str| {

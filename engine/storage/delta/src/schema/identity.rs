@@ -11,6 +11,7 @@ pub const START: &str = "delta.identity.start";
 pub const STEP: &str = "delta.identity.step";
 pub const ALLOWS_EXPLICIT: &str = "delta.identity.allowExplicitInsert";
 pub const HIGH_WATER_MARK: &str = "delta.identity.highWaterMark";
+pub const KEYS: [&str; 4] = [START, STEP, ALLOWS_EXPLICIT, HIGH_WATER_MARK];
 
 /// A column that takes its values from the sequence `start + n * step`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,7 +76,7 @@ impl IdentityColumn {
                 None if rows.is_some_and(|rows| rows == of_column("nullCount").unwrap_or(0)) => {}
                 None => {
                     let message = format!(
-                        "the identity column '{}' has no statistics: add it to the property delta.dataSkippingStatsColumns",
+                        "a file has no statistics of the identity column '{}': add its rows with INSERT",
                         self.name
                     );
                     return Err(EngineError::invalid("write-columns", message));

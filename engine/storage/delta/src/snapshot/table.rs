@@ -226,7 +226,7 @@ impl Snapshot {
         self.inner.kernel.schema().fields().any(|field| field.name() == column)
     }
 
-    /// Columns that writers have to compute for rows which leave them out. We do not.
+    /// Columns that writers have to compute for rows which leave them out.
     pub fn computed_columns(&self) -> impl Iterator<Item = &str> {
         self.inner.schema.fields().iter().filter(|field| is_computed(field)).map(|field| field.name().as_str())
     }

@@ -16,7 +16,7 @@ use lake_proto::ErrorClass;
 use object_store::ObjectStore;
 use serde_json::{Value, json};
 
-use super::change::{Change, Reads, Removes};
+use super::change::{COMPACTION, Change, Reads, Removes};
 use super::conflict::{Conflict, Intent, Winner, check};
 use super::newest::outdated;
 use super::publication::{self, Lock};
@@ -155,8 +155,8 @@ impl<'a> Attempt<'a> {
             app_ids: named.chain(&request.change.states).cloned().collect(),
         };
         let id = uuid::Uuid::new_v4().to_string();
-        // Files that a RESTORE brings back, or that only move rows, have no new values.
-        let has_new_rows = request.change.changes_rows() && request.change.operation != RESTORE;
+        // The operation decides, because a write with `dataChange=false` may have new values too.
+        let has_new_rows = request.change.operation != RESTORE && request.change.operation != COMPACTION;
         let marked = if has_new_rows { snapshot.with_high_water_marks(&request.adds)? } else { None };
         let mut draft = draft(marked.as_ref().unwrap_or(snapshot), &request, &removed, &id)?;
         run::check_publishable(snapshot.stores(), snapshot.location(), |key| {

@@ -175,6 +175,10 @@ impl WriteSpec {
             // The columns that it is clustered by must have statistics, wherever they stand.
             spec.target.indexed_columns = -1;
         }
+        // The commit takes the high-water mark from the statistics.
+        for column in snapshot.identity_columns() {
+            spec = spec.clustered_by(&[column.name])?;
+        }
         if is_compatible(snapshot.properties()) { spec.for_iceberg(&snapshot.definition()?) } else { Ok(spec) }
     }
 

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{DataType, Fields, SchemaRef};
 use arrow_avro::compression::CompressionCodec;
 use arrow_avro::errors::AvroError;
 use arrow_avro::writer::format::AvroOcfFormat;
@@ -21,8 +21,8 @@ pub(super) struct AvroEncoder {
 impl AvroEncoder {
     pub(super) fn new(columns: &SchemaRef, options: &Options) -> Result<Self> {
         // The writer would change such a name silently.
-        if let Some(field) = columns.fields().iter().find(|field| !is_avro_name(field.name())) {
-            let message = format!("'{}' is no name in Avro: rename it with letters, digits and '_'", field.name());
+        if let Some(name) = invalid_name(columns.fields()) {
+            let message = format!("'{name}' is no name in Avro: rename it with letters, digits and '_'");
             return Err(EngineError::invalid(ErrorCode::FileType, message));
         }
         let codec = match options.get("compression").unwrap_or("snappy").to_lowercase().as_str() {
@@ -52,6 +52,20 @@ impl AvroEncoder {
     pub(super) fn drain(&mut self, out: &mut Vec<u8>) {
         out.append(&mut self.buffer.0.lock());
     }
+}
+
+fn invalid_name(fields: &Fields) -> Option<&str> {
+    fields.iter().find_map(|field| {
+        let mut inner = field.data_type();
+        while let DataType::List(element) | DataType::Map(element, _) = inner {
+            inner = element.data_type();
+        }
+        match inner {
+            _ if !is_avro_name(field.name()) => Some(field.name().as_str()),
+            DataType::Struct(fields) => invalid_name(fields),
+            _ => None,
+        }
+    })
 }
 
 fn is_avro_name(name: &str) -> bool {

@@ -23,8 +23,8 @@ use super::JsonSyntax;
 use super::standard::{has_lone_surrogate, to_standard, write_compact};
 use crate::call::range;
 use crate::records::Options;
-use crate::records::scalars::ScalarParser;
 use crate::records::json::variant::canonical;
+use crate::records::scalars::ScalarParser;
 use crate::variant_type;
 
 /// Where records come from. Spark converts some of their values differently.

@@ -34,8 +34,7 @@ impl Resolver<'_> {
                 let values = self.function(at, "array", arguments.to_vec())?;
                 return self.operator_call(at, if name == "least" { "array_min" } else { "array_max" }, &[values]);
             }
-            ("array_max" | "array_min", [array])
-                if matches!(self.data_type(array)?, DataType::List(element) if element.data_type().is_nested()) =>
+            ("array_max" | "array_min", [array]) if matches!(self.data_type(array)?, DataType::List(element) if element.data_type().is_nested()) =>
             {
                 let present = self.function(at, "array_compact", vec![array.clone()])?;
                 let sorted = self.function(at, "sort_array", vec![present, lit(name == "array_min")])?;

@@ -196,8 +196,8 @@ fn file_storage(
     check_name(name)?;
     let Some((format, resolve)) = Format::parse(format).zip(session.resolve_options.get()) else {
         return Err(refused(&format!(
-            "a table over {format} files at a LOCATION is not supported here: write USING delta, or use csv, json, parquet or \
-             text in a program that spark-submit runs"
+            "a table over {format} files at a LOCATION is not supported here: write USING delta, or use csv, json, parquet, \
+             avro or text in a program that spark-submit runs"
         )));
     };
     let (mut options, warnings) = resolve(format, given, &session.spark_settings_below("").into_iter().collect())?;

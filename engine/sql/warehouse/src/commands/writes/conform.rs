@@ -9,7 +9,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::constraints::{DEFAULT, GENERATED};
 use lake_engine_delta::schema::definition::{CLUSTER_BY, TableDefinition};
-use lake_engine_delta::schema::identity::{ALLOWS_EXPLICIT, HIGH_WATER_MARK, START, STEP};
+use lake_engine_delta::schema::identity;
 use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_iceberg::properties::has_metadata;
@@ -169,6 +169,13 @@ impl Writing<'_> {
 
     /// The table as `write` defines it anew.
     pub(super) fn redefine(&self, table: Snapshot, input: &Input, write: &TableWrite) -> Result<Snapshot> {
+        let (old, new) = (table.schema().fields(), &input.columns);
+        let keeps_identity = write.mode != SaveMode::Replace
+            && old.len() == new.len()
+            && old.iter().zip(new).all(|(old, new)| old.name() == new.name() && old.data_type() == new.data_type());
+        if let Some(column) = table.identity_columns().find(|column| keeps_identity && !column.allows_explicit) {
+            return Err(column.explicit_value_error());
+        }
         let mut unpartitioned = table.definition()?;
         let loses_transforms =
             write.mode == SaveMode::Replace && unpartitioned.properties.remove(HIDDEN_PARTITIONING).is_some();
@@ -179,7 +186,7 @@ impl Writing<'_> {
         forget_lengths(&mut definition)?;
         replace_collations(&mut definition, &input.columns)?;
         for column in table.computed_columns() {
-            for key in [GENERATED, DEFAULT, START, STEP, ALLOWS_EXPLICIT, HIGH_WATER_MARK] {
+            for key in [GENERATED, DEFAULT].into_iter().chain(identity::KEYS.into_iter().filter(|_| !keeps_identity)) {
                 definition.set_column_metadata(&[column.to_owned()], key, None)?;
             }
         }

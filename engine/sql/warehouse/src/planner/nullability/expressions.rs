@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, FieldRef, Fields};
 use datafusion::common::ScalarValue;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion, TreeNodeVisitor};
 use datafusion::error::Result;
@@ -152,10 +152,8 @@ impl Walk<'_> {
             ("array" | "make_array", _) => array(true, common(found).unwrap_or(required(true))),
             ("struct", _) => Nullability::new(true, found),
             ("named_struct", _) => Nullability::new(true, found.into_iter().skip(1).step_by(2).collect()),
-            ("map", _) => {
-                let values = common(found.into_iter().skip(1).step_by(2).collect());
-                Nullability::new(true, vec![required(true), values.unwrap_or(required(true))])
-            }
+            // The plan has the keys and the values as two arrays.
+            ("map", _) => Nullability::new(true, vec![required(true), found.pop()?.part(0)]),
             ("get_field", [value, Expr::Literal(ScalarValue::Utf8(Some(name)), _)]) => {
                 let DataType::Struct(fields) = self.data_type(value)? else { return None };
                 let field = first.part(fields.find(name)?.0);
@@ -206,13 +204,21 @@ fn cast(value: Nullability, from: &DataType, to: &DataType) -> Nullability {
     let parts = match (from, to) {
         (DataType::List(from), DataType::List(to)) => vec![cast(value.part(0), from.data_type(), to.data_type())],
         (DataType::Map(from, _), DataType::Map(to, _)) => return cast(value, from.data_type(), to.data_type()),
-        (DataType::Struct(from), DataType::Struct(to)) => {
+        // Fields of other names may be paired by name, and missing ones are NULL.
+        (DataType::Struct(from), DataType::Struct(to)) if is_paired_by_position(from, to) => {
             let pairs = from.iter().zip(to).enumerate();
             pairs.map(|(index, (from, to))| cast(value.part(index), from.data_type(), to.data_type())).collect()
         }
         _ => Vec::new(),
     };
     Nullability::new(value.is_required && !may_give_null(from, to), parts)
+}
+
+fn is_paired_by_position(from: &Fields, to: &Fields) -> bool {
+    let is_in_place = |(index, field): (usize, &FieldRef)| {
+        from.iter().position(|own| own.name().eq_ignore_ascii_case(field.name())).is_none_or(|at| at == index)
+    };
+    from.len() == to.len() && to.iter().enumerate().all(is_in_place)
 }
 
 fn may_give_null(from: &DataType, to: &DataType) -> bool {

@@ -98,6 +98,7 @@ impl RowChange {
     /// Replaces each DEFAULT. A generated column loses its assignment, and so is computed.
     pub(crate) fn assign_defaults(&mut self, table: &Snapshot) -> Result<()> {
         for clause in &mut self.clauses {
+            let is_update = matches!(clause.action, RowAction::Update(_));
             let (RowAction::Update(assignments) | RowAction::Insert(assignments)) = &mut clause.action else {
                 continue;
             };
@@ -105,6 +106,9 @@ impl RowChange {
                 if is_default(&self.tree[value])
                     && let Some(column) = find(table.schema().fields(), last_name(&path))
                 {
+                    if let Some(own) = table.identity_columns().find(|own| is_update && own.name == *column.name()) {
+                        return Err(own.explicit_value_error());
+                    }
                     if self.language == Language::Postgres {
                         assignments.push((path, self.tree.new_expr(default_value(table, column)?)));
                         continue;

@@ -19,7 +19,7 @@ use super::{commit_info, put_first, unwritable};
 use crate::log::deletion_vectors::relative_path;
 use crate::log::entry::Draft;
 use crate::log::files::LiveFile;
-use crate::log::paths::{absolute, locate};
+use crate::log::paths::{hadoop_url, locate};
 use crate::schema::protocol::{Protocol, is_true};
 use crate::snapshot::ledger::add_again;
 use crate::snapshot::table::Snapshot;
@@ -200,7 +200,7 @@ impl TableClone {
             let partition = file.tags.take().and_then(|mut tags| tags.remove_entry(PARTITION_TAG));
             file.tags = partition.map(|tag| [tag].into());
             file.path = match self.depth {
-                CloneDepth::Shallow => absolute(root, &file.path)?,
+                CloneDepth::Shallow => hadoop_url(root, &file.path)?,
                 CloneDepth::Deep => {
                     let path = format!("part-{}.parquet", uuid::Uuid::new_v4());
                     copies.insert(file.path.clone(), path.clone());
@@ -228,7 +228,7 @@ impl TableClone {
         };
         if self.depth == CloneDepth::Shallow {
             vector.storage_type = StorageType::AbsolutePath;
-            vector.path_or_inline_dv = absolute(self.source.location(), &path)?;
+            vector.path_or_inline_dv = hadoop_url(self.source.location(), &path)?;
             return Ok(());
         }
         let copy = copies.entry(path).or_insert_with(|| format!("deletion_vector_{}.bin", uuid::Uuid::new_v4()));
