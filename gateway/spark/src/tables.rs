@@ -54,8 +54,9 @@ pub(super) fn delta_path(name: &[String]) -> Option<&str> {
 
 /// The name with the engine's schema for Spark's `default`.
 pub(super) fn in_public(name: &[String]) -> Name {
+    let is_own = |catalog: &String| [CATALOG, "hive_metastore"].iter().any(|own| catalog.eq_ignore_ascii_case(own));
     match name {
-        [catalog @ .., schema, table] if catalog.len() < 2 && schema.eq_ignore_ascii_case(DEFAULT) => {
+        [catalog @ .., schema, table] if catalog.iter().all(is_own) && schema.eq_ignore_ascii_case(DEFAULT) => {
             [catalog, &[PUBLIC.to_owned(), table.clone()]].concat()
         }
         _ => name.to_vec(),
@@ -173,6 +174,7 @@ mod tests {
             ("a.default.b", "a.default.b"),
             ("`default`.u", "public.u"),
             ("`spark_catalog`.`default`.`t`", "spark_catalog.public.t"),
+            ("hive_metastore.default.t", "hive_metastore.public.t"),
             ("delta.a", "delta.a"),
         ] {
             assert_eq!(written(text).unwrap(), expected);

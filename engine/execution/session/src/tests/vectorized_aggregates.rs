@@ -22,6 +22,8 @@ const CALLS: &[&str] = &[
     "round(corr(n, id){}, 6)",
     "round(skewness(n){}, 6)",
     "round(kurtosis(n){}, 6)",
+    "round(pandas_skew(n){}, 6)",
+    "round(pandas_kurt(n){}, 6)",
     "product(1 + n % 2){}",
     "mode(n % 5){}",
     "mode(s){}",
