@@ -49,6 +49,8 @@ def test_only_by_default_takes_values(spark):
         spark.sql("INSERT INTO t VALUES (DEFAULT, 'b')")
     append(spark, "b")
     assert keys(spark) == [7, 8]
+    spark.sql("MERGE INTO t USING (SELECT 'c' AS name) s ON false WHEN NOT MATCHED THEN INSERT (key, name) VALUES (DEFAULT, s.name)")
+    assert keys(spark) == [7, 8, 9]
 
 
 def test_writers_at_the_same_time_share_no_value(spark):

@@ -13,6 +13,7 @@ mod folder;
 mod http;
 mod postgres;
 pub mod printed;
+mod shared_buffer;
 mod web;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,12 +1,12 @@
 //! A ZIP archive whose bytes are taken away while its parts are written. Pure.
 
 use std::io::{self, Write};
-use std::sync::Arc;
 
 use lake_engine_base::{EngineError, Result};
-use parking_lot::Mutex;
 use zip::write::{SimpleFileOptions, StreamWriter};
 use zip::{CompressionMethod, DateTime, ZipWriter};
+
+use crate::export::shared_buffer::SharedBuffer;
 
 /// Larger parts need ZIP64, which some readers of workbooks do not know.
 const MAX_PART_BYTES: usize = u32::MAX as usize - 1;
@@ -47,27 +47,13 @@ impl Archive {
 
     /// Moves to `out` what is compressed by now.
     pub(super) fn take(&mut self, out: &mut Vec<u8>) {
-        out.append(&mut self.output.0.lock());
+        self.output.drain_into(out);
     }
 
     /// Appends the rest of the archive to `out`.
     pub(super) fn finish(self, out: &mut Vec<u8>) -> Result<()> {
         self.writer.finish().map_err(io::Error::from)?;
-        out.append(&mut self.output.0.lock());
-        Ok(())
-    }
-}
-
-/// A `ZipWriter` lends its output mutably only to unsafe code.
-#[derive(Clone, Default)]
-struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
-
-impl Write for SharedBuffer {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
+        self.output.drain_into(out);
         Ok(())
     }
 }

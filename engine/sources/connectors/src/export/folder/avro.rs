@@ -1,8 +1,5 @@
 //! Rows as an object container file of Avro. Pure.
 
-use std::io::{self, Write};
-use std::sync::Arc;
-
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Fields, SchemaRef};
 use arrow_avro::compression::CompressionCodec;
@@ -11,7 +8,8 @@ use arrow_avro::writer::format::AvroOcfFormat;
 use arrow_avro::writer::{AvroWriter, WriterBuilder};
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::spark::Options;
-use parking_lot::Mutex;
+
+use crate::export::shared_buffer::SharedBuffer;
 
 pub(super) struct AvroEncoder {
     writer: AvroWriter<SharedBuffer>,
@@ -50,7 +48,7 @@ impl AvroEncoder {
 
     /// Each batch is a whole block, so nothing is held back.
     pub(super) fn drain(&mut self, out: &mut Vec<u8>) {
-        out.append(&mut self.buffer.0.lock());
+        self.buffer.drain_into(out);
     }
 }
 
@@ -75,18 +73,4 @@ fn is_avro_name(name: &str) -> bool {
 
 fn type_error(error: AvroError) -> EngineError {
     EngineError::invalid(ErrorCode::FileType, format!("Avro files cannot hold these rows ({error}): cast the column"))
-}
-
-/// The writer gives its output back only at its end.
-#[derive(Clone, Default)]
-struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
-
-impl Write for SharedBuffer {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }
