@@ -13,7 +13,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from processes import Cluster, Kafka, Postgres, descendants, run, wait_for
+from processes import Cluster, Postgres, descendants, run, wait_for
+from servers.kafka import Kafka
 from silver import JOBS, PYTHON, resident_mb
 
 CHANGES_A_SECOND = 1_000
@@ -136,7 +137,7 @@ def records_a_second(arguments: argparse.Namespace, folder: pathlib.Path) -> lis
     count = arguments.rows // 10
     found: list[float] = []
     folder.mkdir()
-    with Kafka("records", folder / "kafka.log") as kafka, Cluster(folder / "cluster") as cluster:
+    with Kafka(folder / "kafka") as kafka, Cluster(folder / "cluster") as cluster:
         kafka.send(count, RECORD_BYTES)
         for number in range(arguments.runs):
             warehouse = folder / f"warehouse-{number}"

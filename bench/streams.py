@@ -13,7 +13,8 @@ from collections.abc import Iterator
 
 import processes
 from live import KEYS, RECORD_BYTES, WARM_UP_SECONDS, Figures, long_run, memory_by_minute
-from processes import Cluster, Kafka, run, wait_for
+from processes import Cluster, run, wait_for
+from servers.kafka import Kafka
 from silver import JOBS, PYTHON
 
 RECORDS_A_SECOND = 1_000
@@ -51,7 +52,7 @@ def job_options(kafka: Kafka, folder: pathlib.Path) -> list[str]:
 def follower(name: str, kafka: Kafka, folder: pathlib.Path) -> Iterator[list[int]]:
     """The program or job of this name, with the processes from which all its others descend."""
     if not name.startswith("job_"):
-        with processes.server(submit(name, kafka.url.removeprefix("kafka://"), folder), folder / "program.log") as program:
+        with processes.server(submit(name, kafka.address, folder), folder / "program.log") as program:
             yield [program.pid]
         return
     mode = 'mode = "merge"\nkeys = ["id"]\nsequence_by = ["n"]' if name == "job_merge" else 'mode = "append"'
@@ -68,16 +69,16 @@ def latency(folder: pathlib.Path, name: str, minutes: int) -> Figures:
     folder.mkdir()
     table = folder / "silver/events"
     # Numbers rise only within a partition.
-    with Kafka("records", folder / "kafka.log", partitions=1) as kafka:
+    with Kafka(folder / "kafka", partitions=1) as kafka:
         kafka.send(KEYS, EVENT_BYTES)
         with follower(name, kafka, folder) as roots:
             wait_for("the first rows", lambda: any(table.glob("*.parquet")) and any(table.glob("_delta_log/*.json")), 120)
-            kafka.tell("flow", kafka.topic, WARM_UP_SECONDS * RECORDS_A_SECOND, EVENT_BYTES, RECORDS_A_SECOND)
+            kafka.send(WARM_UP_SECONDS * RECORDS_A_SECOND, EVENT_BYTES, RECORDS_A_SECOND)
             reader = subprocess.Popen([str(PYTHON), str(JOBS / "visible.py"), str(table)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
             assert reader.stdout
             reader.stdout.readline()
             with memory_by_minute(roots) as memory_mb:
-                sent = kafka.tell("flow", kafka.topic, 60 * minutes * RECORDS_A_SECOND, EVENT_BYTES, RECORDS_A_SECOND)
+                sent = kafka.send(60 * minutes * RECORDS_A_SECOND, EVENT_BYTES, RECORDS_A_SECOND)
             answer, _ = reader.communicate(f"{sent - 1}\n")
             if reader.returncode:
                 sys.exit(f"{name} did not follow")
@@ -90,13 +91,13 @@ def records_a_second(arguments: argparse.Namespace, folder: pathlib.Path) -> dic
     count, tables = arguments.rows // 10, folder / "tables"
     rates: dict[str, list[float]] = {"records_per_s": [], "sink_records_per_s": [], "job_records_per_s": []}
     folder.mkdir()
-    with Kafka("records", folder / "kafka.log") as kafka, Cluster(folder / "cluster") as cluster:
+    with Kafka(folder / "kafka") as kafka, Cluster(folder / "cluster") as cluster:
         kafka.send(count, RECORD_BYTES)
         for _ in range(arguments.runs):
             rates["job_records_per_s"].append(count / cluster.submit(JOB, *job_options(kafka, tables)))
             shutil.rmtree(tables)
             for kind, name in [("backlog", "records_per_s"), ("sink", "sink_records_per_s")]:
-                done = run(submit(kind, kafka.url.removeprefix("kafka://"), tables), cwd=folder, capture_output=True)
+                done = run(submit(kind, kafka.address, tables), cwd=folder, capture_output=True)
                 rates[name].append(count / float(done.stdout))
                 shutil.rmtree(tables)
     return rates

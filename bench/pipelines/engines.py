@@ -1,7 +1,9 @@
 """One run of a workload in each engine, with processes of its own. The package's docstring says what is timed."""
 import contextlib
 import json
+import os
 import pathlib
+import subprocess
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -51,16 +53,17 @@ class Run(NamedTuple):
 
     @property
     def answer_folder(self) -> pathlib.Path:
-        """Only a write of partitions is about writing to S3. Other answers stay on the disk."""
-        if self.store and self.workload.partition_by:
-            return self.store.folder / self.folder.name / "answer"
         return self.folder / "answer"
+
+    @property
+    def writes_to_store(self) -> bool:
+        """Only a write of partitions is about writing to S3. Other answers stay on the disk."""
+        return bool(self.store and self.workload.partition_by)
 
     @property
     def answer(self) -> str:
         """As the engine names it."""
-        is_on_disk = self.answer_folder.is_relative_to(self.folder)
-        return str(self.answer_folder) if is_on_disk else f"s3://{BUCKET}/{self.folder.name}/answer"
+        return f"s3://{BUCKET}/{self.folder.name}/answer" if self.writes_to_store else str(self.answer_folder)
 
     @property
     def environment(self) -> dict[str, str]:
@@ -79,6 +82,8 @@ def measure(engine: str, run: Run) -> Measured:
         run.store.proxy.requests = requests
     engines = {"local": local, "cluster": cluster, "duckdb": duckdb, "polars": polars, "sail": sail}
     seconds, peak_mb = engines[engine.removeprefix(EARLIER)](run)
+    if run.store and run.writes_to_store:
+        call("tables", "download", run.answer, run.answer_folder, environment=run.store.near)
     files = len(list(run.answer_folder.rglob("*.parquet")))
     return Measured(seconds, peak_mb, files, dict(requests.by_method), requests.most_at_once)
 
@@ -152,3 +157,9 @@ def spark_client(run: Run, python: pathlib.Path, address: str) -> tuple[float, f
 
 def program(run: Run, python: pathlib.Path, module: str) -> list[object]:
     return [python, "-m", f"pipelines.{module}", run.workload.name, run.tables, run.answer]
+
+
+def call(module: str, *words: object, environment: dict[str, str] | None = None) -> str:
+    """What a program of this package prints."""
+    command = [PYTHON, "-m", f"pipelines.{module}", *words]
+    return processes.run(command, env=os.environ | MODULES | (environment or {}), stdout=subprocess.PIPE).stdout

@@ -6,13 +6,11 @@ import json
 import os
 import pathlib
 import shutil
-import subprocess
 from collections.abc import Callable
 from typing import Any
 
-import processes
 from needs import python_with
-from pipelines.engines import EARLIER, MODULES, TABLES_IN_STORE, Run, measure
+from pipelines.engines import EARLIER, TABLES_IN_STORE, Run, call, measure
 from pipelines.report import Result, progress, report
 from pipelines.store import distant_store, without_own_account
 from pipelines.watch import Unfinished, Watch
@@ -48,7 +46,7 @@ def pipelines(arguments: argparse.Namespace, scratch: pathlib.Path, peer: Callab
         if uploaded := {table for workload in chosen if workload.kind == "s3" for table in workload.tables}:
             stack.enter_context(without_own_account())
             store = stack.enter_context(distant_store(scratch / "store"))
-            watch = watch._replace(others=frozenset([store.server.process.pid]))
+            watch = watch._replace(others=frozenset([store.server.pid]))
             call("tables", "upload", data / "input", TABLES_IN_STORE, *uploaded, environment=store.near)
         for workload in chosen:
             run = Run(workload, data, scratch, watch, peer, store if workload.kind == "s3" else None)
@@ -106,11 +104,4 @@ def differences(template: Run, answers: dict[str, pathlib.Path]) -> dict[str, st
 
 
 def remove(run: Run) -> None:
-    for folder in (run.answer_folder, run.folder):
-        shutil.rmtree(folder, ignore_errors=True)
-
-
-def call(module: str, *words: object, environment: dict[str, str] | None = None) -> str:
-    """What a program of this package prints."""
-    command = [PYTHON, "-m", f"pipelines.{module}", *words]
-    return processes.run(command, env=os.environ | MODULES | (environment or {}), stdout=subprocess.PIPE).stdout
+    shutil.rmtree(run.folder, ignore_errors=True)

@@ -1,4 +1,4 @@
-"""An S3 store that seems far away: the server of the tests, behind a proxy that delays each request and counts them."""
+"""An S3 store that seems far away: MinIO, behind a proxy that delays each request and counts them."""
 import collections
 import contextlib
 import os
@@ -10,12 +10,10 @@ import time
 from collections.abc import Iterator
 from typing import NamedTuple
 
-import processes
-from processes import Daemon
+from servers.stores import Minio
 
 DELAY_SECONDS = 0.03
 BUCKET = "bench"
-ACCESS_KEY, SECRET_KEY = "bench", "bench-secret"
 CHUNK_BYTES = 1 << 20
 
 
@@ -93,35 +91,28 @@ class Connection(socketserver.StreamRequestHandler):
 
 
 class Store(NamedTuple):
-    server: Daemon
+    server: Minio
     proxy: DelayingProxy
-    # Has the objects of the bucket as files.
-    folder: pathlib.Path
 
     @property
     def near(self) -> dict[str, str]:
         """The variables for the server itself."""
-        return variables(self.server.ports["s3"])
+        return self.server.variables
 
     @property
     def far(self) -> dict[str, str]:
         """The variables for the proxy."""
-        return variables(f"127.0.0.1:{self.proxy.server_address[1]}")
+        return self.near | {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.proxy.server_address[1]}"}
 
 
 @contextlib.contextmanager
 def distant_store(folder: pathlib.Path) -> Iterator[Store]:
-    (folder / BUCKET).mkdir(parents=True)
-    server = Daemon([processes.BIN / "s3-server", "--access-key", ACCESS_KEY, "--secret-key", SECRET_KEY, folder], f"{folder}.log")
-    try:
-        with DelayingProxy(server.listening("s3")["s3"]) as proxy:
-            threading.Thread(target=proxy.serve_forever, daemon=True).start()
-            try:
-                yield Store(server, proxy, folder / BUCKET)
-            finally:
-                proxy.shutdown()
-    finally:
-        server.stop()
+    with Minio(folder, [BUCKET]) as server, DelayingProxy(server.address) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        try:
+            yield Store(server, proxy)
+        finally:
+            proxy.shutdown()
 
 
 @contextlib.contextmanager
@@ -132,8 +123,3 @@ def without_own_account() -> Iterator[None]:
         yield
     finally:
         os.environ.update(hidden)
-
-
-def variables(address: str) -> dict[str, str]:
-    return {"AWS_ENDPOINT_URL": f"http://{address}", "AWS_REGION": "us-east-1", "AWS_ALLOW_HTTP": "true",
-            "AWS_ACCESS_KEY_ID": ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "AWS_EC2_METADATA_DISABLED": "true"}

@@ -2,6 +2,7 @@
 
     python -m pipelines.tables make FOLDER EVENTS       the other sizes follow from the number of events
     python -m pipelines.tables upload FOLDER URL NAME...    copies tables to the store of the variables AWS_…
+    python -m pipelines.tables download URL FOLDER
 """
 import os
 import pathlib
@@ -135,17 +136,28 @@ def make(folder: pathlib.Path, events: int) -> None:
         convert_to_deltalake(folder / name)
 
 
+def store() -> pyarrow.fs.S3FileSystem:
+    return pyarrow.fs.S3FileSystem(access_key=os.environ["AWS_ACCESS_KEY_ID"], secret_key=os.environ["AWS_SECRET_ACCESS_KEY"],
+                                   region=os.environ["AWS_REGION"], endpoint_override=os.environ["AWS_ENDPOINT_URL"])
+
+
 def upload(folder: pathlib.Path, url: str, names: list[str]) -> None:
-    """Files that were only put into the server's folder would be hashed whole at each request."""
-    store = pyarrow.fs.S3FileSystem(access_key=os.environ["AWS_ACCESS_KEY_ID"], secret_key=os.environ["AWS_SECRET_ACCESS_KEY"],
-                                    region=os.environ["AWS_REGION"], endpoint_override=os.environ["AWS_ENDPOINT_URL"])
+    """File by file, because `copy_files` would also make an object for each folder."""
+    target = store()
     for file in (file for name in names for file in (folder / name).rglob("*") if file.is_file()):
-        with store.open_output_stream(f"{url.removeprefix('s3://')}/{file.relative_to(folder)}") as copy:
+        with target.open_output_stream(f"{url.removeprefix('s3://')}/{file.relative_to(folder)}") as copy:
             copy.write(file.read_bytes())
+
+
+def download(url: str, folder: pathlib.Path) -> None:
+    folder.mkdir()
+    pyarrow.fs.copy_files(url.removeprefix("s3://"), str(folder), source_filesystem=store())
 
 
 if __name__ == "__main__":
     if sys.argv[1] == "make":
         make(pathlib.Path(sys.argv[2]), int(sys.argv[3]))
+    elif sys.argv[1] == "download":
+        download(sys.argv[2], pathlib.Path(sys.argv[3]))
     else:
         upload(pathlib.Path(sys.argv[2]), sys.argv[3], sys.argv[4:])

@@ -10,6 +10,7 @@ from typing import Any
 
 from needs import need, need_programs, prepare_test_python, python_with
 from processes import BIN, CACHE, ROOT
+from servers.install import from_maven
 
 OBSERVE = pathlib.Path(__file__).with_name("observe.py")
 SPARK_SETTINGS = {
@@ -43,9 +44,11 @@ def on_spark(major: int, cases: list[dict[str, Any]]) -> list[dict[str, Any]]:
     need(["java", "mvn"])
     release = RELEASES[major]
     python = release.python()
+    delta = from_maven(f"delta-{release.delta}", f"io.delta:{release.delta_artifact}:{release.delta}",
+                       options=["-DincludeGroupIds=io.delta,io.unitycatalog"])
     settings = " ".join(f"--conf spark.{key}={value}" for key, value in SPARK_SETTINGS.items())
     java = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:ReservedCodeCacheSize=256m"
-    arguments = f"--master local[1] --driver-class-path '{delta_jars(release)}/*' --driver-java-options '{java}' {settings} pyspark-shell"
+    arguments = f"--master local[1] --driver-class-path '{delta}/*' --driver-java-options '{java}' {settings} pyspark-shell"
     return observe([python, OBSERVE], cases, PYSPARK_SUBMIT_ARGS=arguments, PYSPARK_PYTHON=str(python), SPARK_LOCAL_IP="127.0.0.1")
 
 
@@ -55,20 +58,6 @@ def on_lake(major: int, cases: list[dict[str, Any]]) -> list[dict[str, Any]]:
     prepare_test_python()
     python = RELEASES[3].python() if major == 3 else os.environ.get("LAKE_TEST_PYTHON", CACHE / "python/bin/python")
     return observe([python, "-m", "lake_spark", OBSERVE], cases, PYTHONPATH=str(ROOT / "python"), LAKE_EXECUTABLE=str(BIN / "lake"))
-
-
-def delta_jars(release: Release) -> pathlib.Path:
-    folder = CACHE / f"twins-{release.spark}/delta-{release.delta}"
-    if not folder.exists():
-        with tempfile.TemporaryDirectory(dir=folder.parent) as work:
-            dependency = f"<groupId>io.delta</groupId><artifactId>{release.delta_artifact}</artifactId><version>{release.delta}</version>"
-            pathlib.Path(work, "pom.xml").write_text(
-                "<project><modelVersion>4.0.0</modelVersion><groupId>lake</groupId><artifactId>twins</artifactId><version>1</version>"
-                f"<dependencies><dependency>{dependency}</dependency></dependencies></project>")
-            subprocess.run(["mvn", "-q", "-B", "dependency:copy-dependencies", "-DincludeGroupIds=io.delta,io.unitycatalog",
-                            "-DoutputDirectory=jars"], cwd=work, check=True)
-            pathlib.Path(work, "jars").rename(folder)
-    return folder
 
 
 def observe(command: list[Any], cases: list[dict[str, Any]], **variables: str) -> list[dict[str, Any]]:

@@ -13,7 +13,8 @@ import time
 
 from figures import JOBS, PYTHON, Figures, fired, shared
 from masters import restart
-from processes import ENDED, Cluster, Kafka, Postgres, descendants, is_spare, wait_for
+from processes import ENDED, Cluster, Postgres, descendants, is_spare, wait_for
+from servers.kafka import Kafka
 
 # Of each kind, between two faults.
 CHANGES = 100
@@ -106,9 +107,9 @@ class Live:
         restart(self.cluster, leader)
 
     def broker_crashed(self) -> None:
-        self.kafka.tell("crash")
+        self.kafka.kill()
         time.sleep(self.chance.uniform(0, 3))
-        self.kafka.tell("restart")
+        self.kafka.start()
 
     def database_crashed(self) -> None:
         self.postgres.crash()
@@ -132,7 +133,7 @@ class Outcome:
 def suffered(runs: int, seed: int, folder: pathlib.Path) -> Outcome:
     """One job with a cluster and sources of its own, under so many faults."""
     seconds = []
-    with Postgres(folder / "postgres", "wal_level=logical") as postgres, Kafka("records", folder / "kafka.log") as kafka:
+    with Postgres(folder / "postgres", "wal_level=logical") as postgres, Kafka(folder / "kafka") as kafka:
         postgres.sql("CREATE TABLE numbers (id bigint PRIMARY KEY, number bigint NOT NULL)")
         os.environ["CHAOS_URL"] = postgres.url
         with Cluster(folder / "cluster", masters=3) as cluster, Reader() as reader:

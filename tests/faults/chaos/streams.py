@@ -12,7 +12,8 @@ import time
 
 from figures import JOBS, PYTHON, Figures, fired, shared
 from live import LOOK_SECONDS, PATIENCE_SECONDS, Reader
-from processes import BIN, Cluster, Kafka, descendants, wait_for
+from processes import BIN, Cluster, descendants, wait_for
+from servers.kafka import Kafka
 
 # Before a fault, and after it. They make several batches.
 RECORDS = 200
@@ -30,7 +31,7 @@ class Program:
 
     def start(self) -> None:
         command = [BIN / "lake", "submit", "--master", self.cluster.url, "--conf", "spark.lake.clusterAbove=0",
-                   JOBS / "stream_program.py", self.kafka.url.removeprefix("kafka://"), self.folder]
+                   JOBS / "stream_program.py", self.kafka.address, self.folder]
         with self.log.open("a") as log:
             self.process = subprocess.Popen([str(word) for word in command], cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log, env={**os.environ, "PYSPARK_PYTHON": str(PYTHON)})
@@ -63,9 +64,9 @@ class Program:
         self.cluster.start_worker().listening("grpc", "flight", "http")
 
     def broker_crashed(self) -> None:
-        self.kafka.tell("crash")
+        self.kafka.kill()
         time.sleep(self.chance.uniform(0, 2))
-        self.kafka.tell("restart")
+        self.kafka.start()
 
 
 FAULTS = [Program.program_killed, Program.worker_killed, Program.program_killed, Program.broker_crashed]
@@ -84,7 +85,7 @@ class Outcome:
 def run_faults(runs: int, seed: int, folder: pathlib.Path) -> Outcome:
     folder.mkdir()
     seconds = []
-    with (Kafka("records", folder / "kafka.log") as kafka, Reader() as reader,
+    with (Kafka(folder / "kafka") as kafka, Reader() as reader,
           Cluster(folder / "cluster", worker_options=["--allow-local", folder]) as cluster):
         program = Program(cluster, kafka, folder, random.Random(seed))
         try:

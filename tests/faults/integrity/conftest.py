@@ -14,10 +14,12 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "tests/harn
 from project import Project
 
 import processes
+from servers.postgres import postgres_18
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--seeds", metavar="FIRST:END", help="the seeds of the property tests")
+    parser.addoption("--postgres-18", action="store_true", help="instead of the host's version")
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -33,10 +35,11 @@ def project(tmp_path: pathlib.Path) -> Project:
 
 
 @pytest.fixture(scope="session")
-def postgres() -> Iterator[processes.Postgres]:
+def postgres(request: pytest.FixtureRequest) -> Iterator[processes.Postgres]:
     settings = ["wal_level=logical", "max_replication_slots=40", "max_wal_senders=40", "max_prepared_transactions=1"]
+    start = postgres_18 if request.config.getoption("--postgres-18") else processes.Postgres
     with tempfile.TemporaryDirectory(prefix="lake-postgres-") as folder:
-        with processes.Postgres(pathlib.Path(folder, "server"), *settings) as server:
+        with start(pathlib.Path(folder, "server"), *settings) as server:
             yield server
 
 

@@ -21,6 +21,7 @@ INSTALLED_BY = {
     "micromamba": "the installer of conda-forge's packages, from mamba-org",
     "mvn": "apt-get install maven",
     "nft": "apt-get install nftables",
+    "npm": "apt-get install npm",
     "odbc": "apt-get install unixodbc odbc-postgresql",
     "openssl": "apt-get install openssl",
     "postgresql": "apt-get install postgresql",

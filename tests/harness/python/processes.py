@@ -398,29 +398,6 @@ class Proxy:
         self.daemon.stop()
 
 
-class Kafka:
-    """A broker in memory with one topic (tests/harness/rust/bin/kafka_broker.rs), which sends records to itself and crashes on demand."""
-
-    def __init__(self, topic, log, partitions=4, other_topics=()):
-        self.daemon = Daemon([BIN / "kafka-broker", "--partitions", partitions, topic, *other_topics], log, stdin=subprocess.PIPE)
-        self.topic, self.url = topic, f"kafka://{self.daemon.listening('kafka')['kafka']}"
-
-    def tell(self, *words):
-        """Gives the number of records that were sent since the start."""
-        self.daemon.process.stdin.write(" ".join(str(word) for word in words) + "\n")
-        self.daemon.process.stdin.flush()
-        return json.loads(self.daemon.process.stdout.readline())["records"]
-
-    def send(self, count, size):
-        return self.tell("send", self.topic, count, size)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.daemon.stop()
-
-
 class Network:
     """Hosts of their own behind one switch, as network namespaces, whose ways to each other can be cut. Needs root. The
     switch is a namespace too, so that no rule of this host's firewall counts for it."""
@@ -488,12 +465,12 @@ class Network:
 
 class Postgres:
     """A server of its own: free port, own data directory, ended by its id. PostgreSQL refuses to run as root. Settings are
-    words such as `wal_level=logical`."""
+    words such as `wal_level=logical`. Without `programs` it is the host's version."""
 
-    def __init__(self, folder, *settings, port=None):
+    def __init__(self, folder, *settings, port=None, programs=None):
         self.folder = folder
         self.settings = [word for setting in ["shared_buffers=256MB", "fsync=off", *settings] for word in ("-c", setting)]
-        self.bin = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))[-1]
+        self.bin = programs or sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))[-1]
         folder.mkdir(parents=True, exist_ok=True)
         self.prefix = []
         if os.geteuid() == 0:

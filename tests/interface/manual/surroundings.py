@@ -1,6 +1,5 @@
 """What pages take for granted: tables, a cluster, servers."""
 import json
-import os
 import pathlib
 import shlex
 import shutil
@@ -99,9 +98,8 @@ def start_s3(reader: Reader, *buckets: str) -> pathlib.Path:
 
 
 def start_kafka(topic: str) -> str:
-    """Returns the address of the broker, which ends with its standard input."""
-    reading, _ = os.pipe()
-    return Daemon([PROGRAMS / "kafka-broker", topic], HOME / "logs/kafka", stdin=reading).listening("kafka")["kafka"]
+    """Returns the address of the broker. It is that of the tests, because the sandbox cannot install one."""
+    return Daemon([PROGRAMS / "kafka-broker", topic], HOME / "logs/kafka").listening("kafka")["kafka"]
 
 
 def start_postgres(reader: Reader, database: str, *users: str) -> str:

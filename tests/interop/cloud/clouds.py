@@ -6,18 +6,22 @@ from collections.abc import Callable
 from typing import Any
 
 import pyarrow
+import pytest
 from azure_server import ACCOUNT, AzureServer
 from deltalake import DeltaTable, QueryBuilder, write_deltalake
 from google_server import GoogleServer
+from servers.stores import Azurite, Minio, ObjectStore
 from store_server import StoreServer
 
 HOST = f"{ACCOUNT}.dfs.core.windows.net"
 TIMEOUT_SECONDS = 60
+# For a test that injects a fault or looks at the requests.
+on_own_servers = pytest.mark.parametrize("cloud", ["azure", "google"], indirect=True)
 
 
 @dataclasses.dataclass
 class Cloud:
-    server: StoreServer
+    server: StoreServer | ObjectStore
     # The URL of a bucket, with {} for its name.
     form: str
     # A part of the credentials, which must show up nowhere.
@@ -62,7 +66,17 @@ def write_table(url: str, options: dict[str, str], ids: list[int]) -> None:
     DeltaTable(url, storage_options=options).create_checkpoint()
 
 
-def azure(server: AzureServer, folder: pathlib.Path) -> Cloud:
+def s3(server: Minio, folder: pathlib.Path) -> Cloud:
+    (folder / "access").write_text(server.access_key)
+    (folder / "secret").write_text(server.secret_key)
+    return Cloud(
+        server, "s3://{}", server.secret_key, server.variables,
+        profile=f'endpoint = "{server.url}"\nregion = "us-east-1"\naccess_key_id = {{ file = "{folder}/access" }}\n'
+                f'secret_access_key = {{ file = "{folder}/secret" }}',
+        spark_settings=server.spark_settings, deltalake_options=server.variables)
+
+
+def azure(server: AzureServer | Azurite, folder: pathlib.Path) -> Cloud:
     file, endpoint = folder / "key", f"{server.url}/{ACCOUNT}"
     file.write_text(server.key)
     return Cloud(

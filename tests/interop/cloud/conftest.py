@@ -10,12 +10,20 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 sys.path[:0] = [str(ROOT / "python"), str(ROOT / "tests/harness/python")]
 
 import clouds  # noqa: E402
-from azure_server import AzureServer  # noqa: E402
+from azure_server import ACCOUNT, AzureServer  # noqa: E402
 from google_server import GoogleServer  # noqa: E402
 from project import PROGRAMS, Project  # noqa: E402
-from store_server import Server  # noqa: E402
+from servers.stores import Azurite, Minio, install_azurite, install_minio  # noqa: E402
+from store_server import BUCKETS, Server  # noqa: E402
 
 CLOUD_VARIABLES = ("AWS_", "AZURE_", "GOOGLE_", "GCE_", "IDENTITY_", "MSI_", "STORAGE_EMULATOR_", "SPARK_", "PYSPARK_")
+
+
+@pytest.fixture(scope="session", autouse=True)
+def installed() -> None:
+    """Before `outside` closes the way to the packages."""
+    install_azurite()
+    install_minio()
 
 
 @pytest.fixture(autouse=True)
@@ -51,6 +59,18 @@ def google(tmp_path_factory: pytest.TempPathFactory) -> Iterator[clouds.Cloud]:
         yield clouds.google(server, tmp_path_factory.mktemp("secrets"))
 
 
-@pytest.fixture(params=["azure", "google"])
+@pytest.fixture
+def azurite(tmp_path_factory: pytest.TempPathFactory) -> Iterator[clouds.Cloud]:
+    with Azurite(tmp_path_factory.mktemp("azurite"), BUCKETS, ACCOUNT) as server:
+        yield clouds.azure(server, tmp_path_factory.mktemp("secrets"))
+
+
+@pytest.fixture
+def minio(tmp_path_factory: pytest.TempPathFactory) -> Iterator[clouds.Cloud]:
+    with Minio(tmp_path_factory.mktemp("minio"), BUCKETS) as server:
+        yield clouds.s3(server, tmp_path_factory.mktemp("secrets"))
+
+
+@pytest.fixture(params=["azure", "google", "azurite", "minio"])
 def cloud(request: pytest.FixtureRequest) -> clouds.Cloud:
     return request.getfixturevalue(request.param)

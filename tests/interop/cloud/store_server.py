@@ -98,6 +98,9 @@ class StoreServer(Server):
         blob = self.buckets[bucket][key] = Blob(content.encode() if isinstance(content, str) else content)
         return blob
 
+    def get(self, bucket: str, key: str) -> bytes:
+        return self.buckets[bucket][key].content
+
     def keys(self, bucket: str, part: str = "") -> list[str]:
         with self.lock:
             return sorted(key for key in self.buckets[bucket] if part in key)

@@ -1,4 +1,4 @@
-"""Masters, workers and shared gateways over stores in Azure and Google Cloud Storage."""
+"""Masters, workers and shared gateways over stores in S3, Azure and Google Cloud Storage."""
 import subprocess
 
 import pytest
@@ -51,7 +51,7 @@ def test_a_token_needs_a_grant_for_each_bucket_and_the_cluster_keeps_the_secret(
     assert cloud.rows("lake/w/b/t", "place") == [("landing",)]
     processes.wait_for("the history file", lambda: cloud.server.keys("lake", "history/app-"))
     assert subprocess.run(["grep", "-rqsF", "-e", cloud.secret, project.folder]).returncode == 1
-    assert not any(cloud.secret.encode() in blob.content for blob in cloud.server.buckets["lake"].values())
+    assert not any(cloud.secret.encode() in cloud.server.get("lake", key) for key in cloud.server.keys("lake"))
 
 
 def test_a_shared_gateway_serves_only_the_named_folders(project, cloud, monkeypatch):

@@ -6,6 +6,7 @@ import time
 import pytest
 from azure_server import CLIENT, TENANT, error
 from bucket_server import S3Server
+from clouds import on_own_servers
 from clouds import HOST
 from store_server import Answer
 
@@ -66,6 +67,7 @@ def test_a_failed_delete_does_not_show_the_signature(project, azure, answer, cod
     assert done.returncode != 0 and f"/{code}" in done.stderr and "sig=" not in done.stdout + done.stderr, done.stderr
 
 
+@on_own_servers
 def test_without_credentials_no_request_is_made(project, cloud):
     project.job(TABLE, root=cloud.url("lake/w"))
     project.environment |= {"AZURE_STORAGE_ENDPOINT": cloud.server.url, "GOOGLE_BASE_URL": cloud.server.url}
@@ -73,6 +75,7 @@ def test_without_credentials_no_request_is_made(project, cloud):
     assert cloud.server.requests == []
 
 
+@on_own_servers
 def test_credentials_of_the_host_do_not_go_to_the_endpoint_of_a_job(project, cloud):
     project.environment |= cloud.variables
     with_profile(project, cloud.url("lake"), cloud.url("lake/w"), {"endpoint": cloud.server.url})

@@ -5,7 +5,7 @@ import textwrap
 import pytest
 from azure_server import CLIENT, TENANT
 from bucket_server import S3Server
-from clouds import HOST
+from clouds import HOST, on_own_servers
 
 START = """
 import sys
@@ -66,9 +66,10 @@ def test_hadoops_file_system_sees_what_the_gateway_writes(project, cloud, source
         assert spark.read.csv(f"{landing}/numbers.csv").count() == 3
         assert not files.exists(part.getPath())
     """)
-    assert cloud.server.buckets["landing"]["numbers.csv"].content == b"0\n1\n2\n"
+    assert cloud.server.get("landing", "numbers.csv") == b"0\n1\n2\n"
 
 
+@on_own_servers
 def test_a_program_without_credentials_is_refused_before_any_request(project, cloud):
     project.environment |= {"AZURE_STORAGE_ENDPOINT": cloud.server.url, "GOOGLE_BASE_URL": cloud.server.url}
     output = run(project, cloud.form, {}, """

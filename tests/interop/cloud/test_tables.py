@@ -1,10 +1,11 @@
-"""Jobs and statements over tables in Azure and Google Cloud Storage. deltalake reads what they have written."""
+"""Jobs and statements over tables in S3, Azure and Google Cloud Storage. deltalake reads what they have written."""
 import concurrent.futures
 import itertools
 import os
 
 import pytest
-from store_server import Answer
+from clouds import on_own_servers
+from store_server import Answer, StoreServer
 
 STEPS = """
 [[source]]
@@ -50,7 +51,7 @@ def test_a_job_reads_each_file_once_and_merges_and_exports(project, cloud, publi
     assert cloud.secret not in project.run() + project.run()
     assert cloud.rows("lake/w/bronze/orders", "city, count(*) OVER (PARTITION BY city)")[:2] == [("Bonn", 1), ("Köln 50%", 20)]
     assert cloud.rows("lake/w/silver/orders") == [(0, "Bonn"), *((number, "Köln 50%") for number in range(1, 20))]
-    assert cloud.server.buckets["landing"]["out/cities.csv"].content.startswith(b"city\nBonn\n")
+    assert cloud.server.get("landing", "out/cities.csv").startswith(b"city\nBonn\n")
     assert cloud.server.keys("lake", "_lake_probe") == []
 
 
@@ -81,8 +82,9 @@ def test_a_large_file_goes_up_in_parts(project, cloud):
     project.job(f'{cloud.sections()}[[source]]\nname = "large"\nformat = "csv"\npath = "{cloud.url("landing/large.csv")}"\n'
                 '[[table]]\nname = "b.t"\nsql = "SELECT * FROM large ORDER BY text"\nmode = "overwrite"', root=cloud.url("lake/w"))
     project.run()
-    assert sum("blockid" in request.query or "partNumber" in request.query for request in cloud.server.requests) > 1
-    assert [row[0] for row in cloud.rows("lake/w/b/t")] == sorted(cloud.server.buckets["landing"]["large.csv"].content.decode().split()[1:])
+    if isinstance(cloud.server, StoreServer):
+        assert sum("blockid" in request.query or "partNumber" in request.query for request in cloud.server.requests) > 1
+    assert [row[0] for row in cloud.rows("lake/w/b/t")] == sorted(cloud.server.get("landing", "large.csv").decode().split()[1:])
 
 
 def test_writers_that_race_lose_no_commit(project, cloud):
@@ -92,6 +94,7 @@ def test_writers_that_race_lose_no_commit(project, cloud):
     assert cloud.rows("lake/w/b/t") == [(number,) for number in range(12)]
 
 
+@on_own_servers
 def test_busy_servers_and_lost_answers_to_commits_double_no_row(project, cloud):
     count = itertools.count()
 
@@ -107,6 +110,7 @@ def test_busy_servers_and_lost_answers_to_commits_double_no_row(project, cloud):
     assert cloud.rows("lake/w/b/t") == [(1,), (2,)]
 
 
+@on_own_servers
 def test_nothing_is_written_to_a_store_that_ignores_conditions(project, cloud):
     cloud.server.has_conditions = False
     project.job(f'{cloud.sections()}[[table]]\nname = "b.t"\nsql = "SELECT 1 AS id"\nmode = "append"', root=cloud.url("lake/w"))
@@ -132,9 +136,12 @@ def test_two_buckets_keep_tables_of_one_path_apart(project, cloud):
     project.run()
     assert (cloud.rows("lake/t"), cloud.rows("landing/t")) == ([("lake",)], [("landing",)])
     assert cloud.rows("lake/w/b/both") == [("lake",), ("landing",)]
-    assert len({request.path.partition("/_lake_probe")[0] for request in cloud.server.requests if "/_lake_probe" in request.path}) == 2
+    if isinstance(cloud.server, StoreServer):
+        assert len({request.path.partition("/_lake_probe")[0] for request in cloud.server.requests if "/_lake_probe" in request.path}) == 2
 
 
+# The SDKs of pyarrow do not write such a name.
+@on_own_servers
 def test_an_object_with_an_empty_part_in_its_name_leaves_its_folder_readable(project, cloud):
     for key in ("in/a.csv", "in//b.txt"):
         cloud.server.put("landing", key, "id\n1\n")
@@ -147,7 +154,8 @@ def test_an_object_with_an_empty_part_in_its_name_leaves_its_folder_readable(pro
 def test_a_missing_bucket_is_named(project, cloud):
     project.environment |= cloud.variables
     project.job('[[table]]\nname = "b.t"\nsql = "SELECT 1 AS id"\nmode = "append"', root=cloud.url("missing/w"))
-    assert f"'{cloud.url('missing')}'; create it" in project.fails("object-not-found")
+    name = cloud.url("missing").removeprefix("s3://")
+    assert f"'{name}'; create it" in project.fails("object-not-found")
 
 
 def test_directories_of_a_hierarchical_namespace_are_no_files(project, azure):

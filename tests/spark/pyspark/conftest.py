@@ -15,6 +15,8 @@ sys.path[:0] = [str(ROOT / "python"), str(ROOT / "tests/harness/python")]
 
 import lake_spark  # noqa: E402
 import processes  # noqa: E402
+from servers.kafka import Kafka  # noqa: E402
+from servers.stores import Minio  # noqa: E402
 
 PROGRAMS = processes.BIN
 TIMEOUT_SECONDS = 180
@@ -65,14 +67,26 @@ def shared_spark(tmp_path: pathlib.Path, tmp_path_factory: pytest.TempPathFactor
         gateway.kill()
 
 
+@pytest.fixture(scope="session")
+def broker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Kafka]:
+    with Kafka(tmp_path_factory.mktemp("kafka"), "orders", partitions=2) as server:
+        yield server
+
+
 @pytest.fixture
-def kafka(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
-    """A broker with the topic `orders` of two partitions. Its `options` name it to a reader or writer."""
-    monkeypatch.setattr(processes, "BIN", PROGRAMS)
-    broker: Any = processes.Kafka("orders", tmp_path_factory.mktemp("kafka") / "log", partitions=2)
-    with broker:
-        broker.options = {"kafka.bootstrap.servers": broker.url.removeprefix("kafka://")}
-        yield broker
+def kafka(broker: Kafka) -> Kafka:
+    """Apache Kafka with only the empty topic `orders`, of two partitions."""
+    if not broker.process:
+        broker.start()
+    broker.reset()
+    return broker
+
+
+@pytest.fixture
+def minio(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Minio]:
+    """With the empty bucket `lake`."""
+    with Minio(tmp_path_factory.mktemp("minio")) as server:
+        yield server
 
 
 @pytest.fixture

@@ -97,20 +97,15 @@ def test_requirements_that_cannot_be_installed_fail_the_run_and_leave_nothing(pr
     assert not [path for path in tmp_path.glob("cache/*") if path.suffix != ".lock"]
 
 
-def test_archives_and_modules_come_from_a_store(project, tmp_path):
-    (tmp_path / "s3/lake").mkdir(parents=True)
-    (tmp_path / "s3/lake/rules.py").write_text("COUNT = 3")
-    with zipfile.ZipFile(tmp_path / "s3/lake/data.zip", "w") as archive:
+def test_archives_and_modules_come_from_a_store(project, minio, tmp_path):
+    with zipfile.ZipFile(packed := io.BytesIO(), "w") as archive:
         archive.writestr("rates/eur.txt", "7")
+    minio.put("lake", "data.zip", packed.getvalue())
+    minio.put("lake", "rules.py", "COUNT = 3")
     (tmp_path / "job.py").write_text("import rules\nfrom pyspark import SparkContext, SparkFiles\nSparkContext()\n"
                                      "print(rules.COUNT, open(SparkFiles.get('lookup/rates/eur.txt')).read())")
-    server = processes.Daemon([PROGRAMS / "s3-server", "--access-key", "key", "--secret-key", "secret", tmp_path / "s3"], tmp_path / "s3.log")
-    try:
-        keys = {"endpoint": f"http://{server.listening('s3')['s3']}", "access.key": "key", "secret.key": "secret"}
-        done = project.lake("submit", *(f"--conf=spark.hadoop.fs.s3a.{name}={value}" for name, value in keys.items()),
-                            "--py-files", "s3a://lake/rules.py", "--archives", "s3a://lake/data.zip#lookup", "job.py")
-    finally:
-        server.stop()
+    done = project.lake("submit", *(f"--conf={name}={value}" for name, value in minio.spark_settings.items()),
+                        "--py-files", "s3a://lake/rules.py", "--archives", "s3a://lake/data.zip#lookup", "job.py")
     assert done.stdout == "3 7\n", done.stderr
 
 

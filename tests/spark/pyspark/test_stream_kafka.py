@@ -1,4 +1,4 @@
-"""Topics as sources and sinks, over the broker of the tests. The suite streams has records of another client."""
+"""Topics as sources and sinks, over Apache Kafka."""
 import json
 import pathlib
 
@@ -93,9 +93,9 @@ def test_a_query_outlasts_a_broker_that_is_away(spark, kafka):
     query = values(orders(spark.readStream, kafka)).writeStream.format("memory").queryName("out").start()
     kafka.send(3, 1)
     query.processAllAvailable()
-    kafka.tell("crash")
+    kafka.kill()
     assert query.awaitTermination(1) is False
-    kafka.tell("restart")
+    kafka.start()
     kafka.send(2, 1)
     wait_until(lambda: sum(progress["numInputRows"] for progress in query.recentProgress) == 5)
     assert rows(spark.table("out")) == [(number,) for number in range(5)]

@@ -60,20 +60,6 @@ def users(cluster, tmp_path_factory):
     assert ONE_HOST not in (folder / "gateway.log").read_text()
 
 
-@pytest.fixture
-def bucket(spark, tmp_path_factory):
-    """The folder with the objects of s3a://lake. It is outside `tmp_path`, because the server keeps empty folders."""
-    folder = tmp_path_factory.mktemp("s3")
-    (folder / "lake").mkdir()
-    server = processes.Daemon([PROGRAMS / "s3-server", "--access-key", "key", "--secret-key", "secret", folder], "s3.log")
-    try:
-        for name, value in {"endpoint": f"http://{server.listening('s3')['s3']}", "access.key": "key", "secret.key": "secret"}.items():
-            spark.conf.set(f"fs.s3a.{name}", value)
-        yield folder / "lake"
-    finally:
-        server.stop()
-
-
 def test_writes_on_workers_read_through_the_policies_and_masks_of_their_user(users, cluster):
     root, ann, bob = users
     merge = "MERGE INTO own.copy t USING hr.staff s ON t.id = s.id WHEN MATCHED THEN UPDATE SET * WHEN NOT MATCHED THEN INSERT *"
@@ -222,15 +208,17 @@ def test_a_program_gets_no_process_of_another_and_its_own_ends_when_it_is_killed
 
 
 @pytest.mark.parametrize("folder", ["", "out"], ids=["root", "folder"])
-def test_tasks_overwrite_parquet_in_s3_and_a_failure_leaves_the_old_rows(spark, orders, cluster, bucket, folder):
+def test_tasks_overwrite_parquet_in_s3_and_a_failure_leaves_the_old_rows(spark, orders, cluster, minio, folder):
     def stored():
-        return {file: file.read_bytes() for file in bucket.rglob("*") if file.is_file()}
+        return {key: minio.get("lake", key) for key in minio.keys("lake")}
 
+    for name, value in minio.spark_settings.items():
+        spark.conf.set(name.removeprefix("spark.hadoop."), value)
     target = f"s3a://lake/{folder}"
     with on_workers(cluster):
         orders.repartition(3).write.parquet(target)
     before = stored()
-    assert sum(file.suffix == ".parquet" for file in before) == 3
+    assert sum(key.endswith(".parquet") for key in before) == 3
     # With more tasks than cores, some have stored their files before the last one fails.
     spark.conf.set("spark.sql.files.maxPartitionBytes", "1k")
     failing = orders.withColumn("s", F.when(F.col("id") == 5999, F.raise_error("bad row")).otherwise("new"))
@@ -239,9 +227,9 @@ def test_tasks_overwrite_parquet_in_s3_and_a_failure_leaves_the_old_rows(spark, 
     assert stored() == before and rows(spark.read.parquet(target)) == ROWS
     with on_workers(cluster):
         orders.where("id >= 1000").write.parquet(target, "overwrite", "k")
-    found = pq.read_table(bucket / folder).to_pydict()
+    found = pq.read_table(f"lake/{folder}", filesystem=minio.filesystem()).to_pydict()
     assert sorted(zip(found["id"], found["k"], found["s"])) == ROWS[1000:]
-    assert not [file for file in stored() if "_temporary" in str(file)]
+    assert not minio.keys("lake", "_temporary")
 
 
 def test_a_query_that_workers_lack_memory_for_does_not_run_on_one_host(spark, orders, cluster):

@@ -6,11 +6,15 @@ import subprocess
 import sys
 import time
 
-from processes import BIN, ROOT, Daemon, Kafka, Postgres, run, server, wait_for
+from processes import BIN, ROOT, Postgres, run, server
+from servers.debezium import JSON_CONVERTER, Debezium
+from servers.kafka import Kafka
+from servers.stores import Minio
 from waiting import expect
 
 EXAMPLE, SHOP = ROOT / "examples/cdc", ROOT / "examples/live"
 TABLES = ["customer", "product", "salesorder"]
+SOURCE_PREFIX = "debezium.source."
 KILLS, SECONDS_BETWEEN_KILLS = 3, 12
 # In Lake, and in PostgreSQL.
 QUERIES = [
@@ -24,21 +28,23 @@ QUERIES = [
 GAPS = "SELECT count(*) - count(DISTINCT `offset`) AS doubled, max(`offset`) + 1 - count(*) AS lost FROM bronze.changes GROUP BY topic"
 
 
-def check(folder: pathlib.Path, python: pathlib.Path) -> str:
-    (folder / "s3/lakehouse").mkdir(parents=True)
+def connector() -> dict[str, str]:
+    """The example's settings of Debezium Server, for Kafka Connect."""
+    lines = (EXAMPLE / "debezium.properties").read_text().splitlines()
+    source = dict(line.removeprefix(SOURCE_PREFIX).split("=", 1) for line in lines if line.startswith(SOURCE_PREFIX))
+    for part in ("key", "value"):
+        source |= {f"{part}.converter": JSON_CONVERTER, f"{part}.converter.schemas.enable": "false"}
+    return source
+
+
+def check(folder: pathlib.Path, _spark: pathlib.Path) -> str:
     with contextlib.ExitStack() as stack:
-        s3 = Daemon([BIN / "s3-server", "--access-key", "key", "--secret-key", "secret", folder / "s3"], folder / "s3.log")
-        stack.callback(s3.stop)
-        environment = {**os.environ, "AWS_ENDPOINT": f"http://{s3.listening('s3')['s3'].removeprefix('http://')}", "AWS_ALLOW_HTTP": "true",
-                       "AWS_ACCESS_KEY_ID": "key", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_REGION": "us-east-1"}
-        topics = [f"shop.public.{table}" for table in TABLES]
-        brokers = stack.enter_context(Kafka(topics[0], folder / "kafka.log", 1, topics[1:])).url.removeprefix("kafka://")
+        environment = os.environ | stack.enter_context(Minio(folder / "minio", ["lakehouse"])).variables
+        kafka = stack.enter_context(Kafka(folder / "kafka"))
         postgres = stack.enter_context(Postgres(folder / "postgres", "wal_level=logical"))
         postgres.sql((SHOP / "setup.sql").read_text())
-        debezium = [python, pathlib.Path(__file__).with_name("debezium.py"), EXAMPLE / "debezium.properties", postgres.port, brokers]
-        stack.enter_context(server(debezium, folder / "debezium.log"))
-        wait_for("Debezium's slot", lambda: postgres.sql("SELECT count(*) FROM pg_replication_slots WHERE active") == "1", 180)
-        program = [BIN / "lake", "submit", "--master", "local[2]", EXAMPLE / "pipeline.py", brokers, "s3a://lakehouse/cdc"]
+        stack.enter_context(Debezium(folder / "debezium", postgres, kafka, connector()))
+        program = [BIN / "lake", "submit", "--master", "local[2]", EXAMPLE / "pipeline.py", kafka.address, "s3a://lakehouse/cdc"]
         for _ in range(KILLS):
             with server(program, folder / "program.log", environment):
                 run([postgres.bin / "pgbench", "--no-vacuum", "--file", SHOP / "load.sql", "--rate", 50, "--time", SECONDS_BETWEEN_KILLS,
