@@ -2,7 +2,7 @@
 
     python -m pipelines.tables make FOLDER EVENTS       the other sizes follow from the number of events
     python -m pipelines.tables upload FOLDER URL NAME...    copies tables to the store of the variables AWS_…
-    python -m pipelines.tables download URL FOLDER
+    python -m pipelines.tables download URL FOLDER          moves files out of that store
 """
 import os
 import pathlib
@@ -152,6 +152,7 @@ def upload(folder: pathlib.Path, url: str, names: list[str]) -> None:
 def download(url: str, folder: pathlib.Path) -> None:
     folder.mkdir()
     pyarrow.fs.copy_files(url.removeprefix("s3://"), str(folder), source_filesystem=store())
+    store().delete_dir(url.removeprefix("s3://"))
 
 
 if __name__ == "__main__":

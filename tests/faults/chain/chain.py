@@ -1,4 +1,5 @@
 """The servers from PostgreSQL to Trino, their faults, and the comparison of both ends."""
+import collections
 import contextlib
 import functools
 import os
@@ -21,6 +22,7 @@ from waiting import expect, waiter
 SHOP = ROOT / "examples/live"
 CHANGES_A_SECOND = 50
 MAX_PAUSE_SECONDS = 5
+MAX_LAG_SECONDS = 90
 # The columns of each table, which PostgreSQL and Trino print alike.
 COLUMNS = {"customer": "customer_id, name, country", "product": "product_id, name, category, price",
            "salesorder": "order_id, customer_id, product_id, pieces, amount, state, {millis}"}
@@ -117,15 +119,23 @@ class Chain:
     def compare(self) -> str:
         """Ends the changes, and waits until the tables equal their sources."""
         def source(table: str) -> list[str]:
-            return self.postgres.sql(f"SELECT {COLUMNS[table].format(millis=MILLIS_IN_POSTGRES)} FROM {table} ORDER BY 1").splitlines()
+            return self.postgres.sql(f"SELECT {COLUMNS[table].format(millis=MILLIS_IN_POSTGRES)} FROM {table}").splitlines()
 
-        def is_equal(table: str) -> bool:
-            rows = self.trino.query(f"SELECT {COLUMNS[table].format(millis=MILLIS_IN_TRINO)} FROM delta.silver.{table} ORDER BY 1")
-            return ["|".join(map(str, row)) for row in rows] == source(table)
+        def differences(table: str) -> list[str]:
+            rows = self.trino.query(f"SELECT {COLUMNS[table].format(millis=MILLIS_IN_TRINO)} FROM delta.silver.{table}")
+            found, expected = collections.Counter("|".join(map(str, row)) for row in rows), collections.Counter(source(table))
+            return [*(f"extra {row}" for row in found - expected), *(f"missing {row}" for row in expected - found)]
 
         self.changes.close()
+        deadline = time.monotonic() + MAX_LAG_SECONDS
         for table in COLUMNS:
-            self.wait_for(f"the rows of PostgreSQL in {table}", functools.partial(is_equal, table))
-        [[records, distinct, end]] = self.trino.query("SELECT count(*), count(DISTINCT position), max(position) + 1 FROM delta.bronze.records")
-        expect("records and distinct offsets", (records, distinct), (end, end))
+            while rows := differences(table):
+                if time.monotonic() > deadline:
+                    sys.exit(f"{len(rows)} rows of {table} differ from PostgreSQL's: {rows[:3] + rows[3:][-3:]}")
+                time.sleep(1)
+        self.debezium.kill()
+        counts = "SELECT count(*), count(DISTINCT position), max(position) + 1 FROM delta.bronze.records"
+        records = self.kafka.end_offset("shop.public.salesorder")
+        self.wait_for("the last record", lambda: self.trino.query(counts)[0][2] >= records)
+        expect("records, distinct offsets and the end", self.trino.query(counts), [[records] * 3])
         return f"Trino reads the {len(source('salesorder')):,} orders of PostgreSQL, and each of {records:,} records once"

@@ -59,4 +59,20 @@ def without_master(platform):
         airflow.wait_for_state("no_master", RUN, f"{operator}_fine", 2, "success", seconds=300)
 
 
-LOCAL = [by_exit_code, without_master]
+def failed_program(platform):
+    """A PySpark program that fails halfway is tried again, doubles no row, and starts the DAG that waits for its table"""
+    airflow = platform.airflow
+    for dag in "program", "after_program":
+        airflow.unpause(dag)
+    airflow.trigger("program", RUN)
+    airflow.wait_for_success("program", RUN)
+    expect("tries of the program", airflow.task("program", RUN, "run")["try_number"], 2)
+    if "ValueError: not yet" not in (log := airflow.log("program", RUN, "run", 1)):
+        sys.exit(f"the log of the first try lacks the program's exception:\n{log}")
+    for table in "bronze", "silver":
+        rows, _ = platform.table(f"s3://lakehouse/program/{table}/numbers")
+        expect(f"rows of {table}", sorted(rows["id"].to_pylist()), [0, 1, 2])
+    expect("runs that the table has started", len(wait_for("the next DAG", lambda: airflow.runs("after_program"), 60)), 1)
+
+
+LOCAL = [by_exit_code, failed_program, without_master]

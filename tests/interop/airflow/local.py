@@ -1,4 +1,4 @@
-"""Airflow, a cluster, PostgreSQL and an S3 server as processes of this host, in a folder of their own."""
+"""Airflow, a cluster, PostgreSQL and MinIO as processes of this host, in a folder of their own."""
 import contextlib
 import http.server
 import json
@@ -11,7 +11,8 @@ import threading
 import processes
 from api import Airflow, wait_for
 from locked import locked
-from processes import ROOT, Cluster, Daemon, Postgres, free_port
+from processes import ROOT, Cluster, Postgres, free_port
+from servers.stores import Minio
 
 BUCKETS = ["bronze", "silver", "gold", "lakehouse"]
 
@@ -67,26 +68,20 @@ class Platform:
         self.start_airflow()
 
     def start_store(self):
-        folder = self.scratch / "s3"
-        for bucket in BUCKETS:
-            (folder / bucket).mkdir(parents=True)
-        store = Daemon([processes.BIN / "s3-server", "--access-key", "lake-local", "--secret-key", "lake-local-secret",
-                        folder], self.scratch / "s3.log")
-        self.stack.callback(store.stop)
-        os.environ.update({"AWS_ENDPOINT": f"http://{store.listening('s3')['s3']}", "AWS_REGION": "us-east-1",
-                           "AWS_ACCESS_KEY_ID": "lake-local", "AWS_SECRET_ACCESS_KEY": "lake-local-secret",
-                           "AWS_ALLOW_HTTP": "true"})
+        store = self.stack.enter_context(Minio(self.scratch / "minio", BUCKETS))
+        os.environ.update(store.variables)
 
     def start_airflow(self):
         """Airflow with the DAGs as they are shipped, and those of the proofs."""
         home, port = self.scratch / "airflow", free_port()
         dags, programs = home / "dags", self.scratch / "bin"
         dags.mkdir(parents=True)
-        for file in [*(ROOT / "docker/airflow/dags").glob("*.py"), ROOT / "tests/interop/airflow/dags/ends.py"]:
+        for file in [*(ROOT / "docker/airflow/dags").glob("*.py"), *(ROOT / "tests/interop/airflow/dags").glob("*.py")]:
             (dags / file.name).symlink_to(file)
         (dags / ".airflowignore").symlink_to(ROOT / "docker/airflow/dags/.airflowignore")
         programs.mkdir()
-        (programs / "lake-submit").symlink_to(processes.BIN / "lake-submit")
+        for name in "lake", "lake-submit":
+            (programs / name).symlink_to(processes.BIN / name)
         (programs / "spark-submit").symlink_to("lake-submit")
         master, rest = self.cluster.addresses[0].split(":"), self.cluster.ports[0][2]
         spark = {"conn_type": "spark", "host": f"spark://{master[0]}", "port": int(master[1]),
@@ -106,6 +101,7 @@ class Platform:
             "PATH": f"{self.python.parent}:{programs}:{os.environ['PATH']}", "LAKE_JOBS": ROOT / "examples",
             "LAKE_PROOF_JOBS": ROOT / "tests/interop/airflow/jobs", "LAKE_DEFAULT_WAREHOUSE": "s3://lakehouse",
             "LAKE_MASTER": self.cluster.url, "LAKE_CONNECT_TIMEOUT": "3s", "LAKE_ALERT_WEBHOOK": self.alerts.url,
+            "PYTHONPATH": ROOT / "python", "PYTHONDONTWRITEBYTECODE": 1,
         }
         log = open(self.scratch / "airflow.log", "w")
         self.server = subprocess.Popen([self.python.parent / "airflow", "standalone"], stdout=log, stderr=log,
@@ -116,7 +112,7 @@ class Platform:
         wait_for("Airflow", lambda: self.server.poll() is not None or self.airflow.is_up(), 300)
         if self.server.poll() is not None:
             raise SystemExit(f"Airflow has ended:\n{pathlib.Path(log.name).read_text()[-3000:]}")
-        wait_for("the DAGs", lambda: {"lake_submit", "spark_submit", "ends", "no_master"} <= self.airflow.dags())
+        wait_for("the DAGs", lambda: {"lake_submit", "spark_submit", "ends", "no_master", "program"} <= self.airflow.dags())
 
     @staticmethod
     def image_settings():
@@ -157,7 +153,7 @@ class Platform:
     def table(self, path):
         from deltalake import DeltaTable
 
-        table = DeltaTable(path, storage_options={"AWS_ENDPOINT_URL": os.environ["AWS_ENDPOINT"]})
+        table = DeltaTable(path)
         return table.to_pyarrow_table(), table.version()
 
     def crash(self, tasks):

@@ -6,8 +6,7 @@ import time
 import pytest
 from azure_server import CLIENT, TENANT, error
 from bucket_server import S3Server
-from clouds import on_own_servers
-from clouds import HOST
+from clouds import HOST, on_own_servers
 from store_server import Answer
 
 TABLE = '[[table]]\nname = "b.t"\nsql = "SELECT 1 AS id"\nmode = "append"\n'

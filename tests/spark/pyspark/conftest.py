@@ -34,6 +34,10 @@ lake_spark.activate()
 Runner = Callable[..., subprocess.CompletedProcess[str]]
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--kafka-3", action="store_true", help="the broker is of version 3.6, and not 4")
+
+
 @pytest.fixture
 def spark(tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
     """A session of a new private gateway. The working directory is `tmp_path`, and the warehouse is spark-warehouse in it."""
@@ -68,8 +72,8 @@ def shared_spark(tmp_path: pathlib.Path, tmp_path_factory: pytest.TempPathFactor
 
 
 @pytest.fixture(scope="session")
-def broker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Kafka]:
-    with Kafka(tmp_path_factory.mktemp("kafka"), "orders", partitions=2) as server:
+def broker(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Kafka]:
+    with Kafka(tmp_path_factory.mktemp("kafka"), "orders", partitions=2, major=3 if request.config.getoption("--kafka-3") else 4) as server:
         yield server
 
 

@@ -12,13 +12,14 @@ from processes import CACHE, run
 FOLDER = CACHE / "servers"
 
 
-def from_conda(name: str, *packages: str, has_dependencies: bool = True) -> pathlib.Path:
-    def install(folder: pathlib.Path) -> None:
-        need(["micromamba"])
-        run(["micromamba", "create", "--yes", "--quiet", "--prefix", folder, "--override-channels", "--channel", "conda-forge",
-             *([] if has_dependencies else ["--no-deps"]), *packages], stdout=sys.stderr)
+def from_conda(name: str, *packages: str, options: Sequence[str] = ()) -> pathlib.Path:
+    return install_once(name, [*packages, *options], lambda folder: create_conda_environment(folder, *packages, *options))
 
-    return install_once(name, packages, install)
+
+def create_conda_environment(folder: pathlib.Path, *arguments: str) -> None:
+    need(["micromamba"])
+    run(["micromamba", "create", "--yes", "--quiet", "--prefix", folder, "--override-channels", "--channel", "conda-forge", *arguments],
+        stdout=sys.stderr)
 
 
 def from_maven(name: str, *artifacts: str, options: Sequence[str] = ()) -> pathlib.Path:

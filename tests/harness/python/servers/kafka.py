@@ -75,11 +75,28 @@ class Kafka(Server):
         self.records_sent += count
         return self.records_sent
 
-    def request(self, *words: object) -> None:
-        assert self.client and self.client.stdin and self.client.stdout
+    def end_offset(self, topic: str) -> int:
+        """Of partition 0."""
+        return int(self.request("end_offset", topic))
+
+    def request(self, *words: object) -> str:
+        """A failure ends the client, and the next request starts another."""
+        if not self.client:
+            python = os.environ.get("LAKE_TEST_PYTHON", CACHE / "python/bin/python")
+            self.client = subprocess.Popen([python, "-P", pathlib.Path(__file__).with_name("kafka_client.py"), self.address],
+                                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        assert self.client.stdin and self.client.stdout
         print(*words, file=self.client.stdin, flush=True)
-        if not self.client.stdout.readline():
+        if not (answer := self.client.stdout.readline()):
+            self.end_client()
             sys.exit(f"the client of Kafka failed at '{words[0]}'; the broker's log is {self.log}")
+        return answer
+
+    def end_client(self) -> None:
+        if self.client:
+            self.client.kill()
+            self.client.communicate()
+            self.client = None
 
     def __enter__(self) -> Self:
         write_properties(self.folder / "server.properties", self.properties())
@@ -87,16 +104,11 @@ class Kafka(Server):
              *self.format_options()], cwd=self.folder, capture_output=True)
         with ended_on_failure(self):
             self.start()
-            python = os.environ.get("LAKE_TEST_PYTHON", CACHE / "python/bin/python")
-            self.client = subprocess.Popen([python, "-P", pathlib.Path(__file__).with_name("kafka_client.py"), self.address],
-                                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
             self.create_topic(self.topic, self.partitions)
         return self
 
     def __exit__(self, *_: object) -> None:
-        if self.client:
-            self.client.kill()
-            self.client.communicate()
+        self.end_client()
         self.kill()
 
 

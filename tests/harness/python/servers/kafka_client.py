@@ -1,4 +1,4 @@
-"""Runs the requests of `Kafka.request`, a line each, and answers with an empty line.
+"""Runs the requests of `Kafka.request`, and answers each with a line.
 
 It is a process of its own, because the Pythons of some suites lack librdkafka, and so that it shares no lock with a benchmark.
 """
@@ -6,8 +6,8 @@ import sys
 import time
 from typing import Any
 
-from confluent_kafka import KafkaError, KafkaException, Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 TIMEOUT_SECONDS = 120
 MAX_QUEUED_RECORDS = 50_000
@@ -42,6 +42,12 @@ def clear() -> None:
                     raise
 
 
+def end_offset(topic: str) -> int:
+    admin = AdminClient(SETTINGS)
+    [request] = admin.list_offsets({TopicPartition(topic, 0): OffsetSpec.latest()}).values()
+    return request.result(TIMEOUT_SECONDS).offset
+
+
 def send(topic: str, first: str, count: str, size: str, rate: str) -> None:
     """A record that is late does not delay the later ones."""
     errors = []
@@ -59,8 +65,7 @@ def send(topic: str, first: str, count: str, size: str, rate: str) -> None:
 
 
 if __name__ == "__main__":
-    requests: dict[str, Any] = {"create": create, "clear": clear, "send": send}
+    requests: dict[str, Any] = {"create": create, "clear": clear, "end_offset": end_offset, "send": send}
     for line in sys.stdin:
         name, *arguments = line.split()
-        requests[name](*arguments)
-        print(flush=True)
+        print(requests[name](*arguments), flush=True)

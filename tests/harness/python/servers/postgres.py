@@ -3,12 +3,12 @@ import pathlib
 
 from processes import Postgres, run
 
-from .install import from_conda
+from .install import create_conda_environment
 
 
 def postgres_18(folder: pathlib.Path, *settings: str) -> Postgres:
-    """It runs from a copy beside `folder`: as root the server gets another user, who cannot enter the cache."""
-    copy = folder.with_name(f"{folder.name}-programs")
-    run(["cp", "--recursive", "--reflink=auto", from_conda("postgresql-18", "postgresql=18.6"), copy])
-    run(["chmod", "--recursive", "a+rX", copy])
-    return Postgres(folder, *settings, programs=copy / "bin")
+    """It is installed beside `folder`: under root the server gets another user, who cannot enter the cache, and it cannot be moved."""
+    programs = folder.with_name(f"{folder.name}-programs")
+    create_conda_environment(programs, "postgresql=18.6")
+    run(["chmod", "--recursive", "a+rX", programs])
+    return Postgres(folder, *settings, programs=programs / "bin")

@@ -1,9 +1,7 @@
-"""What all servers share: a process group with a log, which a test can kill and start again on the same ports and data."""
+"""What all servers share: a process with a log, which a test can kill and start again on the same ports and data."""
 import abc
-import contextlib
 import os
 import pathlib
-import signal
 import subprocess
 import sys
 import urllib.request
@@ -15,6 +13,8 @@ from waiting import waiter
 
 # These runs are short, and the optimising compiler would take a core from the tests.
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+# Also when a signal ends a test. The kernel watches the starting thread, so that thread must outlive the server.
+ENDS_WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]
 
 wait_for = waiter(240, 0.1)
 loopback = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -43,18 +43,16 @@ class Server(abc.ABC):
     def start(self) -> None:
         """Returns when clients can connect. The log of an earlier start is replaced."""
         with self.log.open("w") as log:
-            process = self.process = subprocess.Popen([str(word) for word in self.command()], cwd=self.folder, stdin=subprocess.DEVNULL,
-                                                      stdout=log, stderr=log, env=os.environ | self.environment, start_new_session=True)
+            process = self.process = subprocess.Popen([*ENDS_WITH_PARENT, *map(str, self.command())], cwd=self.folder, stdin=subprocess.DEVNULL,
+                                                      stdout=log, stderr=log, env=os.environ | self.environment)
         name = type(self).__name__
         wait_for(f"{name}; see {self.log}", lambda: process.poll() is not None or self.is_ready())
         if process.poll() is not None:
             sys.exit("\n".join([f"{name} ended before it was ready:", *self.log.read_text(errors="replace").splitlines()[-20:]]))
 
     def kill(self) -> None:
-        """SIGKILL for the server and its children."""
         if self.process:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(self.pid, signal.SIGKILL)
+            self.process.kill()
             self.process.wait()
             self.process = None
 

@@ -48,8 +48,8 @@ class ObjectStore(Server):
 
 class Minio(ObjectStore):
     def __init__(self, folder: pathlib.Path, buckets: Sequence[str] = ("lake",)) -> None:
-        super().__init__(folder, buckets)
         self.program = install_minio()
+        super().__init__(folder, buckets)
         self.access_key, self.secret_key = "tests", secrets.token_hex(16)
         self.environment = {"MINIO_ROOT_USER": self.access_key, "MINIO_ROOT_PASSWORD": self.secret_key,
                             "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
@@ -81,8 +81,8 @@ class Azurite(ObjectStore):
     """Has no hierarchical namespace, and no login of Entra."""
 
     def __init__(self, folder: pathlib.Path, buckets: Sequence[str], account: str) -> None:
-        super().__init__(folder, buckets)
         self.program = install_azurite()
+        super().__init__(folder, buckets)
         self.account, self.key = account, base64.b64encode(secrets.token_bytes(64)).decode()
         self.environment = {"AZURITE_ACCOUNTS": f"{account}:{self.key}"}
 

@@ -17,7 +17,7 @@ class Trino(Server):
     def __init__(self, folder: pathlib.Path, minio: Minio) -> None:
         super().__init__(folder)
         # This release runs on the host's Java 17, so it needs no JDK of conda-forge.
-        self.home = from_conda("trino", "trino-server=434", has_dependencies=False) / "opt/trino-server"
+        self.home = from_conda("trino", "trino-server=434", options=["--no-deps"]) / "opt/trino-server"
         port = free_port()
         self.url = f"http://127.0.0.1:{port}"
         self.environment = {"AWS_EC2_METADATA_DISABLED": "true"}
