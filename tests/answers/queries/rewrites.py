@@ -58,6 +58,9 @@ SHAPES: list[str | tuple[str, str]] = [
     ("SELECT @C AS a, transform(array(n, k), x -> x * @LIMIT)[1] AS b FROM data.few r WHERE d > 5 AND id > 1",
      "SELECT @C AS a, k * @LIMIT AS b FROM data.few r WHERE d > 5 AND id > 1"),
     "SELECT @C AS a, rank() OVER (PARTITION BY n ORDER BY @KEY) AS b FROM {0} r WHERE n <= -2",
+    "SELECT a, rank() OVER (ORDER BY c, @ORDER) + count(*) OVER (ORDER BY c) AS b "
+    "FROM (SELECT count(*) AS c, max(@C) AS a FROM {0} r GROUP BY k) q",
+    "SELECT a, b FROM (SELECT count(*) AS b, max(@C) AS a FROM {0} r GROUP BY k ORDER BY b LIMIT 1000000) q ORDER BY b, @ORDER LIMIT @LIMIT",
     "SELECT @C AS a, n AS b FROM {0} r WHERE 1 = 0",
     ("SELECT @C AS a, (n ^ k) ^ n AS b FROM {0} r", "SELECT @C AS a, xor(xor(n, k), n) AS b FROM {0} r"),
     ("SELECT @C AS a, explode(array(n, k)) AS b FROM {0} r WHERE {2}", "SELECT @C AS a, unnest([n, k]) AS b FROM {0} r WHERE {2}"),

@@ -175,6 +175,7 @@ mod tests {
     use arrow::datatypes::DataType;
     use datafusion::physical_plan::displayable;
     use datafusion::prelude::SessionConfig;
+    use lake_engine_stores::{Profiles, Stores};
 
     use super::*;
 
@@ -191,6 +192,21 @@ mod tests {
         let divided = shown(divided_plan(&session, frame.logical_plan()).await.unwrap());
         assert!(shared.contains("mode=CollectLeft"), "{shared}");
         assert!(divided.contains("mode=Partitioned"), "{divided}");
+    }
+
+    #[tokio::test]
+    async fn the_condition_of_a_merge_join_reads_columns_that_the_result_lacks() {
+        let config =
+            SessionConfig::new().with_target_partitions(2).set_bool("datafusion.optimizer.prefer_hash_join", false);
+        let session = crate::session::session(config, Arc::default(), Arc::new(Stores::new(Profiles::default())));
+        session.sql("CREATE TABLE t (k INT, x INT, v INT) AS VALUES (1, 1, 2), (1, 2, 1)").await.unwrap();
+        let frame =
+            session.sql("SELECT a.k, a.v, b.k, b.v FROM t a JOIN t b ON a.k = b.k AND a.x < b.x").await.unwrap();
+        let plan = physical_plan(&session, frame.logical_plan()).await.unwrap();
+        assert!(displayable(plan.as_ref()).indent(false).to_string().contains("SortMergeJoinExec"));
+        let rows = datafusion::physical_plan::collect(plan, session.task_ctx()).await.unwrap();
+        let table = arrow::util::pretty::pretty_format_batches(&rows).unwrap().to_string();
+        assert_eq!(table.lines().filter(|line| line.starts_with("| 1")).collect::<Vec<_>>(), ["| 1 | 2 | 1 | 1 |"]);
     }
 
     #[tokio::test]

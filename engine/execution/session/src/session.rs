@@ -43,13 +43,14 @@ use lake_engine_optimizer::workarounds::short_times::ShortTimes;
 use lake_engine_optimizer::workarounds::sorted_grouping_sets::SortedGroupingSets;
 use lake_engine_optimizer::workarounds::struct_fields::StructFields;
 use lake_engine_optimizer::workarounds::unique_keys::{self, KeylessTables};
+use lake_engine_optimizer::workarounds::unique_orderings::UniqueOrderings;
 use lake_engine_optimizer::workarounds::unordered_calls::UnorderedCalls;
 use lake_engine_optimizer::workarounds::window_calls::WindowCalls;
 use lake_engine_optimizer::workarounds::window_frames::WindowFrames;
 use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
 use lake_engine_optimizer::workarounds::{
-    chance_rows, join_orderings, late_conditions, lossy_casts, null_safe_joins, sorted_offsets, sorted_unions,
-    summed_sums, zoned_times,
+    chance_rows, join_orderings, late_conditions, lossy_casts, merge_join_filters, null_safe_joins, sorted_offsets,
+    sorted_unions, summed_sums, zoned_times,
 };
 use lake_engine_sql::long_chains::GroupConjuncts;
 use lake_engine_sql::{overflow, postgres, replace_statistic, spark, spark_sql};
@@ -188,6 +189,7 @@ pub fn builder(
         Arc::new(UnorderedCalls),
     ])));
     let mut physical_rules = lake_engine_optimizer::workarounds::dynamic_filters::guarded(crate::join_order::rules());
+    physical_rules.insert(0, Arc::new(UniqueOrderings));
     physical_rules.insert(0, Arc::new(PaddedConstants));
     physical_rules.insert(0, Arc::new(SortedGroupingSets));
     physical_rules.insert(0, Arc::new(FilterConstants));
@@ -195,6 +197,7 @@ pub fn builder(
     sorted_offsets::guard(&mut physical_rules);
     join_orderings::guard(&mut physical_rules);
     sorted_unions::guard(&mut physical_rules);
+    merge_join_filters::guard(&mut physical_rules);
     let config = config.with_extension(Arc::new(SparkExpressionPlanner(spark_expression)));
     let mut builder = SessionStateBuilder::new()
         .with_config(config.with_extension(stores).with_extension(Arc::new(ExpressionPlanner(spark_sql::expression))))
