@@ -26,8 +26,8 @@ MAX_LAG_SECONDS = 90
 # The columns of each table, which PostgreSQL and Trino print alike.
 COLUMNS = {"customer": "customer_id, name, country", "product": "product_id, name, category, price",
            "salesorder": "order_id, customer_id, product_id, pieces, amount, state, {millis}"}
-# Trino 434 reads timestamps in milliseconds.
-MILLIS_IN_POSTGRES = "floor(extract(epoch FROM ordered_at) * 1000)"
+# Trino 434 rounds timestamps to milliseconds.
+MILLIS_IN_POSTGRES = "round(extract(epoch FROM ordered_at) * 1000)"
 MILLIS_IN_TRINO = "date_diff('millisecond', TIMESTAMP '1970-01-01 00:00:00 UTC', ordered_at)"
 
 # A driver that was lost often is started again after a pause.

@@ -67,7 +67,7 @@ def failed_program(platform):
     airflow.trigger("program", RUN)
     airflow.wait_for_success("program", RUN)
     expect("tries of the program", airflow.task("program", RUN, "run")["try_number"], 2)
-    if "ValueError: not yet" not in (log := airflow.log("program", RUN, "run", 1)):
+    if "ValueError at program.py:9: not yet" not in (log := airflow.log("program", RUN, "run", 1)):
         sys.exit(f"the log of the first try lacks the program's exception:\n{log}")
     for table in "bronze", "silver":
         rows, _ = platform.table(f"s3://lakehouse/program/{table}/numbers")
