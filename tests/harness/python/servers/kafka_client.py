@@ -7,12 +7,12 @@ import time
 from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
+from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec  # type: ignore[attr-defined, unused-ignore]
 
 TIMEOUT_SECONDS = 120
 MAX_QUEUED_RECORDS = 50_000
 # A broker that a test has killed is no news.
-SETTINGS = {"bootstrap.servers": sys.argv[1], "log_level": 0}
+SETTINGS: dict[str, Any] = {"bootstrap.servers": sys.argv[1], "log_level": 0}
 
 
 def create(topic: str, partitions: str, *settings: str) -> None:
