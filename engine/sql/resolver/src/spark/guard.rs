@@ -12,10 +12,11 @@ use datafusion::common::{DFSchema, ExprSchema, ScalarValue};
 use datafusion::error::Result;
 use datafusion::logical_expr::expr::{AggregateFunctionParams, ScalarFunction};
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
-use datafusion::logical_expr::utils::{conjunction, split_conjunction};
+use datafusion::logical_expr::utils::{conjunction, find_valid_equijoin_key_pair, split_conjunction};
 use datafusion::logical_expr::{BinaryExpr, Case, Cast, Expr, ExprSchemable, Filter, LogicalPlan, Operator, lit};
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
+use lake_engine_base::plan_limits::count_expressions;
 use lake_engine_functions::is_time;
 
 use crate::balance::balanced;
@@ -44,6 +45,11 @@ const DIVIDING: [&str; 2] = ["lake_divide", "lake_remainder"];
 /// Those that fail for texts that are no times.
 const READING: [&str; 3] = ["spark_to_date", "spark_to_timestamp", "spark_to_timestamp_ntz"];
 
+/// Of the conditions that may fail themselves, so many are looked at for a guard.
+pub(crate) const MAX_FAILING_GUARDS: usize = 8;
+/// Such a guard has its own guards in it, and is computed once more for each condition that repeats it.
+const MAX_FAILING_GUARD_NODES: usize = 64;
+
 /// An operand of AND or OR, computed only where those before it leave the result open; `None` where it never fails.
 pub(crate) fn guarded<'a>(
     before: impl Iterator<Item = &'a Expr>,
@@ -51,25 +57,36 @@ pub(crate) fn guarded<'a>(
     right: &Expr,
     schema: &dyn ExprSchema,
 ) -> Option<Expr> {
+    behind_guards(guards_of(right, before, schema), op, right)
+}
+
+/// All conditions that cannot fail, and the last one that may fail in fewer ways than `right`: `int(s) <> 0` for `k / int(s) > 1`.
+fn guards_of<'a>(right: &Expr, before: impl Iterator<Item = &'a Expr>, schema: &dyn ExprSchema) -> Vec<&'a Expr> {
     if !may_fail(right, schema) || !is_of_one_row(right) {
-        return None;
+        return Vec::new();
     }
-    let before: Vec<Expr> = before.filter(|condition| can_guard(condition, schema)).cloned().collect();
+    let (failing, mut guards): (Vec<&Expr>, Vec<&Expr>) =
+        before.filter(|condition| is_of_one_row(condition)).partition(|condition| may_fail(condition, schema));
+    let is_useful = |guard: &&Expr| {
+        count_expressions(guard) <= MAX_FAILING_GUARD_NODES
+            && exists(right, |part| node_may_fail(part, schema) && !contains(guard, part))
+    };
+    guards.extend(failing.into_iter().rev().take(MAX_FAILING_GUARDS).find(is_useful));
+    guards
+}
+
+fn behind_guards(guards: Vec<&Expr>, op: Operator, right: &Expr) -> Option<Expr> {
+    let guards: Vec<Expr> = guards.into_iter().cloned().collect();
     let (is_open, otherwise) = match op {
-        _ if before.is_empty() => return None,
-        Operator::And => (balanced(before, op).is_not_false(), false),
-        _ => (balanced(before, Operator::Or).is_not_true(), true),
+        _ if guards.is_empty() => return None,
+        Operator::And => (balanced(guards, op).is_not_false(), false),
+        _ => (balanced(guards, Operator::Or).is_not_true(), true),
     };
     let when_then_expr = vec![(Box::new(is_open), Box::new(right.clone()))];
     Some(Expr::Case(Case { expr: operand(), when_then_expr, else_expr: Some(Box::new(lit(otherwise))) }))
 }
 
-/// Whether a condition can be repeated in the guard of a later one.
-pub(crate) fn can_guard(condition: &Expr, schema: &dyn ExprSchema) -> bool {
-    is_of_one_row(condition) && !may_fail(condition, schema)
-}
-
-/// Lets the optimizer guard conditions where it has made one WHERE of that of a subquery and that of the query around it.
+/// Lets the optimizer guard conditions where it has brought those of a subquery and of the query around it into one filter or join.
 pub(crate) fn add_after_filters(optimizer: &mut Optimizer) {
     let joining = PushDownFilter::new();
     let place = optimizer.rules.iter().position(|rule| rule.name() == joining.name());
@@ -89,25 +106,50 @@ impl OptimizerRule for JoinedFilters {
     }
 
     fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        let LogicalPlan::Filter(filter) = &plan else { return Ok(Transformed::no(plan)) };
-        let schema: &DFSchema = filter.input.schema();
-        // The optimizer has changed their order, so all that cannot fail come first.
-        let (failing, safe): (Vec<&Expr>, Vec<&Expr>) =
-            split_conjunction(&filter.predicate).into_iter().partition(|condition| may_fail(condition, schema));
-        let (mut conditions, mut is_changed) = (safe.iter().copied().cloned().collect::<Vec<Expr>>(), false);
-        for condition in failing {
-            let is_guarded = matches!(condition, Expr::Case(_));
-            let new = if is_guarded { None } else { guarded(safe.iter().copied(), Operator::And, condition, schema) };
-            is_changed |= new.is_some();
-            conditions.push(new.unwrap_or_else(|| condition.clone()));
-        }
-        match conjunction(conditions) {
-            Some(all) if is_changed => {
-                Ok(Transformed::yes(LogicalPlan::Filter(Filter::try_new(all, filter.input.clone())?)))
+        match plan {
+            LogicalPlan::Filter(filter) => match guard_conjuncts(&filter.predicate, filter.input.schema(), |_| false) {
+                Some(all) => Ok(Transformed::yes(LogicalPlan::Filter(Filter::try_new(all, filter.input)?))),
+                None => Ok(Transformed::no(LogicalPlan::Filter(filter))),
+            },
+            LogicalPlan::Join(mut join) => {
+                let Some(filter) = &join.filter else { return Ok(Transformed::no(LogicalPlan::Join(join))) };
+                let (left, right) = (join.left.schema(), join.right.schema());
+                // In a CASE it could not become a key, and all pairs of rows would be compared.
+                let is_key = |condition: &Expr| match condition {
+                    Expr::BinaryExpr(BinaryExpr {
+                        left: one,
+                        op: Operator::Eq | Operator::IsNotDistinctFrom,
+                        right: other,
+                    }) => find_valid_equijoin_key_pair(one, other, left, right).is_ok_and(|pair| pair.is_some()),
+                    _ => false,
+                };
+                let guarded = left.join(right).ok().and_then(|schema| guard_conjuncts(filter, &schema, is_key));
+                let is_changed = guarded.is_some();
+                join.filter = guarded.or(join.filter);
+                Ok(Transformed::new_transformed(LogicalPlan::Join(join), is_changed))
             }
-            _ => Ok(Transformed::no(plan)),
+            other => Ok(Transformed::no(other)),
         }
     }
+}
+
+/// `None` when all that may fail are guarded. The optimizer has changed their order, so all that cannot fail come first.
+fn guard_conjuncts(predicate: &Expr, schema: &DFSchema, stays: impl Fn(&Expr) -> bool) -> Option<Expr> {
+    let (failing, safe): (Vec<&Expr>, Vec<&Expr>) =
+        split_conjunction(predicate).into_iter().partition(|condition| may_fail(condition, schema));
+    let (mut conditions, mut is_changed) = (safe.iter().copied().cloned().collect::<Vec<Expr>>(), false);
+    for condition in failing {
+        let before = conditions
+            .iter()
+            .take(safe.len())
+            .chain(conditions.iter().skip(safe.len()).rev().take(MAX_FAILING_GUARDS).rev());
+        let mut guards = if stays(condition) { Vec::new() } else { guards_of(condition, before, schema) };
+        guards.retain(|guard| !(matches!(condition, Expr::Case(_)) && contains(condition, guard)));
+        let new = behind_guards(guards, Operator::And, condition);
+        is_changed |= new.is_some();
+        conditions.push(new.unwrap_or_else(|| condition.clone()));
+    }
+    conjunction(conditions).filter(|_| is_changed)
 }
 
 /// What makes a CASE one that the simplifier keeps: it makes AND and OR of those whose results are true and false.
@@ -165,7 +207,11 @@ fn is_guarded_by(value: &Expr, filter: &Expr) -> bool {
 /// Whether the value cannot be computed for each row. What can is left as it is, because files are left out by plain conditions
 /// alone.
 pub fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
-    exists(value, |node| match node {
+    exists(value, |node| node_may_fail(node, schema))
+}
+
+fn node_may_fail(node: &Expr, schema: &dyn ExprSchema) -> bool {
+    match node {
         Expr::BinaryExpr(BinaryExpr { op: Operator::Divide | Operator::Modulo, right, .. }) => {
             !is_other_than_zero(right)
         }
@@ -193,7 +239,7 @@ pub fn may_fail(value: &Expr, schema: &dyn ExprSchema) -> bool {
             !field.data_type().is_string() && expr.get_type(schema).is_ok_and(|from| from.is_string())
         }
         _ => false,
-    })
+    }
 }
 
 fn is_other_than_zero(value: &Expr) -> bool {
@@ -223,6 +269,10 @@ pub(crate) fn is_of_one_row(value: &Expr) -> bool {
                 | Expr::OuterReferenceColumn(..)
         )
     }) && !value.is_volatile()
+}
+
+fn contains(value: &Expr, part: &Expr) -> bool {
+    exists(value, |node| node == part)
 }
 
 fn exists(value: &Expr, is_it: impl Fn(&Expr) -> bool) -> bool {

@@ -17,7 +17,7 @@ use super::operand::Operand;
 use crate::balance::balanced;
 use crate::resolver::scope::{Layer, Scope};
 use crate::resolver::state::Resolver;
-use crate::spark::guard::{can_guard, guarded};
+use crate::spark::guard::{MAX_FAILING_GUARDS, guarded, is_of_one_row, may_fail};
 
 impl Resolver<'_> {
     /// The condition of a filter or a join.
@@ -167,16 +167,22 @@ struct Chain {
     operands: Vec<Expr>,
     /// The positions of those that can guard a later one.
     guards: Vec<usize>,
+    /// The same for those that may fail.
+    failing: Vec<usize>,
 }
 
 impl Chain {
     fn push(&mut self, operand: Expr, schema: &dyn ExprSchema) {
-        self.guards.extend(can_guard(&operand, schema).then_some(self.operands.len()));
+        let positions = if may_fail(&operand, schema) { &mut self.failing } else { &mut self.guards };
+        positions.extend(is_of_one_row(&operand).then_some(self.operands.len()));
         self.operands.push(operand);
     }
 
     fn guards(&self) -> impl Iterator<Item = &Expr> {
-        self.guards.iter().filter_map(|position| self.operands.get(*position))
+        self.guards
+            .iter()
+            .chain(self.failing.iter().rev().take(MAX_FAILING_GUARDS).rev())
+            .filter_map(|position| self.operands.get(*position))
     }
 }
 
