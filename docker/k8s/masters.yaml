@@ -1,4 +1,4 @@
-# Three masters with a disk and a name each. A master whose disk is lost must not come back under its number: see
+# Three masters with a disk and a name each. After the loss of a disk, run `lake master members replace`: see
 # docs/operations.md.
 apiVersion: v1
 kind: Service

@@ -41,7 +41,14 @@ enum Verb {
         #[arg(value_name = "NUMBER@HOST:PORT")]
         member: String,
     },
-    /// Take a master out of the group, for example one that has lost its disk
+    /// Take back a master that has lost its disk and was started again, under a new number
+    #[command(after_help = "Example:\n  lake master members replace 2 --master lake://h1:7077")]
+    Replace {
+        /// Its number in the list of members
+        #[arg(value_name = "NUMBER")]
+        id: u64,
+    },
+    /// Take a master out of the group
     #[command(after_help = "Example:\n  lake master members remove 2 --master lake://h1:7077")]
     Remove {
         /// Its number
@@ -58,27 +65,47 @@ impl Members {
     pub async fn run(&self) -> Result<String, Fault> {
         let masters = Masters::new(&self.master, TIME_LIMIT)?.by(source::way(None, &self.master)?);
         let list = match &self.verb {
-            Verb::List => {
-                let list =
-                    |channel: Channel| async move { MembersClient::new(channel).list(v1::MembersRequest {}).await };
-                masters.call(list).await?
-            }
+            Verb::List => list(&masters).await?,
             Verb::Add { member } => {
                 let (id, address) = number_and_address(member)?;
-                let add = |channel: Channel| {
-                    let request = v1::AddMemberRequest { id, address: address.clone() };
-                    async move { MembersClient::new(channel).add(request).await }
-                };
-                masters.call(add).await?
+                add(&masters, id, &address).await?
             }
-            Verb::Remove { id } => {
-                let request = v1::RemoveMemberRequest { id: *id };
-                let remove = |channel: Channel| async move { MembersClient::new(channel).remove(request).await };
-                masters.call(remove).await?
-            }
+            Verb::Replace { id } => replace(&masters, *id).await?,
+            Verb::Remove { id } => remove(&masters, *id).await?,
         };
         Ok(render(&list))
     }
+}
+
+async fn list(masters: &Masters) -> Result<v1::MemberList, Fault> {
+    masters.call(|channel: Channel| async move { MembersClient::new(channel).list(v1::MembersRequest {}).await }).await
+}
+
+async fn add(masters: &Masters, id: u64, address: &str) -> Result<v1::MemberList, Fault> {
+    let add = |channel: Channel| {
+        let request = v1::AddMemberRequest { id, address: address.to_owned() };
+        async move { MembersClient::new(channel).add(request).await }
+    };
+    masters.call(add).await
+}
+
+async fn remove(masters: &Masters, id: u64) -> Result<v1::MemberList, Fault> {
+    let request = v1::RemoveMemberRequest { id };
+    masters.call(|channel: Channel| async move { MembersClient::new(channel).remove(request).await }).await
+}
+
+/// The new master is added first. So nothing changes unless it waits at the old address, and the command can be repeated.
+async fn replace(masters: &Masters, id: u64) -> Result<v1::MemberList, Fault> {
+    let members = list(masters).await?.members;
+    let old = members.iter().find(|member| member.id == id).ok_or_else(|| {
+        let message = format!("the group has no master {id}; 'lake master members list' shows its members");
+        Fault::new(ErrorClass::NotFound, "no-such-member", message)
+    })?;
+    let added = add(masters, lake_raft::successor(id), &old.address).await;
+    added.map_err(|fault| {
+        fault.within(format!("master {id} is replaced only after its second start with an empty directory"))
+    })?;
+    remove(masters, id).await
 }
 
 fn number_and_address(member: &str) -> Result<(u64, String), Fault> {

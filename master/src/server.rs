@@ -54,6 +54,7 @@ pub struct Server {
 /// `invalid-job` for a host that is not known, or that is not where --peers lists this master, `resource` for a port or
 /// directory in use, `internal` for a damaged log.
 pub async fn start(config: &Config) -> Result<Server, Fault> {
+    let config = &as_replacement(config.clone());
     let certificate = config.webui_certificate.as_ref();
     let certificate = certificate.map(|(file, key)| Certificate::open(file, key)).transpose()?;
     let grpc = bind(config, config.port, "--port").await?;
@@ -184,6 +185,17 @@ fn say_protection(config: &Config, port: u16) {
         ),
         Protection::Required => tracing::info!("calls need a token or certificate, and so do pages and APIs"),
     }
+}
+
+/// A master that has lost its disk keeps its options, and has a new number in its directory. It never founds a group.
+fn as_replacement(mut config: Config) -> Config {
+    let replacement = lake_raft::replacement_id(&config.data_dir, config.id).filter(|_| !config.join);
+    if let Some((id, listed)) = replacement.zip(config.peers.get(config.id).cloned()) {
+        config.peers.remove(config.id);
+        config.peers.insert(lake_raft::Member { id, ..listed });
+        (config.id, config.join) = (id, true);
+    }
+    config
 }
 
 /// Founds or joins the group, which may take until the other masters are there.

@@ -12,8 +12,8 @@ use lake_proto::v1::raft_peers_client::RaftPeersClient;
 use lake_proto::{ErrorClass, ErrorCode, Fault, v1};
 use tokio::time::timeout;
 
-use crate::PROTOCOL;
 use crate::member::{Directory, Member};
+use crate::{PROTOCOL, replacement};
 
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 const ASK_EVERY: Duration = Duration::from_millis(250);
@@ -26,12 +26,19 @@ pub(crate) struct Founded {
     pub(crate) members: Directory,
 }
 
+/// What a master with an empty directory finds.
+pub(crate) enum Founding {
+    Member(Founded),
+    /// The group knows the master with this number at its address, and with another directory.
+    LostDisk(u64),
+}
+
 /// Asks the other masters until the group can be founded, or is found to be founded already with this one in it.
 ///
 /// # Errors
-/// `invalid-job` when the masters' lists differ or another master answers at an address, `denied` when the group knows
-/// this master with another data directory.
-pub(crate) async fn found(me: &Member, peers: &Directory, way: &Way) -> Result<Founded, Fault> {
+/// `invalid-job` when the masters' lists differ or another master answers at an address, `denied` when the group was
+/// founded without this master.
+pub(crate) async fn found(me: &Member, peers: &Directory, way: &Way) -> Result<Founding, Fault> {
     let mut known: BTreeMap<u64, Member> = BTreeMap::from([(me.id, me.clone())]);
     let mut round: u32 = 0;
     loop {
@@ -56,7 +63,7 @@ pub(crate) async fn found(me: &Member, peers: &Directory, way: &Way) -> Result<F
         }
         if known.len() == peers.len() {
             let members: Directory = known.into_values().collect();
-            return Ok(Founded { cluster_id: members.cluster_id(), members });
+            return Ok(Founding::Member(Founded { cluster_id: members.cluster_id(), members }));
         }
         if round.is_multiple_of(ROUNDS_PER_COMPLAINT) {
             tracing::info!(missing = missing.join(", "), "waiting for all masters of the group, to found it");
@@ -115,20 +122,11 @@ fn check(me: &Member, peers: &Directory, peer: &Member, answer: &v1::PeerHello) 
 }
 
 /// The group exists: this master belongs to it only with the directory that it was founded with.
-fn join_founded(me: &Member, peer: &Member, cluster_id: String, members: Vec<Member>) -> Result<Founded, Fault> {
+fn join_founded(me: &Member, peer: &Member, cluster_id: String, members: Vec<Member>) -> Result<Founding, Fault> {
     let members: Directory = members.into_iter().collect();
     match members.get(me.id) {
-        Some(known) if known.incarnation == me.incarnation => Ok(Founded { cluster_id, members }),
-        Some(_) => Err(Fault::new(
-            ErrorClass::Denied,
-            "other-incarnation",
-            format!(
-                "the group of master {} knows master {} with another data directory than this one, which is empty; with \
-                 its votes forgotten it could vote twice. Bring the old directory back, or run 'lake master members \
-                 remove {}' and start this one with --join and an --id that was never used",
-                peer.id, me.id, me.id
-            ),
-        )),
+        Some(known) if known.incarnation == me.incarnation => Ok(Founding::Member(Founded { cluster_id, members })),
+        Some(_) => Ok(Founding::LostDisk(replacement::replaced(me, &members))),
         None => Err(Fault::new(
             ErrorClass::Denied,
             "not-a-member",

@@ -10,6 +10,7 @@ mod member;
 mod node;
 mod operate;
 mod peers;
+mod replacement;
 mod request;
 mod service;
 #[cfg(test)]
@@ -31,6 +32,7 @@ use parking_lot::RwLock;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 
+pub use self::replacement::{replacement_id, successor};
 pub use lake_proto::Role;
 
 pub use self::member::{Directory, Member};

@@ -16,7 +16,7 @@ use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::founding::{Founded, found};
+use crate::founding::{Founded, Founding, found};
 use crate::member::{Directory, Member};
 use crate::node::{ELECTION_TICKS, Node};
 use crate::peers::{Outbound, Peers};
@@ -24,7 +24,7 @@ use crate::request::Request;
 use crate::service::{Desk, PeersService, Phase};
 use crate::store::{self, Store};
 use crate::thread::Thread;
-use crate::{PROTOCOL, Raft, Role, Status};
+use crate::{PROTOCOL, Raft, Role, Status, replacement};
 
 const MAILBOX: usize = 4_096;
 const THREAD: &str = "lake-raft";
@@ -133,9 +133,12 @@ impl Starting {
                 incarnation: self.store.identity().incarnation.clone(),
             };
             let founded = if self.options.joins {
-                wait_to_be_taken_in(&self.desk, &self.options.address).await?
+                wait_to_be_taken_in(&self.desk, &self.options).await?
             } else if self.options.peers.len() > 1 {
-                found(&me, &self.options.peers, &self.options.way).await?
+                match found(&me, &self.options.peers, &self.options.way).await? {
+                    Founding::Member(founded) => founded,
+                    Founding::LostDisk(replaced) => return Err(self.prepare_replacement(replaced)),
+                }
             } else {
                 let members: Directory = [me].into_iter().collect();
                 Founded { cluster_id: members.cluster_id(), members }
@@ -145,6 +148,28 @@ impl Starting {
             tracing::info!(cluster = founded.cluster_id, "this master belongs to a group now");
         }
         self.run()
+    }
+
+    /// Ends this start. The next one has a new number, and waits to be taken in.
+    fn prepare_replacement(self, replaced: u64) -> Fault {
+        let Self { options: Options { data_dir, id, .. }, store, .. } = self;
+        // The log has nothing but the old number.
+        drop(store);
+        let prepared = std::fs::remove_file(data_dir.join(REPLICATED_LOG))
+            .and_then(|()| replacement::record(&data_dir, id, replaced));
+        if let Err(error) = prepared {
+            return Fault::new(
+                ErrorClass::Resource,
+                "data-dir",
+                format!("cannot write to {}: {error}", data_dir.display()),
+            );
+        }
+        let message = format!(
+            "the group knows master {replaced} with another data directory than this one, which is empty; with its votes \
+             forgotten it could vote twice. Bring the old directory back, or start this master again and run 'lake master \
+             members replace {replaced}', which does 'members add' under a new number and 'members remove'"
+        );
+        Fault::new(ErrorClass::Denied, "other-incarnation", message)
     }
 
     fn run(self) -> Result<RaftThread, Fault> {
@@ -196,10 +221,16 @@ impl Starting {
     }
 }
 
-async fn wait_to_be_taken_in(desk: &Desk, address: &str) -> Result<Founded, Fault> {
+async fn wait_to_be_taken_in(desk: &Desk, options: &Options) -> Result<Founded, Fault> {
     let (taken_in, answer) = oneshot::channel();
     desk.set(Phase::Joining(Some(taken_in)));
-    tracing::info!("waiting to be added; run 'lake master members add {}@{address}'", desk.id);
+    let add = format!("'lake master members add {}@{}'", desk.id, options.address);
+    match replacement::predecessor(&options.data_dir, desk.id) {
+        Some(old) => tracing::warn!(
+            "waiting to be added; run 'lake master members replace {old}', or {add} if {old} was removed"
+        ),
+        None => tracing::info!("waiting to be added; run {add}"),
+    }
     answer.await.map_err(|_| Fault::new(ErrorClass::Unavailable, "stopping", "the master is stopping"))
 }
 
