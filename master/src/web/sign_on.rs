@@ -51,10 +51,12 @@ impl Daemon for Master {
 impl Master {
     async fn sign_on(&self, subject: Subject, remote: Remote) -> Result<Token, Fault> {
         let role = self.provider.as_ref().and_then(|provider| role(provider.settings(), &subject));
+        let sent = subject.describe_roles();
         let Subject { name, roles, issued_at_s, .. } = subject;
         Box::pin(self.set_groups(name.clone(), Groups { roles, issued_at_s })).await?;
-        let message =
-            format!("{name} has none of the roles in admin_roles, submit_roles and view_roles: ask an administrator");
+        let message = format!(
+            "{name} has none of the roles in admin_roles, submit_roles and view_roles, and {sent}: ask an administrator"
+        );
         let role = role.ok_or_else(|| Fault::new(ErrorClass::Denied, "sign-on", message))?;
         let token = self.security.create_login(role, name.clone()).await?;
         let caller = Recorded {

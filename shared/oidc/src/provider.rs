@@ -5,20 +5,18 @@ use std::time::{Duration, Instant};
 
 use jsonwebtoken::jwk::Jwk;
 use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
+use lake_proto::visible::one_line;
 use lake_proto::{ErrorClass, Fault};
-use oauth2::basic::{
-    BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse, BasicTokenType,
-};
-use oauth2::{
-    AuthUrl, AuthorizationCode, ClientId, ClientSecret, CsrfToken, ExtraTokenFields, PkceCodeChallenge,
-    PkceCodeVerifier, RedirectUrl, RequestTokenError, Scope, StandardRevocableToken, StandardTokenResponse, TokenUrl,
-};
+use oauth2::basic::BasicClient;
+use oauth2::{AuthUrl, ClientId, CsrfToken, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope};
+use reqwest::header::ACCEPT;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::Mutex;
-use url::Url;
+use url::{Url, form_urlencoded};
 
+use crate::claims::{are_complete, complete};
 use crate::settings::protected_url;
 use crate::{Settings, Subject, refused};
 
@@ -29,14 +27,6 @@ const KEYS_VALID_FOR: Duration = Duration::from_secs(600);
 const REFETCH_AFTER: Duration = Duration::from_secs(5);
 /// For clocks that differ.
 const LEEWAY_S: u64 = 30;
-
-type Client = oauth2::Client<
-    BasicErrorResponse,
-    StandardTokenResponse<IdToken, BasicTokenType>,
-    BasicTokenIntrospectionResponse,
-    StandardRevocableToken,
-    BasicRevocationErrorResponse,
->;
 
 /// Nothing is asked of it before the first token comes, so a daemon starts while it is away.
 #[derive(Debug)]
@@ -56,7 +46,16 @@ struct Metadata {
     fetched: Instant,
     authorization: Url,
     token: Url,
+    user_info: Option<Url>,
     keys: Vec<Jwk>,
+}
+
+/// Whom a token must be meant for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Audience {
+    Ours,
+    /// For one that the provider has handed to this daemon itself.
+    Any,
 }
 
 #[derive(Deserialize)]
@@ -64,6 +63,7 @@ struct Discovery {
     issuer: String,
     authorization_endpoint: String,
     token_endpoint: String,
+    userinfo_endpoint: Option<String>,
     jwks_uri: String,
 }
 
@@ -72,12 +72,15 @@ struct KeySet {
     keys: Vec<Value>,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
-struct IdToken {
-    id_token: String,
+/// Other members are not read, because providers disagree on their types.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct TokenResponse {
+    id_token: Option<String>,
+    access_token: String,
+    error: Option<String>,
+    error_description: String,
 }
-
-impl ExtraTokenFields for IdToken {}
 
 /// Whether a text has the form of a signed token, so that it is no password.
 pub fn is_token(text: &str) -> bool {
@@ -100,14 +103,15 @@ impl Provider {
     /// # Errors
     /// `denied` (code `sign-on`) for one that is forged, over, or meant for another program; `unavailable` without the keys.
     pub async fn verify(&self, token: &str) -> Result<Subject, Fault> {
-        Subject::from_claims(&self.claims(token).await?, &self.settings)
+        Subject::from_claims(&self.claims(token, Audience::Ours).await?, &self.settings)
     }
 
     /// Where a browser signs on. The challenge is also the nonce, which ties the token to its verifier at providers without PKCE.
     pub(crate) async fn authorization_url(&self, redirect: Url, state: &str, challenge: &str) -> Result<Url, Fault> {
         let endpoint = AuthUrl::from_url(self.metadata(KEYS_VALID_FOR).await?.authorization.clone());
         let scopes = self.settings.scopes.clone().unwrap_or_else(|| vec!["email".to_owned(), "profile".to_owned()]);
-        let client = self.client(redirect).set_auth_uri(endpoint);
+        let client = BasicClient::new(ClientId::new(self.settings.client_id.clone()));
+        let client = client.set_redirect_uri(RedirectUrl::from_url(redirect)).set_auth_uri(endpoint);
         let request =
             client.authorize_url(|| CsrfToken::new(state.to_owned())).add_scope(Scope::new("openid".to_owned()));
         let request = request.add_scopes(scopes.into_iter().map(Scope::new)).add_extra_param("nonce", challenge);
@@ -129,33 +133,63 @@ impl Provider {
         if !(43..=128).contains(&verifier.len()) {
             return Err(refused("the sign-on has no verifier: begin it again"));
         }
-        let verifier = PkceCodeVerifier::new(verifier);
-        let nonce = PkceCodeChallenge::from_code_verifier_sha256(&verifier);
-        let mut client = self.client(redirect);
-        if let Some(secret) = self.settings.secret()? {
-            client = client.set_client_secret(ClientSecret::new(secret));
+        let nonce = PkceCodeChallenge::from_code_verifier_sha256(&PkceCodeVerifier::new(verifier.clone()));
+        let response = self.redeem(&redirect, &code, &verifier).await?;
+        if let Some(error) = response.error {
+            let why = one_line(format!("{error} {}", response.error_description).trim());
+            return Err(refused(format!("the provider refuses the code: {why}")));
         }
-        let client = client.set_token_uri(TokenUrl::from_url(self.metadata(KEYS_VALID_FOR).await?.token.clone()));
-        let request = client.exchange_code(AuthorizationCode::new(code)).set_pkce_verifier(verifier);
-        let token = match request.request_async(&http_client()?).await {
-            Ok(response) => response.extra_fields().id_token.clone(),
-            Err(RequestTokenError::ServerResponse(why)) => {
-                return Err(refused(format!("the provider refuses the code: {why}")));
-            }
-            Err(error) => return Err(unavailable(&error.to_string())),
-        };
-        let claims = self.claims(&token).await?;
+        let token = response.id_token.ok_or_else(|| unavailable("it gives no ID token"))?;
+        let mut claims = self.claims(&token, Audience::Ours).await?;
         if claims.get("nonce").and_then(Value::as_str) != Some(nonce.as_str()) {
             return Err(refused("the token is that of another sign-on: begin again"));
         }
+        self.complete(&mut claims, &response.access_token).await;
         Ok((Subject::from_claims(&claims, &self.settings)?, token))
     }
 
-    fn client(&self, redirect: Url) -> Client {
-        Client::new(ClientId::new(self.settings.client_id.clone())).set_redirect_uri(RedirectUrl::from_url(redirect))
+    async fn redeem(&self, redirect: &Url, code: &str, verifier: &str) -> Result<TokenResponse, Fault> {
+        let mut form = vec![
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("code_verifier", verifier),
+            ("redirect_uri", redirect.as_str()),
+        ];
+        let endpoint = self.metadata(KEYS_VALID_FOR).await?.token.clone();
+        let mut request = http_client()?.post(endpoint).header(ACCEPT, "application/json");
+        // RFC 6749, section 2.3.1.
+        let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+        match self.settings.secret()? {
+            Some(secret) => request = request.basic_auth(encoded(&self.settings.client_id), Some(encoded(&secret))),
+            None => form.push(("client_id", &self.settings.client_id)),
+        }
+        let body = async { request.form(&form).send().await?.bytes().await };
+        let body = body.await.map_err(|error| unavailable(&error.to_string()))?;
+        serde_json::from_slice(&body).map_err(|_| unavailable("its token endpoint does not answer with JSON"))
     }
 
-    async fn claims(&self, token: &str) -> Result<Value, Fault> {
+    /// Keycloak has roles only in its access token, and Okta has groups only at the endpoint UserInfo (OIDC Core, section 5.4).
+    /// Where neither can be read, the ID token counts alone.
+    async fn complete(&self, claims: &mut Value, access_token: &str) {
+        if !are_complete(claims, &self.settings)
+            && let Ok(others) = self.claims(access_token, Audience::Any).await
+        {
+            complete(claims, others);
+        }
+        if !are_complete(claims, &self.settings)
+            && let Some(others) = self.user_info(access_token).await
+        {
+            complete(claims, others);
+        }
+    }
+
+    async fn user_info(&self, access_token: &str) -> Option<Value> {
+        let endpoint = self.metadata(KEYS_VALID_FOR).await.ok()?.user_info.clone()?;
+        let response = http_client().ok()?.get(endpoint).bearer_auth(access_token).send().await.ok()?;
+        serde_json::from_slice(&response.error_for_status().ok()?.bytes().await.ok()?).ok()
+    }
+
+    async fn claims(&self, token: &str, audience: Audience) -> Result<Value, Fault> {
         let wrong = |why: &dyn std::fmt::Display| refused(format!("the token does not count ({why}): sign on again"));
         let header = decode_header(token).map_err(|error| wrong(&error))?;
         // With these a public key would be taken for a shared secret.
@@ -165,7 +199,12 @@ impl Provider {
         let mut validation = Validation::new(header.alg);
         validation.set_issuer(&[&self.settings.issuer]);
         validation.set_audience(&Vec::from_iter(self.settings.audiences.iter().chain([&self.settings.client_id])));
-        validation.set_required_spec_claims(&["exp", "iss", "aud"]);
+        validation.validate_aud = audience == Audience::Ours;
+        validation.set_required_spec_claims(if validation.validate_aud {
+            &["exp", "iss", "aud"]
+        } else {
+            &["exp", "iss"]
+        });
         (validation.validate_nbf, validation.leeway) = (true, LEEWAY_S);
         let is_named = |key: &&Jwk| header.kid.is_none() || key.common.key_id == header.kid;
         let mut metadata = self.metadata(KEYS_VALID_FOR).await?;
@@ -212,6 +251,7 @@ impl Provider {
             fetched: Instant::now(),
             authorization: endpoint(&found.authorization_endpoint)?,
             token: endpoint(&found.token_endpoint)?,
+            user_info: found.userinfo_endpoint.and_then(|url| protected_url(&url).ok()),
             // A set may have keys of kinds that sign nothing.
             keys: keys.into_iter().filter_map(|key| serde_json::from_value(key).ok()).collect(),
         })

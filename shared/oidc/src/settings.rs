@@ -59,6 +59,14 @@ impl Settings {
         Ok(settings)
     }
 
+    pub(crate) fn name_claim(&self) -> &str {
+        self.name_claim.as_deref().unwrap_or("email")
+    }
+
+    pub(crate) fn groups_claim(&self) -> &str {
+        self.groups_claim.as_deref().unwrap_or("groups")
+    }
+
     /// It is read for each sign-on, so that it can be replaced.
     pub(crate) fn secret(&self) -> Result<Option<String>, Fault> {
         let Some(file) = &self.client_secret_file else { return Ok(None) };

@@ -72,8 +72,9 @@ impl Users {
         if !is_administrator && !has_role && apart(move || async move { warehouse.is_open().await }).await? {
             return Err(refused(format!(
                 "{} has none of the roles in admin_roles, submit_roles and view_roles, which alone sign on while all tables are open \
-                 to every user: ask an administrator for a role or a GRANT",
-                subject.name
+                 to every user, and {}: ask an administrator for a role or a GRANT",
+                subject.name,
+                subject.describe_roles()
             )));
         }
         let Subject { name, roles, issued_at_s, expires_at_s } = subject;

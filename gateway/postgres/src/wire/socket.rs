@@ -14,14 +14,19 @@ use pgwire::api::{ClientInfo as _, ClientPortalStore as _, DEFAULT_NAME, NoopHan
 use pgwire::error::{PgWireError, PgWireResult};
 use pgwire::messages::PgWireFrontendMessage as Message;
 use pgwire::messages::extendedquery::Execute;
+use pgwire::messages::startup::PasswordMessageFamily;
 use pgwire::tokio::TlsAcceptor;
 use pgwire::tokio::server::{negotiate_tls, process_error, process_message};
+use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
 use super::door::{Client, Door};
 use super::replies::{self, Socket};
 use super::{copy_in, simple};
+
+/// As in PostgreSQL.
+const MAX_PASSWORD_BYTES: usize = 65_535;
 
 const MAX_LOGIN_TIME: Duration = Duration::from_secs(60);
 /// Messages that are read in search of a Sync.
@@ -64,12 +69,39 @@ impl Conversation {
     async fn next(&mut self, login_ends: Instant) -> Option<Message> {
         let message = match (self.ahead.pop_front(), self.socket.state()) {
             (Some(message), _) => message,
-            (None, PgWireConnectionState::AwaitingStartup | PgWireConnectionState::AuthenticationInProgress) => {
+            (None, PgWireConnectionState::AwaitingStartup) => {
                 timeout_at(login_ends, self.socket.next()).await.ok()??.ok()?
+            }
+            (None, PgWireConnectionState::AuthenticationInProgress) => {
+                timeout_at(login_ends, self.next_in_login()).await.ok()??
             }
             (None, _) => self.socket.next().await?.ok()?,
         };
         (!matches!(message, Message::Terminate(_))).then_some(message)
+    }
+
+    /// pgwire refuses a password of more than 10,000 bytes, which a token with many groups has.
+    async fn next_in_login(&mut self) -> Option<Message> {
+        self.fill(5).await?;
+        let [b'p', length @ ..] = *self.socket.read_buffer().first_chunk::<5>()? else {
+            return self.socket.next().await?.ok();
+        };
+        let length = usize::try_from(u32::from_be_bytes(length))
+            .ok()
+            .filter(|length| (4..=MAX_PASSWORD_BYTES).contains(length))?;
+        self.fill(1 + length).await?;
+        let body = self.socket.read_buffer_mut().split_to(1 + length).split_off(5);
+        Some(Message::PasswordMessageFamily(PasswordMessageFamily::Raw(body)))
+    }
+
+    /// Reads until the buffer of the codec has so many bytes.
+    async fn fill(&mut self, bytes: usize) -> Option<()> {
+        let mut chunk = vec![0; 4096];
+        while self.socket.read_buffer().len() < bytes {
+            let count = self.socket.get_mut().read(&mut chunk).await.ok().filter(|count| *count > 0)?;
+            self.socket.read_buffer_mut().extend_from_slice(chunk.get(..count)?);
+        }
+        Some(())
     }
 
     async fn answer(&mut self, message: Message) -> PgWireResult<()> {
