@@ -1,6 +1,7 @@
 """What the settings of Iceberg's catalogues say about the warehouse and its stores."""
 from __future__ import annotations
 
+import os
 import re
 
 CATALOG_KEY = re.compile(r"(spark\.sql\.catalog\.[^.]+)\.(.+)")
@@ -10,11 +11,13 @@ S3_KEYS = {"s3.endpoint": "endpoint", "s3.access-key-id": "access.key", "s3.secr
 
 
 def implied_settings(settings: dict[str, str]) -> dict[str, str]:
-    """The keys of a catalogue's store as Hadoop's, and the folder of a default Hadoop catalogue as the warehouse."""
+    """The keys of a catalogue's store as Hadoop's, the variables of `env:NAME`, and the folder of a default Hadoop catalogue as the warehouse."""
     implied = {}
     for key, value in settings.items():
         if not (match := CATALOG_KEY.fullmatch(key)) or not settings.get(match[1], "").startswith("org.apache.iceberg."):
             continue
+        if value.startswith("env:") and value[len("env:"):] in os.environ:
+            value = implied[key] = os.environ[value[len("env:"):]]
         name = match[2][len("hadoop.fs.s3a."):] if match[2].startswith("hadoop.fs.s3a.") else S3_KEYS.get(match[2])
         bucket = re.match(r"s3a?://([^/]+)", settings.get(f"{match[1]}.warehouse", ""))
         if name and bucket and not name.startswith("bucket."):

@@ -41,7 +41,18 @@ def connect(settings: dict[str, str], scheme: str, authority: str) -> Any:
 
 def s3_setting(settings: dict[str, str], bucket: str, name: str) -> str:
     """That of the bucket comes first."""
-    return settings.get(f"{PREFIX}fs.s3a.bucket.{bucket}.{name}") or settings.get(f"{PREFIX}fs.s3a.{name}", "")
+    return expand(settings.get(f"{PREFIX}fs.s3a.bucket.{bucket}.{name}") or settings.get(f"{PREFIX}fs.s3a.{name}", ""))
+
+
+def expand(value: str) -> str:
+    """Fills in Hadoop's `${env.NAME}`, which may have a default."""
+    def fill(match: re.Match[str]) -> str:
+        found = os.environ.get(match[1])
+        if found is None or (not found and match[2] == ":-"):
+            return match[3] if match[2] else match[0]
+        return found
+
+    return re.sub(r"\$\{env\.([^}:-]+)(?:(:?-)([^}]*))?\}", fill, value)
 
 
 def needs_encryption(settings: dict[str, str], scheme: str, bucket: str) -> bool:
@@ -77,7 +88,7 @@ def azure_options(settings: dict[str, str], authority: str) -> dict[str, str]:
     scopes = [*(f".{authority.partition('@')[0]}{host}" for host in hosts), *hosts, ""]
 
     def setting(name: str) -> str:
-        return next(filter(None, (settings.get(f"{PREFIX}fs.azure.{name}{scope}", "").strip() for scope in scopes)), "")
+        return next(filter(None, (expand(settings.get(f"{PREFIX}fs.azure.{name}{scope}", "")).strip() for scope in scopes)), "")
 
     for name in filter(setting, AZURE_REFUSED):
         raise unsupported(f"fs.azure.{name}", "give the container an encryption scope")

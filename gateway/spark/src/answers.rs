@@ -229,7 +229,7 @@ async fn find(client: &Client, frame: Frame) -> Result<Found, Fault> {
         Source::Change(change) => Box::pin(changed(client, change)).await?.into(),
         Source::Tail(query, most) => last(Box::pin(found_by(client, query)).await?, most).await?.into(),
         Source::Rows(rows) => rows.into(),
-        Source::Catalog(asked) => Box::pin(catalog::answer(client, asked)).await?.into(),
+        Source::Catalog(asked, most) => Box::pin(catalog::answer(client, asked)).await?.first(most).into(),
     };
     match frame.print {
         Some(print) => {

@@ -108,6 +108,7 @@ pub(super) struct Client {
     used: Mutex<Instant>,
     /// Whether its last plan came from Spark's client for Python.
     is_python: AtomicBool,
+    is_jvm: AtomicBool,
     /// When the session ends.
     pub(super) ending: CancellationToken,
 }
@@ -163,6 +164,7 @@ impl Client {
             catalog_aliases: Mutex::default(),
             used: Mutex::new(Instant::now()),
             is_python: AtomicBool::new(false),
+            is_jvm: AtomicBool::default(),
             ending: stopping.child_token(),
         })
     }
@@ -176,6 +178,7 @@ impl Client {
     /// of Spark 3 its defaults.
     pub(super) fn set_kind(&self, client_type: &str) {
         self.is_python.store(client_type.starts_with("_SPARK_CONNECT_PYTHON"), Ordering::Relaxed);
+        self.is_jvm.store(client_type.starts_with("_SPARK_CONNECT_SCALA"), Ordering::Relaxed);
         let mut settings = self.settings();
         settings.is_before_4_1 |= ["spark/3.", "spark/4.0."].iter().any(|version| client_type.contains(version));
         settings.is_before_4_2 |= settings.is_before_4_1 || client_type.contains("spark/4.1.");
@@ -194,6 +197,15 @@ impl Client {
 
     pub(super) fn is_python(&self) -> bool {
         self.is_python.load(Ordering::Relaxed)
+    }
+
+    /// The status of a failure, in the form that this client reads.
+    pub(super) fn refusal(&self, fault: &Fault) -> tonic::Status {
+        if self.is_jvm.load(Ordering::Relaxed) {
+            crate::problem::jvm_refusal(fault)
+        } else {
+            crate::problem::refusal(fault)
+        }
     }
 
     pub(super) fn settings(&self) -> MutexGuard<'_, Settings> {

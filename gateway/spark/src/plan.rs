@@ -81,7 +81,8 @@ pub(super) enum Source {
     /// no columns.
     Rows(Rows),
     /// A question about the catalogue.
-    Catalog(CatType),
+    /// With the most rows that are wanted.
+    Catalog(CatType, usize),
 }
 
 /// How rows are printed.
@@ -225,14 +226,18 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
     let is_cached = number_of(Some(bytes))?.is_some_and(|id| client.cached_frame((id, bytes.len())).is_some());
     match relation.rel_type {
         _ if is_cached => {}
-        Some(RelType::Catalog(asked)) => return asked.cat_type.map(Source::Catalog).ok_or_else(not_here),
+        Some(RelType::Catalog(asked)) => {
+            return asked.cat_type.map(|asked| Source::Catalog(asked, usize::MAX)).ok_or_else(not_here);
+        }
         Some(RelType::LocalRelation(rows)) => return translator.local(&rows).map(Source::Rows),
         Some(RelType::Limit(limit)) => {
             let most = usize::try_from(limit.limit).unwrap_or(0);
-            if let Some(input) = &limit.input
-                && let Some(RelType::LocalRelation(rows)) = decode::<Relation>(input)?.rel_type
-            {
-                return Ok(Source::Rows(translator.local(&rows)?.first(most)));
+            match limit.input.as_ref().map(decode::<Relation>).transpose()?.and_then(|input| input.rel_type) {
+                Some(RelType::LocalRelation(rows)) => return Ok(Source::Rows(translator.local(&rows)?.first(most))),
+                Some(RelType::Catalog(asked)) => {
+                    return Ok(Source::Catalog(asked.cat_type.ok_or_else(not_here)?, most));
+                }
+                _ => {}
             }
         }
         Some(RelType::Tail(tail)) => {
@@ -415,7 +420,7 @@ mod tests {
         assert!(matches!(frame(relation(RelType::Limit(limit))).await.source, Source::Rows(_)));
         let made = CreateDatabase { db_name: "gold".to_owned(), if_not_exists: true, ..CreateDatabase::default() };
         let catalog = Catalog { cat_type: Some(CatType::CreateDatabase(made)) };
-        let Source::Catalog(asked) = frame(relation(RelType::Catalog(catalog))).await.source else {
+        let Source::Catalog(asked, _) = frame(relation(RelType::Catalog(catalog))).await.source else {
             panic!("no question")
         };
         assert!(

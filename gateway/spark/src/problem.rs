@@ -1,6 +1,8 @@
 //! Refusals as Spark's clients read them: `google.rpc.ErrorInfo` with the names of Spark's exceptions, by which Python chooses
 //! its own. Pure.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use lake_engine_warehouse::conditions::{DELTA_PACKAGE, SPARK, Thrown, classify};
 use lake_engine_warehouse::{Outside, place};
@@ -14,6 +16,16 @@ const INFO: &str = "type.googleapis.com/google.rpc.ErrorInfo";
 const DOMAIN: &str = "org.apache.spark";
 /// Message and details travel in headers, which clients bound to some thousand bytes.
 const MAX_MESSAGE_BYTES: usize = 1_000;
+
+/// The parameters of the conditions that programs on the JVM test for. The first is a name.
+const JVM_PARAMETERS: [(&str, &[&str]); 6] = [
+    ("UNRESOLVED_COLUMN.WITH_SUGGESTION", &["objectName", "proposal"]),
+    ("UNRESOLVED_COLUMN.WITHOUT_SUGGESTION", &["objectName"]),
+    ("TABLE_OR_VIEW_NOT_FOUND", &["relationName", "searchPath"]),
+    ("TABLE_OR_VIEW_ALREADY_EXISTS", &["relationName"]),
+    ("SCHEMA_NOT_FOUND", &["schemaName", "searchPath"]),
+    ("PATH_NOT_FOUND", &["path"]),
+];
 
 /// `google.rpc.Status`.
 #[derive(Clone, PartialEq, Message)]
@@ -34,7 +46,7 @@ struct ErrorInfo {
     #[prost(string, tag = "2")]
     domain: String,
     #[prost(btree_map = "string, string", tag = "3")]
-    metadata: std::collections::BTreeMap<String, String>,
+    metadata: BTreeMap<String, String>,
 }
 
 /// The refusal of something that only Spark has; `what` names it, `instead` what works here.
@@ -66,6 +78,27 @@ pub(super) fn refusal(fault: &Fault) -> Status {
         None => message.to_owned(),
     };
     status(thrown, fault.class, &format!("{} ({code})", Outside::with_urls(&message)))
+}
+
+/// The same for Spark's client on the JVM. It shows the message of an error without a condition. Of one with a condition it
+/// fills in a template of its own, and fails when a parameter is missing.
+pub(super) fn jvm_refusal(fault: &Fault) -> Status {
+    let plain = refusal(fault);
+    let mut details = Details::decode(plain.details()).unwrap_or_default();
+    for packed in &mut details.details {
+        let mut info = ErrorInfo::decode(packed.value.as_slice()).unwrap_or_default();
+        let class = info.metadata.get("errorClass").cloned().unwrap_or_default();
+        let message = plain.message().split_once("] ").map_or(plain.message(), |(_, message)| message);
+        if let Some((_, [first, others @ ..])) = JVM_PARAMETERS.iter().find(|(known, _)| *known == class) {
+            let name = message.split(['\'', '`']).nth(1).unwrap_or(message);
+            let values = others.iter().map(|key| (*key, message)).chain([(*first, name)]);
+            info.metadata.insert("messageParameters".to_owned(), json!(values.collect::<BTreeMap<_, _>>()).to_string());
+        } else if info.reason != SPARK {
+            info.metadata.remove("errorClass");
+        }
+        packed.value = info.encode_to_vec();
+    }
+    Status::with_details(plain.code(), plain.message(), Bytes::from(details.encode_to_vec()))
 }
 
 fn status((exception, class, state): Thrown<'_>, own_class: ErrorClass, message: &str) -> Status {
@@ -126,6 +159,17 @@ mod tests {
             refusal(&Fault::new(ErrorClass::InvalidJob, "sql-plan", "2:8: there is no column 'a': expected b"));
         let expected = "there is no column 'a': expected b; line 2 pos 7 (invalid-job/sql-plan)";
         assert!(status.message().ends_with(expected), "{}", status.message());
+    }
+
+    #[test]
+    fn the_jvm_gets_a_condition_only_with_its_parameters() {
+        let metadata = |class, code: &str| {
+            let details =
+                Details::decode(jvm_refusal(&Fault::new(class, code, "there is no table 's.t'")).details()).unwrap();
+            ErrorInfo::decode(details.details[0].value.as_slice()).unwrap().metadata
+        };
+        assert!(metadata(ErrorClass::NotFound, "table")["messageParameters"].contains(r#""relationName":"s.t""#));
+        assert!(!metadata(ErrorClass::InvalidJob, "sql-syntax").contains_key("errorClass"));
     }
 
     #[test]

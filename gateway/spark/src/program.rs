@@ -142,7 +142,10 @@ impl Program {
                     // Functions have the whole `sys.path` of the program.
                     Some("PYTHONPATH") => {}
                     Some(name) => self.python.set_variable(name, value),
-                    None => storage.set(key, value),
+                    None => {
+                        let value = value.map(|value| HadoopSettings::expand(value, |name| std::env::var(name).ok()));
+                        storage.set(key, value.as_deref());
+                    }
                 },
             }
         }

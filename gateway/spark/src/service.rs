@@ -155,7 +155,7 @@ impl SparkConnectService for Service {
         let client = self.client(&caller, request.user_context, &request.session_id, observed).await?;
         client.set_kind(request.client_type.as_deref().unwrap_or_default());
         if let Some(loss) = client.take_loss() {
-            return Err(refusal(&loss));
+            return Err(client.refusal(&loss));
         }
         let (asking, asked) = (client.clone(), request.analyze);
         let analyzing = compute::run(Box::pin(async move { Box::pin(analysis::answer(&asking, asked)).await }));
@@ -163,7 +163,7 @@ impl SparkConnectService for Service {
             fault = timed_out(self.statement_timeout) => Err(fault),
             result = analyzing => result,
         };
-        let result = result.map_err(|fault| refusal(&fault))?;
+        let result = result.map_err(|fault| client.refusal(&fault))?;
         Box::pin(self.sessions.write_down(&client)).await;
         Ok(Response::new(AnalyzePlanResponse {
             session_id: request.session_id,
@@ -188,7 +188,7 @@ impl SparkConnectService for Service {
         Ok(Response::new(ConfigResponse {
             session_id: request.session_id,
             server_side_session_id: client.id.clone(),
-            pairs: pairs.map_err(|fault| refusal(&fault))?,
+            pairs: pairs.map_err(|fault| client.refusal(&fault))?,
             warnings: if is_change { client.take_warnings() } else { Vec::new() },
         }))
     }
@@ -324,7 +324,7 @@ async fn run(
     // Before the client learns of the end, so that what it has seen done outlives the gateway.
     Box::pin(sessions.write_down(&client)).await;
     client.touch();
-    operation.end(outcome.map_err(|fault| refusal(&fault)));
+    operation.end(outcome.map_err(|fault| client.refusal(&fault)));
 }
 
 /// `is_pipeline`: the plan stands in a file of a pipeline.

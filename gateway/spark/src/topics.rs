@@ -7,7 +7,7 @@ use arrow::datatypes::Schema;
 use datafusion::catalog::TableProvider;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_base::EngineError;
-use lake_engine_kafka::spark::{Connection, Writer, check_columns};
+use lake_engine_kafka::spark::{Compression, Connection, Isolation, ProducerOptions, Writer, check_columns};
 use lake_engine_streaming::Options;
 use lake_engine_streaming::source::{KafkaTable, brokers};
 use lake_gateway_base::apart::apart;
@@ -50,11 +50,21 @@ pub(crate) async fn write(options: Options, rows: SendableRecordBatchStream) -> 
 
 pub(crate) fn check_rows(options: &Options, columns: &Schema) -> Result<(), EngineError> {
     brokers(options)?;
+    producer_options(options)?;
     check_columns(columns, options.get("topic").is_some())
 }
 
 pub(crate) async fn writer(options: &Options) -> Result<Writer, EngineError> {
-    let (topic, max_bytes) =
-        (options.get("topic").map(|topic| topic.trim().to_owned()), options.positive("kafka.max.request.size")?);
-    Writer::new(&Connection::open(&brokers(options)?).await?, topic, max_bytes).await
+    let (topic, producer) = (options.get("topic").map(|topic| topic.trim().to_owned()), producer_options(options)?);
+    Ok(Writer::new(Connection::open(&brokers(options)?, Isolation::ReadCommitted).await?, topic, producer))
+}
+
+fn producer_options(options: &Options) -> Result<ProducerOptions, EngineError> {
+    const COMPRESSION: &str = "kafka.compression.type";
+    let compression = Compression::parse(options.get(COMPRESSION).unwrap_or("none").trim());
+    Ok(ProducerOptions {
+        max_request_bytes: options.positive("kafka.max.request.size")?,
+        compression: compression
+            .ok_or_else(|| options.invalid_value(COMPRESSION, "none, gzip, snappy, lz4 or zstd"))?,
+    })
 }

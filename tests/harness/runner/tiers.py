@@ -115,6 +115,7 @@ SUITES = {
     "integrity": Suite(Tier.RELEASE, is_split=True),
     "integrity --postgres-18 -m postgres": Suite(Tier.RELEASE, needs=("micromamba",)),
     "kafka --kafka-3": Suite(Tier.RELEASE, needs=("mvn",)),
+    "keycloak": Suite(Tier.RELEASE, needs=("mvn",)),
     "kubernetes": Suite(Tier.RELEASE, needs=("micromamba",)),
     "manual": Suite(Tier.RELEASE),
     "memory": Suite(Tier.RELEASE, is_exclusive=True),

@@ -13,7 +13,7 @@ import clouds  # noqa: E402
 from azure_server import ACCOUNT, AzureServer  # noqa: E402
 from google_server import GoogleServer  # noqa: E402
 from project import PROGRAMS, Project  # noqa: E402
-from servers.stores import Azurite, Minio, install_azurite, install_minio  # noqa: E402
+from servers.stores import Azurite, Minio, install_azurite, install_minio, install_old_minio  # noqa: E402
 from store_server import BUCKETS, Server  # noqa: E402
 
 CLOUD_VARIABLES = ("AWS_", "AZURE_", "GOOGLE_", "GCE_", "IDENTITY_", "MSI_", "STORAGE_EMULATOR_", "SPARK_", "PYSPARK_")
@@ -24,6 +24,7 @@ def installed() -> None:
     """Before `outside` closes the way to the packages."""
     install_azurite()
     install_minio()
+    install_old_minio()
 
 
 @pytest.fixture(autouse=True)

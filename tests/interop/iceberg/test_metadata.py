@@ -231,3 +231,26 @@ def test_writers_at_once_leave_the_newest_version(lake, tmp_path):
     with ThreadPoolExecutor(4) as pool:
         assert [done.stderr for done in pool.map(lambda script: lake("sql", "--warehouse", "w", script), scripts) if done.returncode] == []
     assert len(assert_same_rows(tmp_path / "w/db/t", ["id"])) == 32
+
+
+def test_the_log_has_no_key_at_which_spark_refuses_commits(spark, tmp_path):
+    spark.sql("CREATE TABLE db.t (id INT) USING iceberg")
+    spark.sql("ALTER TABLE db.t ADD COLUMN note STRING")
+    assert [key for key in DeltaTable(tmp_path / "w/db/t").metadata().configuration if key.startswith("delta.universal")] == []
+    assert dict(spark.sql("SHOW TBLPROPERTIES db.t").collect())["delta.universalFormat.enabledFormats"] == "iceberg"
+
+
+def test_metadata_is_written_anew_when_another_program_has_removed_a_manifest(spark, tmp_path):
+    spark.sql("CREATE TABLE db.t USING iceberg AS SELECT 1 AS id")
+    for manifest in tmp_path.glob("w/db/t/metadata/*-m0.avro"):
+        manifest.unlink()
+    spark.sql("INSERT INTO db.t VALUES (2)")
+    assert assert_same_rows(tmp_path / "w/db/t", ["id"]) == [(1,), (2,)]
+
+
+def test_partition_fields_of_all_specs_and_columns_have_distinct_names(spark, tmp_path):
+    spark.sql("CREATE TABLE db.t (id INT, ts TIMESTAMP) USING iceberg PARTITIONED BY (bucket(4, id), days(ts))")
+    for change in ["REPLACE PARTITION FIELD bucket(4, id) WITH bucket(8, id)", "DROP PARTITION FIELD days(ts)", "ADD COLUMN ts_day INT"]:
+        spark.sql(f"ALTER TABLE db.t {change}")
+    names = {field["field-id"]: field["name"] for spec in metadata(tmp_path / "w/db/t")["partition-specs"] for field in spec["fields"]}
+    assert len({*names.values(), "ts_day"}) == 4, names

@@ -161,3 +161,20 @@ def test_a_file_without_its_partition_column_keeps_the_value_when_the_spec_chang
     table.update_spec().remove_field("p").commit()
     table.append(pyarrow.table({"id": [2], "p": ["b"]}))
     assert ordered(start(settings).table("remote.db.t").collect()) == [(1, "a"), (2, "b")]
+
+
+def test_a_hadoop_table_without_a_hint_and_with_an_accent_is_read_and_described(catalog, start, tmp_path):
+    data = pyarrow.table({"id": [1], "région": ["a"]})
+    table = catalog.create_table("db.t", data.schema, location=f"file://{tmp_path}/hadoop/db/t")
+    table.update_spec().add_identity("région").commit()
+    table.append(data)
+    (tmp_path / "hadoop/db/t/metadata/v7.metadata.json").write_bytes(pathlib.Path(table.metadata_location.removeprefix("file://")).read_bytes())
+    spark = start({PREFIX: "org.apache.iceberg.spark.SparkCatalog", f"{PREFIX}.type": "hadoop", f"{PREFIX}.warehouse": "hadoop"})
+    assert spark.table("remote.db.t").collect() == [(1, "a")]
+    assert [row[:2] for row in spark.sql("DESCRIBE remote.db.t").collect()] == [("id", "bigint"), ("région", "string")]
+
+
+def test_a_secret_of_a_catalogue_may_be_in_a_variable(catalog, settings, start, monkeypatch):
+    catalog.create_table("db.t", events(0, 1).schema).append(events(0, 2))
+    monkeypatch.setenv("CATALOG_LOGIN", ":".join(CREDENTIAL))
+    assert start(settings | {f"{PREFIX}.credential": "env:CATALOG_LOGIN"}).table("remote.db.t").count() == 2

@@ -60,3 +60,33 @@ def test_a_topic_without_the_right_to_read_is_not_taken_for_empty(project, kafka
     allow(AclOperation.READ)
     processes.wait_for("the new ACL", lambda: project.submit().returncode == 0)
     assert read_numbers(project) == [0, 1, 2]
+
+
+def test_a_client_certificate_is_shown_to_a_broker_that_wants_one(project, kafka):
+    kafka.send(3, 1)
+    address, trust = kafka.addresses["MUTUAL"], f'ca = "{kafka.authority}"\n'
+    write_job(project, f"kafka://{address}", connection=trust)
+    output = failure(project)
+    assert address in output and "client certificate" in output, output
+    write_job(project, f"kafka://{address}", connection=trust + f'certificate = "{kafka.folder}/client.crt"\nkey = "{kafka.folder}/broker.key"')
+    assert "not the key of the certificate" in failure(project)
+    write_job(project, f"kafka://{address}", connection=trust + f'certificate = "{kafka.folder}/client.crt"\nkey = "{kafka.folder}/client.key"')
+    assert read_numbers(project) == [0, 1, 2]
+
+
+def test_without_the_check_of_names_the_authority_is_still_checked(project, kafka):
+    kafka.send(3, 1)
+    url = f"kafka://{kafka.addresses['OLD']}"
+    write_job(project, url, connection=f'ca = "{kafka.authority}"')
+    assert "check of names" in failure(project)
+    write_job(project, url, connection='ca = "public"\nverify_hostname = false')
+    assert "authority" in failure(project)
+    write_job(project, url, connection=f'ca = "{kafka.authority}"\nverify_hostname = false')
+    assert read_numbers(project) == [0, 1, 2]
+
+
+@pytest.mark.parametrize(("listener", "remedy"), [("SSL", "wants TLS"), ("SASL_PLAINTEXT", "a login")])
+def test_a_listener_that_wants_more_is_named_with_the_remedy(project, kafka, listener, remedy):
+    write_job(project, f"kafka://{kafka.addresses[listener]}")
+    output = failure(project)
+    assert kafka.addresses[listener] in output and remedy in output, output

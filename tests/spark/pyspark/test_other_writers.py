@@ -8,7 +8,7 @@ import delta_reader
 import pyarrow
 import pyarrow.parquet
 import pytest
-from deltalake import write_deltalake
+from deltalake import DeltaTable, write_deltalake
 
 
 def actions(kind, version, path="t"):
@@ -127,3 +127,21 @@ def test_timestamp_partitions_without_an_offset_are_in_the_zone_of_the_session(s
     new.write.parquet("plain", partitionBy="hour")
     spark.sql(f"CONVERT TO DELTA parquet.`{pathlib.Path('plain').absolute()}` PARTITIONED BY (hour timestamp)")
     assert actions("add", 0, "plain")[0]["partitionValues"] == {"hour": "2026-03-01T06:00:00.000000Z"}
+
+
+def test_statistics_that_a_checkpoint_has_only_as_a_struct_skip_files_and_lose_no_row(spark):
+    def row(number):
+        instant = datetime.datetime(2026, 1, number, 1, 2, 3, 456789, datetime.UTC)
+        return {"id": number, "ts": instant, "day": instant.date(), "amount": decimal.Decimal(f"{number}234567890123456789.12"),
+                "ratio": number + 0.1, "name": "é" * 40 + str(number), "nested": {"n": number}}
+
+    properties = {"delta.checkpoint.writeStatsAsJson": "false", "delta.checkpoint.writeStatsAsStruct": "true"}
+    for number in (1, 2):
+        write_deltalake("t", pyarrow.Table.from_pylist([row(number)]), mode="append", configuration=properties)
+    DeltaTable("t").create_checkpoint()
+    table = spark.read.format("delta").load("t")
+    for name, value in row(2).items():
+        column, value = (table["nested.n"], 2) if name == "nested" else (table[name], value)
+        assert table.where(column == value).select("id").collect() == [(2,)], name
+    pathlib.Path("t", actions("add", 0)[0]["path"]).unlink()
+    assert table.where("id = 2").select("day").count() == 1

@@ -177,3 +177,13 @@ def test_a_stream_of_a_shared_gateway_goes_on_in_a_program(shared_spark, shared_
         print(sorted(row.id for row in spark.table("copy").collect()))
     """)
     assert done.stdout == "[0, 1, 2, 3, 4]\n", done.stderr
+
+
+def test_a_checkpoint_of_version_2_goes_on_over_text_in_partition_folders(spark):
+    put("in/day=1/old", "old")
+    put("in/day=2/new", "new")
+    as_spark(0, {})
+    put("checkpoint/offsets/0", 'v2\n{"batchWatermarkMs":0,"batchTimestampMs":1,"conf":{}}\n0:{"logOffset":0}')
+    put("checkpoint/commits/0", 'v2\n{"nextBatchWatermarkMs":0,"stateUniqueIds":{}}')
+    put("checkpoint/sources/0/0", "v1\n" + json.dumps({"path": pathlib.Path("in/day=1/old").absolute().as_uri(), "timestamp": 1, "batchId": 0}))
+    assert drain(spark.readStream.text("in")) == [(1, [("new", 2)])]

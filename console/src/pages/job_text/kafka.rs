@@ -1,6 +1,6 @@
 //! Connections to Kafka and their topics, in the manner of job.toml. Pure.
 
-use lake_job::{Authorities, KafkaFormat, KafkaProfile, KafkaSource, TopicStart};
+use lake_job::{Authorities, KafkaFormat, KafkaProfile, KafkaSource, Setting, TopicStart};
 
 use super::{pair, quoted, setting, word, write_columns, write_max_malformed};
 
@@ -17,7 +17,23 @@ pub(super) fn connection(text: &mut String, profile: &KafkaProfile) {
     match &profile.ca {
         Some(Authorities::Public) => pair(text, "ca", "\"public\""),
         Some(Authorities::File(path)) => pair(text, "ca", &quoted(path)),
-        None => {}
+        Some(Authorities::Pem(_)) | None => {}
+    }
+    if profile.accepts_any_host {
+        pair(text, "verify_hostname", "false");
+    }
+    if let Some((Setting::File(certificate), Setting::File(key))) = &profile.identity {
+        pair(text, "certificate", &quoted(certificate));
+        pair(text, "key", &quoted(key));
+    }
+    if let Some(url) = &profile.token_url {
+        pair(text, "token_url", &setting("url", url));
+    }
+    if let Some(scope) = &profile.scope {
+        pair(text, "scope", &quoted(scope));
+    }
+    for (name, value) in &profile.extensions {
+        pair(text, &format!("extensions.{}", quoted(name)), &quoted(value));
     }
     if let Some(registry) = &profile.registry {
         pair(text, "registry", &setting("registry", registry));

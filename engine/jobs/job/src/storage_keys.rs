@@ -14,7 +14,9 @@ const SECRETS: [(&str, &str); 7] = [
     ("service_account_key", "GOOGLE_SERVICE_ACCOUNT_KEY"),
 ];
 const COMMON_KEYS: [&str; 5] = ["endpoint", "allow_http", "anonymous", "timeout", "connect_timeout"];
-const S3_KEYS: [&str; 9] = [
+const S3_KEYS: [&str; 11] = [
+    "requester_pays",
+    "single_writer",
     "region",
     "access_key_id",
     "secret_access_key",

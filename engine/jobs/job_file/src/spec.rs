@@ -268,6 +268,19 @@ pub struct Connection {
     /// kafka: encrypts connections. The path of a PEM file with the authorities that sign the certificates of the brokers, or
     /// `public`.
     pub ca: Option<String>,
+    /// kafka: whether the certificate of a broker must be for its host. Default: true.
+    pub verify_hostname: Option<bool>,
+    /// kafka: the path of a PEM file with the client's certificate.
+    pub certificate: Option<String>,
+    /// kafka: the path of a PEM file with the key of that certificate.
+    pub key: Option<String>,
+    /// kafka with `OAUTHBEARER`: the token endpoint, at which `user` and `password` are a client's id and secret.
+    pub token_url: Option<String>,
+    /// kafka with `OAUTHBEARER`: the scope that is asked for.
+    pub scope: Option<String>,
+    /// kafka with `OAUTHBEARER`: extensions of SASL, such as Confluent's `logicalCluster`.
+    #[serde(default)]
+    pub extensions: BTreeMap<String, String>,
     /// kafka: `https://…` or `http://…` address of the registry that has the schemas of values. With a password in it, it is a
     /// secret: a reference.
     pub registry: Option<Value>,

@@ -113,7 +113,14 @@ impl Checkpoint {
         let text = self.read(&path).await?.ok_or_else(|| damaged(&path))?;
         let mut lines = body(&text, &path)?.lines();
         let head = parse(lines.next().unwrap_or_default(), &path)?;
-        let ends = lines.map(|line| if line == "-" { Ok(None) } else { parse(line, &path).map(Some) });
+        let mut lines: Vec<&str> = lines.collect();
+        if text.starts_with("v2") {
+            // Each line begins with the number of its source, and they are in any order.
+            let of_source = |at: usize| lines.iter().find_map(|line| line.strip_prefix(&format!("{at}:")));
+            let ordered: Option<Vec<&str>> = (0..lines.len()).map(of_source).collect();
+            lines = ordered.ok_or_else(|| mismatch("has sources with names, which Lake does not have"))?;
+        }
+        let ends = lines.into_iter().map(|line| if line == "-" { Ok(None) } else { parse(line, &path).map(Some) });
         Ok(Offsets { head, ends: ends.collect::<Result<_>>()? })
     }
 
@@ -197,7 +204,7 @@ async fn read(store: &dyn ObjectStore, path: &Path) -> Result<Option<String>> {
 
 /// What follows the version of the format.
 fn body<'a>(text: &'a str, path: &Path) -> Result<&'a str> {
-    text.strip_prefix("v1\n").ok_or_else(|| damaged(path))
+    text.strip_prefix("v1\n").or_else(|| text.strip_prefix("v2\n")).ok_or_else(|| damaged(path))
 }
 
 fn parse<T: DeserializeOwned>(json: &str, path: &Path) -> Result<T> {

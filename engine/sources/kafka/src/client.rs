@@ -1,52 +1,62 @@
-//! Requests to brokers. Edge, and the one module that names the client's crate.
+//! A client of Kafka for ranges of offsets, over the messages of the crate `kafka-protocol`. Edge.
 //!
 //! Nothing is kept at the brokers: no group, no committed offset. What was read is remembered by the tables that have it.
+//!
+//! `cluster` finds the leader of a partition, `connection` is one socket and `sasl` its login. `reader` and `producer` move record
+//! batches, whose formats are in `batches`, `legacy` and `compression`.
 
-mod admin;
 mod batches;
+mod cluster;
+mod compression;
+mod connection;
+mod errors;
 mod legacy;
+mod oauth;
 mod producer;
 mod reader;
+mod sasl;
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::sync::Arc;
 
-use krafka::auth::{AuthConfig, TlsConfig};
-use krafka::consumer::{Consumer, IsolationLevel};
-use krafka::error::ErrorCode as BrokerCode;
-use krafka::{Kafka, KrafkaError};
-use lake_engine_base::{EngineError, ErrorCode, Result};
-use lake_engine_stores::{Brokers, Trusted};
-use lake_job::Mechanism;
-use lake_proto::ErrorClass;
-use tokio::time::sleep;
-use uuid::Uuid;
+use futures::future::try_join_all;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, OffsetForLeaderEpochRequest};
+use lake_engine_base::{ErrorCode, Result};
+use lake_engine_stores::Brokers;
 
+use self::cluster::{Cluster, topic_name};
+pub use self::compression::Compression;
+use self::errors::{Retries, check, unavailable};
+pub use self::producer::ProducerOptions;
 pub(super) use self::producer::{Message, Producer};
 pub(super) use self::reader::Reader;
 use super::ranges::Range;
 use super::record::Record;
 
-/// What brokers and their requests for a topic mean by the end and the beginning of a partition.
+/// What ListOffsets means by the end and the beginning of a partition.
 const END: i64 = -1;
 const BEGINNING: i64 = -2;
+/// The replica that a request names when it comes from no broker.
+const CONSUMER: BrokerId = BrokerId(-1);
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// New partitions are found, and a topic that was made anew, when what is known of it has this age.
-const METADATA_AGE: Duration = Duration::from_secs(30);
-/// How long brokers are asked again that do not answer: leaders change within seconds.
-const TIME_LIMIT: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(250);
 /// Of one partition in one answer.
 const ANSWER_BYTES: i32 = 8 << 20;
 const SAMPLE_BYTES: i32 = 256 << 10;
 
 /// The way to the brokers of one connection.
+#[derive(Clone)]
 pub(super) struct Client {
-    kafka: Kafka,
-    /// Asks about topics, and reads no record.
-    asking: Box<Consumer>,
-    connection: String,
+    cluster: Arc<Cluster>,
+    pub(super) isolation: Isolation,
+}
+
+/// Whether the records of open and aborted transactions are read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Isolation {
+    ReadUncommitted = 0,
+    ReadCommitted = 1,
 }
 
 /// A topic as the brokers have it.
@@ -69,24 +79,34 @@ pub struct Offsets {
 }
 
 impl Client {
+    /// `what` names the brokers in messages.
+    ///
     /// # Errors
     /// `denied` for a refused log-in, `invalid-job` for settings that cannot be used, `unavailable` when no broker answers.
-    pub(super) async fn open(brokers: &Brokers, connection: &str) -> Result<Self> {
-        let kafka = Box::pin(connect(brokers)).await;
-        let kafka = kafka.map_err(|error| explained(&error, connection))?;
-        let asking = Box::pin(consumer(&kafka, IsolationLevel::ReadCommitted)).await;
-        let asking = asking.map_err(|error| explained(&error, connection))?;
-        Ok(Self { kafka, asking, connection: connection.to_owned() })
+    pub(super) async fn open(brokers: &Brokers, what: String) -> Result<Self> {
+        let cluster = Box::pin(Cluster::connect(brokers, what)).await?;
+        Ok(Self { cluster: Arc::new(cluster), isolation: Isolation::ReadCommitted })
+    }
+
+    /// The names of the topics that the user sees, without those of the brokers themselves.
+    pub(super) async fn topics(&self) -> Result<Vec<String>> {
+        let retries = Retries::new(&self.cluster.what);
+        loop {
+            match Box::pin(self.cluster.topic_names()).await {
+                Ok(names) => return Ok(names),
+                Err(error) => retries.wait(error).await?,
+            }
+        }
     }
 
     /// # Errors
     /// `not-found` (code `source-topic`) when there is no such topic; `denied` without the right to it; as [`Self::open`].
     pub(super) async fn topic(&self, name: &str) -> Result<Topic> {
-        let tries = self.tries();
+        let retries = Retries::new(&self.cluster.what);
         loop {
             match Box::pin(self.describe(name)).await {
                 Ok(topic) => return Ok(topic),
-                Err(error) => tries.wait(&error).await?,
+                Err(error) => retries.wait(error).await?,
             }
         }
     }
@@ -96,11 +116,11 @@ impl Client {
     /// # Errors
     /// As [`Self::topic`].
     pub(super) async fn has(&self, name: &str, id: &str) -> Result<bool> {
-        let tries = self.tries();
+        let retries = Retries::new(&self.cluster.what);
         loop {
-            match self.id(name).await {
-                Ok(found) => return Ok(found == id),
-                Err(error) => tries.wait(&error).await?,
+            match Box::pin(self.cluster.refresh(name)).await {
+                Ok(found) => return Ok(found.id == id),
+                Err(error) => retries.wait(error).await?,
             }
         }
     }
@@ -110,20 +130,15 @@ impl Client {
     /// # Errors
     /// As [`Self::topic`].
     pub(super) async fn ends(&self, topic: &str) -> Result<BTreeMap<i32, i64>> {
-        self.asked(topic, END).await
+        self.offsets(topic, END, self.isolation).await
     }
 
-    /// The same with the records of open transactions. It opens a consumer for that.
+    /// The same with the records of open transactions.
     ///
     /// # Errors
     /// As [`Self::topic`].
     pub(super) async fn high_watermarks(&self, topic: &str) -> Result<BTreeMap<i32, i64>> {
-        let ask = async {
-            let consumer = Box::pin(consumer(&self.kafka, IsolationLevel::ReadUncommitted)).await?;
-            let found = Box::pin(consumer.offsets_for_times_for_topic(topic, END)).await?;
-            found.into_iter().map(|(partition, offset)| Ok((partition, offset?))).collect::<Result<_, KrafkaError>>()
-        };
-        ask.await.map_err(|error| explained(&error, &self.connection))
+        self.offsets(topic, END, Isolation::ReadUncommitted).await
     }
 
     /// The first record of each partition that has this time or a later one, in milliseconds since 1970; -1 without any.
@@ -131,7 +146,22 @@ impl Client {
     /// # Errors
     /// As [`Self::topic`].
     pub(super) async fn at_time(&self, topic: &str, time_ms: i64) -> Result<BTreeMap<i32, i64>> {
-        self.asked(topic, time_ms.max(0)).await
+        self.offsets(topic, time_ms.max(0), self.isolation).await
+    }
+
+    /// Where the records end that were written in this leader epoch or before it (KIP-320). Not all brokers tell.
+    pub(super) async fn end_of_epoch(&self, topic: &str, partition: i32, epoch: i32) -> Option<i64> {
+        let metadata = Box::pin(self.cluster.metadata(topic)).await.ok()?;
+        let leader = metadata.leader(partition).ok()?;
+        let asked = OffsetForLeaderPartition::default()
+            .with_partition(partition)
+            .with_current_leader_epoch(leader.epoch)
+            .with_leader_epoch(epoch);
+        let asked = OffsetForLeaderTopic::default().with_topic(topic_name(topic)).with_partitions(vec![asked]);
+        let request = OffsetForLeaderEpochRequest::default().with_replica_id(CONSUMER).with_topics(vec![asked]);
+        let response = Box::pin(self.cluster.send(&leader.address, &request, 2..=4)).await.ok()?;
+        let found = response.topics.first()?.partitions.first()?;
+        Some(found.end_offset).filter(|end| found.error_code == 0 && *end >= 0)
     }
 
     /// The records of a part of a topic.
@@ -175,177 +205,65 @@ impl Client {
         }
     }
 
-    async fn describe(&self, name: &str) -> Result<Topic, KrafkaError> {
-        let id = self.id(name).await?;
-        let first = self.offsets(name, BEGINNING).await?;
-        let end = self.offsets(name, END).await?;
+    async fn describe(&self, name: &str) -> Result<Topic> {
+        // A leader refuses to give offsets to a client that knows another epoch, so these epochs are those of the offsets.
+        let metadata = self.cluster.refresh(name).await?;
+        let first = self.list_offsets(&metadata, BEGINNING, self.isolation).await?;
+        let end = self.list_offsets(&metadata, END, self.isolation).await?;
         let offsets = |(partition, end): (&i32, &i64)| {
             let first = first.get(partition).copied().unwrap_or(0);
             (*partition, Offsets { first, end: first.max(*end) })
         };
-        let epochs = self.epochs(name).await?;
-        Ok(Topic { id, partitions: end.iter().map(offsets).collect(), epochs })
+        let epochs =
+            metadata.leaders.iter().filter_map(|(partition, leader)| Some((*partition, leader.as_ref()?.epoch)));
+        let epochs = epochs.filter(|(_, epoch)| *epoch >= 0).collect();
+        Ok(Topic { id: metadata.id.clone(), partitions: end.iter().map(offsets).collect(), epochs })
     }
 
-    /// Asks no broker. A leader refuses to give offsets to a client that knows an older epoch, so these are as new as the
-    /// offsets that were asked for last.
-    async fn epochs(&self, name: &str) -> Result<BTreeMap<i32, i32>, KrafkaError> {
-        let known = Box::pin(self.asking.fetch_metadata(None)).await?;
-        let partitions =
-            known.topics.iter().filter(|topic| topic.name == name).flat_map(|topic| topic.partitions.values());
-        Ok(partitions
-            .filter(|found| found.leader_epoch >= 0)
-            .map(|found| (found.partition, found.leader_epoch))
-            .collect())
-    }
-
-    async fn id(&self, name: &str) -> Result<String, KrafkaError> {
-        let described = Box::pin(self.asking.fetch_metadata(Some(name))).await?;
-        let found = described.topics.first().ok_or_else(|| self.why_missing(name))?;
-        Ok(Uuid::from_bytes(found.topic_id).simple().to_string())
-    }
-
-    async fn asked(&self, topic: &str, time: i64) -> Result<BTreeMap<i32, i64>> {
-        let tries = self.tries();
+    async fn offsets(&self, topic: &str, time: i64, isolation: Isolation) -> Result<BTreeMap<i32, i64>> {
+        let retries = Retries::new(&self.cluster.what);
         loop {
-            match self.offsets(topic, time).await {
+            let attempt = async { self.list_offsets(&*self.cluster.metadata(topic).await?, time, isolation).await };
+            match Box::pin(attempt).await {
                 Ok(offsets) => return Ok(offsets),
-                Err(error) => tries.wait(&error).await?,
+                Err(error) => {
+                    self.cluster.forget(topic);
+                    retries.wait(error).await?;
+                }
             }
         }
     }
 
-    async fn offsets(&self, topic: &str, time: i64) -> Result<BTreeMap<i32, i64>, KrafkaError> {
-        let found = Box::pin(self.asking.offsets_for_times_for_topic(topic, time)).await;
-        let found = found.map_err(|error| if is_missing(&error) { self.why_missing(topic) } else { error })?;
-        found.into_iter().map(|(partition, offset)| Ok((partition, offset?))).collect()
-    }
-
-    /// The client leaves a topic without a right out of its metadata, like one that does not exist.
-    fn why_missing(&self, topic: &str) -> KrafkaError {
-        match reader::topic_error(&self.kafka, topic) {
-            Some(code @ BrokerCode::TopicAuthorizationFailed) => KrafkaError::broker(code, format!("topic '{topic}'")),
-            _ => KrafkaError::unknown_topic(topic),
+    /// Asks each leader once.
+    async fn list_offsets(
+        &self,
+        topic: &cluster::TopicMetadata,
+        time: i64,
+        isolation: Isolation,
+    ) -> Result<BTreeMap<i32, i64>> {
+        let mut by_leader = BTreeMap::<&str, Vec<ListOffsetsPartition>>::new();
+        for partition in topic.leaders.keys() {
+            let leader = topic.leader(*partition)?;
+            let asked = ListOffsetsPartition::default().with_partition_index(*partition).with_timestamp(time);
+            by_leader.entry(&leader.address).or_default().push(asked.with_current_leader_epoch(leader.epoch));
         }
-    }
-
-    fn tries(&self) -> Tries {
-        Tries { connection: self.connection.clone(), since: Instant::now() }
-    }
-}
-
-/// Requests that are repeated while brokers change.
-struct Tries {
-    connection: String,
-    /// When the last one was a success.
-    since: Instant,
-}
-
-impl Tries {
-    /// Waits a little after a failure.
-    ///
-    /// # Errors
-    /// The failure, when it will not be over soon, or should have been by now.
-    async fn wait(&self, error: &KrafkaError) -> Result<()> {
-        if !is_passing(error) || self.since.elapsed() > TIME_LIMIT {
-            return Err(explained(error, &self.connection));
+        let mut requests = Vec::new();
+        for (address, partitions) in by_leader {
+            let asked = ListOffsetsTopic::default().with_name(topic_name(&topic.name)).with_partitions(partitions);
+            let request = ListOffsetsRequest::default().with_replica_id(CONSUMER).with_topics(vec![asked]);
+            let request = request.with_isolation_level(isolation as i8);
+            requests.push(async move { self.cluster.send(address, &request, 2..=7).await });
         }
-        tracing::debug!(connection = self.connection, "brokers are asked again: {error}");
-        sleep(PAUSE).await;
-        Ok(())
-    }
-}
-
-async fn connect(brokers: &Brokers) -> Result<Kafka, KrafkaError> {
-    let tls = brokers.trusted.as_ref().map(|trusted| match trusted {
-        Trusted::Public => TlsConfig::new(),
-        Trusted::These(authorities) => TlsConfig::new().with_ca_cert_pem(authorities.as_bytes()),
-    });
-    let login = brokers.login.as_ref().map(|login| {
-        let (user, password) = (login.user.as_str(), login.password.as_str());
-        match login.mechanism {
-            Mechanism::Plain => AuthConfig::sasl_plain(user, password),
-            Mechanism::ScramSha256 => AuthConfig::sasl_scram_sha256(user, password),
-            Mechanism::ScramSha512 => AuthConfig::sasl_scram_sha512(user, password),
+        let mut offsets = BTreeMap::new();
+        for response in try_join_all(requests).await? {
+            for found in response.topics.iter().flat_map(|topic| &topic.partitions) {
+                check(found.error_code, &topic.name)?;
+                offsets.insert(found.partition_index, found.offset);
+            }
         }
-    });
-    let security = match (login, tls) {
-        (Some(login), Some(tls)) => login.with_tls(tls),
-        (Some(login), None) => login,
-        (None, Some(tls)) => AuthConfig::ssl(tls),
-        (None, None) => AuthConfig::plaintext(),
-    };
-    let builder = Kafka::builder(brokers.servers.as_str())
-        .client_id("lake")
-        .connect_timeout(CONNECT_TIMEOUT)
-        .metadata_max_age(METADATA_AGE)
-        .allow_auto_create_topics(false)
-        .security(security);
-    Box::pin(builder.connect()).await
-}
-
-/// A consumer that is in no group, so that it can end without a word.
-async fn consumer(kafka: &Kafka, isolation: IsolationLevel) -> Result<Box<Consumer>, KrafkaError> {
-    let builder = kafka
-        .consumer_without_group()
-        .isolation_level(isolation)
-        .enable_auto_commit(false)
-        // Otherwise it sends figures about this process to brokers that ask for them.
-        .metrics_push(false);
-    Ok(Box::new(Box::pin(builder.build()).await?))
-}
-
-/// Whether it may be over soon. That there is no topic is said at once.
-fn is_passing(error: &KrafkaError) -> bool {
-    error.is_retriable() && !is_missing(error)
-}
-
-fn is_missing(error: &KrafkaError) -> bool {
-    match error {
-        KrafkaError::UnknownTopic { .. } => true,
-        KrafkaError::Broker { code, .. } => {
-            matches!(code, BrokerCode::UnknownTopicOrPartition | BrokerCode::UnknownTopicId)
+        if offsets.len() < topic.leaders.len() {
+            return Err(unavailable(format!("a leader gives no offsets of topic '{}'", topic.name)));
         }
-        _ => false,
+        Ok(offsets)
     }
-}
-
-/// The error in our words and with its class.
-fn explained(error: &KrafkaError, connection: &str) -> EngineError {
-    let (class, code, message) = match error {
-        error if is_missing(error) => (
-            ErrorClass::NotFound,
-            ErrorCode::SourceTopic.name(),
-            format!("there is no such topic, or the user of the connection does not see it: {error}"),
-        ),
-        error if error.is_retriable() => (
-            ErrorClass::Unavailable,
-            ErrorCode::SourceUnavailable.name(),
-            format!("the brokers do not answer: {error}"),
-        ),
-        KrafkaError::Broker { code: BrokerCode::TopicAuthorizationFailed, .. } => (
-            ErrorClass::Denied,
-            "source-denied",
-            format!("its user may not read the topic: {error}; grant the operations Describe and Read"),
-        ),
-        KrafkaError::Auth { .. }
-        | KrafkaError::Broker {
-            code: BrokerCode::SaslAuthenticationFailed | BrokerCode::ClusterAuthorizationFailed,
-            ..
-        } => (
-            ErrorClass::Denied,
-            "source-denied",
-            format!(
-                "the brokers and the connection do not trust each other: {error}; check user, password, mechanism and ca"
-            ),
-        ),
-        KrafkaError::Config { .. } => (ErrorClass::InvalidJob, "source-connection", error.to_string()),
-        KrafkaError::NoOffset { .. } => (
-            ErrorClass::NotFound,
-            ErrorCode::SourceGap.name(),
-            format!("the brokers have removed records while they were read: {error}; run the job again"),
-        ),
-        _ => (ErrorClass::Internal, "source-internal", error.to_string()),
-    };
-    EngineError::new(class, code, message).within(format!("connection '{connection}'"))
 }

@@ -3,12 +3,13 @@
 //! A step reads what is behind the positions that its table remembers, up to where the partitions end when it is planned. The
 //! driver asks for these offsets; tasks read the records. Brokers keep nothing of it: no group, no committed offset.
 //!
-//! Rooms: `client` (edge: requests to brokers, and the only room that knows the client's crate), `registry` (schemas of
+//! Rooms: `client` (edge: requests to brokers), `registry` (schemas of
 //! values), `scan` (the plan node); `record`, `key`, `schema_header`, `order`, `ranges` (which records are read), `rows` (what they
 //! become) with `plain` and `values` are pure. `spark` reads and writes topics for PySpark. Never here: what a table remembers, which is in `source/stream`.
 
 mod client;
 mod key;
+pub mod key_store;
 mod order;
 mod plain;
 mod ranges;

@@ -75,7 +75,7 @@ impl Plain {
         let mut columns: Vec<ArrayRef> = vec![
             key,
             value,
-            headers(&rows)?,
+            self.headers(&rows)?,
             Arc::new(rows.iter().map(|row| Some(row.partition)).collect::<Int32Array>()),
             Arc::new(rows.iter().map(|row| Some(row.offset)).collect::<Int64Array>()),
             Arc::new(timestamps.with_timezone(UTC)),
@@ -86,20 +86,22 @@ impl Plain {
         }
         Ok(RecordBatch::try_new(self.schema(), columns)?)
     }
+
+    fn headers(self, rows: &[&Record]) -> Result<ArrayRef> {
+        let all = || rows.iter().flat_map(|row| &row.headers);
+        let keys: StringArray = all().map(|(key, _)| Some(key.as_str())).collect();
+        let values = bytes(all().map(|(_, value)| value.as_ref()));
+        let entries = StructArray::try_new(header_fields(), vec![Arc::new(keys), values], None)?;
+        let lengths = OffsetBuffer::from_lengths(rows.iter().map(|row| row.headers.len()));
+        let element = Arc::new(Field::new("element", DataType::Struct(header_fields()), true));
+        // Spark has NULL for a record without headers.
+        let nulls = (self == Self::SparkBytes).then(|| rows.iter().map(|row| !row.headers.is_empty()).collect());
+        Ok(Arc::new(ListArray::try_new(element, lengths, Arc::new(entries), nulls)?))
+    }
 }
 
 fn header_fields() -> Fields {
     vec![Field::new("key", DataType::Utf8, true), Field::new("value", DataType::Binary, true)].into()
-}
-
-fn headers(rows: &[&Record]) -> Result<ArrayRef> {
-    let all = || rows.iter().flat_map(|row| &row.headers);
-    let keys: StringArray = all().map(|(key, _)| Some(key.as_str())).collect();
-    let values = bytes(all().map(|(_, value)| value.as_ref()));
-    let entries = StructArray::try_new(header_fields(), vec![Arc::new(keys), values], None)?;
-    let lengths = OffsetBuffer::from_lengths(rows.iter().map(|row| row.headers.len()));
-    let element = Arc::new(Field::new("element", DataType::Struct(header_fields()), true));
-    Ok(Arc::new(ListArray::try_new(element, lengths, Arc::new(entries), None)?))
 }
 
 fn bytes<'a>(values: impl Iterator<Item = Option<&'a Bytes>>) -> ArrayRef {

@@ -312,5 +312,5 @@ impl Reader {
 /// As [`Stores::brokers`] and [`Client::open`].
 pub(super) async fn open(stores: &Stores, connection: &str) -> Result<Client> {
     let brokers = stores.brokers(connection)?;
-    Box::pin(Client::open(&brokers, connection)).await
+    Box::pin(Client::open(&brokers, format!("connection '{connection}'"))).await
 }

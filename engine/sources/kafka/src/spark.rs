@@ -8,7 +8,6 @@ mod table;
 mod writer;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use lake_engine_base::Result;
 use lake_engine_stores::Brokers;
@@ -17,17 +16,20 @@ pub use self::avro::functions as avro_functions;
 pub use self::table::{RecordTable, columns};
 pub use self::writer::{Writer, check_columns};
 use crate::client::{Client, Topic};
+pub use crate::client::{Compression, Isolation, ProducerOptions};
 
 /// The connections to some brokers. All calls fail with `denied`, `unavailable` or `invalid-job` when these do not let us in, and
 /// with `not-found` (code `source-topic`) for a topic that is not there.
 #[derive(Clone)]
-pub struct Connection(Arc<Client>);
+pub struct Connection(Client);
 
 impl Connection {
     /// # Errors
     /// See [`Connection`].
-    pub async fn open(brokers: &Brokers) -> Result<Self> {
-        Ok(Self(Arc::new(Box::pin(Client::open(brokers, &brokers.servers)).await?)))
+    pub async fn open(brokers: &Brokers, isolation: Isolation) -> Result<Self> {
+        let mut client = Box::pin(Client::open(brokers, format!("Kafka at {}", brokers.servers))).await?;
+        client.isolation = isolation;
+        Ok(Self(client))
     }
 
     /// The names of all topics.
@@ -52,7 +54,7 @@ impl Connection {
         Box::pin(self.0.ends(topic)).await
     }
 
-    /// The same with the records of open transactions. It is slow.
+    /// The same with the records of open transactions.
     ///
     /// # Errors
     /// See [`Connection`].

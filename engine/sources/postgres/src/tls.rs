@@ -1,10 +1,4 @@
 //! TLS to a database as libpq does it, on rustls. Edge: it reads the files that the URL names.
-//!
-//! Rooms: `verify` decides whether a server is trusted, `certificate` reads what rustls does not tell. The provider of
-//! cryptography is named, because a process may have two of them and rustls then refuses to choose.
-
-mod certificate;
-mod verify;
 
 use std::error::Error;
 use std::path::Path;
@@ -15,19 +9,15 @@ use std::task::{Context, Poll};
 use std::{fmt, io};
 
 use lake_engine_base::{EngineError, Result};
+use lake_engine_stores::tls::{ClientIdentity, Trust, channel_binding, client_config, system_certificates};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream as Encrypted;
-use tokio_rustls::rustls::client::danger::ServerCertVerifier;
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
-use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{self, ClientConfig};
 
-use self::certificate::Certificate;
-use self::verify::{Trust, Verifier};
 use super::options::{Mode, Tls, Trusted};
 
 /// Code of everything about TLS that a repeat does not cure.
@@ -49,10 +39,8 @@ impl Connector {
     /// # Errors
     /// `invalid-job` (code `source-tls`) for a file that cannot be read or holds something else.
     pub(super) fn new(tls: &Tls) -> Result<Self> {
-        let provider = Arc::new(ring::default_provider());
-        let verifier =
-            Arc::new(Verifier { trust: trust(tls)?, algorithms: provider.signature_verification_algorithms });
-        let mut config = client(provider, verifier, tls)?;
+        let config = client_config(trust(tls)?, identity(tls)?);
+        let mut config = config.map_err(|problem| invalid(&format!("sslkey {problem}; check sslcert and sslkey")))?;
         config.alpn_protocols = vec![PROTOCOL.to_vec()];
         Ok(Self { config: Arc::new(config), has_begun: Arc::default() })
     }
@@ -68,26 +56,13 @@ impl Connector {
     }
 }
 
-fn client(provider: Arc<CryptoProvider>, verifier: Arc<dyn ServerCertVerifier>, tls: &Tls) -> Result<ClientConfig> {
-    let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let config = config.map_err(|error| invalid(&error.to_string()))?;
-    let config = config.dangerous().with_custom_certificate_verifier(verifier);
-    let Some((certificate, key)) = &tls.own else { return Ok(config.with_no_client_auth()) };
+fn identity(tls: &Tls) -> Result<Option<ClientIdentity>> {
+    let Some((certificate, key)) = &tls.own else { return Ok(None) };
     let chain = certificates(certificate, "sslcert")?;
     let key = PrivateKeyDer::from_pem_file(key).map_err(|error| {
         invalid(&format!("sslkey {} gives no private key without a passphrase: {error}", key.display()))
     })?;
-    let key = config.crypto_provider().key_provider.load_private_key(key);
-    let key = key.map_err(|error| invalid(&format!("sslkey is of no kind that can be used: {error}")))?;
-    // rustls would compare them too, and refuse certificates of version 1.
-    let is_for_key = chain
-        .first()
-        .and_then(|own| Certificate::read(own))
-        .is_some_and(|own| key.public_key().is_none_or(|public| public.ends_with(own.key)));
-    if !is_for_key {
-        return Err(invalid(&format!("sslkey is not the key of the certificate in sslcert {}", certificate.display())));
-    }
-    Ok(config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key)))))
+    Ok(Some((chain, key)))
 }
 
 fn trust(tls: &Tls) -> Result<Trust> {
@@ -96,15 +71,12 @@ fn trust(tls: &Tls) -> Result<Trust> {
     }
     let given = match &tls.trusted {
         Some(Trusted::File(path)) => certificates(path, "sslrootcert")?,
-        Some(Trusted::System) | None => rustls_native_certs::load_native_certs().certs,
+        Some(Trusted::System) | None => system_certificates(),
     };
-    let mut authorities = RootCertStore::empty();
-    // What is no authority by the rules of the web may still be the server's own certificate.
-    authorities.add_parsable_certificates(given.iter().cloned());
     if given.is_empty() {
         return Err(invalid("there is no certificate to check the server's against: name a file with sslrootcert"));
     }
-    Ok(Trust::Given { authorities, given, for_host: tls.mode == Mode::VerifyFull })
+    Ok(Trust::new(given, tls.mode == Mode::VerifyFull))
 }
 
 fn certificates(path: &Path, option: &str) -> Result<Vec<CertificateDer<'static>>> {
@@ -205,10 +177,7 @@ pub(super) struct Stream<S>(Encrypted<S>);
 impl<S: AsyncRead + AsyncWrite + Unpin> TlsStream for Stream<S> {
     fn channel_binding(&self) -> ChannelBinding {
         let (_, session) = self.0.get_ref();
-        let hash = session.peer_certificates().and_then(|chain| {
-            let own = chain.first()?;
-            Certificate::read(own)?.binding(own)
-        });
+        let hash = session.peer_certificates().and_then(|chain| channel_binding(chain.first()?));
         hash.map_or_else(ChannelBinding::none, ChannelBinding::tls_server_end_point)
     }
 }

@@ -1,6 +1,9 @@
 //! What manifests and manifest lists share: Avro files whose fields have ids. Pure.
 
+use std::sync::Once;
+
 use apache_avro::types::Value;
+use apache_avro::validator::{RecordFieldNameValidator, set_record_field_name_validator};
 use apache_avro::{Codec, DeflateSettings, Reader, Schema, Writer};
 use lake_engine_base::{EngineError, Result};
 use serde_json::{Value as Json, json};
@@ -30,6 +33,7 @@ pub(crate) fn nullable(value: Option<Value>) -> Value {
 
 /// A whole file.
 pub(crate) fn encode(schema: &Json, header: &[(&str, String)], records: &[Value]) -> Result<Vec<u8>> {
+    allow_all_names();
     let write = || {
         let schema = Schema::parse(schema.clone())?;
         // Without a codec the header names none, which PyIceberg takes for gzip.
@@ -46,6 +50,18 @@ pub(crate) fn encode(schema: &Json, header: &[(&str, String)], records: &[Value]
     write().map_err(|error| EngineError::internal(format!("Iceberg's metadata cannot be encoded: {error}")))
 }
 
+/// Iceberg's libraries keep letters beyond ASCII in the names of partition fields. The first use of Avro in a process settles this.
+fn allow_all_names() {
+    struct AnyName;
+    impl RecordFieldNameValidator for AnyName {
+        fn validate(&self, _: &str) -> apache_avro::AvroResult<()> {
+            Ok(())
+        }
+    }
+    static SET: Once = Once::new();
+    SET.call_once(|| drop(set_record_field_name_validator(Box::new(AnyName))));
+}
+
 /// A file that is read record by record.
 pub(crate) struct AvroFile<'a> {
     reader: Reader<'a, &'a [u8]>,
@@ -54,6 +70,7 @@ pub(crate) struct AvroFile<'a> {
 
 impl<'a> AvroFile<'a> {
     pub(crate) fn open(bytes: &'a [u8], what: &'static str) -> Result<Self> {
+        allow_all_names();
         Ok(Self { reader: Reader::new(bytes).map_err(|error| damaged(what, error))?, what })
     }
 

@@ -6,6 +6,8 @@ use lake_engine_base::{EngineError, Result};
 
 /// With the value `iceberg`, a table gets Iceberg metadata. Delta Lake calls this UniForm.
 pub const UNIVERSAL_FORMAT: &str = "delta.universalFormat.enabledFormats";
+/// Stands for that key in the log of a table without [`COMPATIBILITY`], to which Spark would refuse every commit.
+pub const LOGGED_FORMAT: &str = "lake.universalFormat.enabledFormats";
 /// Binds all writers to files that readers of Iceberg understand.
 pub const COMPATIBILITY: &str = "delta.enableIcebergCompatV2";
 /// Versions before this one have no snapshots any more.
@@ -27,8 +29,29 @@ const ELSEWHERE: [&str; 4] =
 
 /// Whether a table with these properties gets Iceberg metadata.
 pub fn has_metadata(properties: &BTreeMap<String, String>) -> bool {
-    let formats = properties.get(UNIVERSAL_FORMAT).map(String::as_str).unwrap_or_default();
+    let formats =
+        properties.get(UNIVERSAL_FORMAT).or(properties.get(LOGGED_FORMAT)).map(String::as_str).unwrap_or_default();
     formats.split(',').any(|format| format.trim().eq_ignore_ascii_case("iceberg"))
+}
+
+/// The properties as users know them, from those in Delta's log.
+pub fn from_log(mut properties: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    if let Some(formats) = properties.remove(LOGGED_FORMAT) {
+        properties.entry(UNIVERSAL_FORMAT.to_owned()).or_insert(formats);
+    }
+    properties
+}
+
+/// The way back.
+pub fn to_log(mut properties: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let spark_accepts_it = properties.get(COMPATIBILITY).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    if has_metadata(&properties)
+        && !spark_accepts_it
+        && let Some(formats) = properties.remove(UNIVERSAL_FORMAT)
+    {
+        properties.insert(LOGGED_FORMAT.to_owned(), formats);
+    }
+    properties
 }
 
 /// Whether its data files must be readable as Iceberg's.

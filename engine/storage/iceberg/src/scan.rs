@@ -63,10 +63,14 @@ pub async fn read(stores: &Stores, path: &str) -> Result<Bytes> {
 }
 
 /// The URL of a path of Iceberg, in which `%`, `#` and `?` are letters like others, and which may lack the scheme `file`.
+/// As in Java, a relative one begins at the working directory.
 ///
 /// # Errors
-/// `invalid-job` (code `iceberg-metadata`) for one that is not absolute.
+/// `invalid-job` (code `iceberg-metadata`) for one that is no URL.
 pub fn file_url(path: &str) -> Result<Url> {
+    let is_relative = path.split('/').next().is_some_and(|first| !first.is_empty() && !first.contains(':'));
+    let absolute = is_relative.then(|| std::path::absolute(path).ok()).flatten();
+    let path = absolute.as_ref().and_then(|absolute| absolute.to_str()).unwrap_or(path);
     let encoded = path.replace('%', "%25").replace('#', "%23").replace('?', "%3F").replace('\\', "%5C");
     let encoded = if encoded.starts_with('/') { format!("file://{encoded}") } else { encoded };
     Url::parse(&encoded).map_err(|error| damaged(&format!("the path '{path}'"), error))

@@ -5,8 +5,6 @@
 
 use std::path::{Path, PathBuf};
 
-use object_store::Certificate;
-use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 
@@ -102,18 +100,15 @@ fn value<'a>(variables: &'a Variables, name: &str) -> Option<&'a str> {
     variables.iter().find(|(known, value)| known == name && !value.is_empty()).map(|(_, value)| value.as_str())
 }
 
-/// The authorities in the file that `AWS_CA_BUNDLE` names; they are trusted besides those of the system. What is none is left
-/// out, as the system's are read too: one odd certificate would otherwise end every connection.
-pub(super) fn authorities(bundle: &Path) -> Vec<Certificate> {
-    let found = match CertificateDer::pem_file_iter(bundle) {
-        Ok(found) => found.flatten(),
+/// The authorities in the file that `AWS_CA_BUNDLE` names; they are trusted besides those of the system.
+pub(super) fn authorities(bundle: &Path) -> Vec<CertificateDer<'static>> {
+    match CertificateDer::pem_file_iter(bundle) {
+        Ok(found) => found.flatten().collect(),
         Err(error) => {
             tracing::warn!(file = %bundle.display(), "AWS_CA_BUNDLE cannot be read: {error}");
-            return Vec::new();
+            Vec::new()
         }
-    };
-    let usable = found.filter(|der| RootCertStore::empty().add(der.clone()).is_ok());
-    usable.filter_map(|der| Certificate::from_der(&der).ok()).collect()
+    }
 }
 
 #[cfg(test)]
@@ -123,9 +118,9 @@ mod tests {
 
     use lake_engine_base::EngineError;
     use lake_proto::ErrorClass;
+    use object_store::ObjectStoreExt;
     use object_store::aws::AmazonS3Builder;
     use object_store::path::Path as ObjectPath;
-    use object_store::{ClientOptions, ObjectStoreExt};
     use tokio_rustls::TlsAcceptor;
     use tokio_rustls::rustls::ServerConfig;
     use tokio_rustls::rustls::crypto::ring;
@@ -209,17 +204,16 @@ mod tests {
             Box::pin(async { (200, "ETag: \"1\"\r\n", String::new()) })
         };
         let server = Server::start_over(Some(tls), answer).await;
-        let put = async |options: ClientOptions| {
+        let put = async |bundle: Vec<CertificateDer<'static>>| {
             let store = AmazonS3Builder::new()
                 .with_endpoint(&server.url)
                 .with_bucket_name("lakehouse")
                 .with_access_key_id("key")
                 .with_secret_access_key("secret")
-                .with_http_connector(Connector::new("lakehouse", "us-east-1"))
-                .with_client_options(options);
+                .with_http_connector(Connector::new("lakehouse", "us-east-1").with_bundle(bundle));
             store.build().unwrap().put(&ObjectPath::from("a"), "x".into()).await.map_err(EngineError::from)
         };
-        let untrusted = put(ClientOptions::new()).await.unwrap_err();
+        let untrusted = put(Vec::new()).await.unwrap_err();
         assert_eq!((untrusted.class(), untrusted.code()), (ErrorClass::InvalidJob, "storage"), "{untrusted}");
         assert!(untrusted.to_string().contains("AWS_CA_BUNDLE"), "{untrusted}");
         // What is no certificate does no harm.
@@ -227,9 +221,7 @@ mod tests {
         let odd = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
         std::fs::write(&bundle, odd.to_owned() + &std::fs::read_to_string(folder.path().join("ca.pem")).unwrap())
             .unwrap();
-        let named = authorities(&bundle);
-        assert_eq!(named.len(), 1);
-        put(named.into_iter().fold(ClientOptions::new(), ClientOptions::with_root_certificate)).await.unwrap();
+        put(authorities(&bundle)).await.unwrap();
         assert!(authorities(&folder.path().join("none")).is_empty());
     }
 }

@@ -122,6 +122,10 @@ fn s3_refusal(request: &Request<'_>, answer: &Answer<'_>) -> Option<Refusal> {
         (BAD_REQUEST | FORBIDDEN, "RequestTimeTooSkewed") => {
             denied("the clocks of this host and of the store differ by too much; set the clock of this host")
         }
+        // For other requests the client knows what this status means.
+        (FORBIDDEN, _) if is_listing(request.method, request.target) => {
+            denied(&format!("{keys} may not list this folder; allow s3:ListBucket for its prefix"))
+        }
         (MOVED, _) | (BAD_REQUEST, "AuthorizationHeaderMalformed") => Some(Refusal::Final(elsewhere(request, answer))),
         (FORBIDDEN, "InvalidObjectState") => Some(Refusal::Final(archived(request, answer))),
         (BAD_REQUEST, code) if FINAL.contains(&code) || code.starts_with("KMS.") => {
@@ -146,7 +150,7 @@ fn s3_refusal(request: &Request<'_>, answer: &Answer<'_>) -> Option<Refusal> {
             ErrorCode::StoreUnsafe,
             format!(
                 "the store of bucket '{bucket}' does not know If-None-Match, so concurrent Delta commits could overwrite \
-                 each other; use a store that supports conditional writes"
+                 each other; use a store that supports conditional writes, or set single_writer = true in [storage]"
             ),
         ))),
         _ => None,

@@ -1,9 +1,11 @@
 //! The way to a Kafka cluster, with its secrets resolved in this process. Edge.
 
+use std::collections::BTreeMap;
+
 use lake_engine_base::{EngineError, Result};
 use lake_job::{Authorities, ConnectionProfile, KafkaProfile, Mechanism, Setting};
 
-use super::Stores;
+use super::{Access, Stores};
 
 /// Where brokers listen that are named without a port.
 const PORT: u16 = 9092;
@@ -14,21 +16,79 @@ pub struct Brokers {
     pub servers: String,
     pub login: Option<Login>,
     /// `None` = connections are not encrypted.
-    pub trusted: Option<Trusted>,
+    pub tls: Option<BrokerTls>,
 }
 
-/// Who logs in at brokers.
+/// Who logs in at brokers. With OAuth, user and password are the id and the secret of a client.
+#[derive(Clone)]
 pub struct Login {
     pub user: String,
     pub password: String,
     pub mechanism: Mechanism,
+    pub token_endpoint: Option<TokenEndpoint>,
 }
 
-/// Who signs the certificates of brokers.
-pub enum Trusted {
-    Public,
-    /// Those in this text of PEM.
-    These(String),
+/// Where a client of OAuth gets its tokens.
+#[derive(Clone)]
+pub struct TokenEndpoint {
+    pub url: String,
+    pub scope: Option<String>,
+    /// Of SASL: they go to the brokers.
+    pub extensions: BTreeMap<String, String>,
+    pub access: Access,
+}
+
+/// Certificates and keys are PEM.
+pub struct BrokerTls {
+    /// `None` = the public ones.
+    pub authorities: Option<String>,
+    pub accepts_any_host: bool,
+    /// The client's certificate and its key.
+    pub identity: Option<(String, String)>,
+}
+
+impl Brokers {
+    /// Resolves the secrets of a profile. `what` names it in messages.
+    ///
+    /// # Errors
+    /// `invalid-job` when its URL names no brokers; as [`Access::resolve`].
+    pub fn resolve(profile: &KafkaProfile, access: &Access, what: &str) -> Result<Self> {
+        let resolved = |setting: &Setting| access.resolve(setting, what);
+        // A private key is never sent, so a job may name its file.
+        let pem = |setting: &Setting| match setting {
+            Setting::File(path) => access.read_secret_file(path, what),
+            other => resolved(other),
+        };
+        let servers = servers(&resolved(&profile.url)?).ok_or_else(|| {
+            let message = format!("{what}: expected a url such as kafka://k1:9092,k2:9092");
+            EngineError::invalid("source-connection", message)
+        })?;
+        let token_endpoint = profile.token_url.as_ref().map(resolved).transpose()?.map(|url| TokenEndpoint {
+            url,
+            scope: profile.scope.clone(),
+            extensions: profile.extensions.clone(),
+            access: access.clone(),
+        });
+        let login = match (&profile.user, &profile.password) {
+            (Some(user), Some(password)) => {
+                let (user, password) = (resolved(user)?, resolved(password)?);
+                Some(Login { user, password, mechanism: profile.mechanism, token_endpoint })
+            }
+            _ => None,
+        };
+        let authorities = match &profile.ca {
+            None => return Ok(Self { servers, login, tls: None }),
+            Some(Authorities::Public) => None,
+            Some(Authorities::File(path)) => Some(access.read_secret_file(path, what)?),
+            Some(Authorities::Pem(text)) => Some(text.clone()),
+        };
+        let identity = match &profile.identity {
+            Some((certificate, key)) => Some((pem(certificate)?, pem(key)?)),
+            None => None,
+        };
+        let tls = BrokerTls { authorities, accepts_any_host: profile.accepts_any_host, identity };
+        Ok(Self { servers, login, tls: Some(tls) })
+    }
 }
 
 impl Stores {
@@ -38,26 +98,7 @@ impl Stores {
     /// `invalid-job` when no such connection to Kafka is declared, or its URL names no brokers; `not-found` when a secret
     /// reference does not resolve, `denied` when jobs may not use it.
     pub fn brokers(&self, name: &str) -> Result<Brokers> {
-        let KafkaProfile { url, user, password, mechanism, ca, .. } = self.kafka(name)?;
-        let what = format!("connection '{name}'");
-        let resolved = |setting: &Setting| self.access.resolve(setting, &what);
-        let url = resolved(url)?;
-        let servers = servers(&url).ok_or_else(|| {
-            let message = format!("{what}: expected a url such as kafka://k1:9092,k2:9092");
-            EngineError::invalid("source-connection", message)
-        })?;
-        let login = match (user, password) {
-            (Some(user), Some(password)) => {
-                Some(Login { user: resolved(user)?, password: resolved(password)?, mechanism: *mechanism })
-            }
-            _ => None,
-        };
-        let trusted = match ca {
-            Some(Authorities::Public) => Some(Trusted::Public),
-            Some(Authorities::File(path)) => Some(Trusted::These(self.access.read_secret_file(path, &what)?)),
-            None => None,
-        };
-        Ok(Brokers { servers, login, trusted })
+        Brokers::resolve(self.kafka(name)?, &self.access, &format!("connection '{name}'"))
     }
 
     /// The address of the registry of a connection, which may have a password in it; `None` when it names none.
@@ -103,8 +144,6 @@ fn servers(url: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use super::*;
     use crate::Profiles;
 
@@ -128,12 +167,11 @@ mod tests {
         std::fs::write(&secret, "hunter2\n").unwrap();
         let literal = |text: &str| Setting::Literal(text.to_owned());
         let profile = KafkaProfile {
-            url: literal("kafka://k1"),
             user: Some(literal("lake")),
             password: Some(Setting::File(secret.display().to_string())),
             mechanism: Mechanism::Plain,
             ca: Some(Authorities::Public),
-            registry: None,
+            ..KafkaProfile::new(literal("kafka://k1"))
         };
         let connections = BTreeMap::from([("bus".to_owned(), ConnectionProfile::Kafka(Box::new(profile)))]);
         let stores = Stores::new(Profiles { connections, ..Profiles::default() });

@@ -1,8 +1,6 @@
 //! The HTTP client below the client of a bucket. Answers are looked at where they pass: the client above keeps what they
 //! say to itself, and would try again what no repeat helps. Edge; `answers` has what they mean.
 
-use std::error::Error;
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
@@ -10,16 +8,18 @@ use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::ErrorClass;
 use lake_proto::host::this_process;
 use lake_proto::store_url::Cloud;
-use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService,
     ReqwestConnector,
 };
+use object_store::{ClientConfigKey, ClientOptions};
 use reqwest::StatusCode;
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{CertificateError, Error as TlsError};
 
 use super::answers::{Answer, Refusal, Request, batch_refusal, is_listing, is_telling, refusal};
 use super::keys;
+use super::tls::{self, Trust};
 
 /// Where a host of Amazon's tells the keys of its role.
 const ROLE_PATHS: [&str; 2] = ["/latest/api/token", "/latest/meta-data/iam/"];
@@ -30,17 +30,23 @@ pub(super) struct Connector {
     cloud: Cloud,
     bucket: String,
     region: String,
+    /// Trusted besides the authorities of the system.
+    bundle: Vec<CertificateDer<'static>>,
 }
 
 impl Connector {
     /// For a bucket in S3.
     pub(super) fn new(bucket: &str, region: &str) -> Self {
-        Self { cloud: Cloud::S3, bucket: bucket.to_owned(), region: region.to_owned() }
+        Self { cloud: Cloud::S3, bucket: bucket.to_owned(), region: region.to_owned(), bundle: Vec::new() }
     }
 
     /// For the store with this URL in a cloud whose requests name no region.
     pub(super) fn for_cloud(cloud: Cloud, root: &str) -> Self {
-        Self { cloud, bucket: root.to_owned(), region: String::new() }
+        Self { cloud, bucket: root.to_owned(), region: String::new(), bundle: Vec::new() }
+    }
+
+    pub(super) fn with_bundle(self, bundle: Vec<CertificateDer<'static>>) -> Self {
+        Self { bundle, ..self }
     }
 
     fn watched(&self, inner: HttpClient) -> Watched {
@@ -50,7 +56,13 @@ impl Connector {
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(self.watched(ReqwestConnector::default().connect(options)?)))
+        let client = if self.bundle.is_empty() {
+            ReqwestConnector::default().connect(options)?
+        } else {
+            client_trusting(&self.bundle, options)
+                .map_err(|why| object_store::Error::Generic { store: "S3", source: why.into() })?
+        };
+        Ok(HttpClient::new(self.watched(client)))
     }
 }
 
@@ -92,13 +104,14 @@ impl HttpService for Watched {
         let body = body.bytes().await?;
         let text = std::str::from_utf8(&body).unwrap_or_default();
         if is_list {
-            let marked = keys::with_marks(text).map(HttpResponseBody::from);
+            let files = keys::without_folder_markers(text);
+            let marked = keys::with_marks(files.as_deref().unwrap_or(text)).or(files).map(HttpResponseBody::from);
             return Ok(HttpResponse::from_parts(head, marked.unwrap_or_else(|| body.into())));
         }
         let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
         let (location, code) = (header("location"), header("x-ms-error-code"));
         let answer = Answer { status, region: header("x-amz-bucket-region"), location, code, body: text };
-        let Connector { cloud, bucket, region } = &self.store;
+        let Connector { cloud, bucket, region, .. } = &self.store;
         let request = Request { cloud: *cloud, bucket, region, method: &method, target: &target, is_create };
         let refused =
             if is_batch { batch_refusal(&request, text).map(Refusal::Final) } else { refusal(&request, &answer) };
@@ -115,7 +128,7 @@ impl Watched {
     /// Without keys the client asks the host for those of its role. Nobody answers that outside of Amazon: no repeat
     /// helps, and what is missing are the keys.
     fn unanswered(&self, target: &str, error: HttpError) -> HttpError {
-        if let Some(refused) = tls_error(&error).and_then(|error| without_tls(error, self.store.cloud)) {
+        if let Some(refused) = tls::find_error(&error).and_then(|error| without_tls(error, self.store.cloud)) {
             return HttpError::new(HttpErrorKind::Unknown, refused.within(format!("bucket '{}'", self.store.bucket)));
         }
         if is_for_role(target) && !self.has_answered.load(Ordering::Relaxed) { self.no_keys() } else { error }
@@ -143,27 +156,25 @@ fn is_for_role(target: &str) -> bool {
     ROLE_PATHS.iter().any(|path| target.starts_with(path))
 }
 
-/// What TLS complains of, below what others have made of it.
-fn tls_error(error: &HttpError) -> Option<&TlsError> {
-    let mut cause: Option<&(dyn Error + 'static)> = Some(error);
-    while let Some(current) = cause {
-        if let Some(found) = current.downcast_ref::<TlsError>() {
-            return Some(found);
-        }
-        // An `io::Error` does not give what it wraps as its source.
-        if let Some(inner) = current.downcast_ref::<io::Error>().and_then(io::Error::get_ref) {
-            cause = Some(inner);
-        } else {
-            cause = current.source();
-        }
+/// The client that object_store would make, but for its rules about certificates: these also take one that has signed itself.
+fn client_trusting(bundle: &[CertificateDer<'static>], options: &ClientOptions) -> Result<HttpClient, String> {
+    let trust = Trust::new([bundle, &tls::system_certificates()].concat(), true);
+    let limit = |key| options.get_config_value(&key).and_then(|text| humantime::parse_duration(&text).ok());
+    let mut builder = reqwest::Client::builder().use_preconfigured_tls(tls::client_config(trust, None)?).http1_only();
+    if let Some(limit) = limit(ClientConfigKey::Timeout) {
+        builder = builder.timeout(limit);
     }
-    None
+    if let Some(limit) = limit(ClientConfigKey::ConnectTimeout) {
+        builder = builder.connect_timeout(limit);
+    }
+    // The size of an object is the length of its answer.
+    builder.no_gzip().no_brotli().no_zstd().no_deflate().build().map(HttpClient::new).map_err(|error| error.to_string())
 }
 
 /// `invalid-job` where the two sides will not agree, however often it is tried.
 fn without_tls(error: &TlsError, cloud: Cloud) -> Option<EngineError> {
     let advice = match error {
-        TlsError::InvalidCertificate(CertificateError::UnknownIssuer) => {
+        TlsError::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::Other(_)) => {
             let variable = if cloud == Cloud::S3 { "AWS_CA_BUNDLE" } else { "SSL_CERT_FILE" };
             format!("name the file of its authority in {variable} for {}", this_process())
         }
@@ -176,6 +187,8 @@ fn without_tls(error: &TlsError, cloud: Cloud) -> Option<EngineError> {
 
 #[cfg(test)]
 mod tests {
+    use std::io;
+
     use object_store::client::HttpRequestBody;
     use tokio_rustls::rustls::InvalidMessage;
 

@@ -39,6 +39,28 @@ impl HadoopSettings {
         self.google.set(key, value);
     }
 
+    /// The value with Hadoop's `${env.NAME}`, `${env.NAME-default}` and `${env.NAME:-default}` filled in. As in Hadoop, a
+    /// variable that is not set and has no default stays as it is written.
+    pub fn expand(value: &str, variable: impl Fn(&str) -> Option<String>) -> String {
+        const OPENING: &str = "${env.";
+        let mut parts = value.split(OPENING);
+        let mut expanded = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            let filled = part.split_once('}').and_then(|(reference, rest)| {
+                let found = match (reference.split_once(":-"), reference.split_once('-')) {
+                    (Some((name, default)), _) => {
+                        variable(name).filter(|set| !set.is_empty()).unwrap_or(default.to_owned())
+                    }
+                    (None, Some((name, default))) => variable(name).unwrap_or(default.to_owned()),
+                    (None, None) => variable(reference)?,
+                };
+                Some(found + rest)
+            });
+            expanded.push_str(&filled.unwrap_or_else(|| format!("{OPENING}{part}")));
+        }
+        expanded
+    }
+
     /// Gives the keys `hadoop.fs.s3a.*` among the options of a catalogue to the bucket of one of its tables.
     /// A bucket for which the program has set an endpoint or a key keeps its settings.
     pub fn set_for_table(&mut self, location: &str, options: &BTreeMap<String, String>) {
@@ -113,6 +135,15 @@ mod tests {
             other => format!("{key}={other:?}"),
         };
         options.into_iter().map(shown).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn variables_are_filled_in_as_by_hadoop() {
+        let variable = |name: &str| {
+            [("A", "a"), ("EMPTY", "")].iter().find(|(known, _)| *known == name).map(|(_, set)| (*set).to_owned())
+        };
+        let value = "${env.A}/${env.B}/${env.B-b}/${env.EMPTY-c}/${env.EMPTY:-d}/${env.A";
+        assert_eq!(HadoopSettings::expand(value, variable), "a/${env.B}/b//d/${env.A");
     }
 
     #[test]

@@ -26,6 +26,18 @@ pub(super) fn with_marks(list: &str) -> Option<String> {
     (marked != list).then_some(marked)
 }
 
+/// A list without the objects that only mark folders, such as Hadoop's `t/day=1/`; `None` when it has none. The client would cut
+/// the slash off, and take them for files.
+pub(super) fn without_folder_markers(list: &str) -> Option<String> {
+    const MARKER_END: &str = "/</Key>";
+    let objects = list.contains(MARKER_END).then(|| list.split_inclusive("</Contents>"))?;
+    let kept = objects.map(|part| match part.split_once("<Contents>") {
+        Some((before, object)) if object.contains(MARKER_END) => before,
+        _ => part,
+    });
+    Some(kept.collect())
+}
+
 /// `invalid-job` for a request whose path has a mark.
 pub(super) fn refusal(path: &str) -> Option<EngineError> {
     if !path.contains(ENCODED_MARK) {
@@ -75,6 +87,17 @@ mod tests {
     use lake_proto::ErrorClass;
 
     use super::*;
+
+    #[test]
+    fn markers_of_folders_leave_a_list_and_its_folders_stay() {
+        let object = |key: &str| format!("<Contents><Key>{key}</Key><Size>0</Size></Contents>");
+        let list = |objects: &[&str]| {
+            let objects: String = objects.iter().map(|key| object(key)).collect();
+            format!("<L><Prefix>t/</Prefix>{objects}<CommonPrefixes><Prefix>t/b/</Prefix></CommonPrefixes></L>")
+        };
+        assert_eq!(without_folder_markers(&list(&["t/", "t/a", "t/c/"])), Some(list(&["t/a"])));
+        assert_eq!(without_folder_markers(&list(&["t/a"])), None);
+    }
 
     #[test]
     fn keys_that_are_no_paths_are_marked_and_others_stay() {

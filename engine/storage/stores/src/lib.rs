@@ -30,7 +30,9 @@ mod s3;
 mod scratch;
 #[cfg(test)]
 mod server;
+mod single_writer;
 mod staging;
+pub mod tls;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -55,7 +57,7 @@ use url::Url;
 
 pub use self::access::Access;
 use self::branch::Branch;
-pub use self::brokers::{Brokers, Login, Trusted};
+pub use self::brokers::{BrokerTls, Brokers, Login, TokenEndpoint};
 pub use self::cluster::ClusterProfiles;
 pub use self::guard::{Guard, Purpose};
 pub use self::hadoop::HadoopSettings;
@@ -269,7 +271,7 @@ impl Stores {
         }
         let (profile, access, retry_limit) = (profile.as_ref(), &self.access, self.retry_limit);
         let store: Arc<dyn ObjectStore> = match (Cloud::from_scheme(url.scheme()), url.scheme()) {
-            (Some(Cloud::S3), _) => Arc::new(s3::open(url, profile, access, retry_limit)?),
+            (Some(Cloud::S3), _) => s3::open(url, profile, access, retry_limit)?,
             (Some(Cloud::Azure), _) => Arc::new(azure::open(url, profile, access, retry_limit)?),
             (Some(Cloud::Google), _) => Arc::new(google::open(url, profile, access, retry_limit)?),
             (None, "file") => Arc::new(local::SyncedFiles::new(access.clone())),

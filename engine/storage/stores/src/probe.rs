@@ -61,7 +61,9 @@ async fn race(store: &dyn ObjectStore, object: &Path) -> Result<bool, object_sto
             ErrorCode::StoreUnsafe,
             format!(
                 "{winners} of {WRITERS} writers that created one object at the same time all got a success, so \
-                 concurrent Delta commits could overwrite each other; use a store that honours If-None-Match"
+                 concurrent Delta commits could overwrite each other; use a store that honours If-None-Match, such as MinIO from \
+                 2025 on, or declare that one process writes: single_writer = true in [storage], or \
+                 fs.s3a.create.conditional.enabled=false"
             ),
         ))),
         (1, 1.., _) => Ok(true),

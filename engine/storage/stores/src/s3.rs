@@ -10,13 +10,14 @@ use std::sync::Arc;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{Setting, StorageProfile};
 use lake_proto::store_url::Cloud;
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
-use object_store::{ClientConfigKey, ClientOptions};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
+use object_store::{ClientConfigKey, ClientOptions, ObjectStore};
 use url::{Host, Url};
 
 use super::connector::Connector;
 use super::credentials::{Referenced, References, fits_header};
 use super::options::{Options, is_true};
+use super::single_writer::SingleWriter;
 use super::{Access, RetryLimit, amazon};
 
 /// Domains whose hosts begin with the name of a bucket only where that bucket is meant. Elsewhere it may be a server's own name.
@@ -37,7 +38,7 @@ pub(super) fn open(
     profile: Option<&StorageProfile>,
     access: &Access,
     retry_limit: RetryLimit,
-) -> Result<AmazonS3> {
+) -> Result<Arc<dyn ObjectStore>> {
     let bucket = url.host_str().filter(|host| !host.is_empty());
     let bucket = bucket.ok_or_else(|| EngineError::invalid("url-bucket", format!("'{url}' names no bucket")))?;
     let unusable =
@@ -46,27 +47,26 @@ pub(super) fn open(
     let builder = configured(bucket, Declared::new(&declared), amazon::variables().into_iter()).map_err(unusable)?;
     let region = builder.get_config_value(&Key::Region).unwrap_or_else(|| DEFAULT_REGION.to_owned());
     // These options replace those that variables have set.
-    let mut options = http_options();
+    let mut options = ClientOptions::new().with_allow_http(true);
     for key in [ClientConfigKey::Timeout, ClientConfigKey::ConnectTimeout] {
         if let Some(value) = builder.get_config_value(&Key::Client(key)) {
             options = options.with_config(key, value);
         }
     }
+    let bundle = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty());
+    let bundle = bundle.map(|path| amazon::authorities(Path::new(&path))).unwrap_or_default();
     let mut builder = builder
         .with_client_options(declared.with_timeouts(options))
-        .with_http_connector(Connector::new(bucket, &region))
+        .with_http_connector(Connector::new(bucket, &region).with_bundle(bundle))
         .with_retry(retry_limit.retry());
     if let Some(keys) = profile.map(|profile| kept_in_files(url, profile, access)).transpose()?.flatten() {
         builder = builder.with_credentials(Arc::new(keys));
     }
-    builder.build().map_err(|error| unusable(error.to_string()))
-}
-
-fn http_options() -> ClientOptions {
-    let bundle = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty());
-    let authorities = bundle.map(|path| amazon::authorities(Path::new(&path))).unwrap_or_default();
-    let options = ClientOptions::new().with_allow_http(true);
-    authorities.into_iter().fold(options, ClientOptions::with_root_certificate)
+    if declared.is_on("requester_pays") {
+        builder = builder.with_request_payer(true);
+    }
+    let store = builder.build().map_err(|error| unusable(error.to_string()))?;
+    Ok(if declared.is_on("single_writer") { Arc::new(SingleWriter(store)) } else { Arc::new(store) })
 }
 
 /// Keys that are kept in files are read again while the store is in use.

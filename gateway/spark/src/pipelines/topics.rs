@@ -1,18 +1,17 @@
-//! The topics that a query of a pipeline subscribes to, as sources of its job. Edge: reads a file of certificates.
+//! The topics that a query of a pipeline subscribes to, as sources of its job. Edge: reads key stores.
 
-use lake_engine_stores::Trusted;
+use lake_engine_kafka::spark::Isolation;
 use lake_engine_streaming::Options;
-use lake_engine_streaming::source::{KafkaSource, brokers};
-use lake_job::{AsOf, Authorities, KafkaProfile, Setting, TopicStart};
+use lake_engine_streaming::source::{KafkaSource, broker_profile, isolation};
+use lake_job::{AsOf, KafkaProfile, TopicStart};
 use lake_proto::Fault;
 use lake_syntax::{Query, quote_string};
 
 use crate::problem::{syntax_error, unsupported};
 
 /// A job reads whole topics, and begins at the same time in all their partitions.
-const REFUSED: [&str; 4] =
-    ["subscribePattern", "assign", "startingOffsetsByTimestamp", "kafka.ssl.truststore.certificates"];
-const REMEDY: &str = "use subscribe, earliest, latest or startingTimestamp, and a file of certificates";
+const REFUSED: [&str; 3] = ["subscribePattern", "assign", "startingOffsetsByTimestamp"];
+const REMEDY: &str = "use subscribe, earliest, latest or startingTimestamp";
 
 /// One source.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,7 +34,10 @@ impl Topic {
             let remedy = "leave it out, and go on with --full-refresh when records are lost";
             return Err(unsupported("failOnDataLoss=false in a pipeline", remedy));
         }
-        let (brokers, start) = (profile(options)?, start(options)?);
+        if isolation(options)? == Isolation::ReadUncommitted {
+            return Err(unsupported("read_uncommitted in a pipeline", "leave kafka.isolation.level out"));
+        }
+        let (brokers, start) = (broker_profile(options)?, start(options)?);
         let names = options.get("subscribe").unwrap_or_default().split(',').map(str::trim);
         let names: std::collections::BTreeSet<_> = names.filter(|name| !name.is_empty()).collect();
         let topic = |name: &str| Self { name: name.to_owned(), brokers: brokers.clone(), start };
@@ -51,22 +53,6 @@ impl Topic {
         );
         lake_syntax::parse_query(&text).map_err(syntax_error)
     }
-}
-
-fn profile(options: &Options) -> Result<KafkaProfile, Fault> {
-    let brokers = brokers(options)?;
-    let login = brokers.login.as_ref();
-    Ok(KafkaProfile {
-        url: Setting::Literal(format!("kafka://{}", brokers.servers)),
-        user: login.map(|login| Setting::Literal(login.user.clone())),
-        password: login.map(|login| Setting::Literal(login.password.clone())),
-        mechanism: login.map(|login| login.mechanism).unwrap_or_default(),
-        ca: brokers.trusted.map(|trusted| match (trusted, options.get("kafka.ssl.truststore.location")) {
-            (Trusted::These(_), Some(path)) => Authorities::File(path.to_owned()),
-            _ => Authorities::Public,
-        }),
-        registry: None,
-    })
 }
 
 fn start(options: &Options) -> Result<TopicStart, Fault> {

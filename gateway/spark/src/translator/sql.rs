@@ -7,7 +7,7 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::Sql;
 use lake_spark_proto::read::DataSource;
 use lake_syntax::{
-    ColumnType, CreateMode, CreateView, Name, Plan, Statement, StatementKind, TableBinding, ViewBody, quote_name,
+    ColumnType, CreateMode, CreateView, Name, Plan, Show, Statement, StatementKind, TableBinding, ViewBody, quote_name,
     quote_parts,
 };
 
@@ -54,6 +54,13 @@ impl Translator<'_> {
             && let Some(over_source) = self.view_of_source(view)?
         {
             statement = over_source;
+        }
+        if let StatementKind::Show(Show::DescribeTable { table, .. }) = &statement.kind {
+            // The warehouse does not know the tables of other catalogues.
+            let of_query = self.client.parse(&format!("DESCRIBE QUERY SELECT * FROM {}", quote_parts(table)))?;
+            if !Box::pin(IcebergRead::find_all(self.client, &of_query)).await?.is_empty() {
+                statement = of_query;
+            }
         }
         let mut bindings = Vec::new();
         for id in statement.tree.plan_ids() {

@@ -15,6 +15,8 @@ VERSIONS = {3: "3.6.2", 4: "4.4.0"}
 LOGGING = ["org.slf4j:slf4j-api:2.0.17", "org.slf4j:slf4j-simple:2.0.17"]
 USER, PASSWORD = "ann", "ann-secret"
 SCRAM_MECHANISMS = ["SCRAM-SHA-256", "SCRAM-SHA-512"]
+# Of listeners that are not named after their protocol.
+PROTOCOLS = {"MUTUAL": "SSL", "OLD": "SSL", "OAUTH": "SASL_PLAINTEXT"}
 # Any 16 bytes, in Base64.
 CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAg"
 
@@ -38,12 +40,12 @@ class Kafka(Server):
 
     def properties(self) -> dict[str, object]:
         controller = f"127.0.0.1:{free_port()}"
-        listeners = ",".join(f"{protocol}://{address}" for protocol, address in self.addresses.items())
+        listeners = ",".join(f"{name}://{address}" for name, address in self.addresses.items())
         return {
             "node.id": 1, "process.roles": "broker,controller", "log.dirs": self.folder / "data",
             "controller.quorum.voters": f"1@{controller}", "controller.listener.names": "CONTROLLER",
             "listeners": f"CONTROLLER://{controller},{listeners}", "advertised.listeners": listeners,
-            "listener.security.protocol.map": ",".join(["CONTROLLER:PLAINTEXT", *(f"{name}:{name}" for name in self.addresses)]),
+            "listener.security.protocol.map": ",".join(["CONTROLLER:PLAINTEXT", *(f"{name}:{PROTOCOLS.get(name, name)}" for name in self.addresses)]),
             # The defaults need three brokers.
             "offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
             "offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
@@ -113,19 +115,27 @@ class Kafka(Server):
 
 
 class SecuredKafka(Kafka):
-    """Also listens with TLS and SASL. `USER` may use every topic that has no ACL. `authority` has signed the certificate."""
+    """Also listens with TLS and SASL. `USER` may use every topic that has no ACL. `authority` has signed all certificates.
+
+    The listener MUTUAL wants one like `client.crt`. That of OLD has version 1, and is for another host.
+    """
 
     def __init__(self, folder: pathlib.Path, topic: str = "records", partitions: int = 4, major: int = 4) -> None:
         super().__init__(folder, topic, partitions, major)
         self.authority = folder / "authority.pem"
         request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", 2]
         run([*request, "-subj", "/CN=authority", "-keyout", "authority.key", "-out", self.authority], cwd=folder, capture_output=True)
-        run([*request, "-subj", "/CN=broker", "-CA", self.authority, "-CAkey", "authority.key", "-keyout", "broker.key", "-out", "broker.crt",
-             "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"], cwd=folder, capture_output=True)
-        (folder / "broker.pem").write_text((folder / "broker.key").read_text() + (folder / "broker.crt").read_text())
+        signed = ["-CA", self.authority, "-CAkey", "authority.key"]
+        for name in ("broker", "client"):
+            run([*request, "-subj", f"/CN={name}", *signed, "-keyout", f"{name}.key", "-out", f"{name}.crt",
+                 "-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"], cwd=folder, capture_output=True)
+        run(["openssl", "req", "-new", "-key", "broker.key", "-subj", "/CN=old", "-out", "old.csr"], cwd=folder, capture_output=True)
+        run(["openssl", "x509", "-req", "-in", "old.csr", *signed, "-days", 2, "-out", "old.crt"], cwd=folder, capture_output=True)
+        for name in ("broker", "old"):
+            (folder / f"{name}.pem").write_text((folder / "broker.key").read_text() + (folder / f"{name}.crt").read_text())
 
     def protocols(self) -> list[str]:
-        return ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]
+        return ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL", "MUTUAL", "OLD"]
 
     def properties(self) -> dict[str, object]:
         scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
@@ -133,6 +143,8 @@ class SecuredKafka(Kafka):
                   **dict.fromkeys(SCRAM_MECHANISMS, scram)}
         return super().properties() | {
             "ssl.keystore.type": "PEM", "ssl.keystore.location": "broker.pem", "sasl.enabled.mechanisms": ",".join(logins),
+            "ssl.truststore.type": "PEM", "ssl.truststore.location": self.authority, "listener.name.mutual.ssl.client.auth": "required",
+            "listener.name.old.ssl.keystore.location": "old.pem",
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
             "allow.everyone.if.no.acl.found": "true",
             **{f"listener.name.{listener}.{mechanism.lower()}.sasl.jaas.config": login
@@ -140,3 +152,23 @@ class SecuredKafka(Kafka):
 
     def format_options(self) -> list[str]:
         return [f"--add-scram={mechanism}=[name={USER},password={PASSWORD}]" for mechanism in SCRAM_MECHANISMS]
+
+
+class OAuthKafka(Kafka):
+    """Its listener OAUTH takes the tokens for `audience` that are signed with the keys at `keys_url`. A login lasts two seconds."""
+
+    def __init__(self, folder: pathlib.Path, keys_url: str, issuer: str, audience: str) -> None:
+        super().__init__(folder)
+        self.expected = {"jwks.endpoint.url": keys_url, "expected.issuer": issuer, "expected.audience": audience}
+        self.environment = {"JAVA_TOOL_OPTIONS": f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={keys_url}"}
+
+    def protocols(self) -> list[str]:
+        return ["PLAINTEXT", "OAUTH"]
+
+    def properties(self) -> dict[str, object]:
+        package, listener = "org.apache.kafka.common.security.oauthbearer", "listener.name.oauth.oauthbearer"
+        return super().properties() | {
+            "sasl.enabled.mechanisms": "OAUTHBEARER", "connections.max.reauth.ms": 2000,
+            f"{listener}.sasl.jaas.config": f"{package}.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=broker;",
+            f"{listener}.sasl.server.callback.handler.class": f"{package}.OAuthBearerValidatorCallbackHandler",
+            **{f"sasl.oauthbearer.{name}": value for name, value in self.expected.items()}}

@@ -16,6 +16,11 @@ def install_minio() -> pathlib.Path:
     return from_conda("minio", "minio-server=2025.01.20.14.49.07") / "bin/minio"
 
 
+def install_old_minio() -> pathlib.Path:
+    """It ignores If-None-Match."""
+    return from_conda("minio-2023", "minio-server=2023.08.23.10.07.06") / "bin/minio"
+
+
 def install_azurite() -> pathlib.Path:
     return from_npm("azurite", "azurite@3.37.0") / "azurite-blob"
 
@@ -47,8 +52,8 @@ class ObjectStore(Server):
 
 
 class Minio(ObjectStore):
-    def __init__(self, folder: pathlib.Path, buckets: Sequence[str] = ("lake",)) -> None:
-        self.program = install_minio()
+    def __init__(self, folder: pathlib.Path, buckets: Sequence[str] = ("lake",), program: pathlib.Path | None = None) -> None:
+        self.program = program or install_minio()
         super().__init__(folder, buckets)
         self.access_key, self.secret_key = "tests", secrets.token_hex(16)
         self.environment = {"MINIO_ROOT_USER": self.access_key, "MINIO_ROOT_PASSWORD": self.secret_key,

@@ -104,7 +104,9 @@ impl<'a> Launch<'a> {
     /// The profiles of stores that the program starts with.
     pub(super) fn storage(&self) -> BTreeMap<String, StorageProfile> {
         let mut storage = HadoopSettings::from_environment(|name| self.variable(name));
-        self.settings.iter().for_each(|(key, value)| storage.set(key, Some(value.as_str())));
+        for (key, value) in &self.settings {
+            storage.set(key, Some(&HadoopSettings::expand(value, |name| self.variable(name))));
+        }
         storage.profiles()
     }
 

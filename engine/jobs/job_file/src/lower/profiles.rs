@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lake_job::{Authorities, Code, ConnectionProfile, KafkaProfile, Mechanism, Setting, StorageProfile, names};
+use lake_job::{Code, ConnectionProfile, KafkaProfile, Setting, StorageProfile, names};
 use url::{Url, form_urlencoded};
 
 use super::Lowering;
@@ -10,9 +10,21 @@ use crate::document::{Node, Place};
 use crate::spec;
 
 mod iceberg;
+mod kafka;
 
 /// Keys that only connections to Kafka have.
-const KAFKA_KEYS: [&str; 4] = ["user", "mechanism", "ca", "registry"];
+const KAFKA_KEYS: [&str; 10] = [
+    "user",
+    "mechanism",
+    "ca",
+    "verify_hostname",
+    "certificate",
+    "key",
+    "token_url",
+    "scope",
+    "extensions",
+    "registry",
+];
 
 /// What a literal may be.
 #[derive(Clone, Copy)]
@@ -57,7 +69,7 @@ pub(crate) fn connections(
             continue;
         }
         if connection.kind == spec::ConnectionKind::Kafka {
-            let profile = kafka(connection, url, &entry.node, &key, lowering);
+            let profile = kafka::brokers(connection, url, &entry.node, &key, lowering);
             profiles.extend(profile.map(|found| (entry.key.clone(), ConnectionProfile::Kafka(Box::new(found)))));
             continue;
         }
@@ -103,11 +115,7 @@ fn of_cluster(
         spec::ConnectionKind::Postgres => ConnectionProfile::Postgres { url, password: None },
         spec::ConnectionKind::Clickhouse => ConnectionProfile::Clickhouse { url, user: None, password: None },
         spec::ConnectionKind::Iceberg => ConnectionProfile::Iceberg { url, options: BTreeMap::new() },
-        spec::ConnectionKind::Kafka => {
-            let mechanism = Mechanism::default();
-            let profile = KafkaProfile { url, user: None, password: None, mechanism, ca: None, registry: None };
-            ConnectionProfile::Kafka(Box::new(profile))
-        }
+        spec::ConnectionKind::Kafka => ConnectionProfile::Kafka(Box::new(KafkaProfile::new(url))),
     }
 }
 
@@ -144,56 +152,6 @@ fn check_address(address: &str, place: &Place, key: &str, lowering: &mut Lowerin
         }
         Some(_) => {}
     }
-}
-
-/// The way to the brokers of Kafka; `None` when it has no usable URL, which the report then says.
-fn kafka(
-    written: &spec::Connection,
-    url: Option<Setting>,
-    node: &Node,
-    key: &str,
-    lowering: &mut Lowering<'_>,
-) -> Option<KafkaProfile> {
-    if let Some(Setting::Literal(url)) = &url
-        && !are_brokers(url)
-    {
-        let message = "expected kafka://host:port, or several as in kafka://k1:9092,k2:9092; who logs in stands under \
-                       'user' and 'password'";
-        lowering.error(node.place_of("url"), Code::InvalidUrl, &format!("{key}.url"), message);
-    }
-    let user = written.user.as_ref().and_then(|v| setting(v, Literal::Plain, node, key, "user", lowering));
-    let password = written.password.as_ref();
-    let password = password.and_then(|v| setting(v, Literal::Secret, node, key, "password", lowering));
-    if written.user.is_some() != written.password.is_some() {
-        let message = "'user' and 'password' go together";
-        let given = if written.user.is_some() { "user" } else { "password" };
-        lowering.error(node.key_place(given), Code::KeyCombination, &format!("{key}.{given}"), message);
-    }
-    if written.mechanism.is_some() && written.user.is_none() {
-        let message = "'mechanism' goes with 'user'";
-        lowering.error(node.key_place("mechanism"), Code::KeyCombination, &format!("{key}.mechanism"), message);
-    }
-    let registry = written.registry.as_ref();
-    let registry = registry.and_then(|v| setting(v, Literal::Plain, node, key, "registry", lowering));
-    if let Some(Setting::Literal(address)) = &registry {
-        check_address(address, node.place_of("registry"), &format!("{key}.registry"), lowering);
-    }
-    let ca = written.ca.as_deref().map(|written| match written {
-        "public" => Authorities::Public,
-        path => Authorities::File(path.to_owned()),
-    });
-    if matches!(&ca, Some(Authorities::File(path)) if !path.starts_with('/')) {
-        let message = "expected \"public\", or the absolute path of a PEM file: it is read where the job runs";
-        lowering.error(node.place_of("ca"), Code::InvalidValue, &format!("{key}.ca"), message);
-    }
-    let mechanism = written.mechanism.unwrap_or_default();
-    Some(KafkaProfile { url: url?, user, password, mechanism, ca, registry })
-}
-
-/// `kafka://host:port,host:port`
-fn are_brokers(url: &str) -> bool {
-    let hosts = url.strip_prefix("kafka://").map(|hosts| hosts.strip_suffix('/').unwrap_or(hosts));
-    hosts.is_some_and(|hosts| !hosts.contains(['@', '/', '?', '#']) && hosts.split(',').all(is_host))
 }
 
 fn check_postgres_url(text: &str, place: &Place, key: &str, lowering: &mut Lowering<'_>) {
@@ -295,7 +253,7 @@ mod tests {
             ("kafka://", false),
             ("k1:9092", false),
         ] {
-            assert_eq!(are_brokers(text), expected, "{text}");
+            assert_eq!(kafka::are_brokers(text), expected, "{text}");
         }
     }
 

@@ -97,6 +97,8 @@ fn options(profile: &spec::Storage, node: &Node, key: &str, lowering: &mut Lower
         ("allow_http", profile.allow_http),
         ("virtual_hosted_style", profile.virtual_hosted_style),
         ("sse_bucket_key_enabled", profile.sse_bucket_key_enabled),
+        ("requester_pays", profile.requester_pays),
+        ("single_writer", profile.single_writer),
         ("anonymous", profile.anonymous.filter(|is_on| *is_on)),
         ("managed_identity", profile.managed_identity.filter(|is_on| *is_on)),
         ("instance_account", profile.instance_account.filter(|is_on| *is_on)),

@@ -37,6 +37,10 @@ pub struct Storage {
     pub sse_bucket_key_enabled: Option<bool>,
     /// S3: the checksum that goes with each upload.
     pub checksum_algorithm: Option<Checksum>,
+    /// S3: whether the requester pays for the requests, as some buckets of others demand.
+    pub requester_pays: Option<bool>,
+    /// S3: whether only one process at a time writes a table, so that the store needs no conditional writes.
+    pub single_writer: Option<bool>,
     /// Azure: the storage account of `az://container`.
     pub account_name: Option<Value>,
     /// Azure: key of the storage account. A secret: a reference.

@@ -2,6 +2,7 @@
 //!
 //! A position has the next offset of each partition. A partition that it lacks is new, and is read from its beginning.
 
+mod client_options;
 mod settings;
 mod table;
 
@@ -14,13 +15,13 @@ use datafusion::catalog::TableProvider;
 use datafusion::datasource::empty::EmptyTable;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_kafka::Range;
-use lake_engine_kafka::spark::{Connection, RecordTable, columns};
+use lake_engine_kafka::spark::{Connection, Isolation, RecordTable, columns};
 use lake_engine_stores::Brokers;
 use lake_proto::ErrorClass;
 use lake_proto::v1::SourceBacklog;
 use serde_json::{Value, json};
 
-pub use self::settings::brokers;
+pub use self::client_options::{broker_profile, brokers, isolation};
 use self::settings::{Bound, EARLIEST, LATEST, Positions, Subscription};
 pub use self::table::KafkaTable;
 use super::{Input, ReadLimit, Source, SourceLog, position};
@@ -33,6 +34,7 @@ const KIND: &str = "Kafka";
 /// `format("kafka")`
 pub struct KafkaSource {
     brokers: Brokers,
+    isolation: Isolation,
     connection: Option<Connection>,
     subscription: Subscription,
     options: Options,
@@ -62,6 +64,7 @@ impl KafkaSource {
         let max_delay = Duration::from_millis(options.time_ms("maxTriggerDelay")?.unwrap_or(900_000));
         Ok(Self {
             brokers: brokers(options)?,
+            isolation: isolation(options)?,
             connection: None,
             subscription: Subscription::parse(options)?,
             options: options.clone(),
@@ -95,7 +98,18 @@ impl KafkaSource {
             }
         }
         let waits = self.options.get("startingOffsetsByTimestampStrategy").is_some_and(|how| how == "latest");
-        let (from, to) = (self.resolve(&from, waits).await?, self.resolve(&to, true).await?);
+        let (from, mut to) = (self.resolve(&from, waits).await?, self.resolve(&to, true).await?);
+        for (topic, ends) in &mut to {
+            let high_watermarks = self.connect().await?.high_watermarks(topic).await?;
+            for (partition, end) in ends {
+                let last = high_watermarks.get(partition).copied().unwrap_or(*end);
+                let named = get(&from, (topic, *partition)).unwrap_or(0).max(*end);
+                if named > last {
+                    self.lost(&format!("{topic}-{partition} ends at {last}, before {named}"))?;
+                    *end = last.min(*end);
+                }
+            }
+        }
         self.table(&from, &to).await
     }
 
@@ -103,7 +117,7 @@ impl KafkaSource {
         if let Some(connection) = &self.connection {
             return Ok(connection.clone());
         }
-        Ok(self.connection.insert(Connection::open(&self.brokers).await?).clone())
+        Ok(self.connection.insert(Connection::open(&self.brokers, self.isolation).await?).clone())
     }
 
     /// The subscribed ones that are there. A connector often makes its topic after the stream has started.
@@ -116,7 +130,12 @@ impl KafkaSource {
         }
         let (connection, mut topics) = (self.connect().await?, Vec::new());
         if let Subscription::Pattern(pattern) = &self.subscription {
-            topics.extend(connection.topics().await?.into_iter().filter(|topic| pattern.is_match(topic)));
+            for topic in connection.topics().await? {
+                let is_match = pattern.is_match(&topic);
+                if is_match.map_err(|_| self.options.invalid_value("subscribePattern", "a simpler expression"))? {
+                    topics.push(topic);
+                }
+            }
         }
         for topic in named.into_iter().flatten() {
             match connection.topic(&topic).await {
@@ -258,8 +277,7 @@ impl KafkaSource {
             }
             ranges.push((topic.to_owned(), Range { partition, from: start.max(first), until }));
         }
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        RecordTable::new(&self.connect().await?, &ranges, columns(self.has_headers), cores)
+        RecordTable::new(&self.connect().await?, &ranges, columns(self.has_headers), !self.fails_on_loss)
     }
 
     fn positions(&self, json: Option<&Value>) -> Result<Positions> {

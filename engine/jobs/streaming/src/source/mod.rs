@@ -23,7 +23,7 @@ use serde_json::Value;
 pub use self::delta::DeltaSource;
 pub use self::files::FileSource;
 pub(crate) use self::files::hadoop_url;
-pub use self::kafka::{KafkaSource, KafkaTable, brokers};
+pub use self::kafka::{KafkaSource, KafkaTable, broker_profile, brokers, isolation};
 pub use self::rate::RateSource;
 pub use crate::checkpoint::SourceLog;
 use crate::checkpoint::mismatch;

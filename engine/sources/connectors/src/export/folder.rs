@@ -22,6 +22,7 @@ use lake_engine_files::spark::{Format, Options, PENDING_MARKER, Strictness};
 use lake_engine_functions::records::cast_strings;
 use lake_engine_stores::{ScratchFolder, Stores, if_there, parse_url};
 use lake_proto::ErrorClass;
+use lake_proto::store_url::Cloud;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload};
 use serde::{Deserialize, Serialize};
@@ -103,6 +104,8 @@ struct Destination {
     replaces_file: bool,
     is_dynamic: bool,
     marks_success: bool,
+    /// An account of Azure with a hierarchical namespace keeps a directory when its last file goes.
+    has_directories: bool,
 }
 
 impl Destination {
@@ -144,12 +147,35 @@ impl Destination {
             _ => {}
         }
         let replaces_file = is_file && is_strict && found == Found::Replace;
-        Ok(Some(Self { store, place, local, there, found, is_file, replaces_file, is_dynamic, marks_success }))
+        let has_directories = Cloud::from_scheme(url.scheme()) == Some(Cloud::Azure);
+        Ok(Some(Self {
+            store,
+            place,
+            local,
+            there,
+            found,
+            is_file,
+            replaces_file,
+            is_dynamic,
+            marks_success,
+            has_directories,
+        }))
     }
 
     /// Shows the new files, and removes those that they replace.
     async fn commit(self, mut files: PartFiles<'_>) -> Result<()> {
-        let Self { store, place, local, mut there, found, is_file: _, replaces_file, is_dynamic, marks_success } = self;
+        let Self {
+            store,
+            place,
+            local,
+            mut there,
+            found,
+            is_file: _,
+            replaces_file,
+            is_dynamic,
+            marks_success,
+            has_directories,
+        } = self;
         let root = place.to_string();
         let marker = object_path(&format!("{root}/_SUCCESS"))?;
         if replaces_file {
@@ -174,6 +200,8 @@ impl Destination {
             remove_objects(store.as_ref(), there.clone()).await?;
             if local.is_some() {
                 remove_empty_folders(&there, &root);
+            } else if has_directories {
+                remove_directories(store.as_ref(), &there, &root, &files.paths).await;
             }
         }
         remove_objects(store.as_ref(), vec![pending]).await?;
@@ -352,6 +380,21 @@ fn stop_at_links<'a>(paths: &[Path], root: &str, written: impl Iterator<Item = &
 }
 
 /// Programs list a folder to find its partitions, so those that have lost their files must go.
+async fn remove_directories(store: &dyn ObjectStore, removed: &[Path], root: &str, written: &[Path]) {
+    let folders = |paths: &[Path]| -> BTreeSet<String> {
+        paths.iter().flat_map(|path| folders_above(path.as_ref())).map(str::to_owned).collect()
+    };
+    let (mut emptied, used) = (folders(removed), folders(written));
+    emptied.retain(|folder| folder.len() > root.len() && !used.contains(folder));
+    for folder in emptied.iter().rev() {
+        let Ok(path) = object_path(folder) else { continue };
+        // Other accounts have no directories, and one failure tells that.
+        if store.delete(&path).await.is_err() {
+            break;
+        }
+    }
+}
+
 fn remove_empty_folders(removed: &[Path], root: &str) {
     let folders: BTreeSet<&str> = removed.iter().flat_map(|path| folders_above(path.as_ref())).collect();
     for folder in folders.into_iter().rev().filter(|folder| folder.len() > root.len()) {

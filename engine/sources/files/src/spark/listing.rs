@@ -169,6 +169,11 @@ async fn list_one(
     }
     // The listing has shown that this folder may be read.
     exists |= pattern.is_empty() && base.scheme() == "file" && base.to_file_path().is_ok_and(|path| path.is_dir());
+    if !exists && pattern.is_empty() && base.scheme() != "file" {
+        // A folder that has only a marker, or is a directory of Azure, shows in the list of its parent. Rights may end below that.
+        let parent = store.list_with_delimiter(prefix.parent().as_ref()).await;
+        exists = parent.is_ok_and(|parent| parent.common_prefixes.contains(&prefix));
+    }
     if !exists {
         let message = format!("Path does not exist: {}; check it, or whether its writer has run", location.url);
         return Err(EngineError::not_found(ErrorCode::SourceFiles, message));

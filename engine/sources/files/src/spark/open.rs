@@ -149,7 +149,9 @@ pub async fn open_with(
         (None, Format::Avro) => avro_schema(&files, &request.options).await?,
         (None, Format::Parquet) => parquet_schema(&files, &footers, &request.options, &mut warnings)?,
     };
-    check(&data, &request)?;
+    // Only files tell which of the declared columns are those of folders.
+    let has_unknown_partitions = request.format == Format::Text && !has_files && data.fields().len() > 1;
+    check(&if has_unknown_partitions { data.project(&[0])? } else { data.clone() }, &request)?;
     if request.options.is_lenient() {
         warnings.extend(leniencies(&data, &request));
     }

@@ -1,15 +1,11 @@
 //! Messages in the formats 0 and 1, from before Kafka 0.11. Compacted topics keep them. Pure.
 
-use std::io::Read;
-
 use bytes::{Buf, Bytes};
-use flate2::read::MultiGzDecoder;
 
+use super::compression::Compression;
 use crate::record::Record;
 
-const CODEC_BITS: u8 = 7;
 const LOG_APPEND_TIME: u8 = 8;
-const MAX_UNPACKED_BYTES: usize = 128 << 20;
 const DAMAGED: &str = "a message is damaged";
 
 /// Takes the first entry of a log, unless it is cut. In all formats it begins with an offset and the length of its rest.
@@ -25,12 +21,11 @@ pub(super) fn split_entry(log: &mut Bytes) -> Option<Bytes> {
 pub(super) fn decode(partition: i32, entry: Bytes) -> Result<(Vec<Record>, i64), &'static str> {
     let (outer, attributes) = message(partition, entry).ok_or(DAMAGED)?;
     let (end, packed) = (outer.offset.saturating_add(1), outer.value.clone().unwrap_or_default());
-    let mut inner = Bytes::from(match attributes & CODEC_BITS {
-        0 => return Ok((vec![outer], end)),
-        1 => gunzip(&packed).ok_or(DAMAGED)?,
-        2 => unsnap(&packed).ok_or(DAMAGED)?,
+    let mut inner = match Compression::from_attributes(attributes) {
+        Some(Compression::None) => return Ok((vec![outer], end)),
+        Some(codec @ (Compression::Gzip | Compression::Snappy)) => codec.decompress(packed).ok_or(DAMAGED)?,
         _ => return Err("they are compressed with LZ4 in a format from before Kafka 0.11"),
-    });
+    };
     let mut records = Vec::new();
     while !inner.is_empty() {
         let (record, _) = split_entry(&mut inner).and_then(|entry| message(partition, entry)).ok_or(DAMAGED)?;
@@ -62,29 +57,4 @@ fn message(partition: i32, mut entry: Bytes) -> Option<(Record, u8)> {
     let (key, value) = (field()?, field()?);
     let is_append_time = attributes & LOG_APPEND_TIME != 0;
     Some((Record { partition, offset, timestamp_ms, is_append_time, key, value, headers: Vec::new() }, attributes))
-}
-
-fn gunzip(packed: &[u8]) -> Option<Vec<u8>> {
-    let mut plain = Vec::new();
-    MultiGzDecoder::new(packed).take(MAX_UNPACKED_BYTES as u64).read_to_end(&mut plain).ok()?;
-    (plain.len() < MAX_UNPACKED_BYTES).then_some(plain)
-}
-
-/// Clients in Java write a head and then blocks with their lengths, others a single block.
-fn unsnap(packed: &[u8]) -> Option<Vec<u8>> {
-    let unpack = |block: &[u8], room: usize| {
-        snap::raw::decompress_len(block).ok().filter(|length| *length <= room)?;
-        snap::raw::Decoder::new().decompress_vec(block).ok()
-    };
-    if !packed.starts_with(b"\x82SNAPPY\0") {
-        return unpack(packed, MAX_UNPACKED_BYTES);
-    }
-    let (mut rest, mut plain) = (packed.get(16..)?, Vec::new());
-    while !rest.is_empty() {
-        let length = usize::try_from(rest.try_get_u32().ok()?).ok()?;
-        let (block, behind) = rest.split_at_checked(length)?;
-        plain.extend(unpack(block, MAX_UNPACKED_BYTES - plain.len())?);
-        rest = behind;
-    }
-    Some(plain)
 }

@@ -1,28 +1,20 @@
 //! Fetches one partition from its leader. Edge.
-//!
-//! krafka's consumer hides the error of a fetch and the broker's time in a batch, and stops at old formats. So this sends the
-//! requests itself, over krafka's connections.
 
 use std::collections::VecDeque;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use krafka::__private::kafka_metadata;
-use krafka::__private::protocol::{
-    ApiKey, FetchPartitionRequest, FetchRequest, FetchResponse, FetchTopicRequest, VersionedDecode, VersionedEncode,
-};
-use krafka::error::ErrorCode as BrokerCode;
-use krafka::{Kafka, KrafkaError};
-use lake_engine_base::{EngineError, Result};
+use kafka_protocol::messages::FetchRequest;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use tokio::time::sleep;
 
 use super::batches::Batches;
-use super::{Client, Tries};
+use super::cluster::topic_name;
+use super::errors::{Retries, check, unavailable};
+use super::{BEGINNING, Client};
 use crate::ranges::Range;
 use crate::record::Record;
 
-/// The versions of Fetch that know transactions and name their topics.
-const MIN_VERSION: i16 = 4;
-const MAX_VERSION: i16 = 12;
-const READ_COMMITTED: i8 = 1;
 /// How long a broker may wait for records, such as those in tiered storage.
 const MAX_WAIT_MS: i32 = 500;
 /// Records that are given out at once.
@@ -30,7 +22,7 @@ const MAX_RECORDS: usize = 4096;
 
 /// Reads one partition. Brokers keep no session for it.
 pub(crate) struct Reader {
-    kafka: Kafka,
+    client: Client,
     topic: String,
     /// The offsets that are not decoded yet.
     range: Range,
@@ -42,18 +34,15 @@ pub(crate) struct Reader {
     asked_from: Option<i64>,
     /// The latest leader epoch of the records that were read.
     pub(super) epoch: Option<i32>,
-    tries: Tries,
-}
-
-/// What the brokers last had against a topic.
-pub(super) fn topic_error(kafka: &Kafka, topic: &str) -> Option<BrokerCode> {
-    kafka_metadata(kafka).topic_error(topic)
+    /// Whether records that are removed while they are read give a warning and no error.
+    pub(crate) skips_gaps: bool,
+    retries: Retries,
 }
 
 impl Reader {
     pub(super) fn new(client: &Client, topic: &str, range: Range, answer_bytes: i32) -> Self {
         Self {
-            kafka: client.kafka.clone(),
+            client: client.clone(),
             topic: topic.to_owned(),
             range,
             answer_bytes,
@@ -61,7 +50,8 @@ impl Reader {
             decoded: VecDeque::new(),
             asked_from: None,
             epoch: None,
-            tries: client.tries(),
+            skips_gaps: false,
+            retries: Retries::new(&client.cluster.what),
         }
     }
 
@@ -81,13 +71,18 @@ impl Reader {
             if self.range.from >= self.range.until {
                 return Ok(None);
             }
-            Box::pin(self.refill()).await.map_err(|error| self.located(error))?;
+            match Box::pin(self.refill()).await {
+                Err(error) if self.skips_gaps && error.kind() == ErrorCode::SourceGap => {
+                    Box::pin(self.skip_gap()).await?
+                }
+                refilled => refilled.map_err(|error| self.located(error))?,
+            }
         }
     }
 
     fn decode(&mut self) -> Result<()> {
         while self.decoded.len() < MAX_RECORDS && self.range.from < self.range.until {
-            let Some(batch) = self.fetched.pop().map_err(|cause| undecodable(self.range.from, &cause))? else { break };
+            let Some(batch) = self.fetched.pop().map_err(|cause| undecodable(self.range.from, cause))? else { break };
             let (wanted, before) = (self.range.from..self.range.until, self.decoded.len());
             self.decoded.extend(batch.records.into_iter().filter(|record| wanted.contains(&record.offset)));
             if self.decoded.len() > before {
@@ -101,57 +96,63 @@ impl Reader {
     async fn refill(&mut self) -> Result<()> {
         if self.asked_from.replace(self.range.from) == Some(self.range.from) {
             // A new leader may not know yet how far its records are committed.
-            self.tries.wait(&KrafkaError::timeout(format!("records at offset {}", self.range.from))).await?;
+            self.retries.wait(unavailable(format!("no records come from offset {}", self.range.from))).await?;
         } else {
-            self.tries.since = Instant::now();
+            self.retries.since = Instant::now();
         }
-        self.fetched = loop {
-            match Box::pin(self.fetch()).await {
-                Ok(batches) => break batches,
-                Err(error) => self.tries.wait(&error).await?,
-            }
-            let topics = [self.topic.as_str()];
-            if let Err(error) = Box::pin(kafka_metadata(&self.kafka).force_refresh(Some(topics.as_slice()))).await {
-                tracing::debug!(topic = self.topic, "the leader of a partition was not found: {error}");
-            }
-        };
+        while let Err(error) = Box::pin(self.fetch()).await {
+            self.client.cluster.forget(&self.topic);
+            self.retries.wait(error).await?;
+        }
         Ok(())
     }
 
-    async fn fetch(&self) -> Result<Batches, KrafkaError> {
-        let partition = self.range.partition;
-        let leader = Box::pin(kafka_metadata(&self.kafka).get_leader_connection(&self.topic, partition)).await?;
-        let version = leader.negotiate_api_version(ApiKey::Fetch, MAX_VERSION, MIN_VERSION).unwrap_or(MIN_VERSION);
-        let request = self.request();
-        let mut body =
-            Box::pin(leader.send_request(ApiKey::Fetch, version, |out| request.encode_versioned(version, out))).await?;
-        let response = FetchResponse::decode_versioned(version, &mut body)?;
-        leader.notify_throttle(response.throttle_time_ms);
-        // The answer to a client above its quota has no partition.
-        let found = response.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
-        let code = if response.error_code.is_ok() { found.error_code } else { response.error_code };
-        match code {
-            BrokerCode::None => {
-                Ok(Batches::new(partition, found.records.unwrap_or_default(), &found.aborted_transactions))
-            }
-            BrokerCode::OffsetOutOfRange => Err(KrafkaError::no_offset(vec![(self.topic.clone(), partition)])),
-            // The partition may only have moved. The metadata says whether the topic is gone.
-            BrokerCode::UnknownTopicOrPartition => Err(KrafkaError::broker(BrokerCode::NotLeaderForPartition, "fetch")),
-            code => Err(KrafkaError::broker(code, "fetch")),
+    async fn fetch(&mut self) -> Result<()> {
+        let (cluster, partition) = (&self.client.cluster, self.range.partition);
+        let metadata = cluster.metadata(&self.topic).await?;
+        let leader = metadata.leader(partition)?;
+        // Later versions name topics by their ids.
+        let response = cluster.send(&leader.address, &self.request(leader.epoch), 4..=12).await?;
+        check(response.error_code, &self.topic)?;
+        if let Ok(pause @ 1..) = u64::try_from(response.throttle_time_ms) {
+            // The answer to a client above its quota has no partition.
+            sleep(Duration::from_millis(pause)).await;
+            self.asked_from = None;
         }
+        let found = response.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
+        check(found.error_code, &self.topic)?;
+        let aborted =
+            found.aborted_transactions.iter().flatten().map(|found| (found.producer_id.0, found.first_offset));
+        self.fetched = Batches::new(partition, found.records.unwrap_or_default(), aborted.collect());
+        Ok(())
     }
 
-    fn request(&self) -> FetchRequest {
-        let epoch = kafka_metadata(&self.kafka).leader_epoch(&self.topic, self.range.partition);
-        let mut partition = FetchPartitionRequest::default();
-        (partition.partition, partition.fetch_offset) = (self.range.partition, self.range.from);
-        (partition.current_leader_epoch, partition.partition_max_bytes) = (epoch.unwrap_or(-1), self.answer_bytes);
-        let mut topic = FetchTopicRequest::default();
-        (topic.topic, topic.partitions) = (self.topic.clone(), vec![partition]);
-        let mut request = FetchRequest::default();
-        (request.max_wait_ms, request.min_bytes, request.max_bytes) = (MAX_WAIT_MS, 1, self.answer_bytes);
-        (request.isolation_level, request.topics) = (READ_COMMITTED, vec![topic]);
-        request
+    fn request(&self, epoch: i32) -> FetchRequest {
+        let partition = FetchPartition::default()
+            .with_partition(self.range.partition)
+            .with_fetch_offset(self.range.from)
+            .with_current_leader_epoch(epoch)
+            .with_partition_max_bytes(self.answer_bytes);
+        FetchRequest::default()
+            .with_max_wait_ms(MAX_WAIT_MS)
+            .with_min_bytes(1)
+            .with_max_bytes(self.answer_bytes)
+            .with_isolation_level(self.client.isolation as i8)
+            .with_topics(vec![
+                FetchTopic::default().with_topic(topic_name(&self.topic)).with_partitions(vec![partition]),
+            ])
+    }
+
+    /// Goes on at the first record that is left. A partition that was cut back has none in the range.
+    async fn skip_gap(&mut self) -> Result<()> {
+        let Range { partition, from, until } = self.range;
+        let firsts = self.client.offsets(&self.topic, BEGINNING, self.client.isolation).await?;
+        self.range.from = firsts.get(&partition).copied().filter(|first| *first > from).unwrap_or(until).min(until);
+        let (topic, next) = (&self.topic, self.range.from);
+        tracing::warn!(
+            "records may be lost, because the offsets from {from} to {next} of {topic}-{partition} were removed"
+        );
+        Ok(())
     }
 
     fn located(&self, error: EngineError) -> EngineError {

@@ -47,11 +47,17 @@ pub struct RecordTable {
 }
 
 impl RecordTable {
-    /// `columns` are those of [`columns`].
+    /// `columns` are those of [`columns`]. With `skips_gaps`, records that are removed during a scan give no error.
     ///
     /// # Errors
     /// `internal` when DataFusion does not take them.
-    pub fn new(connection: &Connection, ranges: &[(String, Range)], columns: SchemaRef, cores: usize) -> Result<Self> {
+    pub fn new(
+        connection: &Connection,
+        ranges: &[(String, Range)],
+        columns: SchemaRef,
+        skips_gaps: bool,
+    ) -> Result<Self> {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let records: u64 = ranges.iter().map(|(_, range)| range.records()).sum();
         let tasks = usize::try_from(records.div_ceil(MIN_TASK_RECORDS)).unwrap_or(cores).min(cores.max(1));
         let split = |(topic, range): &(String, Range)| {
@@ -66,7 +72,7 @@ impl RecordTable {
         for pieces in pieces.chunks(pieces.len().div_ceil(tasks)) {
             let (connection, columns, count) = (connection.clone(), columns.clone(), Arc::<AtomicU64>::default());
             counts.push(count.clone());
-            partitions.push(Arc::new(Pieces { connection, pieces: pieces.to_vec(), columns, count }));
+            partitions.push(Arc::new(Pieces { connection, pieces: pieces.to_vec(), columns, skips_gaps, count }));
         }
         Ok(Self { provider: Arc::new(StreamingTable::try_new(columns, partitions)?), offsets: records, counts })
     }
@@ -81,6 +87,7 @@ struct Pieces {
     connection: Connection,
     pieces: Vec<(String, Range)>,
     columns: SchemaRef,
+    skips_gaps: bool,
     /// The most records that one scan has read.
     count: Arc<AtomicU64>,
 }
@@ -98,8 +105,11 @@ impl PartitionStream for Pieces {
 
     fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
         let (client, columns, count) = (self.connection.0.clone(), self.columns.clone(), self.count.clone());
+        let skips_gaps = self.skips_gaps;
         let read = move |(topic, range): (String, Range)| {
-            let state = (client.read(&topic, range), topic, columns.clone());
+            let mut reader = client.read(&topic, range);
+            reader.skips_gaps = skips_gaps;
+            let state = (reader, topic, columns.clone());
             stream::try_unfold(state, |(mut reader, topic, columns)| async move {
                 let Some(records) = Box::pin(reader.next()).await? else { return Ok(None) };
                 Ok::<_, EngineError>(Some((batch(&topic, &records, &columns)?, (reader, topic, columns))))

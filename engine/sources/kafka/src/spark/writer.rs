@@ -10,7 +10,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 
 use super::Connection;
-use crate::client::{Message, Producer};
+use crate::client::{Message, Producer, ProducerOptions};
 
 /// Sends rows.
 pub struct Writer {
@@ -20,10 +20,8 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// # Errors
-    /// See [`Connection`].
-    pub async fn new(connection: &Connection, topic: Option<String>, max_request_bytes: Option<usize>) -> Result<Self> {
-        Ok(Self { producer: Box::pin(connection.0.producer(max_request_bytes)).await?, topic })
+    pub fn new(connection: Connection, topic: Option<String>, options: ProducerOptions) -> Self {
+        Self { producer: Producer::new(connection.0, options), topic }
     }
 
     /// Sends rows that [`check_columns`] takes, and gives their number. After a failure some may have been sent.

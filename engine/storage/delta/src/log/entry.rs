@@ -261,7 +261,7 @@ impl Draft {
         });
         lines(&mut body, "commitInfo", [&self.info])?;
         lines(&mut body, "protocol", &self.protocol)?;
-        lines(&mut body, "metaData", &self.metadata)?;
+        lines(&mut body, "metaData", self.metadata.as_ref().map(crate::schema::metadata::logged).transpose()?)?;
         lines(&mut body, "txn", &self.txns)?;
         lines(&mut body, "domainMetadata", &domain)?;
         lines(&mut body, "remove", &self.removes)?;

@@ -95,7 +95,7 @@ impl TableDefinition {
         Ok(Self {
             fields: fields_of(&serde_json::from_str(metadata.schema_string()).map_err(damaged)?),
             partition_by: metadata.partition_columns().to_vec(),
-            properties: metadata.configuration().clone().into_iter().collect(),
+            properties: super::metadata::properties_of(metadata),
             description: metadata.description().map(str::to_owned),
             is_newly_mapped: false,
         })

@@ -3,13 +3,15 @@
 //! What the log says of a column that stays is kept word for word: its comment, its name in files, what it is computed from.
 //! So files that are there are read after the change as before it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use delta_kernel::actions::{Metadata, Protocol};
 use delta_kernel::engine::arrow_conversion::TryIntoKernel;
+use delta_kernel::schema::DataType as KernelType;
 use delta_kernel::schema::StructField;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_iceberg::properties;
 use lake_job::{STATS_COLUMNS, column_names};
 use serde_json::{Map, Value, json};
 
@@ -45,7 +47,7 @@ pub(crate) struct Reshaping {
 /// `internal` when the known metadata is not what the protocol says.
 pub(crate) fn reshaped(known: &Metadata, columns: &Columns, shape: &Shape) -> Result<Metadata> {
     let mut schema: Value = serde_json::from_str(known.schema_string()).map_err(damaged)?;
-    let mut configuration: HashMap<String, String> = known.configuration().clone();
+    let mut configuration: HashMap<String, String> = properties_of(known).into_iter().collect();
     let last_id = match columns.mapping {
         Mapping::None => None,
         Mapping::Name | Mapping::Id => {
@@ -79,6 +81,29 @@ pub(crate) fn reshaped(known: &Metadata, columns: &Columns, shape: &Shape) -> Re
     set(&mut metadata, "partitionColumns", json!(shape.partition_by))?;
     set(&mut metadata, "configuration", json!(configuration))?;
     serde_json::from_value(metadata).map_err(damaged)
+}
+
+/// The properties of a table as users know them.
+pub(crate) fn properties_of(metadata: &Metadata) -> BTreeMap<String, String> {
+    properties::from_log(metadata.configuration().clone().into_iter().collect())
+}
+
+/// The action as the log has it.
+pub(crate) fn logged(metadata: &Metadata) -> Result<Value> {
+    let mut action = serde_json::to_value(metadata).map_err(damaged)?;
+    set(&mut action, "configuration", json!(properties::to_log(properties_of(metadata))))?;
+    Ok(action)
+}
+
+/// The kernel would give such a value as a struct of its encoded parts.
+pub(crate) fn has_variant(data_type: &KernelType) -> bool {
+    match data_type {
+        KernelType::Variant(_) => true,
+        KernelType::Primitive(_) => false,
+        KernelType::Array(array) => has_variant(array.element_type()),
+        KernelType::Map(map) => has_variant(map.key_type()) || has_variant(map.value_type()),
+        KernelType::Struct(inner) => inner.fields().any(|field| has_variant(field.data_type())),
+    }
 }
 
 /// Whether columns of a table with these properties may get wider types while files keep the older ones.

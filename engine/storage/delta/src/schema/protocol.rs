@@ -33,7 +33,10 @@ pub struct Protocol {
     pub writer_features: Option<BTreeSet<String>>,
 }
 
-const READ: [&str; 7] = [
+/// A table that has a column of variants is refused when its schema is read.
+const READ: [&str; 9] = [
+    "variantType",
+    "variantType-preview",
     "columnMapping",
     "deletionVectors",
     "timestampNtz",

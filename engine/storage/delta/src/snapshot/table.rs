@@ -32,6 +32,7 @@ use crate::log::{damage, entry};
 use crate::schema::columns::{Columns, Mapping};
 use crate::schema::constraints;
 use crate::schema::metadata::Reshaping;
+use crate::schema::metadata::{has_variant, properties_of};
 use crate::schema::protocol::{Protocol, is_computed, is_true};
 
 mod annotations;
@@ -171,13 +172,19 @@ impl Snapshot {
         let protocol = serde_json::to_value(kernel.protocol()).and_then(serde_json::from_value::<Protocol>);
         let protocol = protocol.map_err(|error| damaged("protocol", &error))?;
         protocol.check_read(location.as_str())?;
+        if let Some(column) = kernel.schema().fields().find(|field| has_variant(field.data_type())) {
+            let message = format!(
+                "table '{location}' cannot be read: column '{}' needs Delta feature 'variantType', which this version does not support",
+                column.name()
+            );
+            return Err(EngineError::invalid("delta-protocol", message));
+        }
         let logical: Schema = kernel.schema().as_ref().try_into_arrow().map_err(|error: ArrowError| {
             let said = words::of_arrow(&error);
             let message = format!("table '{location}' cannot be read: a column has a type that is not known: {said}");
             EngineError::invalid("delta-protocol", message)
         })?;
-        let properties: BTreeMap<String, String> =
-            kernel.metadata().configuration().iter().map(|(key, value)| (key.clone(), value.clone())).collect();
+        let properties = properties_of(kernel.metadata());
         let mapping =
             Mapping::parse(properties.get("delta.columnMapping.mode").map(String::as_str), location.as_str())?;
         let partition_by = kernel.metadata().partition_columns().to_vec();

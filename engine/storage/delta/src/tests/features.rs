@@ -293,6 +293,22 @@ async fn not_null_and_declared_constraints_are_known_and_enforced() {
 }
 
 #[tokio::test]
+async fn the_feature_of_variants_is_refused_only_with_such_a_column() {
+    let lake = lake(1);
+    let nested = json!({"type": "array", "elementType": "variant", "containsNull": true});
+    let list = json!({"name": "v", "type": nested, "nullable": true, "metadata": {}});
+    for (table, column) in [("plain", field("n", "long")), ("used", list)] {
+        lake.hand_written(
+            table,
+            &[&[protocol(&["variantType"], &["variantType"]), metadata(json!([column]), &[], json!({}))]],
+        );
+    }
+    assert_eq!(lake.open("plain").await.version(), 0);
+    let error = DeltaTable::open(&lake.stores, &lake.location("used")).await.err().unwrap();
+    assert!(error.code() == "delta-protocol" && error.to_string().contains("column 'v'"), "{error}");
+}
+
+#[tokio::test]
 async fn a_directory_without_a_log_is_no_table() {
     let lake = lake(1);
     assert!(DeltaTable::open(&lake.stores, &lake.location("none")).await.unwrap().is_none());

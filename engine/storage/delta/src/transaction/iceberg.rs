@@ -11,7 +11,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_iceberg::export::{DeltaCommit, DeltaFile, DeltaMetadata, MetadataFolder, delta_version};
 use lake_engine_iceberg::metadata::TableMetadata;
 use lake_engine_iceberg::partition::PARTITION_TAG;
-use lake_engine_iceberg::properties::{UNIVERSAL_FORMAT, has_metadata};
+use lake_engine_iceberg::properties::{LOGGED_FORMAT, UNIVERSAL_FORMAT, has_metadata};
 use lake_engine_iceberg::unsupported;
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
@@ -81,7 +81,7 @@ pub(crate) fn after_entries<'a>(
 
 /// Whether one of these entries may give its table the property.
 pub(crate) fn declares_metadata(entries: &[String]) -> bool {
-    entries.iter().any(|entry| entry.contains(UNIVERSAL_FORMAT))
+    entries.iter().any(|entry| entry.contains(UNIVERSAL_FORMAT) || entry.contains(LOGGED_FORMAT))
 }
 
 /// Refuses the commit that asks for metadata of a table whose files readers of Iceberg would misread. Before one that ends the

@@ -57,6 +57,12 @@ pub(super) fn redefine(metadata: &mut TableMetadata, delta: &DeltaMetadata) -> R
         fields.push(partition_field(metadata, &field, &schema, former.as_ref(), &fields)?);
     }
     metadata.default_spec_id = spec_id(metadata, fields);
+    // Java refuses a table in which a column has the name of a transform, also of one that was dropped.
+    for field in metadata.partition_specs.iter_mut().flat_map(|spec| &mut spec.fields) {
+        if field.transform != Transform::Identity && schema.fields.iter().any(|column| column.name == field.name) {
+            field.name = format!("{}_{}", field.name, field.field_id);
+        }
+    }
     metadata.table_uuid.clone_from(&delta.id);
     let is_shown = |key: &str| {
         key == OLDEST_VERSION || !["delta.", "lake.", "format-version"].iter().any(|own| key.starts_with(own))
@@ -93,7 +99,11 @@ fn partition_field(
     metadata.last_partition_id = metadata.last_partition_id.max(field_id);
     let mut name = wanted.transform.field_name(&source.name);
     let is_column = wanted.transform != Transform::Identity && schema.fields.iter().any(|field| field.name == name);
-    if is_column || earlier.iter().any(|field| field.name == name) {
+    // Java puts the fields of all specs into one struct.
+    let mut all = metadata.partition_specs.iter().flat_map(|spec| &spec.fields).chain(earlier);
+    if wanted.transform != Transform::Identity
+        && (is_column || all.any(|field| field.name == name && field.field_id != field_id))
+    {
         name = format!("{name}_{field_id}");
     }
     Ok(PartitionField { source_id: source.id, field_id, name, transform: wanted.transform.clone() })

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use futures::future::try_join;
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::Result;
+use lake_engine_base::{EngineError, Result};
 
 use super::{DELTA_VERSION, DeltaCommit, FIRST_SNAPSHOT_ID, MetadataFolder, PREFIX, REQUESTS_AT_ONCE, evolve};
 use crate::manifest::{DataFile, Manifest, ManifestEntry, Status};
@@ -28,7 +28,7 @@ pub(super) async fn write(
 ) -> Result<(Snapshot, Vec<String>)> {
     let parent = metadata.current_snapshot()?.cloned();
     let inherited = match &parent {
-        Some(parent) => ManifestList::decode(&folder.read(&parent.manifest_list).await?)?.manifests,
+        Some(parent) => Box::pin(inherited_manifests(folder, parent)).await?,
         None => Vec::new(),
     };
     let prefix = format!("{PREFIX}{}-{}", commit.version, uuid::Uuid::new_v4().simple());
@@ -54,6 +54,17 @@ pub(super) async fn write(
     try_join(write_all(folder, unwritten), folder.write(&snapshot.manifest_list, list.encode(&snapshot)?)).await?;
     names.push(snapshot.manifest_list.clone());
     Ok((snapshot, names))
+}
+
+/// Fails as `not-found` when one is gone: the full VACUUM of delta-rs takes old manifests for strays.
+async fn inherited_manifests(folder: &MetadataFolder, parent: &Snapshot) -> Result<Vec<ManifestFile>> {
+    let (list, stored) = try_join(folder.read(&parent.manifest_list), folder.list()).await?;
+    let stored: HashSet<&str> = stored.iter().map(|(name, _)| name.as_str()).collect();
+    let manifests = ManifestList::decode(&list)?.manifests;
+    match manifests.iter().find(|manifest| !stored.contains(manifest.path.rsplit('/').next().unwrap_or_default())) {
+        Some(gone) => Err(EngineError::not_found("iceberg-metadata", format!("'{}' is missing", gone.path))),
+        None => Ok(manifests),
+    }
 }
 
 /// Files, their rows and their bytes.

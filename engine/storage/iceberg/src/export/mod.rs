@@ -208,11 +208,17 @@ impl MetadataFolder {
         Ok(())
     }
 
-    async fn list_ours(&self) -> Result<Vec<(String, DateTime<Utc>)>> {
+    /// Names, and when they were written.
+    async fn list(&self) -> Result<Vec<(String, DateTime<Utc>)>> {
         let listed = self.root.list_with_delimiter(Some(&Path::from(FOLDER))).await?.objects;
-        let listed =
-            listed.iter().filter_map(|object| Some((object.location.filename()?.to_owned(), object.last_modified)));
-        let listed: Vec<_> = listed.collect();
+        Ok(listed
+            .iter()
+            .filter_map(|object| Some((object.location.filename()?.to_owned(), object.last_modified)))
+            .collect())
+    }
+
+    async fn list_ours(&self) -> Result<Vec<(String, DateTime<Utc>)>> {
+        let listed = self.list().await?;
         if listed.iter().any(|(name, _)| name.contains(".metadata.json") && metadata_number(name).is_none()) {
             return Err(self.foreign());
         }

@@ -23,10 +23,14 @@ const CHECKSUM: &str = "create.checksum.algorithm";
 const CONNECT_TIMEOUT: &str = "connection.establish.timeout";
 const REQUEST_TIMEOUT: &str = "connection.request.timeout";
 const SOCKET_TIMEOUT: &str = "connection.timeout";
+const REQUESTER_PAYS: &str = "requester.pays.enabled";
+const CONDITIONAL_WRITES: &str = "create.conditional.enabled";
 /// Options with their names before Hadoop 3.3.2. Of the two in one scope the newer wins.
 const OLDER_NAMES: [(&str, &str); 2] =
     [(ENCRYPTION, "server-side-encryption-algorithm"), (ENCRYPTION_KEY, "server-side-encryption.key")];
-const HONOURED: [&str; 14] = [
+const HONOURED: [&str; 16] = [
+    REQUESTER_PAYS,
+    CONDITIONAL_WRITES,
     ACCESS_KEY,
     SECRET_KEY,
     SESSION_TOKEN,
@@ -151,6 +155,8 @@ fn profile(settings: &Options) -> StorageProfile {
     let is_address = host.is_some_and(|host| host.starts_with('[') || host.parse::<Ipv4Addr>().is_ok());
     let is_virtual = is_off(PATH_STYLE) && !is_address;
     put("virtual_hosted_style", get(PATH_STYLE).map(|_| if is_virtual { "true" } else { "false" }));
+    put("requester_pays", get(REQUESTER_PAYS).filter(|value| value.eq_ignore_ascii_case("true")).map(|_| "true"));
+    put("single_writer", is_off(CONDITIONAL_WRITES).then_some("true"));
     for option in REFUSED.into_iter().filter(|option| get(option).is_some()) {
         profile.refuse(&format!("fs.s3a.{option}"), REMEDY);
     }

@@ -1,5 +1,7 @@
 //! Topics of Kafka as a valid job.toml means them. Pure.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -128,9 +130,43 @@ pub struct KafkaProfile {
     /// Who signs the certificates of the brokers; `None` = connections are not encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca: Option<Authorities>,
+    /// Whether a broker's certificate may be for any host.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub accepts_any_host: bool,
+    /// The client's certificate and its key, as PEM.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<(Setting, Setting)>,
+    /// OAUTHBEARER: where user and password, as a client's id and secret, get a token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_url: Option<Setting>,
+    /// OAUTHBEARER: the scope that is asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<String>,
+    /// OAUTHBEARER: the extensions of SASL that go with the token.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub extensions: BTreeMap<String, String>,
     /// `http://` or `https://` URL of the registry that has the schemas of values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registry: Option<Setting>,
+}
+
+impl KafkaProfile {
+    /// Without encryption and login.
+    pub fn new(url: Setting) -> Self {
+        Self {
+            url,
+            user: None,
+            password: None,
+            mechanism: Mechanism::default(),
+            ca: None,
+            accepts_any_host: false,
+            identity: None,
+            token_url: None,
+            scope: None,
+            extensions: BTreeMap::new(),
+            registry: None,
+        }
+    }
 }
 
 /// Who signs the certificates of brokers.
@@ -141,6 +177,8 @@ pub enum Authorities {
     Public,
     /// Those in this PEM file, on each host that reads.
     File(String),
+    /// Those in this PEM. Only programs set it.
+    Pem(String),
 }
 
 /// How a user logs in at the brokers of Kafka.
@@ -156,4 +194,7 @@ pub enum Mechanism {
     #[default]
     #[serde(rename = "SCRAM-SHA-512")]
     ScramSha512,
+    /// A token of OAuth is sent, which the client gets with its id and secret.
+    #[serde(rename = "OAUTHBEARER")]
+    OAuthBearer,
 }

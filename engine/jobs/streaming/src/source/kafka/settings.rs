@@ -1,11 +1,9 @@
-//! The options of the format `kafka`: brokers, topics, and where to begin and end. Edge: reads a file of certificates.
+//! The options of the format `kafka`: topics, and where to begin and end. Pure.
 
 use std::collections::BTreeMap;
 
+use fancy_regex::Regex;
 use lake_engine_base::Result;
-use lake_engine_stores::{Brokers, Login, Trusted};
-use lake_job::Mechanism;
-use regex::Regex;
 
 use crate::options::{Options, invalid};
 
@@ -44,7 +42,7 @@ impl Subscription {
             }
             [None, Some(pattern), None] => Regex::new(&format!("^(?:{pattern})$"))
                 .map(Self::Pattern)
-                .map_err(|_| options.invalid_value("subscribePattern", "a regular expression without look-around")),
+                .map_err(|_| options.invalid_value("subscribePattern", "a regular expression")),
             [None, None, Some(json)] => serde_json::from_str(json)
                 .map(Self::Partitions)
                 .map_err(|_| options.invalid_value("assign", r#"JSON such as {"orders": [0, 1]}"#)),
@@ -64,7 +62,8 @@ impl Subscription {
         match self {
             Self::Partitions(all) => all.get(topic).is_some_and(|partitions| partitions.contains(&partition)),
             Self::Topics(topics) => topics.iter().any(|known| known == topic),
-            Self::Pattern(pattern) => pattern.is_match(topic),
+            // The list of topics has failed for a pattern that runs out of steps.
+            Self::Pattern(pattern) => pattern.is_match(topic).unwrap_or(false),
         }
     }
 }
@@ -95,69 +94,5 @@ impl Bound {
                 .map(Self::Offsets)
                 .map_err(|_| options.invalid_value(&offsets, &format!("earliest, latest, or {example}"))),
         }
-    }
-}
-
-/// The brokers that the options `kafka.…` name.
-///
-/// # Errors
-/// `invalid-job` (code `stream-option`).
-pub fn brokers(options: &Options) -> Result<Brokers> {
-    let servers = options.get("kafka.bootstrap.servers").filter(|servers| !servers.trim().is_empty());
-    let servers = servers.ok_or_else(|| invalid("no brokers are named: set kafka.bootstrap.servers".to_owned()))?;
-    // Java's client takes the name of a listener before each.
-    let servers: Vec<_> = servers.split(',').filter_map(|server| server.trim().rsplit("://").next()).collect();
-    let protocol = options.get("kafka.security.protocol").unwrap_or("PLAINTEXT").to_uppercase();
-    if !["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"].contains(&protocol.as_str()) {
-        return Err(options.invalid_value("kafka.security.protocol", "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"));
-    }
-    Ok(Brokers {
-        servers: servers.join(","),
-        login: protocol.starts_with("SASL").then(|| login(options)).transpose()?,
-        trusted: protocol.ends_with("SSL").then(|| trusted(options)).transpose()?,
-    })
-}
-
-fn login(options: &Options) -> Result<Login> {
-    let mechanism = match options.get("kafka.sasl.mechanism").unwrap_or_default().to_uppercase().as_str() {
-        "PLAIN" => Mechanism::Plain,
-        "SCRAM-SHA-256" => Mechanism::ScramSha256,
-        "SCRAM-SHA-512" => Mechanism::ScramSha512,
-        _ => return Err(options.invalid_value("kafka.sasl.mechanism", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")),
-    };
-    let config = options.get("kafka.sasl.jaas.config").unwrap_or_default();
-    let missing = || invalid(r#"kafka.sasl.jaas.config names no user: end it with username="…" password="…";"#.into());
-    let [user, password] = ["username", "password"].map(|key| jaas_value(config, key).ok_or_else(missing));
-    Ok(Login { user: user?, password: password?, mechanism })
-}
-
-fn jaas_value(config: &str, key: &str) -> Option<String> {
-    let pair = Regex::new(r#"(\w+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([^\s;]+))"#).ok()?;
-    let found = pair.captures_iter(config).find(|found| &found[1] == key)?;
-    let value = found.iter().skip(2).flatten().next()?.as_str();
-    Some(Regex::new(r"\\(.)").ok()?.replace_all(value, "$1").into_owned())
-}
-
-fn trusted(options: &Options) -> Result<Trusted> {
-    const LOCATION: &str = "kafka.ssl.truststore.location";
-    if let Some(certificates) = options.get("kafka.ssl.truststore.certificates") {
-        return Ok(Trusted::These(certificates.to_owned()));
-    }
-    let Some(path) = options.get(LOCATION) else { return Ok(Trusted::Public) };
-    let text = std::fs::read_to_string(path).ok().filter(|text| text.contains("-----BEGIN"));
-    text.map(Trusted::These)
-        .ok_or_else(|| options.invalid_value(LOCATION, "a file of PEM, as keytool -list -rfc prints it"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_login_has_the_quoted_values_of_jaas() {
-        let config = r#"org.apache.kafka.Module required password = "a\"b username=x;" username='ann';"#;
-        assert_eq!(jaas_value(config, "password").as_deref(), Some("a\"b username=x;"));
-        assert_eq!(jaas_value(config, "username").as_deref(), Some("ann"));
-        assert_eq!(jaas_value("Module required;", "username"), None);
     }
 }

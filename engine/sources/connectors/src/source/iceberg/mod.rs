@@ -25,8 +25,8 @@ use lake_engine_iceberg::scan::{self, LiveEntry, file_url};
 use lake_engine_iceberg::schema::Schema;
 use lake_engine_iceberg::{statistics, unsupported};
 use lake_engine_stores::{Stores, if_there};
-use object_store::ObjectStoreExt;
 use object_store::path::Path;
+use object_store::{ObjectStore, ObjectStoreExt};
 use url::Url;
 
 use self::columns::{IdentityColumn, scan_columns};
@@ -58,9 +58,9 @@ impl IcebergTable {
         let mut bytes = None;
         if url.path().ends_with(".json") || url.path().ends_with(".json.gz") {
             bytes = read(&path).await?;
-        } else if let Some(hint) = read(&path.clone().join("metadata").join("version-hint.text")).await? {
+        } else if let Some(first) = version_hint(store.as_ref(), &path).await? {
             // The hint may be behind.
-            for number in String::from_utf8_lossy(&hint).trim().parse::<u64>().unwrap_or(1).. {
+            for number in first.. {
                 let file = |ending: &str| path.clone().join("metadata").join(format!("v{number}{ending}"));
                 let mut found = read(&file(".metadata.json")).await?;
                 if found.is_none() {
@@ -185,4 +185,23 @@ fn live_file(live: &LiveEntry, schema: &Schema, identity: &[IdentityColumn]) -> 
         stats: Some(statistics::to_delta(file, &schema.fields)),
         ..LiveFile::default()
     })
+}
+
+/// The number in `version-hint.text`, and without one the highest that a metadata file has. Metadata beside Delta's log counts
+/// only with its hint, which is removed first when it ends.
+async fn version_hint(store: &dyn ObjectStore, table: &Path) -> Result<Option<u64>> {
+    let folder = table.clone().join("metadata");
+    if let Some(hint) = if_there(store.get(&folder.clone().join("version-hint.text")).await)?
+        && let Ok(number) = String::from_utf8_lossy(&hint.bytes().await?).trim().parse()
+    {
+        return Ok(Some(number));
+    }
+    let number =
+        |name: &str| name.strip_suffix(".metadata.json")?.strip_prefix('v')?.trim_end_matches(".gz").parse().ok();
+    let listed = store.list_with_delimiter(Some(&folder)).await?.objects;
+    let highest = listed.iter().filter_map(|object| number(object.location.filename()?)).max();
+    if highest.is_some() && store.list(Some(&table.clone().join("_delta_log"))).try_next().await?.is_some() {
+        return Ok(None);
+    }
+    Ok(highest)
 }

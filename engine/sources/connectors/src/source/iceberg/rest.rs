@@ -33,8 +33,8 @@ pub struct RestCatalog {
 }
 
 impl RestCatalog {
-    /// `options` are those of Iceberg's clients: `uri`, `warehouse`, `prefix`, `token`, `credential` with `scope` and
-    /// `oauth2-server-uri`, and `header.…`.
+    /// `options` are those of Iceberg's clients: `uri`, `warehouse`, `prefix`, `token`, `credential` with `scope`, `audience`,
+    /// `resource` and `oauth2-server-uri`, and `header.…`.
     ///
     /// # Errors
     /// `invalid-job` for options that cannot be used; `denied` when the catalogue refuses them; `unavailable` without an answer.
@@ -64,7 +64,9 @@ impl RestCatalog {
             (None, Some(credential)) => {
                 let server = option("oauth2-server-uri").map(|server| web_address(stores, server)).transpose()?;
                 let server = server.unwrap_or_else(|| below(&catalog.base, ["oauth", "tokens"]));
-                Some(catalog.log_in(&server, credential, option("scope").unwrap_or("catalog")).await?)
+                let asked = [("scope", "catalog"), ("audience", ""), ("resource", "")];
+                let asked = asked.map(|(key, default)| (key, option(key).unwrap_or(default)));
+                Some(catalog.log_in(&server, credential, &asked).await?)
             }
             (token, _) => token.map(str::to_owned),
         };
@@ -76,6 +78,15 @@ impl RestCatalog {
             url.query_pairs_mut().append_pair("warehouse", warehouse);
         }
         let config = catalog.get(&url).await?;
+        if let Some(moved) = config["overrides"]["uri"].as_str() {
+            let moved = web_address(stores, moved)?;
+            if uri.scheme() == "https" && moved.scheme() != "https" {
+                return Err(unsupported(
+                    "the catalogue sends its clients to an address without TLS: correct its 'uri' there",
+                ));
+            }
+            catalog.base = below(&moved, ["v1"]);
+        }
         let prefix =
             config["overrides"]["prefix"].as_str().or(option("prefix")).or(config["defaults"]["prefix"].as_str());
         // Servers give the prefix as it stands in a URL.
@@ -131,11 +142,10 @@ impl RestCatalog {
         Err(unsupported(format!("the catalogue's list has more than {MAX_PAGES} pages")))
     }
 
-    async fn log_in(&self, server: &Url, credential: &str, scope: &str) -> Result<String> {
+    async fn log_in(&self, server: &Url, credential: &str, asked: &[(&str, &str)]) -> Result<String> {
         let (id, secret) = credential.split_once(':').unwrap_or(("", credential));
-        let form =
-            [("grant_type", "client_credentials"), ("client_id", id), ("client_secret", secret), ("scope", scope)];
-        let form: Vec<_> = form.into_iter().filter(|(_, value)| !value.is_empty()).collect();
+        let form = [("grant_type", "client_credentials"), ("client_id", id), ("client_secret", secret)];
+        let form: Vec<_> = form.iter().chain(asked).filter(|(_, value)| !value.is_empty()).collect();
         // A refusal may repeat the secret, so its text is not shown.
         let denied = || {
             EngineError::new(
@@ -144,7 +154,7 @@ impl RestCatalog {
                 "the catalogue gives no token: check its 'credential' and 'scope'",
             )
         };
-        match self.send(server, || self.client.post(server.clone()).form(&form)).await? {
+        match self.send(server, || self.client.post(server.clone()).headers(self.headers.clone()).form(&form)).await? {
             (status, body) if status.is_success() => {
                 let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
                 answer["access_token"].as_str().map(str::to_owned).ok_or_else(denied)

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use datafusion::physical_expr::PhysicalExpr;
+use delta_kernel::Engine;
 use delta_kernel::engine::arrow_data::EngineDataArrowExt;
-use delta_kernel::scan::ScanMetadata;
+use delta_kernel::scan::{Scan, ScanBuilder, StatsOptions};
 use deltalake_core::{DeltaResult, DeltaTableError};
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
@@ -19,6 +20,7 @@ use crate::log::stats::sketches::Kept;
 
 /// Files that are looked at before others on the thread get their turn.
 const TAKEN_AT_ONCE: usize = 10_000;
+const MAX_BATCHES_AHEAD: usize = 100;
 
 impl Snapshot {
     /// Every live data file, read from the log once.
@@ -72,14 +74,19 @@ impl Snapshot {
         let (schema, partition_by) = (self.inner.kernel.schema(), self.inner.kernel.metadata().partition_columns());
         let in_files = schema.fields().map(|field| field.name()).filter(|name| !partition_by.contains(name));
         let in_files = schema.project(&in_files.collect::<Vec<_>>()).map_err(DeltaTableError::from)?;
-        let scan = self.inner.kernel.scan_builder().with_schema(in_files).build()?;
-        let rows = |files: ScanMetadata| Ok(files.scan_files.apply_selection_vector()?.try_into_record_batch()?);
+        // The kernel makes JSON of statistics that a checkpoint has only as a struct, if it is asked for that struct.
+        let lacks_json = self
+            .properties()
+            .get("delta.checkpoint.writeStatsAsJson")
+            .is_some_and(|value| value.eq_ignore_ascii_case("false"));
+        let statistics = if lacks_json { StatsOptions::all() } else { StatsOptions::json_only() };
+        let scan = ScanBuilder::new(self.inner.kernel.scan_builder().build()?.snapshot().clone());
+        let scan = scan.with_schema(in_files).with_stats(statistics).build().map_err(DeltaTableError::from)?;
         let (location, engine) = (self.location().clone(), self.engine());
         let replay = async move {
             let permit = super::kernel_permit(&location).await;
-            scan.scan_metadata(engine).map(move |files| {
+            run_replay(scan, engine).inspect(move |_| {
                 let _held = &permit;
-                files.and_then(rows)
             })
         };
         Ok(futures::stream::once(replay).flatten().boxed())
@@ -138,4 +145,23 @@ impl Snapshot {
         let files = self.live_files().await?;
         Ok((files.len(), files.iter().map(|file| file.size).sum()))
     }
+}
+
+/// The kernel blocks, so it runs on a thread of its own. The stream ends with that thread's error, also after a panic.
+fn run_replay(scan: Scan, engine: Arc<dyn Engine>) -> BoxStream<'static, DeltaResult<RecordBatch>> {
+    let (sender, mut receiver) = tokio::sync::mpsc::channel(MAX_BATCHES_AHEAD);
+    let thread = tokio::task::spawn_blocking(move || -> DeltaResult<()> {
+        for files in scan.scan_metadata(engine.as_ref())? {
+            let batch = files?.scan_files.apply_selection_vector()?.try_into_record_batch()?;
+            if sender.blocking_send(Ok(batch)).is_err() {
+                break;
+            }
+        }
+        Ok(())
+    });
+    let failure = futures::stream::once(thread).filter_map(|outcome| {
+        let outcome = outcome.unwrap_or_else(|panic| Err(DeltaTableError::Generic(panic.to_string())));
+        std::future::ready(outcome.err().map(Err))
+    });
+    futures::stream::poll_fn(move |context| receiver.poll_recv(context)).chain(failure).boxed()
 }

@@ -52,7 +52,7 @@ impl Snapshot {
 
     /// Those that the log has. [`Self::properties`] are those that the next commit leaves.
     pub(crate) fn committed_properties(&self) -> BTreeMap<String, String> {
-        self.inner.kernel.metadata().configuration().clone().into_iter().collect()
+        metadata::properties_of(self.inner.kernel.metadata())
     }
 
     /// Its `metaData`, as the log writes it.
@@ -99,7 +99,7 @@ impl Snapshot {
             return Err(EngineError::invalid("delta-protocol", message));
         }
         let metadata = definition.to_metadata(self.metadata_action()?)?;
-        let properties: BTreeMap<String, String> = metadata.configuration().clone().into_iter().collect();
+        let properties = metadata::properties_of(&metadata);
         let protocol = definition.protocol(&known.protocol)?;
         // An earlier statement of the transaction may have raised it.
         let pending = self.reshaping().and_then(|earlier| earlier.protocol.clone());

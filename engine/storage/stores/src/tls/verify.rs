@@ -26,7 +26,7 @@ pub(super) struct Verifier {
 
 /// Who may be the server.
 #[derive(Debug)]
-pub(super) enum Trust {
+pub enum Trust {
     /// Any server that has the key of the certificate that it shows.
     Anyone,
     /// Who shows one of the given certificates or one signed by them.
