@@ -167,11 +167,10 @@ fn a_master_that_lost_its_disk_is_refused_and_joins_under_a_new_number() -> Resu
 #[test]
 fn a_master_that_lost_its_disk_is_replaced_by_one_command_with_its_old_options() -> Result<()> {
     let mut cluster = Cluster::builder().masters(3).start(0)?;
-    let leader = cluster.masters.leader()?;
-    let lost = (0..3).find(|master| *master != leader).context("no follower")?;
-    let healthy = cluster.masters.operate(&["replace", &(lost + 1).to_string()])?;
+    cluster.masters.leader()?;
+    let healthy = cluster.masters.operate(&["replace", "1"])?;
     assert!(healthy.stderr.contains("wrong-peer"), "{healthy}");
-    for old in [lost + 1, lost + 101] {
+    for (lost, old) in [(0, 1), (1, 2), (0, 101)] {
         cluster.masters.kill(lost)?;
         std::fs::remove_dir_all(cluster.masters.data_directory(lost))?;
         let refusal = cluster.masters.run_that_refuses(lost)?;
@@ -181,11 +180,11 @@ fn a_master_that_lost_its_disk_is_replaced_by_one_command_with_its_old_options()
         let voters: Vec<&str> = list.lines().filter(|line| line.contains("voter") || line.contains("leader")).collect();
         assert!(voters.len() == 3 && voters[2].starts_with(&format!("{} ", old + 100)), "{list}");
     }
-    // It keeps its new number, and counts for the majority.
-    cluster.masters.kill(lost)?;
-    cluster.masters.run(lost)?;
-    cluster.masters.kill(leader)?;
-    cluster.masters.leader_but(leader)?;
+    // They keep their new numbers, and are a majority.
+    cluster.masters.kill(0)?;
+    cluster.masters.run(0)?;
+    cluster.masters.kill(2)?;
+    cluster.masters.leader_but(2)?;
     cluster.masters.operate(&["list"])?.succeeded()?;
     Ok(())
 }

@@ -176,7 +176,8 @@ fn shown(pipeline: &Pipeline) -> Value {
                 (url, &mut None)
             }
             ConnectionProfile::Kafka(kafka) => {
-                let KafkaProfile { url, password, registry, identity, .. } = kafka.as_mut();
+                let KafkaProfile { url, password, registry, identity, token_url, .. } = kafka.as_mut();
+                token_url.iter_mut().for_each(|url| hide("url", url));
                 identity.iter_mut().for_each(|(_, key)| hide("password", key));
                 registry.iter_mut().for_each(|registry| hide("registry", registry));
                 (url, password)

@@ -51,7 +51,10 @@ pub(crate) async fn found(me: &Member, peers: &Directory, way: &Way) -> Result<F
                     if !identity.cluster_id.is_empty() {
                         return join_founded(me, peer, identity.cluster_id, answer.members);
                     }
-                    known.insert(peer.id, Member { incarnation: identity.incarnation, ..peer.clone() });
+                    // One that waits to replace another founds nothing.
+                    if identity.id == peer.id {
+                        known.insert(peer.id, Member { incarnation: identity.incarnation, ..peer.clone() });
+                    }
                 }
                 Err(fault) if fault.class == ErrorClass::Unavailable => {
                     // It may come back with another directory, so what it said before does not count.
@@ -102,7 +105,7 @@ fn check(me: &Member, peers: &Directory, peer: &Member, answer: &v1::PeerHello) 
     if identity.protocol != PROTOCOL {
         return Err(other_protocol(peer.id, identity.protocol));
     }
-    if identity.id != peer.id {
+    if !replacement::is_in_place_of(identity.id, peer.id) {
         let message = format!(
             "master {} answers at {}, where --peers of master {} has master {}; give every master the same --peers and \
              its own --id",
@@ -111,7 +114,7 @@ fn check(me: &Member, peers: &Directory, peer: &Member, answer: &v1::PeerHello) 
         return Err(Fault::new(ErrorClass::InvalidJob, "wrong-peer", message));
     }
     let theirs: Directory = answer.members.iter().cloned().collect();
-    if identity.cluster_id.is_empty() && !theirs.agrees_with(peers) {
+    if identity.cluster_id.is_empty() && identity.id == peer.id && !theirs.agrees_with(peers) {
         let message = format!(
             "master {} at {} was started with other --peers than master {}; give every master the same list",
             peer.id, peer.address, me.id

@@ -16,6 +16,11 @@ pub const fn successor(id: u64) -> u64 {
     id.saturating_add(STEP)
 }
 
+/// Whether `id` is the listed master, or one that has replaced it.
+pub(crate) fn is_in_place_of(id: u64, listed_id: u64) -> bool {
+    id.checked_sub(listed_id).is_some_and(|distance| distance.is_multiple_of(STEP))
+}
+
 /// The number of the master in this directory, if it was started as `listed_id` and has replaced another one.
 pub fn replacement_id(data_dir: &Path, listed_id: u64) -> Option<u64> {
     let (listed, _, own) = read(data_dir)?;

@@ -166,7 +166,7 @@ impl Starting {
         }
         let message = format!(
             "the group knows master {replaced} with another data directory than this one, which is empty; with its votes \
-             forgotten it could vote twice. Bring the old directory back, or start this master again and run 'lake master \
+             forgotten it could vote twice. Put the old directory in the place of this one, or start this master again and run 'lake master \
              members replace {replaced}', which does 'members add' under a new number and 'members remove'"
         );
         Fault::new(ErrorClass::Denied, "other-incarnation", message)

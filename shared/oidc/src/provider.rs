@@ -9,6 +9,7 @@ use lake_proto::visible::one_line;
 use lake_proto::{ErrorClass, Fault};
 use oauth2::basic::BasicClient;
 use oauth2::{AuthUrl, ClientId, CsrfToken, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope};
+use reqwest::StatusCode;
 use reqwest::header::ACCEPT;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -144,7 +145,7 @@ impl Provider {
         if claims.get("nonce").and_then(Value::as_str) != Some(nonce.as_str()) {
             return Err(refused("the token is that of another sign-on: begin again"));
         }
-        self.complete(&mut claims, &response.access_token).await;
+        self.complete(&mut claims, &response.access_token).await?;
         Ok((Subject::from_claims(&claims, &self.settings)?, token))
     }
 
@@ -169,24 +170,28 @@ impl Provider {
     }
 
     /// Keycloak has roles only in its access token, and Okta has groups only at the endpoint UserInfo (OIDC Core, section 5.4).
-    /// Where neither can be read, the ID token counts alone.
-    async fn complete(&self, claims: &mut Value, access_token: &str) {
+    async fn complete(&self, claims: &mut Value, access_token: &str) -> Result<(), Fault> {
         if !are_complete(claims, &self.settings)
             && let Ok(others) = self.claims(access_token, Audience::Any).await
         {
             complete(claims, others);
         }
-        if !are_complete(claims, &self.settings)
-            && let Some(others) = self.user_info(access_token).await
-        {
-            complete(claims, others);
+        if !are_complete(claims, &self.settings) {
+            complete(claims, self.user_info(access_token).await?);
         }
+        Ok(())
     }
 
-    async fn user_info(&self, access_token: &str) -> Option<Value> {
-        let endpoint = self.metadata(KEYS_VALID_FOR).await.ok()?.user_info.clone()?;
-        let response = http_client().ok()?.get(endpoint).bearer_auth(access_token).send().await.ok()?;
-        serde_json::from_slice(&response.error_for_status().ok()?.bytes().await.ok()?).ok()
+    /// Null where the provider tells nothing there. An outage is an error: the user would sign on without any groups.
+    async fn user_info(&self, access_token: &str) -> Result<Value, Fault> {
+        let Some(endpoint) = self.metadata(KEYS_VALID_FOR).await?.user_info.clone() else { return Ok(Value::Null) };
+        let failed = |error: reqwest::Error| unavailable(&error.to_string());
+        let response = http_client()?.get(endpoint).bearer_auth(access_token).send().await.map_err(failed)?;
+        if response.status().is_client_error() && response.status() != StatusCode::TOO_MANY_REQUESTS {
+            return Ok(Value::Null);
+        }
+        let body = response.error_for_status().map_err(failed)?.bytes().await.map_err(failed)?;
+        Ok(serde_json::from_slice(&body).unwrap_or_default())
     }
 
     async fn claims(&self, token: &str, audience: Audience) -> Result<Value, Fault> {

@@ -17,7 +17,8 @@ pub(super) fn connection(text: &mut String, profile: &KafkaProfile) {
     match &profile.ca {
         Some(Authorities::Public) => pair(text, "ca", "\"public\""),
         Some(Authorities::File(path)) => pair(text, "ca", &quoted(path)),
-        Some(Authorities::Pem(_)) | None => {}
+        Some(Authorities::Pem(_)) => pair(text, "ca", "\"…\""),
+        None => {}
     }
     if profile.accepts_any_host {
         pair(text, "verify_hostname", "false");

@@ -109,6 +109,10 @@ fn connection(name: &str, profile: &ConnectionProfile) -> Result<ConnectionProfi
             user: optional(&kafka.user)?,
             password: optional(&kafka.password)?,
             registry: optional(&kafka.registry)?,
+            identity: match &kafka.identity {
+                Some((certificate, key)) => Some((resolved(certificate, &what)?, resolved(key, &what)?)),
+                None => None,
+            },
             ..KafkaProfile::clone(kafka)
         })),
     })

@@ -11,7 +11,8 @@ use async_trait::async_trait;
 use chrono::TimeDelta;
 use futures::TryStreamExt as _;
 use futures::stream::BoxStream;
-use lake_engine_base::EngineError;
+use lake_engine_base::error::find_own;
+use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::ErrorClass;
 use object_store::path::Path;
 use object_store::{
@@ -62,7 +63,13 @@ impl<S: ObjectStore> SingleWriter<S> {
             PutMode::Update(version) if found.is_none_or(|found| found.e_tag != version.e_tag) => {
                 Err(Error::Precondition { path, source: "it has changed".into() })
             }
-            _ => self.0.put_opts(location, payload, PutOptions { mode: PutMode::Overwrite, ..options }).await,
+            // A store that knows the condition after all keeps out writers without a claim, too.
+            _ => match self.0.put_opts(location, payload.clone(), options.clone()).await {
+                Err(error) if find_own(&error).is_some_and(|own| own.kind() == ErrorCode::StoreUnsafe) => {
+                    self.0.put_opts(location, payload, PutOptions { mode: PutMode::Overwrite, ..options }).await
+                }
+                outcome => outcome,
+            },
         }
     }
 }

@@ -8,16 +8,24 @@
 //! ```
 //!
 //! So no projection moves in a plan that has such a join.
+//!
+//! The same rule computes parts of the condition of a nested-loop join in its inputs, for all rows, although they stand in a CASE
+//! for the rows where they do not fail. That step is left out where a CASE reads both inputs.
 
 use std::sync::Arc;
 
+use datafusion::common::JoinSide;
 use datafusion::common::config::ConfigOptions;
-use datafusion::common::tree_node::TreeNode;
+use datafusion::common::tree_node::{TransformedResult, TreeNode};
 use datafusion::error::Result;
+use datafusion::physical_expr::PhysicalExprRef;
+use datafusion::physical_expr::expressions::CaseExpr;
+use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_optimizer::PhysicalOptimizerRule;
 use datafusion::physical_optimizer::projection_pushdown::ProjectionPushdown;
 use datafusion::physical_plan::ExecutionPlan;
-use datafusion::physical_plan::joins::SortMergeJoinExec;
+use datafusion::physical_plan::joins::{NestedLoopJoinExec, SortMergeJoinExec};
+use datafusion::physical_plan::projection::remove_unnecessary_projections;
 
 type Plan = Arc<dyn ExecutionPlan>;
 type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
@@ -47,6 +55,22 @@ impl PhysicalOptimizerRule for MergeJoinFilters {
         if plan.exists(|node| Ok(has_filter(node)))? {
             return Ok(plan);
         }
+        if plan.exists(|node| Ok(has_case_over_both_inputs(node)))? {
+            return plan.transform_down(remove_unnecessary_projections).data();
+        }
         self.0.optimize(plan, config)
     }
+}
+
+fn has_case_over_both_inputs(node: &Plan) -> bool {
+    let Some(filter) = node.downcast_ref::<NestedLoopJoinExec>().and_then(NestedLoopJoinExec::filter) else {
+        return false;
+    };
+    let reads = |part: &PhysicalExprRef, side: JoinSide| {
+        let sides = filter.column_indices();
+        collect_columns(part).iter().any(|column| sides.get(column.index()).is_some_and(|found| found.side == side))
+    };
+    let is_it =
+        |part: &PhysicalExprRef| part.is::<CaseExpr>() && reads(part, JoinSide::Left) && reads(part, JoinSide::Right);
+    filter.expression().exists(|part| Ok(is_it(part))).unwrap_or(true)
 }

@@ -1,14 +1,16 @@
 //! The brokers of a cluster: idle connections to them, and which one leads a partition. Edge.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
+use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::{Request, StrBytes};
 use lake_engine_base::Result;
@@ -30,6 +32,9 @@ pub(super) struct Cluster {
     connector: Connector,
     /// The bootstrap servers, and then also those that they advertise.
     addresses: Mutex<BTreeSet<String>>,
+    /// Of the latest metadata. After an error the next one is asked: a broker that is cut off goes on naming itself as leader.
+    advertised: Mutex<VecDeque<String>>,
+    doubts_metadata: AtomicBool,
     idle: Mutex<Vec<Connection>>,
     topics: Mutex<BTreeMap<String, Arc<TopicMetadata>>>,
 }
@@ -52,7 +57,15 @@ impl Cluster {
     pub(super) async fn connect(brokers: &Brokers, what: String) -> Result<Self> {
         let connector = Connector::new(brokers).map_err(|error| error.within(&what))?;
         let addresses = Mutex::new(brokers.servers.split(',').map(str::to_owned).collect());
-        let cluster = Self { what, connector, addresses, idle: Mutex::default(), topics: Mutex::default() };
+        let cluster = Self {
+            what,
+            connector,
+            addresses,
+            advertised: Mutex::default(),
+            doubts_metadata: AtomicBool::default(),
+            idle: Mutex::default(),
+            topics: Mutex::default(),
+        };
         // A broker that wants a login tells its versions without one.
         let nothing = MetadataRequest::default().with_topics(Some(Vec::new()));
         cluster.send_to_any(&nothing, 4..=12).await.map_err(|error| error.within(&cluster.what))?;
@@ -108,16 +121,44 @@ impl Cluster {
         self.fetch_metadata(topic, metadata_request(topic).with_allow_auto_topic_creation(true)).await
     }
 
+    /// After an error.
     pub(super) fn forget(&self, topic: &str) {
         self.topics.lock().remove(topic);
+        self.doubts_metadata.store(true, Ordering::Relaxed);
     }
 
     async fn fetch_metadata(&self, topic: &str, request: MetadataRequest) -> Result<Arc<TopicMetadata>> {
-        self.forget(topic);
-        let metadata = Arc::new(TopicMetadata::new(topic, &self.send_to_any(&request, 4..=12).await?)?);
-        self.addresses.lock().extend(metadata.leaders.values().flatten().map(|leader| leader.address.clone()));
+        self.topics.lock().remove(topic);
+        let mut answer = None;
+        if let Some(address) = self.next_to_ask() {
+            answer = Box::pin(self.send(&address, &request, 4..=12)).await.ok();
+        }
+        let response = match answer {
+            Some(response) => response,
+            None => self.send_to_any(&request, 4..=12).await?,
+        };
+        self.note_brokers(&response);
+        let metadata = Arc::new(TopicMetadata::new(topic, &response)?);
         self.topics.lock().insert(topic.to_owned(), metadata.clone());
         Ok(metadata)
+    }
+
+    fn next_to_ask(&self) -> Option<String> {
+        let mut advertised = self.advertised.lock();
+        if !self.doubts_metadata.swap(false, Ordering::Relaxed) || advertised.len() < 2 {
+            return None;
+        }
+        advertised.rotate_left(1);
+        advertised.front().cloned()
+    }
+
+    /// Those that stay keep their turns.
+    fn note_brokers(&self, response: &MetadataResponse) {
+        let mut current: BTreeSet<String> = response.brokers.iter().map(address_of).collect();
+        self.addresses.lock().extend(current.iter().cloned());
+        let mut advertised = self.advertised.lock();
+        advertised.retain(|address| current.remove(address));
+        advertised.extend(current);
     }
 
     async fn send_over<R: Request>(
@@ -172,11 +213,7 @@ impl TopicMetadata {
         let mut leaders = BTreeMap::new();
         for partition in &topic.partitions {
             let broker = response.brokers.iter().find(|broker| broker.node_id == partition.leader_id);
-            let leader = broker.map(|broker| {
-                let (host, port) = (broker.host.as_str(), broker.port);
-                let address = if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-                Leader { address, epoch: partition.leader_epoch }
-            });
+            let leader = broker.map(|broker| Leader { address: address_of(broker), epoch: partition.leader_epoch });
             leaders.insert(partition.partition_index, leader);
         }
         if leaders.is_empty() {
@@ -193,6 +230,11 @@ impl TopicMetadata {
 
 pub(super) fn topic_name(topic: &str) -> TopicName {
     TopicName(StrBytes::from_string(topic.to_owned()))
+}
+
+fn address_of(broker: &MetadataResponseBroker) -> String {
+    let (host, port) = (broker.host.as_str(), broker.port);
+    if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
 fn metadata_request(topic: &str) -> MetadataRequest {

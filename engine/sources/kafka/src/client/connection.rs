@@ -7,15 +7,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{BufMut as _, Bytes};
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, select_ok};
 use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable as _, HeaderVersion, Request, StrBytes};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::tls::{self, Trust};
 use lake_engine_stores::{BrokerTls, Brokers};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -25,6 +25,7 @@ use super::sasl::Authenticator;
 
 /// With the handshake and the login.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+const ATTEMPT_DELAY: Duration = Duration::from_millis(50);
 /// How long a broker may be silent within a request.
 const READ_TIMEOUT: Duration = Duration::from_secs(25);
 /// Brokers and load balancers close idle connections after some minutes.
@@ -86,7 +87,7 @@ impl Connector {
     }
 
     async fn socket(&self, address: &str) -> io::Result<Box<dyn Socket>> {
-        let socket = TcpStream::connect(address).await?;
+        let socket = connect_to_first(address).await?;
         socket.set_nodelay(true)?;
         let Some(tls) = &self.tls else { return Ok(Box::new(socket)) };
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
@@ -153,6 +154,23 @@ impl Connection {
     fn no_broker(&self) -> EngineError {
         invalid(format!("{} does not answer as a broker of Kafka does; check the port", self.address))
     }
+}
+
+/// A name may stand for several hosts, of which some are silent. So each begins a little later than the one before it.
+async fn connect_to_first(address: &str) -> io::Result<TcpStream> {
+    let mut attempts = Vec::new();
+    for (position, host) in (0..).zip(lookup_host(address).await?) {
+        attempts.push(Box::pin(async move {
+            if position > 0 {
+                sleep(ATTEMPT_DELAY * position).await;
+            }
+            TcpStream::connect(host).await
+        }));
+    }
+    if attempts.is_empty() {
+        return Err(io::Error::other("the name has no address"));
+    }
+    Ok(select_ok(attempts).await?.0)
 }
 
 /// The request behind its length and header.

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 use std::io;
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use kafka_protocol::ResponseError;
@@ -9,7 +10,7 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::tls;
 use lake_proto::ErrorClass;
 use tokio::time::sleep;
-use tokio_rustls::rustls::{CertificateError, Error as TlsError};
+use tokio_rustls::rustls::{AlertDescription as Alert, CertificateError, Error as TlsError};
 
 /// How long brokers are asked again that do not answer: leaders change within seconds.
 const TIME_LIMIT: Duration = Duration::from_secs(25);
@@ -18,14 +19,36 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// Requests that are repeated while brokers change.
 pub(super) struct Retries {
     what: String,
-    /// When the last one was a success.
-    pub(super) since: Instant,
-    pub(super) limit: Duration,
+    /// The limit counts from here, because a silent broker takes as long to fail once.
+    first_failure: OnceLock<Instant>,
+    limit: Duration,
 }
 
 impl Retries {
     pub(super) fn new(what: &str) -> Self {
-        Self { what: what.to_owned(), since: Instant::now(), limit: TIME_LIMIT }
+        Self::with_limit(what, TIME_LIMIT)
+    }
+
+    pub(super) fn with_limit(what: &str, limit: Duration) -> Self {
+        Self { what: what.to_owned(), first_failure: OnceLock::new(), limit }
+    }
+
+    /// After a success.
+    pub(super) fn reset(&mut self) {
+        self.first_failure.take();
+    }
+
+    /// As [`Self::wait`] for a topic that should be there: a broker that starts, or has just made it, may not know it yet.
+    pub(super) async fn wait_for_topic(&self, error: EngineError, limit: Duration) -> Result<()> {
+        if error.kind() != ErrorCode::SourceTopic || self.failing_for() > limit {
+            return self.wait(error).await;
+        }
+        sleep(PAUSE).await;
+        Ok(())
+    }
+
+    fn failing_for(&self) -> Duration {
+        self.first_failure.get_or_init(Instant::now).elapsed()
     }
 
     /// Waits a little after a failure.
@@ -33,7 +56,7 @@ impl Retries {
     /// # Errors
     /// The failure, when it will not be over soon, or should have been by now.
     pub(super) async fn wait(&self, error: EngineError) -> Result<()> {
-        if error.class() != ErrorClass::Unavailable || self.since.elapsed() > self.limit {
+        if error.class() != ErrorClass::Unavailable || self.failing_for() > self.limit {
             return Err(error.within(&self.what));
         }
         tracing::debug!(brokers = self.what, "a request is repeated: {error}");
@@ -75,6 +98,9 @@ pub(super) fn broken(address: &str, error: &io::Error) -> EngineError {
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
         )) => "use a host that the certificate is for, or switch the check of names off",
         Some(TlsError::InvalidCertificate(_)) => "name the authority of its certificate in ca, or in the trust store",
+        Some(TlsError::AlertReceived(Alert::CloseNotify | Alert::InternalError | Alert::UserCanceled)) => {
+            return unavailable(format!("{address} has ended the connection: {error}"));
+        }
         Some(TlsError::AlertReceived(_)) => "it may want a client certificate, or another one",
         Some(_) => "check whether this port speaks TLS",
         None if error.kind() == io::ErrorKind::UnexpectedEof => {

@@ -41,8 +41,9 @@ async fn request_token(login: &Login, endpoint: &TokenEndpoint) -> Result<(Strin
     let unanswered = |error: reqwest::Error| client::unanswered(&url, &error);
     let response = request.form(&form).send().await.map_err(unanswered)?;
     let (status, shown) = (response.status(), trust::shown(&url));
+    let may_pass = client::is_retryable(status.as_u16(), response.headers());
     let body: Value = serde_json::from_slice(&response.bytes().await.map_err(unanswered)?).unwrap_or_default();
-    if status.is_server_error() {
+    if may_pass {
         return Err(unavailable(format!("the token endpoint {shown} answers {status}")));
     }
     let Some(token) = body.get("access_token").and_then(Value::as_str).filter(|_| status.is_success()) else {

@@ -24,9 +24,10 @@ use super::{Client, Compression};
 const MAX_BATCH_BYTES: usize = 512 << 10;
 /// What a record takes at most beside its key, value and headers.
 const RECORD_OVERHEAD: usize = 24;
-const MAX_REQUESTS_IN_FLIGHT: usize = 8;
+const MAX_REQUESTS_IN_FLIGHT: usize = 32;
 /// How long a batch is sent again, as by Java's `delivery.timeout.ms`.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
+const CREATION_TIMEOUT: Duration = Duration::from_secs(20);
 const REPLICATION_TIMEOUT_MS: i32 = 20_000;
 const ALL_REPLICAS: i16 = -1;
 
@@ -92,7 +93,7 @@ impl Producer {
     }
 
     async fn partition(&self, messages: Vec<Message>) -> Result<BTreeMap<(String, i32), Vec<Message>>> {
-        let (mut counts, mut by_partition) = (BTreeMap::new(), BTreeMap::<_, Vec<Message>>::new());
+        let (mut topics, mut by_partition) = (BTreeMap::new(), BTreeMap::<_, Vec<Message>>::new());
         // Records without a key fill a batch of one partition, and then go to the next one.
         let (first, mut keyless_bytes) = (usize::from(Uuid::new_v4().as_fields().1), 0);
         for mut message in messages {
@@ -100,47 +101,52 @@ impl Producer {
             if let Some(max) = self.options.max_request_bytes.filter(|max| bytes > *max) {
                 return Err(refused(format!("a record has {bytes} bytes, and kafka.max.request.size allows {max}")));
             }
-            let count = match counts.get(&topic) {
-                Some(count) => *count,
-                None => *counts.entry(topic.clone()).or_insert(self.count_partitions(&topic).await?),
+            let (count, led) = match topics.get(&topic) {
+                Some(known) => known,
+                None => &*topics.entry(topic.clone()).or_insert(self.partitions(&topic).await?),
             };
             let partition = match (message.partition, &message.key) {
-                (Some(partition), _) => usize::try_from(partition).unwrap_or(count),
-                (None, Some(key)) => (murmur2(key) & 0x7fff_ffff) as usize % count,
+                (Some(partition), _) if (0..*count).contains(&partition) => partition,
+                (Some(named), _) => {
+                    return Err(refused(format!("a row names partition {named}, and topic '{topic}' has {count}")));
+                }
+                (None, Some(key)) => (murmur2(key).cast_signed() & i32::MAX) % count,
                 (None, None) => {
                     keyless_bytes += bytes;
-                    (first + keyless_bytes / (MAX_BATCH_BYTES / 8)) % count
+                    let turn = first + keyless_bytes / (MAX_BATCH_BYTES / 8);
+                    led.get(turn % led.len().max(1)).copied().unwrap_or_default()
                 }
-            };
-            let Some(partition) = i32::try_from(partition).ok().filter(|_| partition < count) else {
-                let named = message.partition.unwrap_or_default();
-                return Err(refused(format!("a row names partition {named}, and topic '{topic}' has {count}")));
             };
             by_partition.entry((topic, partition)).or_default().push(message);
         }
         Ok(by_partition)
     }
 
-    /// Brokers make a missing topic, unless they are set not to. Their answers do not tell which it is.
-    async fn count_partitions(&self, topic: &str) -> Result<usize> {
-        let (cluster, retries) = (&self.client.cluster, Retries::new(&self.client.cluster.what));
+    /// Their number, and those that have a leader. Brokers make a missing topic unless they are set not to, and do not tell which.
+    async fn partitions(&self, topic: &str) -> Result<(i32, Vec<i32>)> {
+        let (cluster, retries) = (&self.client.cluster, self.retries());
         loop {
             let found = match cluster.metadata(topic).await {
                 Err(error) if error.kind() == ErrorCode::SourceTopic => cluster.create(topic).await,
                 found => found,
             };
             match found {
-                Ok(metadata) => return Ok(metadata.leaders.len()),
-                Err(error) if error.kind() == ErrorCode::SourceTopic => {
-                    retries.wait(unavailable("a new topic")).await.map_err(|_| error.within(&cluster.what))?;
+                Ok(metadata) => {
+                    let led =
+                        metadata.leaders.iter().filter_map(|(partition, leader)| leader.as_ref().map(|_| *partition));
+                    return Ok((i32::try_from(metadata.leaders.len()).unwrap_or(i32::MAX), led.collect()));
                 }
-                Err(error) => retries.wait(error).await?,
+                Err(error) => retries.wait_for_topic(error, CREATION_TIMEOUT).await?,
             }
         }
     }
 
+    fn retries(&self) -> Retries {
+        Retries::with_limit(&self.client.cluster.what, DELIVERY_TIMEOUT)
+    }
+
     async fn new_sequence(&self) -> Result<Sequence> {
-        let (cluster, retries) = (&self.client.cluster, Retries::new(&self.client.cluster.what));
+        let (cluster, retries) = (&self.client.cluster, self.retries());
         let request =
             InitProducerIdRequest::default().with_transactional_id(None).with_transaction_timeout_ms(i32::MAX);
         loop {
@@ -218,12 +224,15 @@ impl Producer {
         let data = vec![TopicProduceData::default().with_name(topic_name(topic)).with_partition_data(data)];
         let request = ProduceRequest::default().with_acks(ALL_REPLICAS).with_timeout_ms(REPLICATION_TIMEOUT_MS);
         let (request, cluster) = (request.with_topic_data(data), &self.client.cluster);
-        let mut retries = Retries::new(&cluster.what);
-        retries.limit = DELIVERY_TIMEOUT;
+        let retries = self.retries();
         loop {
             let attempt = async {
                 let metadata = cluster.metadata(topic).await?;
                 let response = cluster.send(&metadata.leader(partition)?.address, &request, 3..=12).await?;
+                if let Ok(pause @ 1..) = u64::try_from(response.throttle_time_ms) {
+                    // For so long the broker does not read from a client that is above its quota.
+                    tokio::time::sleep(Duration::from_millis(pause)).await;
+                }
                 let found = response.responses.into_iter().flat_map(|topic| topic.partition_responses).next();
                 let found = found.ok_or_else(|| unavailable("a leader has not confirmed records"))?;
                 match ResponseError::try_from_code(found.error_code).filter(ResponseError::is_retriable) {
@@ -234,7 +243,7 @@ impl Producer {
             match Box::pin(attempt).await {
                 Ok(response) => return Ok(response),
                 // A broker that starts may not know the topic yet.
-                Err(error) if error.kind() == ErrorCode::SourceTopic => _ = self.count_partitions(topic).await?,
+                Err(error) if error.kind() == ErrorCode::SourceTopic => _ = self.partitions(topic).await?,
                 Err(error) => retries.wait(error).await?,
             }
             cluster.forget(topic);

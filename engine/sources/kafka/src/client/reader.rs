@@ -1,7 +1,7 @@
 //! Fetches one partition from its leader. Edge.
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kafka_protocol::messages::FetchRequest;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -17,6 +17,8 @@ use crate::record::Record;
 
 /// How long a broker may wait for records, such as those in tiered storage.
 const MAX_WAIT_MS: i32 = 500;
+/// After so long a topic that is missing was deleted.
+const MAX_METADATA_LAG: Duration = Duration::from_secs(3);
 /// Records that are given out at once.
 const MAX_RECORDS: usize = 4096;
 
@@ -98,11 +100,11 @@ impl Reader {
             // A new leader may not know yet how far its records are committed.
             self.retries.wait(unavailable(format!("no records come from offset {}", self.range.from))).await?;
         } else {
-            self.retries.since = Instant::now();
+            self.retries.reset();
         }
         while let Err(error) = Box::pin(self.fetch()).await {
             self.client.cluster.forget(&self.topic);
-            self.retries.wait(error).await?;
+            self.retries.wait_for_topic(error, MAX_METADATA_LAG).await?;
         }
         Ok(())
     }

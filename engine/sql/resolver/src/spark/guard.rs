@@ -57,10 +57,17 @@ pub(crate) fn guarded<'a>(
     right: &Expr,
     schema: &dyn ExprSchema,
 ) -> Option<Expr> {
+    // The optimizer finds neither the key of a join nor a bound for files in a CASE. So a condition that may fail itself guards
+    // only a single test of the same value here, as `int(s) <> 0` does for `k / int(s) > 1`.
+    let is_related = |guard: &Expr| {
+        !matches!(right, Expr::BinaryExpr(BinaryExpr { op: Operator::And | Operator::Or, .. }))
+            && exists(right, |part| node_may_fail(part, schema) && contains(guard, part))
+    };
+    let before = before.filter(|guard| !may_fail(guard, schema) || is_related(guard));
     behind_guards(guards_of(right, before, schema), op, right)
 }
 
-/// All conditions that cannot fail, and the last one that may fail in fewer ways than `right`: `int(s) <> 0` for `k / int(s) > 1`.
+/// All conditions that cannot fail, and the last one that may fail and does not compute all that can fail in `right`.
 fn guards_of<'a>(right: &Expr, before: impl Iterator<Item = &'a Expr>, schema: &dyn ExprSchema) -> Vec<&'a Expr> {
     if !may_fail(right, schema) || !is_of_one_row(right) {
         return Vec::new();

@@ -13,6 +13,7 @@ use crate::options::{Options, invalid};
 
 /// The handlers that do no more than Lake does: Apache's, and Strimzi's.
 const OAUTH_HANDLERS: [&str; 2] = [".OAuthBearerLoginCallbackHandler", ".JaasClientOauthLoginCallbackHandler"];
+const STRIMZI_KEYS: [&str; 4] = ["oauth.token.endpoint.uri", "oauth.client.id", "oauth.client.secret", "oauth.scope"];
 
 /// The brokers that the options `kafka.…` name.
 ///
@@ -75,6 +76,12 @@ fn add_login(options: &Options, profile: &mut KafkaProfile) -> Result<()> {
         );
     }
     let jaas = jaas_values(options.get("kafka.sasl.jaas.config").unwrap_or_default());
+    if let Some(key) = jaas.keys().find(|key| key.starts_with("oauth.") && !STRIMZI_KEYS.contains(&key.as_str())) {
+        return Err(invalid(format!(
+            "{key} in kafka.sasl.jaas.config is not supported: use only {}",
+            STRIMZI_KEYS.join(", ")
+        )));
+    }
     // An option of the client wins over the keys of JAAS.
     let find = |option: &str, keys: &[&str]| {
         let own = options.get(&format!("kafka.sasl.oauthbearer.{option}")).map(str::to_owned);
