@@ -13,12 +13,14 @@ from servers.kafka import SecuredKafka
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--kafka-3", action="store_true")
+    parser.addoption("--brokers", action="store_true")
     parser.addoption("--debezium", type=pathlib.Path)
 
 
 def pytest_ignore_collect(collection_path: pathlib.Path, config: pytest.Config) -> bool | None:
-    """Recorded changes are no part of the repository."""
-    return True if collection_path.name == "test_recorded_changes.py" and not config.getoption("--debezium") else None
+    """Recorded changes are no part of the repository, and three brokers take minutes."""
+    option = {"test_recorded_changes.py": "--debezium", "test_brokers.py": "--brokers"}.get(collection_path.name)
+    return True if option and not config.getoption(option) else None
 
 
 @pytest.fixture(scope="session")

@@ -30,6 +30,7 @@ class Kafka(Server):
         self.jars = from_maven(f"kafka-{VERSIONS[major]}", f"org.apache.kafka:kafka_2.13:{VERSIONS[major]}", *LOGGING)
         self.addresses = {protocol: f"127.0.0.1:{free_port()}" for protocol in self.protocols()}
         self.address = self.addresses["PLAINTEXT"]
+        self.controller = f"127.0.0.1:{free_port()}"
         self.url = f"kafka://{self.address}"
         # For a reader or writer of PySpark.
         self.options = {"kafka.bootstrap.servers": self.address}
@@ -39,12 +40,11 @@ class Kafka(Server):
         return ["PLAINTEXT"]
 
     def properties(self) -> dict[str, object]:
-        controller = f"127.0.0.1:{free_port()}"
         listeners = ",".join(f"{name}://{address}" for name, address in self.addresses.items())
         return {
             "node.id": 1, "process.roles": "broker,controller", "log.dirs": self.folder / "data",
-            "controller.quorum.voters": f"1@{controller}", "controller.listener.names": "CONTROLLER",
-            "listeners": f"CONTROLLER://{controller},{listeners}", "advertised.listeners": listeners,
+            "controller.quorum.voters": f"1@{self.controller}", "controller.listener.names": "CONTROLLER",
+            "listeners": f"CONTROLLER://{self.controller},{listeners}", "advertised.listeners": listeners,
             "listener.security.protocol.map": ",".join(["CONTROLLER:PLAINTEXT", *(f"{name}:{PROTOCOLS.get(name, name)}" for name in self.addresses)]),
             # The defaults need three brokers.
             "offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
@@ -172,3 +172,15 @@ class OAuthKafka(Kafka):
             f"{listener}.sasl.jaas.config": f"{package}.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=broker;",
             f"{listener}.sasl.server.callback.handler.class": f"{package}.OAuthBearerValidatorCallbackHandler",
             **{f"sasl.oauthbearer.{name}": value for name, value in self.expected.items()}}
+
+
+class Follower(Kafka):
+    """A further broker in the cluster of `first`, which stays its only controller."""
+
+    def __init__(self, folder: pathlib.Path, first: Kafka, number: int) -> None:
+        super().__init__(folder, f"first-of-{number}")
+        self.first, self.number = first, number
+
+    def properties(self) -> dict[str, object]:
+        return super().properties() | {"node.id": self.number, "process.roles": "broker", "listeners": f"PLAINTEXT://{self.address}",
+                                       "controller.quorum.voters": f"1@{self.first.controller}"}
