@@ -245,4 +245,4 @@ def test_a_stream_does_not_take_a_topic_without_a_right_for_an_empty_one(project
                   f".option('kafka.bootstrap.servers', '127.0.0.1:{broker.port}').load(subscribe='t')"
                   ".writeStream.format('noop').trigger(availableNow=True).start().awaitTermination()")
     done = project.lake("submit", "job.py")
-    assert done.returncode and "may not read the topic" in done.stderr, done.stderr
+    assert done.returncode and "not authorized for topic 't'" in done.stderr, done.stderr
