@@ -1,4 +1,4 @@
-"""The section streams: PySpark programs that follow Kafka, beside the same job.toml, and backlogs of Kafka and files beside Spark."""
+"""The section streams: PySpark programs that follow Kafka, beside the same job.toml, and a stream of files beside Spark."""
 import argparse
 import contextlib
 import json
@@ -14,7 +14,6 @@ from collections.abc import Iterator
 import processes
 from live import KEYS, RECORD_BYTES, WARM_UP_SECONDS, Figures, long_run, memory_by_minute
 from processes import Cluster, run, wait_for
-from servers.install import from_maven
 from servers.kafka import Kafka
 from silver import JOBS, PYTHON
 
@@ -26,13 +25,6 @@ EVENT_BYTES = 20
 SUMS = """import sys, pyarrow.compute as pc, pyarrow.dataset as files
 rows = files.dataset(sys.argv[1]).to_table()
 print(rows.num_rows, pc.sum(rows["id"]), pc.sum(rows["amount"]), pc.max(rows["day"]))"""
-
-EVENT_SUMS = """import sys, pyarrow.compute as pc, pyarrow.dataset as files
-rows = files.dataset(sys.argv[1]).to_table(["id", "n"])
-print(rows.num_rows, pc.sum(rows["id"]), pc.sum(rows["n"]))"""
-KAFKA_CONNECTOR = "org.apache.spark:spark-sql-kafka-0-10_2.13:4.2.0"
-DELTA_SETTINGS = {"spark.sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
-                  "spark.sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog"}
 
 
 def streams(arguments: argparse.Namespace, scratch: pathlib.Path, spark: pathlib.Path | None) -> Figures:
@@ -107,30 +99,8 @@ def records_a_second(arguments: argparse.Namespace, folder: pathlib.Path) -> dic
             for kind, name in [("backlog", "records_per_s"), ("sink", "sink_records_per_s")]:
                 done = run(submit(kind, kafka.address, tables), cwd=folder, capture_output=True)
                 rates[name].append(count / float(done.stdout))
-                loaded = table_sums(tables)
-            if arguments.spark_delta:
-                rates.setdefault("spark_sink_records_per_s", []).append(count / spark_seconds(arguments.spark_delta, kafka, tables))
-                if table_sums(tables) != loaded:
-                    sys.exit("Spark has loaded other rows")
+                shutil.rmtree(tables)
     return rates
-
-
-def spark_seconds(python: str, kafka: Kafka, tables: pathlib.Path) -> float:
-    """Of the same program on Apache Spark, without the start of its JVM."""
-    # Spark has the connector's other dependencies.
-    own = "-DincludeArtifactIds=spark-sql-kafka-0-10_2.13,spark-token-provider-kafka-0-10_2.13,kafka-clients,commons-pool2"
-    settings = DELTA_SETTINGS | {"spark.driver.extraClassPath": f"{from_maven('spark-kafka', KAFKA_CONNECTOR, options=[own])}/*"}
-    options = "".join(f"--conf {key}={value} " for key, value in settings.items()) + "--driver-memory 4g pyspark-shell"
-    environment = {**os.environ, "PYSPARK_PYTHON": python, "SPARK_LOCAL_IP": "127.0.0.1", "PYSPARK_SUBMIT_ARGS": options}
-    done = run([python, PROGRAM, "sink", kafka.address, tables], cwd=tables.parent, capture_output=True, env=environment)
-    return float(done.stdout.splitlines()[-1])
-
-
-def table_sums(tables: pathlib.Path) -> str:
-    """Removes the tables."""
-    sums = run([PYTHON, "-c", EVENT_SUMS, tables / "silver/events"], capture_output=True).stdout
-    shutil.rmtree(tables)
-    return str(sums)
 
 
 def file_seconds(arguments: argparse.Namespace, folder: pathlib.Path, spark: pathlib.Path | None) -> dict[str, list[float]]:
