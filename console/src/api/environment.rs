@@ -121,7 +121,7 @@ impl Properties {
         }
         for (name, profile) in &pipeline.connections {
             let settings = match profile {
-                ConnectionProfile::Postgres { url, password } => {
+                ConnectionProfile::Postgres { url, password } | ConnectionProfile::Mysql { url, password } => {
                     vec![("url", Some(url)), ("password", password.as_ref())]
                 }
                 ConnectionProfile::Clickhouse { url, user, password } => {
@@ -168,9 +168,9 @@ fn shown(pipeline: &Pipeline) -> Value {
     };
     for profile in pipeline.connections.values_mut() {
         let (url, password) = match profile {
-            ConnectionProfile::Postgres { url, password } | ConnectionProfile::Clickhouse { url, password, .. } => {
-                (url, password)
-            }
+            ConnectionProfile::Postgres { url, password }
+            | ConnectionProfile::Mysql { url, password }
+            | ConnectionProfile::Clickhouse { url, password, .. } => (url, password),
             ConnectionProfile::Iceberg { url, options } => {
                 options.iter_mut().for_each(|(key, option)| hide(key, option));
                 (url, &mut None)

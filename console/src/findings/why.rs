@@ -184,7 +184,7 @@ fn short_of_cores(table: &str, stage: &StageRecord, now_ms: u64, reasons: &mut R
 pub(crate) fn work(operator: &str) -> String {
     let words = match operator {
         "DeltaFilesScanExec" | "FilesScanExec" | "DataSourceExec" => "reading files",
-        "PostgresScanExec" => "reading the database",
+        "PostgresScanExec" | "MysqlScanExec" => "reading the database",
         "KafkaScanExec" => "reading the topic",
         "DeltaWriteExec" => "writing files",
         "ShuffleReaderExec" | "ShuffleWriterExec" | "SortShuffleWriterExec" | "RepartitionExec" => {

@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use lake_job::{
-    Column, ColumnType, ConnectionProfile, CsvOptions, ExcelOptions, FilesSource, Freshness, Maintain, MaxMalformed,
-    ParseMode, Pipeline, PostgresSource, Relation, Setting, Source, SourceInput, Trigger,
+    Column, ColumnType, ConnectionProfile, CsvOptions, DatabaseSource, ExcelOptions, FilesSource, Freshness, Maintain,
+    MaxMalformed, ParseMode, Pipeline, Relation, Setting, Source, SourceInput, Trigger,
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -109,8 +109,12 @@ pub(crate) fn render(pipeline: &Pipeline) -> String {
 fn connection(text: &mut String, name: &str, profile: &ConnectionProfile) {
     let _ = writeln!(text, "\n[connection.{}]", key_of(name));
     match profile {
-        ConnectionProfile::Postgres { url, password } => {
-            pair(text, "kind", "\"postgres\"");
+        ConnectionProfile::Postgres { url, password } | ConnectionProfile::Mysql { url, password } => {
+            pair(
+                text,
+                "kind",
+                &quoted(if matches!(profile, ConnectionProfile::Mysql { .. }) { "mysql" } else { "postgres" }),
+            );
             pair(text, "url", &setting("url", url));
             if let Some(password) = password {
                 pair(text, "password", &setting("password", password));
@@ -135,7 +139,7 @@ fn write_source(text: &mut String, source: &Source) {
     write_freshness(text, source.fresh_within.as_ref());
     match &source.input {
         SourceInput::Files(files) => write_files(text, files),
-        SourceInput::Postgres(postgres) => write_postgres(text, postgres),
+        SourceInput::Postgres(source) | SourceInput::Mysql(source) => write_database(text, source),
         SourceInput::Delta(delta) => {
             pair(text, "format", "\"delta\"");
             pair(text, "path", &quoted(&without_password(&delta.path)));
@@ -259,17 +263,17 @@ fn excel(options: &ExcelOptions) -> Vec<String> {
     parts
 }
 
-fn write_postgres(text: &mut String, postgres: &PostgresSource) {
-    pair(text, "connection", &quoted(&postgres.connection));
-    match &postgres.relation {
+fn write_database(text: &mut String, source: &DatabaseSource) {
+    pair(text, "connection", &quoted(&source.connection));
+    match &source.relation {
         Relation::Table(name) => pair(text, "table", &quoted(name)),
         Relation::Query(query) => pair(text, "query", &block(query)),
     }
-    if let Some(column) = &postgres.partition_by {
+    if let Some(column) = &source.partition_by {
         pair(text, "partition_by", &quoted(column));
     }
-    pair(text, "partitions", &postgres.partitions.to_string());
-    if postgres.changes.is_some() {
+    pair(text, "partitions", &source.partitions.to_string());
+    if source.changes.is_some() {
         pair(text, "changes", "true");
     }
 }

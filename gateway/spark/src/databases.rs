@@ -1,15 +1,19 @@
-//! Databases of PostgreSQL that programs read with `spark.read.jdbc`, as far as the operator of the gateway lets them. Pure, but for
+//! Databases that programs read with `spark.read.jdbc`, as far as the operator of the gateway lets them. Pure, but for
 //! `open`.
 
+mod mysql;
 mod writing;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use lake_engine_postgres::{JdbcSettings, PostgresProvider, jdbc_provider};
+use datafusion::catalog::TableProvider;
+use lake_engine_mysql::{MysqlProvider, Typing};
+use lake_engine_postgres::{JdbcSettings, jdbc_provider};
 use lake_engine_stores::{Guard, Profiles, RetryLimit, Stores};
 use lake_gateway_base::apart::apart;
-use lake_job::{ConnectionProfile, PostgresSource, Relation, Setting};
+use lake_job::{ConnectionProfile, DatabaseSource, Relation, Setting};
 use lake_proto::{ErrorClass, Fault};
 use lake_settings::invalid;
 use lake_spark_proto::read::DataSource;
@@ -20,12 +24,25 @@ use super::files::Files;
 use super::options::{Direction, check};
 use super::problem::unsupported;
 
-const SCHEME: &str = "jdbc:postgresql://";
-const PORT: &str = "5432";
 /// What is encoded in a URL: all but letters, digits, `-` and `_`.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 /// What messages call the source and its connection.
 const NAME: &str = "jdbc";
+
+/// What Spark's JVM would be for a program.
+#[derive(Debug, Clone)]
+pub(crate) struct Jvm {
+    pub(crate) time_zone: String,
+    pub(crate) is_spark_3: bool,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Product {
+    #[default]
+    Postgres,
+    /// Or MariaDB.
+    Mysql,
+}
 
 /// What a program wants to read.
 #[derive(Debug, Clone)]
@@ -33,13 +50,15 @@ pub(super) struct Database {
     connection: Connection,
     /// With the parameters of the URL as they are written.
     undecoded: Connection,
-    source: PostgresSource,
+    source: DatabaseSource,
     settings: JdbcSettings,
+    typing: Typing,
 }
 
 /// A database and the account of the program.
 #[derive(Clone, PartialEq, Eq)]
 struct Connection {
+    product: Product,
     /// With their ports.
     hosts: Vec<String>,
     url: String,
@@ -55,6 +74,9 @@ impl fmt::Debug for Connection {
 /// The options that matter, as a program has written them.
 #[derive(Default)]
 struct Options {
+    product: Product,
+    /// Those that only the driver of MySQL has, by their names in lower case.
+    of_mysql: BTreeMap<String, String>,
     user: String,
     password: Option<String>,
     ssl: Option<String>,
@@ -70,19 +92,19 @@ struct Options {
 }
 
 impl Database {
-    /// What `spark.read` asks for, in a program whose JVM would have `time_zone`.
+    /// What `spark.read` asks for.
     ///
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for other databases and options that are not supported.
-    pub(super) fn of(asked: &DataSource, time_zone: String) -> Result<Self, Fault> {
+    pub(super) fn of(asked: &DataSource, jvm: &Jvm) -> Result<Self, Fault> {
         let (connection, options) = Options::parse(Direction::Read, asked.options.iter(), decode)?;
         let (undecoded, _) = Options::parse(Direction::Read, asked.options.iter(), str::to_owned)?;
-        let settings = options.settings(time_zone);
+        let (settings, typing) = (options.settings(jvm), options.typing(jvm));
         let relation = relation(options.table, options.query, &asked.predicates)?;
         let partitions = options.partitions.filter(|_| options.partition_by.is_some()).unwrap_or(1).max(1);
         let partition_by = options.partition_by;
-        let source = PostgresSource { connection: NAME.to_owned(), relation, partition_by, partitions, changes: None };
-        Ok(Self { connection, undecoded, source, settings })
+        let source = DatabaseSource { connection: NAME.to_owned(), relation, partition_by, partitions, changes: None };
+        Ok(Self { connection, undecoded, source, settings, typing })
     }
 
     /// A shared gateway takes the account in a URL as it is written, because its programs have passwords with a raw `+` or `%`.
@@ -102,25 +124,35 @@ impl Database {
     ///
     /// # Errors
     /// `denied` (code `address-denied`) for a server that the operator has not named; as [`jdbc_provider`].
-    pub(super) async fn open(self, allowed: &[String]) -> Result<PostgresProvider, Fault> {
-        let is_allowed = |host: &&String| allowed.iter().any(|name| with_port(name).eq_ignore_ascii_case(host));
+    pub(super) async fn open(self, allowed: &[String]) -> Result<Arc<dyn TableProvider>, Fault> {
+        let is_allowed = |host: &&String| {
+            allowed.iter().any(|name| self.connection.product.with_port(name).eq_ignore_ascii_case(host))
+        };
         if let Some(host) = self.connection.hosts.iter().find(|host| !is_allowed(host)) {
             let message =
                 format!("this gateway does not read the database at {host}: start it with --allow-databases {host}");
             return Err(Fault::new(ErrorClass::Denied, "address-denied", message));
         }
+        let (product, typing) = (self.connection.product, self.typing);
         let (stores, source, settings) = (self.connection.stores()?, self.source, self.settings);
         let opening = stores.clone();
+        if product == Product::Mysql {
+            let found =
+                apart(move || async move { MysqlProvider::open(&opening, NAME, &source, typing).await }).await?;
+            return Ok(Arc::new(found.opened_by(stores)));
+        }
         let found = apart(move || async move { jdbc_provider(opening, NAME, &source, &settings).await }).await?;
-        Ok(found.opened_by(stores))
+        Ok(Arc::new(found.opened_by(stores)))
     }
 }
 
 impl Connection {
     fn stores(self) -> Result<Arc<Stores>, Fault> {
-        let Self { url, password, .. } = self;
-        let profile =
-            ConnectionProfile::Postgres { url: Setting::Literal(url), password: password.map(Setting::Literal) };
+        let (url, password) = (Setting::Literal(self.url), self.password.map(Setting::Literal));
+        let profile = match self.product {
+            Product::Postgres => ConnectionProfile::Postgres { url, password },
+            Product::Mysql => ConnectionProfile::Mysql { url, password },
+        };
         let profiles = Profiles { connections: [(NAME.to_owned(), profile)].into(), ..Profiles::default() };
         // Nothing of the host is used: no file, and no variable.
         let guard = Guard::new("", "").map_err(invalid)?;
@@ -137,35 +169,57 @@ impl Options {
     ) -> Result<(Connection, Self), Fault> {
         let url = given.clone().find(|(name, _)| name.eq_ignore_ascii_case("url")).map_or("", |(_, url)| url.as_str());
         refuse_other_databases(url)?;
-        let mut options = Self::default();
+        let (scheme, rest) = url.split_once("://").unwrap_or_default();
+        let product = if matches!(scheme, "jdbc:mysql" | "jdbc:mariadb") { Product::Mysql } else { Product::Postgres };
+        let mut options = Self { product, ..Self::default() };
         for (option, value) in given {
             options.set(direction, option, value)?;
         }
         // Errors never repeat the URL, which may have a password.
-        let wrong = || unsupported("this url of jdbc", "expected jdbc:postgresql://host:5432/database");
-        let (place, parameters) = url.split_once('?').unwrap_or((url, ""));
-        let (hosts, database) = place.strip_prefix(SCHEME).and_then(|rest| rest.split_once('/')).ok_or_else(wrong)?;
+        let wrong = || {
+            unsupported(
+                "this url of jdbc",
+                "expected jdbc:postgresql://host:5432/database, or the same with mysql or mariadb",
+            )
+        };
+        let (place, parameters) = rest.split_once('?').unwrap_or((rest, ""));
+        let (hosts, database) = place.split_once('/').unwrap_or((place, ""));
+        let is_complete = match product {
+            Product::Postgres => scheme == "jdbc:postgresql" && !database.is_empty(),
+            Product::Mysql => !hosts.contains(','),
+        };
         // Whatever else a URL may have, such as an address behind a parameter, would lead past the names that are allowed.
         let is_host =
             |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '-' | '_' | ':' | '[' | ']');
         let is_database = |letter: char| letter.is_alphanumeric() || matches!(letter, '.' | '-' | '_' | '%');
-        let hosts: Vec<String> = hosts.split(',').map(with_port).collect();
+        let hosts: Vec<String> = hosts.split(',').map(|host| product.with_port(host)).collect();
         let are_hosts = hosts.iter().all(|host| !host.starts_with(':') && host.chars().all(is_host));
-        if !are_hosts || database.is_empty() || !database.chars().all(is_database) {
+        if !are_hosts || !is_complete || !database.chars().all(is_database) {
             return Err(wrong());
         }
         for parameter in parameters.split('&').filter(|parameter| !parameter.is_empty()) {
             let (key, value) = parameter.split_once('=').unwrap_or((parameter, "true"));
             options.set(direction, key, &decode(value))?;
         }
-        let ssl = options.ssl.take().map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default();
-        let url = format!("postgres://{}@{}/{database}{ssl}", encoded(&options.user), hosts.join(","));
-        Ok((Connection { hosts, url, password: options.password.take() }, options))
+        let ssl = options.ssl.take();
+        let (scheme, parameters) = match product {
+            Product::Postgres => {
+                ("postgres", ssl.map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default())
+            }
+            Product::Mysql => ("mysql", mysql::parameters(&options.of_mysql, ssl)),
+        };
+        let url = format!("{scheme}://{}@{}/{database}{parameters}", encoded(&options.user), hosts.join(","));
+        Ok((Connection { product, hosts, url, password: options.password.take() }, options))
     }
 
-    fn settings(&self, time_zone: String) -> JdbcSettings {
+    fn settings(&self, jvm: &Jvm) -> JdbcSettings {
         let Self { prefers_timestamp_ntz, has_untyped_strings, .. } = *self;
-        JdbcSettings { time_zone, prefers_timestamp_ntz, has_untyped_strings }
+        JdbcSettings { time_zone: jvm.time_zone.clone(), prefers_timestamp_ntz, has_untyped_strings }
+    }
+
+    fn typing(&self, jvm: &Jvm) -> Typing {
+        let Jvm { time_zone, is_spark_3 } = jvm.clone();
+        Typing::Spark { time_zone, prefers_timestamp_ntz: self.prefers_timestamp_ntz, is_spark_3 }
     }
 
     fn set(&mut self, direction: Direction, option: &str, value: &str) -> Result<(), Fault> {
@@ -185,6 +239,7 @@ impl Options {
             "createtablecolumntypes" => value.clone_into(&mut self.column_types),
             "prefertimestampntz" => self.prefers_timestamp_ntz = value.eq_ignore_ascii_case("true"),
             "stringtype" => self.has_untyped_strings = value.eq_ignore_ascii_case("unspecified"),
+            name if mysql::has_option(name) => _ = self.of_mysql.insert(name.to_owned(), value.to_owned()),
             // The table of options says that the others change no result.
             _ => {}
         }
@@ -194,15 +249,16 @@ impl Options {
 
 pub(super) fn refuse_other_databases(url: &str) -> Result<(), Fault> {
     let product = match url.strip_prefix("jdbc:").and_then(|rest| rest.split(':').next()) {
-        Some("mysql") => "MySQL",
-        Some("mariadb") => "MariaDB",
         Some("sqlserver" | "jtds") => "SQL Server",
         Some("oracle") => "Oracle",
         Some("sqlite") => "SQLite",
         Some("clickhouse" | "ch") => "ClickHouse",
         _ => return Ok(()),
     };
-    Err(unsupported(&format!("jdbc with {product}"), "use PostgreSQL, or move the rows with a client in Python"))
+    Err(unsupported(
+        &format!("jdbc with {product}"),
+        "use PostgreSQL, MySQL or MariaDB, or move the rows with a client in Python",
+    ))
 }
 
 /// What is read: a table, a query in parentheses with a name, or a query.
@@ -222,10 +278,12 @@ fn relation(table: Option<String>, query: Option<String>, predicates: &[String])
     Ok(Relation::Query(parts.join(" UNION ALL ")))
 }
 
-fn with_port(host: &str) -> String {
-    // The address in [::1] has colons of its own.
-    let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
-    if has_port { host.to_owned() } else { format!("{host}:{PORT}") }
+impl Product {
+    fn with_port(self, host: &str) -> String {
+        // The address in [::1] has colons of its own.
+        let has_port = host.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
+        if has_port { host.to_owned() } else { format!("{host}:{}", if self == Self::Mysql { 3306 } else { 5432 }) }
+    }
 }
 
 /// Decodes a parameter of a URL as PostgreSQL's driver does.
@@ -246,7 +304,7 @@ mod tests {
         let options = options.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         Database::of(
             &DataSource { format: Some("jdbc".to_owned()), options, ..DataSource::default() },
-            "UTC".to_owned(),
+            &Jvm { time_zone: "UTC".to_owned(), is_spark_3: false },
         )
     }
 
@@ -269,7 +327,10 @@ mod tests {
     #[test]
     fn a_url_that_leads_elsewhere_is_refused() {
         for url in [
-            "jdbc:mysql://db/shop",
+            "jdbc:oracle://db/shop",
+            "jdbc:mysql://db/shop?socket=/run/other",
+            "jdbc:mysql://(host=other)/shop",
+            "jdbc:mysql://db/shop?sslCa=/etc/other",
             "jdbc:postgresql:shop",
             "jdbc:postgresql://other@db/shop",
             "jdbc:postgresql://db/shop?hostaddr=192.0.2.1",

@@ -35,7 +35,7 @@ pub(super) async fn lend(client: &Client, lendable: &[(String, Lendable)]) -> Re
             Lendable::Files(reading) => Box::pin(reading.files(client)).await?,
             Lendable::Database(database) => {
                 let allowed = database.allowed_hosts(&client.files);
-                Arc::new(database.for_gateway(&client.files).open(&allowed).await?)
+                database.for_gateway(&client.files).open(&allowed).await?
             }
             Lendable::Function(function) => {
                 lent.push(Box::pin(python::called(client, &name, &function)).await?);

@@ -5,7 +5,7 @@ use futures::TryStreamExt as _;
 use lake_engine_base::EngineError;
 use lake_engine_warehouse::{Answer, ExportRows, Matching, TableWrite};
 use lake_gateway_base::apart::apart;
-use lake_job::PostgresTarget;
+use lake_job::DatabaseTarget;
 use lake_proto::Fault;
 
 use super::buckets::MAX_BUCKETS_KEY;
@@ -64,7 +64,7 @@ fn check_on_branch(client: &Client, target: &Target) -> Result<(), Fault> {
         Target::Table(_) | Target::Discard => return Ok(()),
         Target::Files(files, _) => vec![files.target(client)?.url],
         Target::Database(database, _) => {
-            let PostgresTarget { schema, table, .. } = &database.table.target;
+            let DatabaseTarget { schema, table, .. } = &database.table.target;
             vec![schema.as_ref().map_or_else(|| table.clone(), |schema| format!("{schema}.{table}"))]
         }
         Target::Topic(options) => Vec::from_iter(options.get("topic").map(|topic| topic.trim().to_owned())),
@@ -82,6 +82,7 @@ async fn write_on_workers(client: &Client, target: &Target, rows: ExportRows) ->
             let target = files.target(client)?;
             Ok(apart(move || async move { session.export_files(rows, &target, found).await }).await?)
         }
+        Target::Database(ref database, _) if !database.is_for_workers() => Ok(false),
         Target::Database(ref database, found) => {
             let (stores, table, max_connections) =
                 (database.stores()?, database.table.clone(), database.max_connections);

@@ -70,7 +70,10 @@ pub struct OperatorRecord {
 impl OperatorRecord {
     /// Whether it reads an input of the step. Directly below it is its work list.
     pub fn is_scan(&self) -> bool {
-        matches!(self.name.as_str(), "DeltaFilesScanExec" | "FilesScanExec" | "KafkaScanExec" | "PostgresScanExec")
+        matches!(
+            self.name.as_str(),
+            "DeltaFilesScanExec" | "FilesScanExec" | "KafkaScanExec" | "MysqlScanExec" | "PostgresScanExec"
+        )
     }
 }
 

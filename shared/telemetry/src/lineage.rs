@@ -17,7 +17,7 @@ pub use self::event::{
     Assertion, Column, ColumnLineage, DataSet, Event, Job, JobKind, Moment, Origin, Output, Parent, Run, Statistics,
     Transformation,
 };
-pub use self::names::{DataSetName, of_postgres, of_url, run_id};
+pub use self::names::{DataSetName, of_mysql, of_postgres, of_url, run_id};
 pub use self::program::{ColumnEdge, ProgramRun};
 use crate::config::{self, Destination};
 use crate::mlflow::Tracking;

@@ -17,7 +17,7 @@ const ALIASES: &[(&str, &str)] = &[
     ("lake_engine::source::files", "lake_engine_files"),
     ("lake_engine::source::http", "lake_engine_stores::http"),
     ("lake_engine::source::kafka", "lake_engine_kafka"),
-    ("lake_engine::source::postgres", "lake_engine_postgres"),
+    ("lake_engine::source::database", "lake_engine_postgres"),
     ("lake_engine::source::script", "lake_engine_connectors::source::script"),
     ("lake_engine::stores", "lake_engine_stores"),
     ("lake_engine::write", "lake_engine_tables::write"),

@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 INSTALLED_BY = {
+    "apt-get": "a Debian with its package lists (apt-get update)",
     "cargo": "a Rust toolchain of rust-version in Cargo.toml or newer (rustup)",
     "cc": "apt-get install build-essential",
     "chromium": "apt-get install chromium",

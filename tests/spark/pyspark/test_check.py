@@ -23,7 +23,7 @@ reader.option("locale", chosen).csv("s3a://bucket/in")
 df.write.orc("out")  # 'orc'
 df.write.format(chosen).option("anything", 1).save(path)
 df.write.bucketBy(4, "id").saveAsTable("t")
-spark.read.jdbc("jdbc:mysql://host/db", "t")  # MySQL
+spark.read.jdbc("jdbc:sqlserver://host/db", "t")  # SQL Server
 spark.readStream.format("kafka").option("subscribe", "t").load()
 spark.readStream.format("kafka").option("kafka.auto.offset.reset", "earliest").load()  # startingOffsets
 spark.readStream.format("socket").load()  # 'socket'

@@ -142,6 +142,7 @@ fn key_of(kind: ReadKind, name: &str) -> Key {
 fn kind_of(source: &Source) -> String {
     match &source.input {
         SourceInput::Files(files) => format!("{} files", word(&files.format)),
+        SourceInput::Mysql(mysql) => format!("mysql · {}", mysql.connection),
         SourceInput::Postgres(postgres) => format!("postgres · {}", postgres.connection),
         SourceInput::Kafka(kafka) => format!("kafka · {}", kafka.connection),
         SourceInput::Iceberg(_) => "iceberg table".to_owned(),

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use lake_job::{
-    ClickhouseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, OnChange, PostgresTarget,
+    ClickhouseTarget, DatabaseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, OnChange,
 };
 
 use super::http::write_headers;
@@ -20,14 +20,14 @@ pub(super) fn write(text: &mut String, export: &Export) {
         pair(text, "on_change", &quoted(&word(&export.step.streams.on_change)));
     }
     match &export.target {
-        ExportTarget::Postgres(target) => write_postgres(text, target),
+        ExportTarget::Postgres(target) | ExportTarget::Mysql(target) => write_database(text, target),
         ExportTarget::Files(target) => write_files(text, target),
         ExportTarget::Clickhouse(target) => write_clickhouse(text, target),
         ExportTarget::Http(target) => write_http(text, target),
     }
 }
 
-fn write_postgres(text: &mut String, target: &PostgresTarget) {
+fn write_database(text: &mut String, target: &DatabaseTarget) {
     pair(text, "connection", &quoted(&target.connection));
     let schema = target.schema.as_ref().map_or_else(String::new, |schema| format!("{schema}."));
     pair(text, "table", &quoted(&format!("{schema}{}", target.table)));

@@ -26,6 +26,7 @@ use lake_engine_files::FilesScanExec;
 use lake_engine_files::spark::SchemaInference;
 use lake_engine_kafka::KafkaScanExec;
 use lake_engine_keyed::{HistoryExec, MergeExec};
+use lake_engine_mysql::MysqlScanExec;
 use lake_engine_operators::python::{Called, PythonMapExec, Task};
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
@@ -68,6 +69,7 @@ wire_nodes!(
     HistoryExec,
     KafkaScanExec,
     MergeExec,
+    MysqlScanExec,
     PostgresScanExec,
     PythonMapExec,
     RangeExec,

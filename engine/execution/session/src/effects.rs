@@ -1,7 +1,7 @@
 //! Whether anybody outside the cluster can notice that a task runs twice. Pure.
 //!
 //! Files and topics are read without a trace, and data files count only when a commit names them. A function in Python may do
-//! anything. A task for PostgreSQL takes one more of its connections, and a view there may call any function.
+//! anything. A task for a database takes one more of its connections, and a view there may call any function.
 
 use std::sync::Arc;
 
@@ -10,14 +10,13 @@ use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_base::sink::{SinkExec, is_sink};
 use lake_engine_connectors::export::DatabaseWrite;
 use lake_engine_operators::python::{Need, PythonMapExec, need};
-use lake_engine_postgres::PostgresScanExec;
+
+use crate::scan_location::is_database_scan;
 
 /// Whether a task of the stage may have an effect outside the cluster.
 pub fn has_effects(stage: &Arc<dyn ExecutionPlan>) -> bool {
     calls_python(stage)
-        || stage
-            .exists(|node| Ok(node.is::<PostgresScanExec>() || node.is::<SinkExec<DatabaseWrite>>()))
-            .unwrap_or(true)
+        || stage.exists(|node| Ok(is_database_scan(node) || node.is::<SinkExec<DatabaseWrite>>())).unwrap_or(true)
 }
 
 /// Whether the plan may run a function in Python.

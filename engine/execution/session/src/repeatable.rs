@@ -43,6 +43,7 @@ use datafusion::physical_plan::unnest::UnnestExec;
 use lake_engine_base::volatile::{calls_volatile, window_aggregate, window_function, windows};
 use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_files::FilesScanExec;
+use lake_engine_mysql::MysqlScanExec;
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_operators::spilling_joins;
 use lake_engine_operators::spilling_sorts::MAX_TOP_K_ROWS;
@@ -103,6 +104,9 @@ fn order(node: &Arc<dyn ExecutionPlan>) -> Option<Order> {
         let repeats =
             |window: &dyn WindowExpr| is_decided_by_keys(window) || (input == Order::Same && !adds_floats(window));
         return windows.iter().all(|window| repeats(window.as_ref())).then_some(input);
+    }
+    if node.is::<MysqlScanExec>() {
+        return None;
     }
     if let Some(scan) = node.downcast_ref::<PostgresScanExec>() {
         return scan.is_repeatable().then_some(Order::Any);

@@ -7,6 +7,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::{DeltaFilesScanExec, DeltaTableProvider};
 use lake_engine_files::FilesScanExec;
 use lake_engine_files::spark::FileTable;
+use lake_engine_mysql::MysqlScanExec;
 use lake_engine_postgres::PostgresScanExec;
 use url::Url;
 
@@ -24,5 +25,5 @@ pub(crate) fn table_location(table: &dyn TableProvider) -> Option<&Url> {
 
 /// Whether a node reads a database.
 pub fn is_database_scan(node: &Arc<dyn ExecutionPlan>) -> bool {
-    node.is::<PostgresScanExec>()
+    node.is::<PostgresScanExec>() || node.is::<MysqlScanExec>()
 }

@@ -87,10 +87,10 @@ fn export_problem(export: &Export, other: Option<&Export>, parameter: &str) -> O
         return None;
     }
     match &export.target {
-        ExportTarget::Postgres(target) if target.mode == ExportMode::Replace => {
+        ExportTarget::Postgres(target) | ExportTarget::Mysql(target) if target.mode == ExportMode::Replace => {
             Some("replaces the rows of the value before: use another mode, or leave it out with --only".to_owned())
         }
-        ExportTarget::Postgres(_) | ExportTarget::Http(_) => None,
+        ExportTarget::Postgres(_) | ExportTarget::Mysql(_) | ExportTarget::Http(_) => None,
         ExportTarget::Clickhouse(_) => {
             Some("replaces the rows of the value before: leave it out with --only".to_owned())
         }

@@ -31,7 +31,7 @@ mod trigger;
 pub use contract::{ContractColumn, ContractType};
 pub use endpoint::{Endpoint, EndpointParameter, PathPart};
 pub use export::{
-    ClickhouseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, PostgresTarget,
+    ClickhouseTarget, DatabaseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget,
 };
 pub use mode::*;
 pub use model::{Model, ModelKind};
@@ -247,7 +247,9 @@ impl Pipeline {
         for export in &self.exports {
             match &export.target {
                 ExportTarget::Files(files) => places.push((files.url.clone(), Right::Write)),
-                ExportTarget::Postgres(postgres) => places.extend(connection(&postgres.connection, Right::Write)),
+                ExportTarget::Postgres(table) | ExportTarget::Mysql(table) => {
+                    places.extend(connection(&table.connection, Right::Write))
+                }
                 ExportTarget::Clickhouse(table) => places.extend(connection(&table.connection, Right::Write)),
                 ExportTarget::Http(_) => {}
             }
@@ -335,6 +337,13 @@ pub enum ConnectionProfile {
         /// Password, when it is not in the URL.
         password: Option<Setting>,
     },
+    /// MySQL or MariaDB.
+    Mysql {
+        /// `mysql://user[:password]@host[:port]/database`
+        url: Setting,
+        /// Overrides the one in the URL.
+        password: Option<Setting>,
+    },
     /// A Kafka cluster.
     Kafka(Box<KafkaProfile>),
     /// A ClickHouse server.
@@ -359,7 +368,10 @@ impl ConnectionProfile {
     /// The connection of the cluster that stands behind this one.
     pub fn of_cluster(&self) -> Option<&str> {
         let url = match self {
-            Self::Postgres { url, .. } | Self::Clickhouse { url, .. } | Self::Iceberg { url, .. } => url,
+            Self::Postgres { url, .. }
+            | Self::Mysql { url, .. }
+            | Self::Clickhouse { url, .. }
+            | Self::Iceberg { url, .. } => url,
             Self::Kafka(kafka) => &kafka.url,
         };
         match url {

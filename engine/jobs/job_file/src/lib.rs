@@ -319,7 +319,7 @@ fn understand<T>(
     if version.is_some_and(|version| matches!(version.value, document::Value::Integer(2..)))
         || root.get("program").is_some()
     {
-        params::bind::bind_all(&mut root, "", &params);
+        params::bind::bind_job(&mut root, &params);
     }
 
     let path = location::normal(&options.working_directory.join(file));

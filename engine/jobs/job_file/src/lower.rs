@@ -61,6 +61,8 @@ pub(crate) struct Declared {
     pub(crate) brokers: BTreeSet<String>,
     /// Those of [`Self::connections`] that lead to ClickHouse.
     pub(crate) clickhouses: BTreeSet<String>,
+    /// Those of [`Self::connections`] that lead to MySQL.
+    pub(crate) mysql_servers: BTreeSet<String>,
     /// Those of [`Self::connections`] that lead to a catalogue of Iceberg.
     pub(crate) catalogs: BTreeSet<String>,
     /// Sources of which the changes are read; known when all sources are.
@@ -91,6 +93,7 @@ impl Declared {
             found.map(|entry| entry.key.clone()).collect()
         };
         let (brokers, clickhouses, catalogs) = (of_kind("kafka"), of_kind("clickhouse"), of_kind("iceberg"));
+        let mysql_servers = of_kind("mysql");
         let connections = connections.iter().map(|entry| entry.key.clone()).collect();
         Self {
             tables,
@@ -98,6 +101,7 @@ impl Declared {
             connections,
             brokers,
             clickhouses,
+            mysql_servers,
             catalogs,
             followed: BTreeSet::new(),
             is_spark_3: false,
@@ -163,6 +167,8 @@ impl Lowering<'_> {
             spec::ConnectionKind::Kafka
         } else if self.declared.clickhouses.contains(name) {
             spec::ConnectionKind::Clickhouse
+        } else if self.declared.mysql_servers.contains(name) {
+            spec::ConnectionKind::Mysql
         } else if self.declared.catalogs.contains(name) {
             spec::ConnectionKind::Iceberg
         } else {
@@ -188,6 +194,9 @@ impl Lowering<'_> {
             }
             (_, spec::ConnectionKind::Kafka) => {
                 format!("[connection.{name}] leads to Kafka, of which a source names a 'topic'")
+            }
+            (_, spec::ConnectionKind::Postgres | spec::ConnectionKind::Mysql) => {
+                format!("[connection.{name}] leads to another kind of database: leave out the 'kind' of the source")
             }
             _ => format!("[connection.{name}] leads to ClickHouse, which gets exports and is not read"),
         };

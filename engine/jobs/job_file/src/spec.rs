@@ -296,6 +296,8 @@ pub struct Connection {
 pub enum ConnectionKind {
     /// PostgreSQL.
     Postgres,
+    /// MySQL or MariaDB.
+    Mysql,
     /// Kafka.
     Kafka,
     /// ClickHouse, by its HTTP interface.

@@ -3,10 +3,11 @@
 //! Every way asks the server for cuts in the key's own order, collation included.
 
 use lake_engine_base::Result;
+use lake_engine_database::ranges::Piece;
 use tokio_postgres::Row;
 
 use super::describe::{self, Described, Table, get};
-use super::ranges::{Key, KeyKind, Piece, page_pieces, weighted_cuts};
+use super::ranges::{Key, KeyKind, page_pieces, weighted_cuts};
 use super::session::Session;
 use super::sql;
 

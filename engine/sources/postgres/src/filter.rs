@@ -1,83 +1,37 @@
-//! Filters that the server can apply first. Pure.
-//!
-//! The engine filters again, so a translation may let more rows through, never fewer: text is compared for equality
-//! only (order depends on collations), and there is no negation.
+//! Columns and constants in the filters that the server applies. Pure.
 
 use chrono::{DateTime, Datelike, Days, NaiveDate};
-use datafusion::common::{Column as ColumnName, ScalarValue};
-use datafusion::logical_expr::expr::InList;
-use datafusion::logical_expr::{Between, BinaryExpr, Expr, Operator};
+use datafusion::common::ScalarValue;
+use lake_engine_database::filter::FilterColumn;
 
 use super::sql;
 use super::types::{Column, Wire};
 
-/// Longer lists are left to the engine.
-const MAX_LIST: usize = 1_000;
-
-/// A condition over the relation `src` that holds wherever `filter` does; `None` when there is none.
-pub(super) fn translate(filter: &Expr, columns: &[Column]) -> Option<String> {
-    match filter {
-        Expr::BinaryExpr(BinaryExpr { left, op: Operator::And, right }) => {
-            match (translate(left, columns), translate(right, columns)) {
-                (Some(left), Some(right)) => Some(format!("({left} AND {right})")),
-                (one, other) => one.or(other),
-            }
-        }
-        Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
-            Some(format!("({} OR {})", translate(left, columns)?, translate(right, columns)?))
-        }
-        Expr::BinaryExpr(BinaryExpr { left, op, right }) => match (left.as_ref(), right.as_ref()) {
-            (Expr::Column(name), Expr::Literal(value, _)) => compare(column(name, columns)?, *op, value),
-            (Expr::Literal(value, _), Expr::Column(name)) => compare(column(name, columns)?, op.swap()?, value),
-            _ => None,
-        },
-        Expr::Between(Between { expr, negated: false, low, high }) => {
-            match (expr.as_ref(), low.as_ref(), high.as_ref()) {
-                (Expr::Column(name), Expr::Literal(low, _), Expr::Literal(high, _)) => {
-                    let column = column(name, columns)?;
-                    let low = compare(column, Operator::GtEq, low)?;
-                    Some(format!("({low} AND {})", compare(column, Operator::LtEq, high)?))
-                }
-                _ => None,
-            }
-        }
-        Expr::InList(InList { expr, list, negated: false }) => in_list(expr, list, columns),
-        // By the expression that is selected: of a composite value, IS NULL asks about its fields.
-        Expr::IsNull(inner) => named(inner, columns).map(|column| format!("{} IS NULL", column.expression())),
-        Expr::IsNotNull(inner) => named(inner, columns).map(|column| format!("{} IS NOT NULL", column.expression())),
-        Expr::Column(name) => {
-            let column = column(name, columns)?;
-            (column.wire == Wire::Bool).then(|| reference(column))
-        }
-        _ => None,
+impl FilterColumn for Column {
+    fn name(&self) -> &str {
+        &self.name
     }
-}
 
-fn in_list(expr: &Expr, list: &[Expr], columns: &[Column]) -> Option<String> {
-    let column = named(expr, columns)?;
-    if list.is_empty() || list.len() > MAX_LIST {
-        return None;
+    fn reference(&self) -> String {
+        format!("src.{}", sql::identifier(&self.name))
     }
-    let values = list.iter().map(|item| match item {
-        Expr::Literal(value, _) => literal(column, value),
-        _ => None,
-    });
-    Some(format!("{} IN ({})", reference(column), values.collect::<Option<Vec<_>>>()?.join(", ")))
-}
 
-fn compare(column: &Column, operator: Operator, value: &ScalarValue) -> Option<String> {
-    let symbol = match operator {
-        Operator::Eq => "=",
-        // What is unequal here may be equal there, under a collation that ignores case.
-        _ if column.wire == Wire::Text => return None,
-        Operator::NotEq => "<>",
-        Operator::Lt => "<",
-        Operator::LtEq => "<=",
-        Operator::Gt => ">",
-        Operator::GtEq => ">=",
-        _ => return None,
-    };
-    Some(format!("{} {symbol} {}", reference(column), literal(column, value)?))
+    /// By the expression that is selected: of a composite value, IS NULL asks about its fields.
+    fn null_operand(&self) -> Option<String> {
+        Some(self.expression())
+    }
+
+    fn is_boolean(&self) -> bool {
+        self.wire == Wire::Bool
+    }
+
+    fn is_string(&self) -> bool {
+        self.wire == Wire::Text
+    }
+
+    fn literal(&self, value: &ScalarValue) -> Option<String> {
+        literal(self, value)
+    }
 }
 
 /// The literal as the server must read it to mean the same.
@@ -135,26 +89,13 @@ fn is_plain_year(year: i32) -> bool {
     (1..=9999).contains(&year)
 }
 
-pub(super) fn named<'a>(expr: &Expr, columns: &'a [Column]) -> Option<&'a Column> {
-    match expr {
-        Expr::Column(name) => column(name, columns),
-        _ => None,
-    }
-}
-
-pub(super) fn column<'a>(name: &ColumnName, columns: &'a [Column]) -> Option<&'a Column> {
-    columns.iter().find(|column| column.name == name.name)
-}
-
-fn reference(column: &Column) -> String {
-    format!("src.{}", sql::identifier(&column.name))
-}
-
 #[cfg(test)]
 mod tests {
     use datafusion::logical_expr::{col, lit, not};
 
     use super::*;
+    use datafusion::logical_expr::Expr;
+    use lake_engine_database::filter::translate;
 
     fn columns() -> Vec<Column> {
         let column = |name: &str, wire, type_name: &str| Column {

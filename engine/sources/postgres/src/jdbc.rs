@@ -3,11 +3,12 @@
 use datafusion::logical_expr::expr::InList;
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
 use lake_engine_base::Result;
+use lake_engine_database::filter;
 use serde::{Deserialize, Serialize};
 use tokio_postgres::types::Type;
 
+use super::sql;
 use super::types::{self, Column, Wire};
-use super::{filter, sql};
 
 /// What the driver takes from its JVM and its options.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -31,22 +31,23 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use arrow::datatypes::SchemaRef;
-use ballista_core::config::BallistaConfig;
 use datafusion::catalog::{Session as PlanningSession, TableProvider};
 use datafusion::error::Result as PlanResult;
 use datafusion::logical_expr::{Expr, TableProviderFilterPushDown, TableType};
 use datafusion::physical_plan::ExecutionPlan;
-use lake_engine_base::{EngineError, ErrorCode, Result, worklist};
+use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_database::filter::translate;
+use lake_engine_database::ranges::Piece;
+use lake_engine_database::{Query, ScanSpec};
 use lake_engine_stores::{Holders, Stores};
-use lake_job::{PostgresSource, Relation};
+use lake_job::{DatabaseSource, Relation};
 use lake_macros::async_impl;
 
 use self::describe::Described;
 pub use self::describe::get;
 pub use self::jdbc::JdbcSettings;
-use self::ranges::{Key, Piece};
-pub use self::scan::PostgresScanExec;
-use self::scan::ScanSpec;
+use self::ranges::Key;
+pub use self::scan::{PostgresScan, PostgresScanExec};
 pub use self::session::Session;
 use self::snapshot::Snapshot;
 pub use self::snapshot::release_snapshots;
@@ -60,7 +61,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(600);
 #[derive(Debug)]
 pub struct PostgresProvider {
     source: String,
-    spec: PostgresSource,
+    spec: DatabaseSource,
     relation: Described,
     schema: SchemaRef,
     pieces: Vec<Piece>,
@@ -78,7 +79,7 @@ pub struct PostgresProvider {
 /// when the server cannot be reached; `not-found` for a missing database, table, or column; `invalid-job` for a query
 /// that does not plan, a column type without counterpart, a key that rows cannot be divided by, or a URL that
 /// cannot be used.
-pub async fn provider(stores: Arc<Stores>, source_name: &str, spec: &PostgresSource) -> Result<PostgresProvider> {
+pub async fn provider(stores: Arc<Stores>, source_name: &str, spec: &DatabaseSource) -> Result<PostgresProvider> {
     Box::pin(open(&stores, source_name, spec, None)).await
 }
 
@@ -89,7 +90,7 @@ pub async fn provider(stores: Arc<Stores>, source_name: &str, spec: &PostgresSou
 pub async fn jdbc_provider(
     stores: Arc<Stores>,
     source_name: &str,
-    spec: &PostgresSource,
+    spec: &DatabaseSource,
     settings: &JdbcSettings,
 ) -> Result<PostgresProvider> {
     Box::pin(open(&stores, source_name, spec, Some(settings))).await
@@ -107,7 +108,7 @@ pub async fn connected(stores: &Stores, connection: &str) -> Result<Session> {
 async fn open(
     stores: &Stores,
     source_name: &str,
-    spec: &PostgresSource,
+    spec: &DatabaseSource,
     jdbc: Option<&JdbcSettings>,
 ) -> Result<PostgresProvider> {
     let opening = async {
@@ -126,7 +127,7 @@ async fn export(
     session: Session,
     stores: &Stores,
     source_name: &str,
-    spec: &PostgresSource,
+    spec: &DatabaseSource,
     jdbc: Option<&JdbcSettings>,
 ) -> Result<PostgresProvider> {
     // In this order: see there.
@@ -274,37 +275,29 @@ impl TableProvider for PostgresProvider {
             Some(indexes) => indexes.iter().filter_map(|index| relation.columns.get(*index)).cloned().collect(),
             None => relation.columns.clone(),
         };
-        let translate =
-            |condition| self.padded_filter(condition).or_else(|| filter::translate(condition, &relation.columns));
+        let translate = |condition| self.padded_filter(condition).or_else(|| translate(condition, &relation.columns));
         let conditions: Vec<String> = filters.iter().filter_map(translate).collect();
         // The estimate holds for all columns; a projection reads its share of them.
         let share =
             |bytes: u64| bytes.saturating_mul((columns.len() as u64).max(1)) / (relation.columns.len() as u64).max(1);
-        let spec = ScanSpec {
+        let query = Query {
             source: self.source.clone(),
             connection: self.spec.connection.clone(),
-            snapshot: self.snapshot.held().clone(),
             from: relation.from.clone(),
             filter: (!conditions.is_empty()).then(|| conditions.join(" AND ")),
             limit: limit.and_then(|limit| u64::try_from(limit).ok()),
             is_stored: self.is_stored(),
             rows: relation.rows,
             bytes: share(relation.bytes),
-            columns,
-            jdbc: self.jdbc.clone(),
         };
-        // Tasks of a cluster run as cores are free. In this process all partitions of a plan run at once, and each takes
-        // one of the server's connections.
-        let config = state.config();
-        let is_for_tasks = config.options().extensions.get::<BallistaConfig>().is_some();
-        let at_once = if is_for_tasks { self.pieces.len() } else { config.target_partitions() };
-        let lists = worklist::pack(self.pieces.clone(), at_once, |_| 1);
-        let scan = PostgresScanExec::new(spec, &lists, Arc::clone(&self.snapshot))?;
-        Ok(Arc::new(scan.opened_by(self.stores.clone())))
+        let (snapshot, jdbc) = (self.snapshot.held().clone(), self.jdbc.clone());
+        let driver = PostgresScan { snapshot, columns, jdbc, _holder: Some(Arc::clone(&self.snapshot)) };
+        let spec = ScanSpec { query, driver };
+        Ok(Arc::new(PostgresScanExec::new(spec, self.pieces.clone(), state.config(), self.stores.clone())?))
     }
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> PlanResult<Vec<TableProviderFilterPushDown>> {
-        let support = filters.iter().map(|condition| match filter::translate(condition, &self.relation.columns) {
+        let support = filters.iter().map(|condition| match translate(condition, &self.relation.columns) {
             _ if self.padded_filter(condition).is_some() => TableProviderFilterPushDown::Exact,
             Some(_) => TableProviderFilterPushDown::Inexact,
             None => TableProviderFilterPushDown::Unsupported,

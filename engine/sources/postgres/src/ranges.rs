@@ -1,22 +1,12 @@
-//! Pieces of a relation: half-open ranges of a key or of pages that hold every row once. Pure.
-//!
-//! The first range has no lower and the last no upper end, and one of them takes the NULL keys, so that no estimate
-//! can lose a row: cuts decide balance, never content. They only have to be in the server's order.
+//! Where a key or the pages of a table are cut into pieces. Pure.
 
-use serde::{Deserialize, Serialize};
+use lake_engine_database::ranges::{Piece, between, of_key};
 use tokio_postgres::types::{Kind, Type};
 
 use super::sql;
 
 /// Fewer pages than this are not worth a connection of their own.
 const MIN_PAGES: u64 = 64;
-
-/// One row of the work list.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Piece {
-    /// Boolean SQL over the relation `src`; `None` = all rows.
-    pub(super) condition: Option<String>,
-}
 
 /// What kind of values a key has, and so how cuts are found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,11 +65,7 @@ impl Key {
         cuts.dedup();
         let key = &self.expression;
         let cuts: Vec<String> = cuts.iter().map(|cut| format!("{}::{}", sql::literal(cut), self.sql_type)).collect();
-        let mut pieces = between(key, &cuts);
-        if let Some(Piece { condition: Some(first) }) = pieces.first_mut() {
-            *first = format!("({first} OR {key} IS NULL)");
-        }
-        pieces
+        of_key(key, &cuts)
     }
 }
 
@@ -109,17 +95,6 @@ pub(super) fn weighted_cuts(values: &[(String, f64)], partitions: u32) -> Vec<St
         before += weight;
     }
     cuts
-}
-
-/// The ranges of a column between cuts, from an open beginning to an open end.
-fn between(column: &str, cuts: &[String]) -> Vec<Piece> {
-    let lows = std::iter::once(None).chain(cuts.iter().map(|cut| Some(format!("{column} >= {cut}"))));
-    let highs = cuts.iter().map(|cut| Some(format!("{column} < {cut}"))).chain(std::iter::once(None));
-    let pieces = lows.zip(highs).map(|ends| match ends {
-        (Some(low), Some(high)) => Piece { condition: Some(format!("{low} AND {high}")) },
-        (low, high) => Piece { condition: low.or(high) },
-    });
-    pieces.collect()
 }
 
 fn usize_of(partitions: u32) -> usize {

@@ -95,6 +95,9 @@ fn connection(name: &str, profile: &ConnectionProfile) -> Result<ConnectionProfi
         ConnectionProfile::Postgres { url, password } => {
             ConnectionProfile::Postgres { url: resolved(url, &what)?, password: optional(password)? }
         }
+        ConnectionProfile::Mysql { url, password } => {
+            ConnectionProfile::Mysql { url: resolved(url, &what)?, password: optional(password)? }
+        }
         ConnectionProfile::Clickhouse { url, user, password } => ConnectionProfile::Clickhouse {
             url: resolved(url, &what)?,
             user: optional(user)?,

@@ -114,7 +114,7 @@ impl fmt::Debug for Stores {
 
 /// A database connection with its secrets resolved. Not serializable, never shown.
 pub struct Connection {
-    /// `postgres://…`
+    /// `postgres://…` or `mysql://…`
     pub url: String,
     /// Overrides the password in the URL.
     pub password: Option<String>,
@@ -319,7 +319,9 @@ impl Stores {
     /// `invalid-job` when no such connection is declared; `not-found` when a secret reference does not resolve, `denied`
     /// when jobs may not use it.
     pub fn connection(&self, name: &str) -> Result<Connection> {
-        let Some(ConnectionProfile::Postgres { url, password }) = self.declared(name)? else {
+        let Some(ConnectionProfile::Postgres { url, password } | ConnectionProfile::Mysql { url, password }) =
+            self.declared(name)?
+        else {
             return Err(EngineError::invalid("connection", format!("connection '{name}' is not declared")));
         };
         let what = format!("connection '{name}'");

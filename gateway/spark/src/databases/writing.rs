@@ -3,15 +3,16 @@
 use std::sync::Arc;
 
 use datafusion::physical_plan::SendableRecordBatchStream;
-use lake_engine_connectors::export::{DatabaseTable, Found, Replacement, save_table};
+use lake_engine_connectors::export::{DatabaseTable, Found, Replacement, save_mysql_table, save_table};
+use lake_engine_mysql::Typing;
 use lake_engine_stores::Stores;
 use lake_gateway_base::apart::apart;
-use lake_job::{ExportMode, PostgresTarget};
+use lake_job::{DatabaseTarget, ExportMode};
 use lake_proto::Fault;
 use lake_spark_proto::WriteOperation;
 use lake_syntax::{ColumnDefinition, ColumnType, parse_columns, parse_postgres_name};
 
-use super::{Connection, NAME, Options};
+use super::{Connection, Jvm, NAME, Options, Product};
 use crate::files::Files;
 use crate::options::Direction;
 use crate::problem::unsupported;
@@ -23,6 +24,7 @@ const DEFAULT_CONNECTIONS: usize = 16;
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct DatabaseWrite {
     connection: Connection,
+    typing: Typing,
     pub(crate) table: DatabaseTable,
     /// The option `numPartitions`.
     pub(crate) max_connections: usize,
@@ -31,11 +33,17 @@ pub(crate) struct DatabaseWrite {
 impl DatabaseWrite {
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for other databases, and for options that are not supported.
-    pub(crate) fn new(asked: &WriteOperation, time_zone: String) -> Result<Self, Fault> {
+    pub(crate) fn new(asked: &WriteOperation, jvm: &Jvm) -> Result<Self, Fault> {
         let (connection, options) = Options::parse(Direction::Write, asked.options.iter(), super::decode)?;
-        let (schema, table) = match parse_postgres_name(options.table.as_deref().unwrap_or_default()).as_deref() {
-            Ok([table]) => (None, table.clone()),
-            Ok([schema, table]) => (Some(schema.clone()), table.clone()),
+        let written = options.table.as_deref().unwrap_or_default();
+        let name = match options.product {
+            Product::Postgres => parse_postgres_name(written).ok(),
+            // MySQL quotes names as Spark does, and keeps their case.
+            Product::Mysql => lake_syntax::parse_name(written).ok(),
+        };
+        let (schema, table) = match name.as_deref() {
+            Some([table]) => (None, table.clone()),
+            Some([schema, table]) => (Some(schema.clone()), table.clone()),
             _ => return Err(unsupported("this dbtable of df.write.jdbc", "expected table or schema.table")),
         };
         let replacement = match (options.truncates, options.cascades) {
@@ -43,17 +51,22 @@ impl DatabaseWrite {
             (true, false) => Replacement::Truncate,
             (true, true) => Replacement::TruncateCascade,
         };
-        let column_types = column_types(&options.column_types).ok_or_else(|| {
+        let column_types = column_types(&options.column_types, options.product).ok_or_else(|| {
             unsupported(
                 "this createTableColumnTypes",
                 "write scalar types, as in 'name VARCHAR(64), price DECIMAL(8,2)'",
             )
         })?;
         let target =
-            PostgresTarget { connection: NAME.to_owned(), schema, table, mode: ExportMode::Append, keys: Vec::new() };
+            DatabaseTarget { connection: NAME.to_owned(), schema, table, mode: ExportMode::Append, keys: Vec::new() };
         let max_connections = options.partitions.map_or(DEFAULT_CONNECTIONS, |count| count as usize);
-        let table = DatabaseTable { target, replacement, column_types, settings: options.settings(time_zone) };
-        Ok(Self { connection, table, max_connections })
+        let table = DatabaseTable { target, replacement, column_types, settings: options.settings(jvm) };
+        Ok(Self { connection, typing: options.typing(jvm), table, max_connections })
+    }
+
+    /// Only PostgreSQL has a staging table that tasks share.
+    pub(crate) fn is_for_workers(&self) -> bool {
+        self.connection.product == Product::Postgres
     }
 
     pub(crate) fn stores(&self) -> Result<Arc<Stores>, Fault> {
@@ -67,19 +80,24 @@ impl DatabaseWrite {
             let remedy = "run the program with spark-submit, or let a job export the rows";
             return Err(unsupported("df.write.jdbc on a shared gateway", remedy));
         }
-        let (stores, table) = (self.stores()?, self.table);
+        let (stores, table, typing) = (self.stores()?, self.table, self.typing);
+        if self.connection.product == Product::Mysql {
+            return Ok(
+                apart(move || async move { save_mysql_table(&stores, &table, &typing, found, rows).await }).await?
+            );
+        }
         Ok(apart(move || async move { save_table(&stores, &table, found, rows).await }).await?)
     }
 }
 
-/// Columns with types of Spark, as names with types of PostgreSQL.
-fn column_types(text: &str) -> Option<Vec<(String, String)>> {
+/// Columns with types of Spark, as names with types of the server.
+fn column_types(text: &str, product: Product) -> Option<Vec<(String, String)>> {
     let columns =
         if text.trim().is_empty() { Vec::new() } else { parse_columns(text.trim().trim_end_matches(',')).ok()? };
-    columns.into_iter().map(|column| postgres_type(&column).map(|data_type| (column.name, data_type))).collect()
+    columns.into_iter().map(|column| server_type(&column, product).map(|data_type| (column.name, data_type))).collect()
 }
 
-fn postgres_type(column: &ColumnDefinition) -> Option<String> {
+fn server_type(column: &ColumnDefinition, product: Product) -> Option<String> {
     let ColumnDefinition {
         data_type: ColumnType::Tree(_, written),
         is_required: false,
@@ -94,8 +112,14 @@ fn postgres_type(column: &ColumnDefinition) -> Option<String> {
     };
     let written: String = written.to_lowercase().split_whitespace().collect();
     let (name, size) = written.split_at(written.find('(').unwrap_or(written.len()));
+    let is_mysql = product == Product::Mysql;
     let name = match name {
         _ if !size.bytes().all(|byte| b"(),0123456789".contains(&byte)) => return None,
+        "string" if is_mysql => "longtext",
+        "tinyint" | "byte" if is_mysql => "tinyint",
+        "float" | "timestamp" if is_mysql => name,
+        "binary" if is_mysql => "blob",
+        "timestamp_ntz" if is_mysql => "datetime",
         "string" => "text",
         "long" => "bigint",
         "short" | "tinyint" | "byte" => "smallint",

@@ -156,6 +156,16 @@ pub const OPTIONS: &[OptionRow] = &[
     row(JDBC, BOTH, "driver fetchsize batchsize lowerBound upperBound partitionColumn preferTimestampNTZ", NoEffect),
     row(JDBC, BOTH, "ApplicationName isolationLevel reWriteBatchedInserts stringtype truncate pushDown*", NoEffect),
     row(JDBC, BOTH, "connectTimeout loginTimeout socketTimeout tcpKeepAlive prepareThreshold", NoEffect),
+    // The drivers of MySQL and MariaDB.
+    row(JDBC, BOTH, "useSSL requireSSL verifyServerCertificate connectionTimeZone serverTimezone", Honoured),
+    row(JDBC, BOTH, "zeroDateTimeBehavior tinyInt1isBit yearIsDateType", Honoured),
+    row(
+        JDBC,
+        BOTH,
+        "allowPublicKeyRetrieval autoReconnect rewriteBatchedStatements useCursorFetch cachePrepStmts",
+        NoEffect,
+    ),
+    row(JDBC, BOTH, "useUnicode characterEncoding permitMysqlScheme useCompression useLegacyDatetimeCode", NoEffect),
     row(JDBC, BOTH, "queryTimeout", Only("0", LEAVE_OUT)),
     row(JDBC, BOTH, "currentSchema", Refused("write schema.table")),
     row(JDBC, READ, "customSchema", Refused("cast the columns after the read")),

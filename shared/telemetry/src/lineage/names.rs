@@ -35,6 +35,12 @@ pub fn of_postgres(host: &str, port: u16, database: &str, relation: &str) -> Dat
     DataSetName { namespace: format!("postgres://{host}:{port}"), name: format!("{database}.{relation}") }
 }
 
+/// A table of MySQL, whose name may have its own database.
+pub fn of_mysql(host: &str, port: u16, database: &str, relation: &str) -> DataSetName {
+    let name = if relation.contains('.') { relation.to_owned() } else { format!("{database}.{relation}") };
+    DataSetName { namespace: format!("mysql://{host}:{port}"), name }
+}
+
 /// The id of a run that is known by these parts. It is the same wherever it is computed, so that all attempts of a run
 /// report the same run.
 pub fn run_id(parts: &[&str]) -> Uuid {

@@ -1,4 +1,4 @@
-"""Installs packages of conda-forge, Maven and npm, each set in a folder of its own in the cache."""
+"""Installs packages of conda-forge, Debian, Maven and npm, each set in a folder of its own in the cache."""
 import fcntl
 import pathlib
 import shutil
@@ -20,6 +20,18 @@ def create_conda_environment(folder: pathlib.Path, *arguments: str) -> None:
     need(["micromamba"])
     run(["micromamba", "create", "--yes", "--quiet", "--prefix", folder, "--override-channels", "--channel", "conda-forge", *arguments],
         stdout=sys.stderr)
+
+
+def from_debian(name: str, *packages: str) -> pathlib.Path:
+    """The root of the unpacked packages. Installing them would start a service."""
+    def install(folder: pathlib.Path) -> None:
+        need(["apt-get"])
+        folder.mkdir()
+        run(["apt-get", "download", "--quiet", *packages], cwd=folder, stdout=sys.stderr)
+        for package in folder.glob("*.deb"):
+            run(["dpkg-deb", "--extract", package, folder])
+
+    return install_once(name, packages, install)
 
 
 def from_maven(name: str, *artifacts: str, options: Sequence[str] = ()) -> pathlib.Path:

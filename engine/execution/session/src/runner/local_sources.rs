@@ -22,8 +22,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::Result;
 use lake_engine_base::origins::is_scan;
 use lake_engine_base::sink::Sink;
+use lake_engine_database::{DatabaseScanExec, Driver};
 use lake_engine_delta::DeltaFilesScanExec;
-use lake_engine_postgres::PostgresScanExec;
+use lake_engine_mysql::MysqlScan;
+use lake_engine_postgres::PostgresScan;
 use lake_engine_stores::ScratchFolder;
 use lake_job::ConnectionProfile;
 
@@ -77,15 +79,19 @@ pub fn replace(plan: &Plan, pairs: &[(Plan, Plan)]) -> Result<Plan> {
 pub fn detach_connections(plan: Plan, connections: &mut BTreeMap<String, ConnectionProfile>) -> Result<Plan> {
     let detached = plan.transform_up(|node| {
         let name = format!("jdbc-{}", connections.len());
-        let Some((profile, scan)) =
-            node.downcast_ref::<PostgresScanExec>().and_then(|scan| scan.detach_connection(&name))
+        let Some((profile, scan)) = detach::<PostgresScan>(&node, &name).or_else(|| detach::<MysqlScan>(&node, &name))
         else {
             return Ok(Transformed::no(node));
         };
         connections.insert(name, profile);
-        Ok(Transformed::yes(Arc::new(scan) as Plan))
+        Ok(Transformed::yes(scan))
     })?;
     Ok(detached.data)
+}
+
+fn detach<D: Driver>(node: &Plan, name: &str) -> Option<(ConnectionProfile, Plan)> {
+    let (profile, scan) = node.downcast_ref::<DatabaseScanExec<D>>()?.detach_connection(name)?;
+    Some((profile, Arc::new(scan)))
 }
 
 /// A local source whose first rows have been read.

@@ -12,7 +12,7 @@ use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_postgres::wal::{self, Drift, DriftKind};
 use lake_engine_stores::parse_url;
 use lake_engine_tables::write::Staged;
-use lake_job::{OnChange, Pipeline, PostgresSource, Read, Source, SourceInput, Start, Table, TableInput, WriteMode};
+use lake_job::{DatabaseSource, OnChange, Pipeline, Read, Source, SourceInput, Start, Table, TableInput, WriteMode};
 
 use super::archive::archive;
 use super::streams::Opening;
@@ -25,7 +25,7 @@ pub(crate) fn slot_name(pipeline: &Pipeline, connection: &str) -> String {
 }
 
 /// The first table of a database that the step follows, with the name of its source.
-pub(crate) fn followed_source<'a>(pipeline: &'a Pipeline, table: &Table) -> Option<(&'a str, &'a PostgresSource)> {
+pub(crate) fn followed_source<'a>(pipeline: &'a Pipeline, table: &Table) -> Option<(&'a str, &'a DatabaseSource)> {
     pipeline.sources.iter().find_map(|source| {
         let SourceInput::Postgres(postgres) = &source.input else { return None };
         let is_read = table.reads.iter().any(|read| matches!(read, Read::Source(name) if *name == source.name));
@@ -43,7 +43,7 @@ impl Opening<'_> {
     pub(super) async fn changes(
         &self,
         source: &Source,
-        postgres: &PostgresSource,
+        postgres: &DatabaseSource,
         pinned: &mut Pinned,
     ) -> Result<Opened> {
         if self.needed == Needed::Columns {
@@ -59,7 +59,7 @@ impl Opening<'_> {
         read.map_err(|error| error.within(format!("source '{}'", source.name)))
     }
 
-    pub(super) fn followed<'a>(&'a self, source: &'a Source, postgres: &'a PostgresSource) -> Followed<'a> {
+    pub(super) fn followed<'a>(&'a self, source: &'a Source, postgres: &'a DatabaseSource) -> Followed<'a> {
         let query = match &self.table.input {
             TableInput::Sql { text, .. } => Some(text.as_str()),
             TableInput::From(_) | TableInput::Replay(_) => None,
@@ -76,7 +76,7 @@ impl Opening<'_> {
         }
     }
 
-    async fn read_changes(&self, source: &Source, postgres: &PostgresSource, pinned: &mut Pinned) -> Result<Opened> {
+    async fn read_changes(&self, source: &Source, postgres: &DatabaseSource, pinned: &mut Pinned) -> Result<Opened> {
         let followed = self.followed(source, postgres);
         // A query may make its keys of other columns.
         let keyed = self.table.mode.keyed().filter(|_| matches!(self.table.input, TableInput::From(_)));

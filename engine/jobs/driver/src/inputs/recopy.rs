@@ -10,7 +10,7 @@ use lake_engine_connectors::source::{Opened, Shown};
 use lake_engine_delta::Snapshot;
 use lake_engine_postgres::wal::{self, Clock, Copied, Drift, DriftKind, Fingerprint};
 use lake_engine_tables::write::Staged;
-use lake_job::{OnChange, Pipeline, PostgresSource, Source, Table, TableInput, WriteMode, change};
+use lake_job::{DatabaseSource, OnChange, Pipeline, Source, Table, TableInput, WriteMode, change};
 use lake_job_sql::tokens;
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
@@ -41,7 +41,7 @@ impl Opening<'_> {
     pub(super) async fn recopy(
         &self,
         source: &Source,
-        postgres: &PostgresSource,
+        postgres: &DatabaseSource,
         drift: &Drift,
         pinned: &mut Pinned,
     ) -> Result<Opened> {

@@ -205,9 +205,12 @@ impl Reported {
 
     /// The table of a database that the step at `index` sends its rows to: called as by a source that reads it.
     fn exported(&self, index: usize) -> Option<(DataSetName, String)> {
-        let ExportTarget::Postgres(target) = &self.pipeline.export(index)?.target else { return None };
+        let (ExportTarget::Postgres(target) | ExportTarget::Mysql(target)) = &self.pipeline.export(index)?.target
+        else {
+            return None;
+        };
         let schema = target.schema.as_ref().map_or_else(String::new, |schema| format!("{schema}."));
-        source::postgres::data_set(&target.connection, &format!("{schema}{}", target.table), &self.stores)
+        source::database::data_set(&target.connection, &format!("{schema}{}", target.table), &self.stores)
     }
 
     /// What a step reads, by the name that its query has for it.

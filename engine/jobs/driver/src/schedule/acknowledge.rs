@@ -10,7 +10,7 @@ use lake_engine_connectors::source::stream::{position_id, started_id};
 use lake_engine_delta::DeltaTable;
 use lake_engine_postgres::wal;
 use lake_engine_stores::parse_url;
-use lake_job::{Follower, PostgresSource, SourceInput};
+use lake_job::{DatabaseSource, Follower, SourceInput};
 
 use crate::inputs::slot_name;
 use crate::run::Run;
@@ -19,7 +19,7 @@ use crate::run::Run;
 pub(crate) async fn acknowledge(run: &Run, failure: Option<&EngineError>) {
     let mut connections: BTreeMap<&str, &[Follower]> = BTreeMap::new();
     for source in &run.pipeline.sources {
-        if let SourceInput::Postgres(PostgresSource { connection, changes: Some(followers), .. }) = &source.input {
+        if let SourceInput::Postgres(DatabaseSource { connection, changes: Some(followers), .. }) = &source.input {
             connections.insert(connection, followers);
         }
     }

@@ -1,4 +1,4 @@
-//! How many steps read over one connection to PostgreSQL at once. Each takes sessions, of which a server has 100 unless it is set
+//! How many steps read over one connection to a database at once. Each takes sessions, of which a server has 100 unless it is set
 //! otherwise. Edge.
 
 use std::collections::BTreeMap;
@@ -37,6 +37,6 @@ fn reads_over(pipeline: &Pipeline, index: usize, name: &str) -> bool {
 }
 
 fn connection(source: &Source) -> Option<&String> {
-    let SourceInput::Postgres(postgres) = &source.input else { return None };
-    Some(&postgres.connection)
+    let (SourceInput::Postgres(database) | SourceInput::Mysql(database)) = &source.input else { return None };
+    Some(&database.connection)
 }

@@ -180,12 +180,12 @@ fn as_sent(table: &Table, frame: DataFrame, inputs: &Pinned, session: &SessionCo
     Ok(frame.select(sent)?)
 }
 
-/// The right to show the rows. A driver that has lost the run does not get it. Other targets than PostgreSQL have no place for a
+/// The right to show the rows. A driver that has lost the run does not get it. Other targets than PostgreSQL and MySQL have no place for a
 /// fence: for them only the lease is looked at, and what a lost driver writes there, its successor writes again.
 async fn permit(run: &Run, index: usize, export: &Export, inputs: String) -> Result<()> {
     run.report(index, StepEvent::Committing);
     run.commits.check()?;
-    if matches!(export.target, ExportTarget::Postgres(_)) {
+    if matches!(export.target, ExportTarget::Postgres(_) | ExportTarget::Mysql(_)) {
         run.commits.permit(&export.step.name.to_string(), &inputs).await?;
     }
     Ok(())

@@ -11,7 +11,7 @@ use lake_engine_base::Result;
 use lake_engine_delta::Snapshot;
 use lake_engine_delta::operations::pending;
 use lake_engine_stores::parse_url;
-use lake_job::{Pipeline, PostgresSource, Read, SourceInput, Start, Table};
+use lake_job::{DatabaseSource, Pipeline, Read, SourceInput, Start, Table};
 use lake_proto::StepState;
 use lake_proto::v1::StepRecord;
 use tracing::Instrument;
@@ -60,7 +60,7 @@ pub(crate) async fn steps(run: &Run, recorded: &[StepRecord]) -> BTreeMap<usize,
 /// Whether the step reads the log of a database. Only reading that says what is new, so the step's table need not be opened here.
 fn follows_log(pipeline: &Pipeline, table: &Table) -> bool {
     pipeline.sources.iter().any(|source| {
-        matches!(source.input, SourceInput::Postgres(PostgresSource { changes: Some(_), .. }))
+        matches!(source.input, SourceInput::Postgres(DatabaseSource { changes: Some(_), .. }))
             && table.reads.iter().any(|read| matches!(read, Read::Source(name) if *name == source.name))
     })
 }

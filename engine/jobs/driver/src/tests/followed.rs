@@ -2,7 +2,7 @@
 
 use lake_engine_postgres::wal;
 use lake_engine_testing::postgres::{PASSWORD, Server};
-use lake_job::{PostgresSource, SourceInput, Start};
+use lake_job::{DatabaseSource, SourceInput, Start};
 
 use super::rounds::{Shown, version, while_it_runs};
 use super::streams::{Job, committed, unchanged};
@@ -35,7 +35,7 @@ fn body(folder: &TempDir, server: &Server, followed: &[&str], tables: &str) -> S
 }
 
 /// A server with an empty table `orders`, the source that follows it, and the stores that know its connection.
-fn empty_orders(folder: &TempDir) -> (Server, PostgresSource, Arc<Stores>) {
+fn empty_orders(folder: &TempDir) -> (Server, DatabaseSource, Arc<Stores>) {
     let server = server("CREATE TABLE orders (id int PRIMARY KEY, city text)");
     let job = Job { folder, version: 2, body: &body(folder, &server, &["orders"], SILVER) };
     let pipeline = job.pipeline(|_| {});
@@ -300,7 +300,7 @@ async fn a_transaction_between_two_steps_of_a_round_reaches_both_tables_in_the_n
     let (server, whole) = three_followers(&folder);
     let pipeline = Job { folder: &folder, version: 2, body: &whole }.pipeline(|_| {});
     let stores = Arc::new(Stores::new(profiles(&pipeline)));
-    let mut followed: Vec<(&PostgresSource, u64)> = Vec::new();
+    let mut followed: Vec<(&DatabaseSource, u64)> = Vec::new();
     for source in &pipeline.sources {
         let SourceInput::Postgres(source) = &source.input else { panic!("no table of PostgreSQL") };
         let following = Box::pin(wal::follow(source, "wal", &stores, "kept", None)).await.unwrap();

@@ -37,7 +37,9 @@ impl Export {
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum ExportTarget {
     /// A table of a PostgreSQL database.
-    Postgres(PostgresTarget),
+    Postgres(DatabaseTarget),
+    /// A table of MySQL or MariaDB, whose schema is a database.
+    Mysql(DatabaseTarget),
     /// Files in a store.
     Files(FilesTarget),
     /// A table of ClickHouse.
@@ -70,9 +72,9 @@ pub struct HttpTarget {
     pub batch_rows: usize,
 }
 
-/// A table of a PostgreSQL database that gets rows.
+/// A table of a database that gets rows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PostgresTarget {
+pub struct DatabaseTarget {
     /// Name of the connection profile.
     pub connection: String,
     /// Schema of the table; `None` = the one in which the server makes tables.

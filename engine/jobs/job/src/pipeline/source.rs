@@ -41,7 +41,9 @@ pub enum SourceInput {
     /// Files under a path.
     Files(FilesSource),
     /// A PostgreSQL table or query.
-    Postgres(PostgresSource),
+    Postgres(DatabaseSource),
+    /// A table or query of MySQL or MariaDB. It has no changes.
+    Mysql(DatabaseSource),
     /// A Delta table at a place of its own.
     Delta(DeltaSource),
     /// The answers of a web server.
@@ -58,7 +60,7 @@ impl SourceInput {
     pub const fn noun(&self) -> &'static str {
         match self {
             Self::Files(_) => "set of files",
-            Self::Postgres(_) => "database",
+            Self::Postgres(_) | Self::Mysql(_) => "database",
             Self::Delta(_) => "delta table",
             Self::Http(_) => "web server",
             Self::Kafka(_) => "topic",
@@ -69,7 +71,7 @@ impl SourceInput {
     /// Why it cannot give rows again that it once had, as the end of a sentence; `None` when it can.
     pub const fn forgets(&self) -> Option<&'static str> {
         match self {
-            Self::Postgres(_) => Some("has only the newest rows"),
+            Self::Postgres(_) | Self::Mysql(_) => Some("has only the newest rows"),
             Self::Http(_) => Some("may have only the newest rows"),
             Self::Kafka(_) => Some("may have only the newest records"),
             Self::Files(_) | Self::Delta(_) | Self::Iceberg(_) => None,
@@ -79,7 +81,7 @@ impl SourceInput {
     /// Whether all of it must be read to find out that it has changed.
     pub fn hides_changes(&self) -> bool {
         match self {
-            Self::Postgres(_) | Self::Http(_) => !self.has_changes(),
+            Self::Postgres(_) | Self::Mysql(_) | Self::Http(_) => !self.has_changes(),
             Self::Files(_) | Self::Delta(_) | Self::Kafka(_) | Self::Iceberg(_) => false,
         }
     }
@@ -89,12 +91,10 @@ impl SourceInput {
     pub fn location(&self) -> String {
         match self {
             Self::Files(files) => files.path.clone(),
-            Self::Postgres(PostgresSource { connection, relation: Relation::Table(table), .. }) => {
-                format!("{connection}/{table}")
-            }
-            Self::Postgres(PostgresSource { connection, relation: Relation::Query(_), .. }) => {
-                format!("{connection}/query")
-            }
+            Self::Postgres(source) | Self::Mysql(source) => match &source.relation {
+                Relation::Table(table) => format!("{}/{table}", source.connection),
+                Relation::Query(_) => format!("{}/query", source.connection),
+            },
             Self::Delta(delta) => delta.path.clone(),
             Self::Http(http) => http.address().to_owned(),
             Self::Kafka(kafka) => format!("{}/{}", kafka.connection, kafka.topic),
@@ -110,7 +110,7 @@ impl SourceInput {
                 Some(folder.trim_end_matches('/').to_owned())
             }
             Self::Delta(delta) => Some(delta.path.clone()),
-            Self::Postgres(postgres) => of_connection(&postgres.connection),
+            Self::Postgres(source) | Self::Mysql(source) => of_connection(&source.connection),
             Self::Kafka(kafka) => of_connection(&kafka.connection),
             // Only the metadata says where the files are. The stores of the run check those.
             Self::Iceberg(iceberg) => match &iceberg.address {
@@ -126,7 +126,7 @@ impl SourceInput {
         match self {
             Self::Postgres(postgres) => postgres.changes.is_some(),
             Self::Kafka(kafka) => kafka.format == KafkaFormat::Debezium,
-            Self::Files(_) | Self::Delta(_) | Self::Http(_) | Self::Iceberg(_) => false,
+            Self::Files(_) | Self::Mysql(_) | Self::Delta(_) | Self::Http(_) | Self::Iceberg(_) => false,
         }
     }
 
@@ -135,7 +135,9 @@ impl SourceInput {
         match self {
             Self::Files(files) => files.incremental,
             Self::Kafka(_) => true,
-            Self::Postgres(_) | Self::Delta(_) | Self::Http(_) | Self::Iceberg(_) => self.has_changes(),
+            Self::Postgres(_) | Self::Mysql(_) | Self::Delta(_) | Self::Http(_) | Self::Iceberg(_) => {
+                self.has_changes()
+            }
         }
     }
 }
@@ -350,9 +352,9 @@ impl Default for CsvOptions {
     }
 }
 
-/// A PostgreSQL table or query.
+/// A table or query of a database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PostgresSource {
+pub struct DatabaseSource {
     /// Name of the connection profile.
     pub connection: String,
     /// What is read.

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use lake_job::{
-    ClickhouseTarget, Code, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget, Keyed, Merge,
-    Missing, OnChange, PostgresTarget, SourceInput, Start, Streams, Table, WriteMode, change, names,
+    ClickhouseTarget, Code, DatabaseTarget, Export, ExportFormat, ExportMode, ExportTarget, FilesTarget, HttpTarget,
+    Keyed, Merge, Missing, OnChange, SourceInput, Start, Streams, Table, WriteMode, change, names,
 };
 
 use super::sources::{Draft as Source, http};
@@ -43,7 +43,7 @@ pub(crate) fn draft(written: &spec::Export, node: &Node, lowering: &mut Lowering
         (Some(connection), None, None) if lowering.declared.clickhouses.contains(connection) => {
             clickhouse(written, connection, node, lowering)
         }
-        (Some(connection), None, None) => postgres(written, connection, node, lowering),
+        (Some(connection), None, None) => database(written, connection, node, lowering),
         (None, Some(path), None) => files(written, path, node, lowering),
         (None, None, Some(url)) => server(written, url, node, lowering),
         _ => {
@@ -109,6 +109,7 @@ fn unfit(target: &ExportTarget) -> Option<&'static str> {
         ExportTarget::Postgres(_) | ExportTarget::Clickhouse(_) => {
             Some("mode = \"replace\" would put them in the place of earlier rows")
         }
+        ExportTarget::Mysql(_) => Some("an export to MySQL does not remember how far they were sent"),
         ExportTarget::Files(_) => Some("each run writes the files anew, without earlier rows"),
         ExportTarget::Http(_) => Some("a web server does not remember how far they were sent"),
     }
@@ -190,11 +191,14 @@ fn server(written: &spec::Export, url: &str, node: &Node, lowering: &mut Lowerin
     Some(Found { target: ExportTarget::Http(target), location, place, mode: WriteMode::Append })
 }
 
-fn postgres(written: &spec::Export, connection: &str, node: &Node, lowering: &mut Lowering<'_>) -> Option<Found> {
-    lowering.connection(connection, spec::ConnectionKind::Postgres, node, "export");
+fn database(written: &spec::Export, connection: &str, node: &Node, lowering: &mut Lowering<'_>) -> Option<Found> {
+    let is_mysql = lowering.declared.mysql_servers.contains(connection);
+    if !is_mysql {
+        lowering.connection(connection, spec::ConnectionKind::Postgres, node, "export");
+    }
     let (schema, name, mode) = in_database(written, node, lowering)?;
     let place = node.place_of("table").clone();
-    if schema.iter().chain([&name]).any(|part| part.len() > LONGEST_NAME || part.contains('"')) {
+    if !is_mysql && schema.iter().chain([&name]).any(|part| part.len() > LONGEST_NAME || part.contains('"')) {
         let message = format!(
             "expected names as PostgreSQL has them, at most {LONGEST_NAME} bytes and without quotes, found {:?}",
             written.table.as_deref().unwrap_or_default()
@@ -222,8 +226,9 @@ fn postgres(written: &spec::Export, connection: &str, node: &Node, lowering: &mu
     };
     // As a source at the same place is shown.
     let location = format!("{connection}/{}", written.table.as_ref()?.trim().to_lowercase());
-    let target = PostgresTarget { connection: connection.to_owned(), schema, table: name, mode, keys };
-    Some(Found { target: ExportTarget::Postgres(target), location, place, mode: shown })
+    let target = DatabaseTarget { connection: connection.to_owned(), schema, table: name, mode, keys };
+    let target = if is_mysql { ExportTarget::Mysql(target) } else { ExportTarget::Postgres(target) };
+    Some(Found { target, location, place, mode: shown })
 }
 
 /// Schema and table of a name.

@@ -77,12 +77,16 @@ pub(crate) fn connections(
             lowering.refuse(other, &entry.node, &key, format!("'{other}' goes with kind = \"kafka\""));
         }
         if let Some(Setting::Literal(url)) = &url {
-            check_postgres_url(url, entry.node.place_of("url"), &format!("{key}.url"), lowering);
+            check_database_url(url, connection.kind, entry.node.place_of("url"), &format!("{key}.url"), lowering);
         }
         let password = connection.password.as_ref();
         let password = password.and_then(|v| setting(v, Literal::Secret, &entry.node, &key, "password", lowering));
         let Some(url) = url else { continue };
-        profiles.insert(entry.key.clone(), ConnectionProfile::Postgres { url, password });
+        let profile = match connection.kind {
+            spec::ConnectionKind::Mysql => ConnectionProfile::Mysql { url, password },
+            _ => ConnectionProfile::Postgres { url, password },
+        };
+        profiles.insert(entry.key.clone(), profile);
     }
     profiles
 }
@@ -113,6 +117,7 @@ fn of_cluster(
     let url = Setting::Cluster(name.clone());
     match kind {
         spec::ConnectionKind::Postgres => ConnectionProfile::Postgres { url, password: None },
+        spec::ConnectionKind::Mysql => ConnectionProfile::Mysql { url, password: None },
         spec::ConnectionKind::Clickhouse => ConnectionProfile::Clickhouse { url, user: None, password: None },
         spec::ConnectionKind::Iceberg => ConnectionProfile::Iceberg { url, options: BTreeMap::new() },
         spec::ConnectionKind::Kafka => ConnectionProfile::Kafka(Box::new(KafkaProfile::new(url))),
@@ -154,15 +159,24 @@ fn check_address(address: &str, place: &Place, key: &str, lowering: &mut Lowerin
     }
 }
 
-fn check_postgres_url(text: &str, place: &Place, key: &str, lowering: &mut Lowering<'_>) {
-    match has_postgres_password(text) {
+fn check_database_url(text: &str, kind: spec::ConnectionKind, place: &Place, key: &str, lowering: &mut Lowering<'_>) {
+    let (has_password, scheme, variable) = if kind == spec::ConnectionKind::Mysql {
+        let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "mysql" | "mariadb") && url.has_host());
+        let has_password = |url: Url| url.password().is_some() || url.query_pairs().any(|(name, _)| name == "password");
+        (url.map(has_password), "mysql", "MYSQL_PWD")
+    } else {
+        (has_postgres_password(text), "postgres", "PGPASSWORD")
+    };
+    match has_password {
         None => {
-            let message = "expected postgres://user@host:port/database, with the password under 'password'";
+            let message = format!("expected {scheme}://user@host:port/database, with the password under 'password'");
             lowering.error(place, Code::InvalidUrl, key, message);
         }
         Some(true) => {
-            let message = "a password must not be written in job.toml: take it out of the URL and add \
-                           password = { env = \"PGPASSWORD\" }, or take the whole URL from url = { env = \"...\" }";
+            let message = format!(
+                "a password must not be written in job.toml: take it out of the URL and add password = {{ env = \"{variable}\" }}, \
+                 or take the whole URL from url = {{ env = \"...\" }}"
+            );
             lowering.error(place, Code::LiteralSecret, key, message);
         }
         Some(false) => {}

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use lake_job::{
-    AsOf, Code, Column, CsvOptions, DeltaSource, ExcelOptions, FileFormat, FilesSource, MaxMalformed, ParseMode,
-    PostgresSource, RESCUED, Relation, Source, SourceInput, TIME_RULE, TableName, TimePattern, location_under, names,
+    AsOf, Code, Column, CsvOptions, DatabaseSource, DeltaSource, ExcelOptions, FileFormat, FilesSource, MaxMalformed,
+    ParseMode, RESCUED, Relation, Source, SourceInput, TIME_RULE, TableName, TimePattern, location_under, names,
 };
 use lake_job_sql as sql;
 
@@ -58,6 +58,7 @@ pub(crate) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
     let kind = written.kind.unwrap_or(match (&written.topic, &written.connection, &written.url) {
         (Some(_), _, _) => spec::SourceKind::Kafka,
         _ if iceberg::is_meant(written, lowering) => spec::SourceKind::Iceberg,
+        (None, Some(name), _) if lowering.declared.mysql_servers.contains(name) => spec::SourceKind::Mysql,
         (None, Some(_), _) => spec::SourceKind::Postgres,
         (None, None, Some(_)) => spec::SourceKind::Http,
         (None, None, None) => spec::SourceKind::Files,
@@ -79,8 +80,12 @@ pub(crate) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
             (found, [&POSTGRES_KEYS[..], &http::KEYS[..], &kafka::KEYS[..]], "files")
         }
         spec::SourceKind::Postgres => {
-            let found = postgres(written, node, lowering).map(SourceInput::Postgres);
+            let found = database(written, spec::ConnectionKind::Postgres, node, lowering).map(SourceInput::Postgres);
             (found, [&FILES_KEYS[..], &http::KEYS[..], &kafka::KEYS[..]], "postgres")
+        }
+        spec::SourceKind::Mysql => {
+            let found = database(written, spec::ConnectionKind::Mysql, node, lowering).map(SourceInput::Mysql);
+            (found, [&FILES_KEYS[..], &http::KEYS[..], &kafka::KEYS[..]], "mysql")
         }
         spec::SourceKind::Http => {
             let found = http::source(written, node, lowering).map(|found| SourceInput::Http(Box::new(found)));
@@ -364,12 +369,18 @@ fn one_of(csv: &Node, key: &str, allowed: &[char], lowering: &mut Lowering<'_>) 
     found.copied()
 }
 
-fn postgres(written: &spec::Source, node: &Node, lowering: &mut Lowering<'_>) -> Option<PostgresSource> {
+fn database(
+    written: &spec::Source,
+    kind: spec::ConnectionKind,
+    node: &Node,
+    lowering: &mut Lowering<'_>,
+) -> Option<DatabaseSource> {
+    let is_mysql = kind == spec::ConnectionKind::Mysql;
     let Some(connection) = &written.connection else {
-        missing(node, "connection", "postgres", lowering);
+        missing(node, "connection", if is_mysql { "mysql" } else { "postgres" }, lowering);
         return None;
     };
-    lowering.connection(connection, spec::ConnectionKind::Postgres, node, "source");
+    lowering.connection(connection, kind, node, "source");
     let relation = match (&written.table, &written.query) {
         (Some(table), None) => {
             if table.trim().is_empty() || table.chars().any(char::is_control) {
@@ -379,7 +390,8 @@ fn postgres(written: &spec::Source, node: &Node, lowering: &mut Lowering<'_>) ->
             Relation::Table(table.trim().to_owned())
         }
         (None, Some(query)) => {
-            if let Some(text) = node.get("query").and_then(Node::text).filter(|text| lowering.is_substituted(text))
+            if let Some(text) =
+                node.get("query").and_then(Node::text).filter(|text| !is_mysql && lowering.is_substituted(text))
                 && let Err(problem) = sql::check_postgres_query(&text.text)
             {
                 lowering.sql_problem(text, "source.query", problem);
@@ -404,11 +416,14 @@ fn postgres(written: &spec::Source, node: &Node, lowering: &mut Lowering<'_>) ->
         lowering.error(node.place_of("partitions"), Code::KeyCombination, "source.partitions", message);
     }
     let changes = written.changes.unwrap_or(false);
-    if changes && matches!(relation, Relation::Query(_)) {
+    if changes && is_mysql {
+        let message = "the changes of MySQL come through Debezium: read its topic with format = \"debezium\"";
+        lowering.error(node.key_place("changes"), Code::NotSupported, "source.changes", message);
+    } else if changes && matches!(relation, Relation::Query(_)) {
         let message = "'changes' goes with 'table': the database logs what is changed in tables";
         lowering.error(node.key_place("changes"), Code::KeyCombination, "source.changes", message);
     }
-    Some(PostgresSource {
+    Some(DatabaseSource {
         connection: connection.clone(),
         relation,
         partition_by: partition_by.cloned(),

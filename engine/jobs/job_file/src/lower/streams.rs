@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use lake_job::{
-    Code, DeltaSource, Follower, IcebergSource, Missing, OnChange, PostgresSource, Read, Replaced, SourceInput, Start,
+    Code, DatabaseSource, DeltaSource, Follower, IcebergSource, Missing, OnChange, Read, Replaced, SourceInput, Start,
     Stream, Streams, Table, TableName, WriteMode, names,
 };
 
@@ -112,7 +112,7 @@ pub(crate) fn resolve(draft: &mut Draft, sources: &[Source], lowering: &mut Lowe
 pub(crate) fn name_followers(sources: &mut [Source], tables: &[Table]) {
     let mut found: BTreeMap<String, Vec<Follower>> = BTreeMap::new();
     for Source { source, .. } in sources.iter() {
-        let SourceInput::Postgres(PostgresSource { connection, changes: Some(_), .. }) = &source.input else {
+        let SourceInput::Postgres(DatabaseSource { connection, changes: Some(_), .. }) = &source.input else {
             continue;
         };
         let read = Read::Source(source.name.clone());
@@ -124,7 +124,7 @@ pub(crate) fn name_followers(sources: &mut [Source], tables: &[Table]) {
         found.entry(connection.clone()).or_default().extend(followers);
     }
     for Source { source, .. } in sources.iter_mut() {
-        if let SourceInput::Postgres(PostgresSource { connection, changes: Some(followers), .. }) = &mut source.input {
+        if let SourceInput::Postgres(DatabaseSource { connection, changes: Some(followers), .. }) = &mut source.input {
             *followers = found.get(connection.as_str()).cloned().unwrap_or_default();
         }
     }

@@ -12,7 +12,7 @@ use crate::document::text::Text;
 use crate::document::{Node, Value};
 
 /// The keys that have SQL. An endpoint gets its values from each request.
-const KEYS: [(&str, Syntax); 8] = [
+const KEYS: [(&str, Syntax); 9] = [
     ("table.sql", Syntax::Query),
     ("table.replace_where", Syntax::Condition),
     ("table.delete_when", Syntax::Condition),
@@ -21,6 +21,7 @@ const KEYS: [(&str, Syntax); 8] = [
     ("export.sql", Syntax::Query),
     ("model.sql", Syntax::Query),
     ("source.query", Syntax::Postgres),
+    ("mysql.source.query", Syntax::Mysql),
 ];
 
 /// What a text is written in.
@@ -29,10 +30,21 @@ pub(crate) enum Syntax {
     Query,
     Condition,
     Postgres,
+    Mysql,
 }
 
-/// Binds the markers in all SQL below `node`, whose path is `key`.
-pub(crate) fn bind_all(node: &mut Node, key: &str, params: &Params) {
+/// Binds the markers in all SQL of a job.
+pub(crate) fn bind_job(root: &mut Node, params: &Params) {
+    let connections = root.get("connection").cloned();
+    bind_all(root, "", params, connections.as_ref());
+}
+
+/// `key` is the path of `node`.
+fn bind_all(node: &mut Node, key: &str, params: &Params, connections: Option<&Node>) {
+    let is_mysql = |source: &Node| {
+        Some(connections?.get(&source.get("connection")?.text()?.text)?.get("kind")?.text()?.text == "mysql")
+    };
+    let is_mysql_source = key == "source" && is_mysql(node) == Some(true);
     match &mut node.value {
         Value::Text(text) => {
             let syntax = KEYS.iter().find(|(known, _)| *known == key);
@@ -40,11 +52,12 @@ pub(crate) fn bind_all(node: &mut Node, key: &str, params: &Params) {
                 *text = bound;
             }
         }
-        Value::List(items) => items.iter_mut().for_each(|item| bind_all(item, key, params)),
+        Value::List(items) => items.iter_mut().for_each(|item| bind_all(item, key, params, connections)),
         Value::Table(entries) => {
             for entry in entries {
                 let path = if key.is_empty() { entry.key.clone() } else { format!("{key}.{}", entry.key) };
-                bind_all(&mut entry.node, &path, params);
+                let path = if is_mysql_source { format!("mysql.{path}") } else { path };
+                bind_all(&mut entry.node, &path, params, connections);
             }
         }
         Value::Integer(_) | Value::Float(_) | Value::Boolean(_) => {}
@@ -60,7 +73,9 @@ pub(crate) fn bind(text: &Text, syntax: Syntax, params: &Params) -> Option<Text>
     let markers = match syntax {
         Syntax::Query => parse_query(sql).ok().map(|query| markers(&query.tree, query.root.into()))?,
         Syntax::Condition => parse_expression(sql).ok().map(|check| markers(&check.tree, check.root.into()))?,
-        Syntax::Postgres => postgres_markers(sql),
+        Syntax::Postgres => server_markers(Parser::postgres(sql)),
+        // MySQL quotes strings and names as Spark does.
+        Syntax::Mysql => server_markers(Parser::new(sql)),
     };
     let bound = |marker: Range<usize>| {
         let name = sql.get(marker.clone())?.strip_prefix(':')?;
@@ -81,8 +96,8 @@ fn markers(tree: &Tree, root: NodeId) -> Vec<Range<usize>> {
 }
 
 /// Only the server parses this SQL. A colon is its own in the slice of an array, and behind the key of a JSON object.
-fn postgres_markers(sql: &str) -> Vec<Range<usize>> {
-    let (mut parser, mut markers) = (Parser::postgres(sql), Vec::new());
+fn server_markers(mut parser: Parser<'_>) -> Vec<Range<usize>> {
+    let mut markers = Vec::new();
     let (mut brackets, mut before) = (0_usize, "");
     while !parser.is_at_end() {
         let (start, token) = (parser.position().offset, parser.advance());
@@ -101,6 +116,12 @@ fn postgres_markers(sql: &str) -> Vec<Range<usize>> {
 fn constant(kind: ParamType, value: &str, syntax: Syntax) -> String {
     let is_postgres = syntax == Syntax::Postgres;
     match kind {
+        // Digits mean the same under every sql_mode.
+        ParamType::String if syntax == Syntax::Mysql && !value.is_empty() => {
+            format!(" _utf8mb4 0x{} ", value.bytes().map(|byte| format!("{byte:02x}")).collect::<String>())
+        }
+        ParamType::Int if syntax == Syntax::Mysql => format!(" {value} "),
+        ParamType::Float if syntax == Syntax::Mysql => format!("({value} + 0e0)"),
         ParamType::String if is_postgres => format!(" E'{}'", value.replace('\\', r"\\").replace('\'', "''")),
         ParamType::String => format!("'{}'", value.replace('\\', r"\\").replace('\'', r"\'")),
         // A bare number in ORDER BY or GROUP BY would be a position. LIMIT and date_add take no BIGINT.

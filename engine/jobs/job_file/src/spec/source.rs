@@ -105,6 +105,8 @@ pub enum SourceKind {
     Files,
     /// A table or query of a PostgreSQL database.
     Postgres,
+    /// A table or query of MySQL or MariaDB.
+    Mysql,
     /// The answers of a web server.
     Http,
     /// A topic of Kafka.

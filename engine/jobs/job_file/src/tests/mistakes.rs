@@ -116,9 +116,9 @@ fn keys_and_types() {
             "expected a text, found an integer",
         ),
         (
-            job("[connection.x]\nkind = \"mysql\"\nurl = \"mysql://x\"\n"),
+            job("[connection.x]\nkind = \"oracle\"\nurl = \"oracle://x\"\n"),
             "job.toml:6:8: error[invalid-value]: connection.x.kind",
-            "expected one of postgres, kafka, clickhouse, iceberg, found 'mysql'",
+            "expected one of postgres, mysql, kafka, clickhouse, iceberg, found 'oracle'",
         ),
         (
             job("[connection.x]\nkind = \"postgres\"\nurl = 5\n"),

@@ -1,4 +1,4 @@
-//! Rows on their way to where they are used: `postgres` and `clickhouse` put them into a table of a database, `files` writes
+//! Rows on their way to where they are used: `postgres`, `mysql` and `clickhouse` put them into a table of a database, `files` writes
 //! files, `folder` adds some to others that are there, `http` sends them to a web server; `web` has the requests of those that go
 //! over HTTP. [`printed`] has them as PySpark shows them. Edge.
 //!
@@ -11,6 +11,8 @@ mod clickhouse;
 pub(crate) mod files;
 mod folder;
 mod http;
+mod marks;
+mod mysql;
 mod postgres;
 pub mod printed;
 mod shared_buffer;
@@ -35,6 +37,7 @@ pub use self::folder::tasks::{FolderWrite, WrittenFiles, save_in_tasks};
 pub use self::folder::{
     FILE_NUMBER, FolderTarget, Found, SUCCESS_OPTION, add_files, has_delta_table, partition_folder, save,
 };
+pub use self::mysql::save::save_mysql_table;
 pub use self::postgres::save::{DatabaseTable, Replacement, save_table};
 pub use self::postgres::tasks::{DatabaseWrite, save_table_in_tasks};
 use crate::source::stream::Positions;
@@ -106,7 +109,7 @@ pub struct Sent {
 /// `invalid-job` when the rows do not have one of them.
 pub fn order(export: &Export, columns: &Schema) -> Result<Vec<String>> {
     match &export.target {
-        ExportTarget::Postgres(_) | ExportTarget::Clickhouse(_) => Ok(Vec::new()),
+        ExportTarget::Postgres(_) | ExportTarget::Mysql(_) | ExportTarget::Clickhouse(_) => Ok(Vec::new()),
         ExportTarget::Files(target) => files::order(target, columns),
         ExportTarget::Http(_) => Ok(http::order(columns)),
     }
@@ -149,6 +152,7 @@ pub async fn check(
 ) -> Result<()> {
     match &export.target {
         ExportTarget::Postgres(target) => Box::pin(postgres::check(stores, target, run, advance, columns)).await,
+        ExportTarget::Mysql(target) => Box::pin(mysql::check(stores, target, run, columns)).await,
         ExportTarget::Files(target) => files::check(stores, target, columns),
         ExportTarget::Clickhouse(target) => Box::pin(clickhouse::check(stores, target, run, columns)).await,
         ExportTarget::Http(target) => http::check(stores, target),
@@ -168,7 +172,7 @@ pub fn with_readable_intervals(
     let writes_strings = match &export.target {
         ExportTarget::Files(target) => !matches!(target.format, ExportFormat::Parquet),
         ExportTarget::Http(_) => true,
-        ExportTarget::Postgres(_) | ExportTarget::Clickhouse(_) => false,
+        ExportTarget::Postgres(_) | ExportTarget::Mysql(_) | ExportTarget::Clickhouse(_) => false,
     };
     if !writes_strings {
         return Ok(rows);
@@ -197,6 +201,7 @@ pub async fn send(
         ExportTarget::Postgres(target) => {
             Box::pin(postgres::send(stores, target, run, advance, rows, permission)).await
         }
+        ExportTarget::Mysql(target) => Box::pin(mysql::send(stores, target, run, rows, permission)).await,
         ExportTarget::Files(target) => Box::pin(files::send(stores, target, run, rows, permission)).await,
         ExportTarget::Clickhouse(target) => Box::pin(clickhouse::send(stores, target, run, rows, permission)).await,
         ExportTarget::Http(target) => Box::pin(http::send(stores, target, run, rows, permission)).await,
@@ -206,12 +211,13 @@ pub async fn send(
 /// Whether the run has sent its rows. When it has not, it never will: a driver of it that is still under way is refused.
 ///
 /// # Errors
-/// The target's class; `internal` for targets other than PostgreSQL, for which no permission is kept.
+/// The target's class; `internal` for targets other than PostgreSQL and MySQL, for which no permission is kept.
 pub async fn settle(stores: &Arc<Stores>, export: &Export, run: &Run) -> Result<bool> {
     match &export.target {
         ExportTarget::Postgres(target) => Box::pin(postgres::settle(stores, target, run)).await,
+        ExportTarget::Mysql(target) => Box::pin(mysql::settle(stores, target, run)).await,
         ExportTarget::Files(_) | ExportTarget::Clickhouse(_) | ExportTarget::Http(_) => {
-            Err(EngineError::internal("only exports to PostgreSQL are settled"))
+            Err(EngineError::internal("only exports to PostgreSQL and MySQL are settled"))
         }
     }
 }
@@ -224,6 +230,7 @@ pub async fn settle(stores: &Arc<Stores>, export: &Export, run: &Run) -> Result<
 pub async fn is_done(stores: &Arc<Stores>, export: &Export, run: &Run) -> Result<bool> {
     match &export.target {
         ExportTarget::Postgres(target) => Box::pin(postgres::is_done(stores, target, run)).await,
+        ExportTarget::Mysql(target) => Box::pin(mysql::is_done(stores, target, run)).await,
         ExportTarget::Files(target) => Box::pin(files::is_there(stores, target, run)).await,
         ExportTarget::Clickhouse(target) => Box::pin(clickhouse::is_done(stores, target, run)).await,
         ExportTarget::Http(_) => Ok(false),

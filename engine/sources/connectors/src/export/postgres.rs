@@ -32,7 +32,7 @@ use futures::{SinkExt, StreamExt};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_postgres::{Session, connected, get};
 use lake_engine_stores::Stores;
-use lake_job::{ExportMode, PostgresTarget};
+use lake_job::{DatabaseTarget, ExportMode};
 use lake_pg_values::binary::{COPY_HEADER, COPY_TRAILER};
 use lake_proto::{ErrorClass, point};
 
@@ -40,10 +40,11 @@ use self::changes::Changes;
 use self::columns::Assigned;
 use self::errors::REFUSED_VALUE;
 use self::insert::STAGED;
-use self::marks::{Claim, Marks};
+use self::marks::Marks;
 use self::positions::Kept;
 use self::target::Target;
 use self::types::Wire;
+use super::marks::{Claim, overtaken};
 use super::{Advance, Known, Permission, Run, Sent};
 
 /// Settings hold for the transaction alone, because a pooler may give the connection to others. Text is read the same way
@@ -63,7 +64,7 @@ const MESSAGE_BYTES: usize = 1 << 20;
 /// As [`send`], before its first row.
 pub(super) async fn check(
     stores: &Stores,
-    to: &PostgresTarget,
+    to: &DatabaseTarget,
     run: &Run,
     advance: Option<&Advance>,
     columns: &Schema,
@@ -85,7 +86,7 @@ pub(super) async fn check(
 /// See [`super::send`].
 pub(super) async fn send(
     stores: &Stores,
-    to: &PostgresTarget,
+    to: &DatabaseTarget,
     run: &Run,
     advance: Option<&Advance>,
     rows: SendableRecordBatchStream,
@@ -116,7 +117,7 @@ pub(super) async fn send(
 ///
 /// # Errors
 /// The server's class.
-pub(super) async fn recall(stores: &Stores, to: &PostgresTarget, run: &Run) -> Result<Known> {
+pub(super) async fn recall(stores: &Stores, to: &DatabaseTarget, run: &Run) -> Result<Known> {
     let session = connected(stores, &to.connection).await?;
     let transfer = Transfer { session: &session, to, run, advance: None };
     transfer.begin().await?;
@@ -132,7 +133,7 @@ pub(super) async fn recall(stores: &Stores, to: &PostgresTarget, run: &Run) -> R
 ///
 /// # Errors
 /// The server's class.
-pub(super) async fn settle(stores: &Stores, to: &PostgresTarget, run: &Run) -> Result<bool> {
+pub(super) async fn settle(stores: &Stores, to: &DatabaseTarget, run: &Run) -> Result<bool> {
     let session = connected(stores, &to.connection).await?;
     let transfer = Transfer { session: &session, to, run, advance: None };
     transfer.make_marks().await?;
@@ -148,12 +149,12 @@ pub(super) async fn settle(stores: &Stores, to: &PostgresTarget, run: &Run) -> R
 ///
 /// # Errors
 /// The server's class.
-pub(super) async fn is_done(stores: &Stores, to: &PostgresTarget, run: &Run) -> Result<bool> {
+pub(super) async fn is_done(stores: &Stores, to: &DatabaseTarget, run: &Run) -> Result<bool> {
     Ok(last_run(stores, to, run).await?.is_some())
 }
 
 /// The number of the last run of the export, if it has sent its rows.
-async fn last_run(stores: &Stores, to: &PostgresTarget, run: &Run) -> Result<Option<i64>> {
+async fn last_run(stores: &Stores, to: &DatabaseTarget, run: &Run) -> Result<Option<i64>> {
     let session = connected(stores, &to.connection).await?;
     let transfer = Transfer { session: &session, to, run, advance: None };
     transfer.begin().await?;
@@ -167,7 +168,7 @@ async fn last_run(stores: &Stores, to: &PostgresTarget, run: &Run) -> Result<Opt
 /// The way of the rows of one run into their target.
 struct Transfer<'a> {
     session: &'a Session,
-    to: &'a PostgresTarget,
+    to: &'a DatabaseTarget,
     run: &'a Run,
     /// `None` when the export reads no stream.
     advance: Option<&'a Advance>,
@@ -274,13 +275,7 @@ impl Transfer<'_> {
         match Marks::beside(target, self.session, self.run).claim(target, self.to, sent.rows).await? {
             Claim::Granted => {}
             Claim::Done => return Ok(repeat),
-            Claim::Overtaken => {
-                let message = format!(
-                    "a later run of the job has exported to table {}, or this one was given up: its rows are not sent",
-                    target.shown
-                );
-                return Err(EngineError::new(ErrorClass::Conflict, "export-overtaken", message));
-            }
+            Claim::Overtaken => return Err(overtaken(&target.shown)),
         }
         // The mark is locked now, so no other run moves the positions.
         let kept = Kept::beside(target, self.session, self.run);

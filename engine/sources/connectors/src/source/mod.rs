@@ -1,15 +1,15 @@
 //! Where rows come from: a module for each kind, behind the trait `Source`. Edge.
 //!
-//! [`files`] (CSV, JSON, Parquet, Avro, workbooks), [`postgres`], `http` (answers of web servers), `kafka` (topics), [`iceberg`], and `delta`,
+//! [`files`] (CSV, JSON, Parquet, Avro, workbooks), [`database`], `http` (answers of web servers), `kafka` (topics), [`iceberg`], and `delta`,
 //! which also opens tables of the warehouse. `stream` is what is new in files, tables and topics, and `script` what a script
 //! makes of the rows of a step.
 
+pub mod database;
 mod delta;
 mod files;
 pub(crate) mod http;
 pub mod iceberg;
 mod kafka;
-pub mod postgres;
 pub mod script;
 pub mod stream;
 
@@ -55,7 +55,7 @@ pub trait Source: Send + Sync {
 pub fn of(input: &SourceInput) -> &dyn Source {
     match input {
         SourceInput::Files(files) => files,
-        SourceInput::Postgres(postgres) => postgres,
+        SourceInput::Postgres(database) | SourceInput::Mysql(database) => database,
         SourceInput::Delta(delta) => delta,
         SourceInput::Http(http) => &**http,
         SourceInput::Kafka(kafka) => &**kafka,

@@ -114,7 +114,7 @@ async fn certificates_of_the_web_and_self_signed_ones_are_verified() {
     assert_eq!(read(&format!("{}?{options}", named.url("postgres"))).await, Ok(true));
 }
 
-async fn following<'a>(source: &'a PostgresSource, stores: &'a Arc<Stores>) -> Following<'a> {
+async fn following<'a>(source: &'a DatabaseSource, stores: &'a Arc<Stores>) -> Following<'a> {
     wal::follow(source, "orders", stores, "lake_x", None).await.unwrap()
 }
 
@@ -123,7 +123,7 @@ async fn a_log_comes_encrypted_where_the_table_does() {
     // It takes no other connections.
     let server = server(|data| signed(data, "server", "localhost", ""));
     server.psql("postgres", "CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1)");
-    let source = PostgresSource { changes: Some(Vec::new()), ..table("orders") };
+    let source = DatabaseSource { changes: Some(Vec::new()), ..table("orders") };
     let root = server.data().join("ca.crt").display().to_string();
     for (id, options) in [(2, String::new()), (3, format!("sslmode=verify-full&sslrootcert={root}"))] {
         let url = server.url("postgres").replace("127.0.0.1", "localhost");
@@ -141,7 +141,7 @@ async fn a_log_comes_encrypted_where_the_table_does() {
 async fn a_log_that_cannot_come_as_it_is_wanted_is_refused_and_nothing_is_made_for_it() {
     let server = server(|data| signed(data, "server", "localhost", ""));
     server.psql("postgres", "CREATE TABLE orders (id int PRIMARY KEY)");
-    let source = PostgresSource { changes: Some(Vec::new()), ..table("orders") };
+    let source = DatabaseSource { changes: Some(Vec::new()), ..table("orders") };
     let stores = stores(&format!("{}?sslmode=require&channel_binding=require", server.url("postgres")));
     for refused in [
         failure(following(&source, &stores).await.copy(Clock::default()).await),

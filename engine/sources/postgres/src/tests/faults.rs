@@ -18,7 +18,7 @@ pub(super) fn check(error: &EngineError, class: ErrorClass, code: &str, parts: &
     }
 }
 
-async fn failed(database: &Database, source: &PostgresSource) -> EngineError {
+async fn failed(database: &Database, source: &DatabaseSource) -> EngineError {
     failure(database.provider(source).await)
 }
 

@@ -18,7 +18,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::{Profiles, Stores};
 use lake_engine_testing::postgres::Server;
 use lake_engine_testing::session;
-use lake_job::{ConnectionProfile, PostgresSource, Relation, Setting};
+use lake_job::{ConnectionProfile, DatabaseSource, Relation, Setting};
 
 use super::{PostgresProvider, provider};
 
@@ -52,7 +52,7 @@ impl Database {
         self.server.value(&self.name, sql)
     }
 
-    async fn provider(&self, source: &PostgresSource) -> Result<PostgresProvider> {
+    async fn provider(&self, source: &DatabaseSource) -> Result<PostgresProvider> {
         provider(Arc::clone(&self.stores), "src_under_test", source).await
     }
 
@@ -68,13 +68,13 @@ impl Database {
     }
 
     /// The rows of `sql` over the source as table `t`.
-    async fn query(&self, source: &PostgresSource, sql: &str) -> Result<Vec<RecordBatch>> {
+    async fn query(&self, source: &DatabaseSource, sql: &str) -> Result<Vec<RecordBatch>> {
         let context = self.session(self.provider(source).await?);
         Ok(context.sql(sql).await?.collect().await?)
     }
 
     /// The integers of a query with one row.
-    async fn integers(&self, source: &PostgresSource, sql: &str) -> Vec<i64> {
+    async fn integers(&self, source: &DatabaseSource, sql: &str) -> Vec<i64> {
         integers(&self.query(source, sql).await.unwrap())
     }
 }
@@ -85,8 +85,8 @@ fn stores(url: &str) -> Arc<Stores> {
     Arc::new(Stores::new(Profiles { connections, ..Profiles::default() }))
 }
 
-fn table(name: &str) -> PostgresSource {
-    PostgresSource {
+fn table(name: &str) -> DatabaseSource {
+    DatabaseSource {
         connection: "crm".to_owned(),
         relation: Relation::Table(name.to_owned()),
         partition_by: None,
@@ -95,18 +95,18 @@ fn table(name: &str) -> PostgresSource {
     }
 }
 
-fn query(sql: &str) -> PostgresSource {
-    PostgresSource { relation: Relation::Query(sql.to_owned()), ..table("") }
+fn query(sql: &str) -> DatabaseSource {
+    DatabaseSource { relation: Relation::Query(sql.to_owned()), ..table("") }
 }
 
 /// The source in ranges of a key.
-fn by(source: PostgresSource, key: &str, partitions: u32) -> PostgresSource {
-    PostgresSource { partition_by: Some(key.to_owned()), partitions, ..source }
+fn by(source: DatabaseSource, key: &str, partitions: u32) -> DatabaseSource {
+    DatabaseSource { partition_by: Some(key.to_owned()), partitions, ..source }
 }
 
 /// The source in ranges of pages.
-fn paged(source: PostgresSource, partitions: u32) -> PostgresSource {
-    PostgresSource { partitions, ..source }
+fn paged(source: DatabaseSource, partitions: u32) -> DatabaseSource {
+    DatabaseSource { partitions, ..source }
 }
 
 fn integers(batches: &[RecordBatch]) -> Vec<i64> {

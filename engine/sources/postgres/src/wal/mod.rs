@@ -39,7 +39,7 @@ use arrow::datatypes::SchemaRef;
 use datafusion::catalog::TableProvider;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
-use lake_job::{PostgresSource, Relation, change};
+use lake_job::{DatabaseSource, Relation, change};
 
 use self::client::Route;
 pub use self::completion::Requirements;
@@ -76,7 +76,7 @@ pub const REMEDY: &str = "run the job with --full-refresh to copy the table agai
 pub struct Following<'a> {
     stores: &'a Arc<Stores>,
     source_name: &'a str,
-    source: &'a PostgresSource,
+    source: &'a DatabaseSource,
     session: Session,
     /// The connection that the last round has read from.
     stream: Option<Box<Stream>>,
@@ -111,7 +111,7 @@ pub struct Copied {
 /// `invalid-job`: the server does not log what followers need (code `source-wal-level`), nothing identifies the table's rows
 /// (code `source-no-key`), or it is no table (code `source-table`); as [`super::provider`].
 pub async fn follow<'a>(
-    source: &'a PostgresSource,
+    source: &'a DatabaseSource,
     source_name: &'a str,
     stores: &'a Arc<Stores>,
     slot_name: &'a str,
@@ -435,7 +435,7 @@ async fn check_server(session: &Session) -> Result<()> {
 /// The table as it is now, with its FROM item and what the catalogue says under the same lock.
 async fn look(
     session: &Session,
-    source: &PostgresSource,
+    source: &DatabaseSource,
     stores: &Stores,
     publication: &str,
 ) -> Result<(Table, String, Catalog)> {

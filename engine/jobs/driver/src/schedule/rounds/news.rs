@@ -16,7 +16,7 @@ use lake_engine_files::fingerprint;
 use lake_engine_kafka::Watch;
 use lake_engine_postgres::wal;
 use lake_engine_stores::{Stores, parse_url};
-use lake_job::{KafkaSource, Pipeline, PostgresSource, Read, SourceInput, TableName, Trigger};
+use lake_job::{DatabaseSource, KafkaSource, Pipeline, Read, SourceInput, TableName, Trigger};
 use lake_proto::ErrorCode;
 use url::Url;
 
@@ -88,7 +88,7 @@ impl News {
                         }
                         SourceInput::Delta(delta) => (name, Input::Table(Box::new(Known::at(parse_url(&delta.path)?)))),
                         // All tables of a connection are in one log.
-                        SourceInput::Postgres(PostgresSource { connection, changes: Some(_), .. }) => {
+                        SourceInput::Postgres(DatabaseSource { connection, changes: Some(_), .. }) => {
                             let log = Input::Log { connection: connection.clone(), end: None, watch: Box::default() };
                             (format!("log of {connection}"), log)
                         }

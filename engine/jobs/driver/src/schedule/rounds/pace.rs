@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lake_job::{Pipeline, PostgresSource, SourceInput, Trigger};
+use lake_job::{DatabaseSource, Pipeline, SourceInput, Trigger};
 
 /// Right after a round with changes of a database. Rounds stay further apart than a millisecond.
 const BUSY: Duration = Duration::from_millis(5);
@@ -33,7 +33,7 @@ impl Cost {
 pub(super) fn shortest(pipeline: &Pipeline) -> Duration {
     // Brokers are made for such looks, and a database says at once where its log ends.
     let is_asked = |input: &SourceInput| {
-        matches!(input, SourceInput::Kafka(_) | SourceInput::Postgres(PostgresSource { changes: Some(_), .. }))
+        matches!(input, SourceInput::Kafka(_) | SourceInput::Postgres(DatabaseSource { changes: Some(_), .. }))
     };
     let sources = pipeline.sources.iter().filter(|source| !is_asked(&source.input));
     let sources = sources.map(|source| source.input.location());

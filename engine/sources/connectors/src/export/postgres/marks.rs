@@ -1,18 +1,16 @@
 //! What the schema of a target remembers: for each export of each job the last run that has sent its rows, in the table
-//! `lake_exports`. The mark is in the transaction that shows the rows. Edge, but [`owner`].
+//! `lake_exports`. The mark is in the transaction that shows the rows. Edge.
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_postgres::{Session, get, identifier};
-use lake_job::{ExportMode, PostgresTarget};
+use lake_job::{DatabaseTarget, ExportMode};
 use tokio_postgres::Row;
 
 use super::errors;
 use super::target::Target;
 use crate::export::Run;
+use crate::export::marks::{Claim, FENCED, Mark, TABLE, is_same, owner};
 
-const TABLE: &str = "lake_exports";
-/// Rows of a run that was lost before it has sent them: it never will.
-const FENCED: i64 = -1;
 /// Keeps sessions from making the table at once. The number means nothing.
 pub(super) const MAKING: &str = "SELECT pg_advisory_xact_lock(7301957134)";
 
@@ -24,40 +22,15 @@ pub(super) struct Marks<'a> {
     table: String,
 }
 
-/// One row of it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Mark {
-    job: String,
-    export: String,
-    mode: String,
-    number: i64,
-    rows: i64,
-    /// Its rows went to the target that was asked for.
-    is_here: bool,
-}
-
-impl Mark {
-    fn of(row: &Row) -> Result<Self> {
-        Ok(Self {
-            job: get(row, 0)?,
-            export: get(row, 1)?,
-            mode: get(row, 2)?,
-            number: get(row, 3)?,
-            rows: get(row, 4)?,
-            is_here: get(row, 5)?,
-        })
-    }
-}
-
-/// What became of the wish to leave the mark of a run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Claim {
-    /// It is there when the transaction is committed.
-    Granted,
-    /// The run has sent its rows before.
-    Done,
-    /// A later run has, or this one was given up: its rows must not appear any more.
-    Overtaken,
+fn mark(row: &Row) -> Result<Mark> {
+    Ok(Mark {
+        job: get(row, 0)?,
+        export: get(row, 1)?,
+        mode: get(row, 2)?,
+        number: get(row, 3)?,
+        rows: get(row, 4)?,
+        is_here: get(row, 5)?,
+    })
 }
 
 impl<'a> Marks<'a> {
@@ -100,7 +73,7 @@ impl<'a> Marks<'a> {
         );
         let rows = self.session.client().query(&sql, &[&self.run.job, &self.run.export, &target]).await;
         let rows = rows.map_err(|error| errors::of(self.session, &error))?;
-        rows.iter().map(Mark::of).collect()
+        rows.iter().map(mark).collect()
     }
 
     /// The number of the last run of this export, if it has sent its rows.
@@ -125,7 +98,7 @@ impl<'a> Marks<'a> {
     ///
     /// # Errors
     /// `invalid-job` (code `export-owner`).
-    pub(super) async fn check_owner(&self, target: &Target, to: &PostgresTarget) -> Result<()> {
+    pub(super) async fn check_owner(&self, target: &Target, to: &DatabaseTarget) -> Result<()> {
         let marks = self.read(&target.shown).await?;
         let is_ours = marks.iter().any(|mark| mark.is_here && is_same(mark, self.run));
         let has_rows = if to.mode == ExportMode::Replace && !is_ours {
@@ -146,7 +119,7 @@ impl<'a> Marks<'a> {
     ///
     /// # Errors
     /// The server's class.
-    pub(super) async fn claim(&self, target: &Target, to: &PostgresTarget, rows: u64) -> Result<Claim> {
+    pub(super) async fn claim(&self, target: &Target, to: &DatabaseTarget, rows: u64) -> Result<Claim> {
         self.leave(target, to, i64::try_from(rows).unwrap_or(i64::MAX)).await
     }
 
@@ -154,11 +127,11 @@ impl<'a> Marks<'a> {
     ///
     /// # Errors
     /// The server's class.
-    pub(super) async fn fence(&self, target: &Target, to: &PostgresTarget) -> Result<Claim> {
+    pub(super) async fn fence(&self, target: &Target, to: &DatabaseTarget) -> Result<Claim> {
         self.leave(target, to, FENCED).await
     }
 
-    async fn leave(&self, target: &Target, to: &PostgresTarget, rows: i64) -> Result<Claim> {
+    async fn leave(&self, target: &Target, to: &DatabaseTarget, rows: i64) -> Result<Claim> {
         let sql = format!(
             "INSERT INTO {} AS m (job, export, target, mode, run_number, run_id, row_count) \
              VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (job, export) DO UPDATE SET target = EXCLUDED.target, \
@@ -177,65 +150,5 @@ impl<'a> Marks<'a> {
             return Ok(Claim::Granted);
         }
         Ok(if self.has_run().await? { Claim::Done } else { Claim::Overtaken })
-    }
-}
-
-/// Why the export must not send rows to a table with these marks; `has_rows` says that it has some and no mark of ours.
-fn owner(marks: &[Mark], run: &Run, mode: ExportMode, has_rows: bool) -> Option<String> {
-    let forget = format!("when that is over, delete its row in {TABLE}");
-    let replaces = |mark: &&Mark| mode == ExportMode::Replace || mark.mode == ExportMode::Replace.name();
-    if let Some(other) = marks.iter().filter(|mark| !is_same(mark, run)).find(replaces) {
-        return Some(format!(
-            "also gets the rows of export '{}' of job {}, and one would delete those of the other: export to a table of \
-             its own; {forget}",
-            other.export, other.job
-        ));
-    }
-    has_rows.then(|| {
-        "has rows that this export has not sent, and mode = \"replace\" would delete them: empty the table once, or name \
-         another one"
-            .to_owned()
-    })
-}
-
-/// Whether the mark is of the same export. Runs of one backfill are jobs with names of their own.
-fn is_same(mark: &Mark, run: &Run) -> bool {
-    mark.export == run.export && family(&mark.job) == family(&run.job)
-}
-
-/// The name of a job without what a backfill puts behind it: a point and 16 hexadecimal digits.
-fn family(job: &str) -> &str {
-    let is_identity = |text: &str| text.len() == 16 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    job.rsplit_once('.').filter(|(_, last)| is_identity(last)).map_or(job, |(name, _)| name)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn mark(job: &str, export: &str, mode: ExportMode) -> Mark {
-        let (job, export, mode) = (job.to_owned(), export.to_owned(), mode.name().to_owned());
-        Mark { job, export, mode, number: 1, rows: 1, is_here: true }
-    }
-
-    #[test]
-    fn a_table_has_one_export_when_its_rows_are_replaced() {
-        use ExportMode::{Append, Replace, Upsert};
-        let run = Run { job: "daily".to_owned(), export: "crm".to_owned(), number: 2, id: String::new() };
-        for (marks, mode, has_rows, words) in [
-            (vec![], Replace, false, None),
-            (vec![], Replace, true, Some("has rows that this export has not sent")),
-            (vec![mark("daily", "crm", Append)], Replace, false, None),
-            (vec![mark("daily.0123456789abcdef", "crm", Replace)], Replace, false, None),
-            (vec![mark("daily", "other", Append)], Replace, false, Some("export 'other' of job daily")),
-            (vec![mark("weekly", "crm", Replace)], Append, false, Some("export 'crm' of job weekly")),
-            (vec![mark("weekly", "crm", Append)], Upsert, false, None),
-        ] {
-            let found = owner(&marks, &run, mode, has_rows);
-            match words {
-                Some(words) => assert!(found.as_ref().is_some_and(|found| found.contains(words)), "{found:?}"),
-                None => assert_eq!(found, None, "{marks:?}"),
-            }
-        }
     }
 }

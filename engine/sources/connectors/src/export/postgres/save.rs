@@ -5,7 +5,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_postgres::{JdbcSettings, connected, identifier, release_snapshots};
 use lake_engine_stores::Stores;
-use lake_job::PostgresTarget;
+use lake_job::DatabaseTarget;
 use lake_proto::ErrorClass;
 use serde::{Deserialize, Serialize};
 
@@ -16,10 +16,10 @@ use crate::export::{Found, Run};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatabaseTable {
     /// Its connection, and its names in their exact case. Mode and keys have no meaning here.
-    pub target: PostgresTarget,
+    pub target: DatabaseTarget,
     /// How its rows are replaced.
     pub replacement: Replacement,
-    /// Columns of a new table with their types in PostgreSQL's SQL, where these are not the usual ones.
+    /// Columns of a new table with their types in the server's SQL, where these are not the usual ones.
     pub column_types: Vec<(String, String)>,
     /// How values are converted to the types of a table that is there.
     pub settings: JdbcSettings,

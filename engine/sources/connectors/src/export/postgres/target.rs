@@ -2,7 +2,7 @@
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_postgres::{Session, get, identifier};
-use lake_job::PostgresTarget;
+use lake_job::DatabaseTarget;
 use tokio_postgres::Row;
 
 use super::columns::Column;
@@ -32,12 +32,12 @@ impl Target {
 ///
 /// # Errors
 /// `invalid-job` for something that is no table; `not-found` for a missing schema.
-pub(super) async fn find(session: &Session, to: &PostgresTarget) -> Result<Target> {
+pub(super) async fn find(session: &Session, to: &DatabaseTarget) -> Result<Target> {
     find_folded(session, to, str::to_lowercase).await
 }
 
 /// As [`find`], where `fold` gives the names that are tried first, and that of a new table.
-pub(super) async fn find_folded(session: &Session, to: &PostgresTarget, fold: fn(&str) -> String) -> Result<Target> {
+pub(super) async fn find_folded(session: &Session, to: &DatabaseTarget, fold: fn(&str) -> String) -> Result<Target> {
     let quoted = |schema: Option<String>, table: &str| match schema {
         Some(schema) => format!("{}.{}", identifier(&schema), identifier(table)),
         None => identifier(table),
@@ -64,7 +64,7 @@ pub(super) async fn find_folded(session: &Session, to: &PostgresTarget, fold: fn
 }
 
 /// The schema in which a new table is made.
-async fn schema(session: &Session, to: &PostgresTarget) -> Result<String> {
+async fn schema(session: &Session, to: &DatabaseTarget) -> Result<String> {
     let (sql, wanted) = match &to.schema {
         Some(schema) => ("SELECT nspname::text FROM pg_catalog.pg_namespace WHERE nspname::text = $1", schema.clone()),
         // The parameter has no part in it.

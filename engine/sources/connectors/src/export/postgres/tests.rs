@@ -46,13 +46,13 @@ impl Database {
         self.server.psql(&self.name, &sql).into_iter().flatten().flatten().collect()
     }
 
-    async fn send(&self, to: &PostgresTarget, number: i64, rows: RecordBatch) -> Result<Sent> {
+    async fn send(&self, to: &DatabaseTarget, number: i64, rows: RecordBatch) -> Result<Sent> {
         self.send_when(to, number, rows, Box::pin(async { Ok(()) })).await
     }
 
     async fn send_when(
         &self,
-        to: &PostgresTarget,
+        to: &DatabaseTarget,
         number: i64,
         rows: RecordBatch,
         permission: Permission<'_>,
@@ -67,10 +67,10 @@ fn run(job: &str, number: i64) -> Run {
     Run { job: job.to_owned(), export: "crm_customers".to_owned(), number, id: format!("run-{number}") }
 }
 
-fn to(mode: ExportMode) -> PostgresTarget {
+fn to(mode: ExportMode) -> DatabaseTarget {
     let keys = if mode == ExportMode::Upsert { vec!["id".to_owned()] } else { Vec::new() };
     let (connection, schema) = ("crm".to_owned(), Some("public".to_owned()));
-    PostgresTarget { connection, schema, table: "customers".to_owned(), mode, keys }
+    DatabaseTarget { connection, schema, table: "customers".to_owned(), mode, keys }
 }
 
 /// Rows with the columns `id` and `word`.
@@ -161,8 +161,8 @@ async fn what_does_not_fit_is_refused_before_the_first_row_and_changes_nothing()
         "CREATE TABLE customers (id date, word text); CREATE TABLE theirs (id bigint, word text); \
          INSERT INTO theirs VALUES (1, 'kept'); CREATE VIEW seen AS SELECT * FROM theirs",
     );
-    let at = |table: &str| PostgresTarget { table: table.to_owned(), ..to(ExportMode::Replace) };
-    let nowhere = PostgresTarget { schema: Some("nowhere".to_owned()), ..at("x") };
+    let at = |table: &str| DatabaseTarget { table: table.to_owned(), ..to(ExportMode::Replace) };
+    let nowhere = DatabaseTarget { schema: Some("nowhere".to_owned()), ..at("x") };
     let columns = words(&[]).schema();
     for (to, code, expected) in [
         (at("customers"), "export-type", "'id' is bigint, there date"),
@@ -201,7 +201,7 @@ async fn names_that_the_server_cuts_off_are_found_again_by_the_next_run() {
     for mode in [ExportMode::Replace, ExportMode::Upsert] {
         let database = Database::new("");
         let keys = if mode == ExportMode::Upsert { vec![long.clone()] } else { Vec::new() };
-        let target = PostgresTarget { keys, ..to(mode) };
+        let target = DatabaseTarget { keys, ..to(mode) };
         for (number, word) in [(1, "old"), (2, "new")] {
             let given = words(&[(1, word)]);
             let columns = [(long.as_str(), given.column(0).clone()), ("word", given.column(1).clone())];

@@ -6,13 +6,13 @@ use arrow::datatypes::SchemaRef;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_postgres::wal::{self, Copied, Drift, Fingerprint, Log, Usage};
 use lake_engine_stores::Stores;
-use lake_job::{PostgresSource, Start};
+use lake_job::{DatabaseSource, Start};
 
 use super::{Begin, Cursor, LogPosition, Reader};
 
 /// A table of a database, and the step that follows it.
 pub struct Followed<'a> {
-    pub source: &'a PostgresSource,
+    pub source: &'a DatabaseSource,
     /// Of the source.
     pub name: &'a str,
     pub stores: &'a Arc<Stores>,
@@ -55,7 +55,7 @@ pub enum Begun {
 ///
 /// # Errors
 /// As [`wal::follow`].
-pub async fn columns_of_changes(source: &PostgresSource, name: &str, stores: &Arc<Stores>) -> Result<SchemaRef> {
+pub async fn columns_of_changes(source: &DatabaseSource, name: &str, stores: &Arc<Stores>) -> Result<SchemaRef> {
     let within = |error: EngineError| error.within(format!("source '{name}'"));
     let following = Box::pin(wal::follow(source, name, stores, "", None)).await.map_err(within)?;
     let schema = following.schema();

@@ -17,7 +17,7 @@ use lake_engine_delta::{DeltaTable, Snapshot};
 use lake_engine_postgres::wal;
 use lake_engine_session::session::local_config;
 use lake_engine_stores::parse_url;
-use lake_job::{PostgresSource, Table, WriteMode};
+use lake_job::{DatabaseSource, Table, WriteMode};
 
 use super::checksums::{Key, Mismatch, Sides, keys_of};
 use crate::commands::upgrade::Upgraded;
@@ -35,7 +35,7 @@ pub(super) struct Follower<'a> {
     pub(super) table: &'a Table,
     pub(super) target: &'a Snapshot,
     pub(super) source_name: &'a str,
-    pub(super) source: &'a PostgresSource,
+    pub(super) source: &'a DatabaseSource,
 }
 
 pub(super) struct Comparison {

@@ -70,7 +70,7 @@ async fn a_position_stays_forgotten_when_the_run_after_one_without_a_stream_is_g
 async fn a_position_is_unknown_after_a_run_that_filled_another_table() {
     let database = Database::new("");
     advance(&database, 1, None, 10, "a").await.unwrap();
-    let elsewhere = PostgresTarget { table: "others".to_owned(), ..to(ExportMode::Append) };
+    let elsewhere = DatabaseTarget { table: "others".to_owned(), ..to(ExportMode::Append) };
     database.send(&elsewhere, 2, words(&[(11, "b")])).await.unwrap();
     assert_eq!(known(&database).await, (Some(1), None, true));
 }
