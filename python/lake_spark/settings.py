@@ -9,6 +9,7 @@ import shlex
 import sys
 import time
 import zoneinfo
+from collections.abc import Iterator
 from xml.etree import ElementTree
 
 from lake_spark import mounts
@@ -16,6 +17,8 @@ from lake_spark.iceberg import implied_settings
 
 SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*):")
 BRANCH = "spark.lake.branch"
+USE_METASTORE = "spark.lake.useMetastore"
+METASTORE_PROPERTIES = ("hive.metastore.uris", "hive.metastore.sasl.enabled", "hive.metastore.use.SSL", "metastore.catalog.default")
 SPARK_WAREHOUSE = "spark-warehouse"
 SUBMIT_OPTIONS = {"--branch": BRANCH, "--master": "spark.master", "--name": "spark.app.name", "--py-files": "spark.submit.pyFiles",
                   "--files": "spark.files", "--packages": "spark.jars.packages", "--jars": "spark.jars",
@@ -40,6 +43,8 @@ def application_settings(chosen: dict[str, str]) -> dict[str, str]:
     if BRANCH in launch_settings():
         # A program must not leave the branch that it was started on.
         settings[BRANCH] = launch_settings()[BRANCH]
+    if settings.get(USE_METASTORE, "").strip().lower() == "true":
+        settings = {**metastore_settings(), **settings}
     settings.update(implied_settings(settings))
     settings["spark.sql.warehouse.dir"] = warehouse_location(settings)
     settings[mounts.TABLE_SETTING] = json.dumps(mounts.parse(settings.get(mounts.SETTING, ""), settings["spark.sql.warehouse.dir"]))
@@ -113,27 +118,39 @@ def launch_settings() -> dict[str, str]:
 
 
 def site_settings() -> dict[str, str]:
-    """What core-site.xml says about where files are. Spark takes the first one on its class path."""
+    """What core-site.xml says about where files are."""
+    settings = {}
+    for name, value in site_properties("core-site.xml"):
+        if is_for_store(name):
+            settings[f"spark.hadoop.{name}"] = value
+        elif name in ("fs.defaultFS", "fs.default.name") and not value.startswith("file:"):
+            settings["spark.hadoop.fs.defaultFS"] = value
+    return settings
+
+
+def metastore_settings() -> dict[str, str]:
+    """What hive-site.xml says about the way to the metastore."""
+    return {f"spark.hadoop.{name}": value for name, value in site_properties("hive-site.xml") if name in METASTORE_PROPERTIES}
+
+
+def site_properties(file: str) -> Iterator[tuple[str, str]]:
+    """Those with a value. Spark takes the first such file on its class path."""
     home = os.environ.get("SPARK_HOME")
     folders = [os.environ.get("SPARK_CONF_DIR") or (home and os.path.join(home, "conf")), *map(os.environ.get, SITE_FOLDERS)]
-    path = next(filter(os.path.isfile, (os.path.join(folder, "core-site.xml") for folder in folders if folder)), None)
+    path = next(filter(os.path.isfile, (os.path.join(folder, file) for folder in folders if folder)), None)
     if path is None:
-        return {}
+        return
     try:
         root = ElementTree.parse(path).getroot()
     except ElementTree.ParseError as error:
         raise ValueError(f"{path} is no XML ({error}): correct or remove it") from None
     if root.find(".//{*}include") is not None:
         raise ValueError(f"{path} includes another file, which Lake does not read: copy its properties into it")
-    settings = {}
     for entry in root.iter("property"):
         name, value = (entry.findtext(part, entry.get(part, "")).strip() for part in ("name", "value"))
         value = re.sub(r"\$\{env\.(\w+)(?::?-([^}]*))?\}", lambda match: os.environ.get(match[1]) or match[2] or "", value)
-        if value and is_for_store(name):
-            settings[f"spark.hadoop.{name}"] = value
-        elif value and name in ("fs.defaultFS", "fs.default.name") and not value.startswith("file:"):
-            settings["spark.hadoop.fs.defaultFS"] = value
-    return settings
+        if value:
+            yield name, value
 
 
 def read_properties(path: str) -> dict[str, str]:

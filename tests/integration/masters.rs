@@ -180,6 +180,12 @@ fn a_master_that_lost_its_disk_is_replaced_by_one_command_with_its_old_options()
         let voters: Vec<&str> = list.lines().filter(|line| line.contains("voter") || line.contains("leader")).collect();
         assert!(voters.len() == 3 && voters[2].starts_with(&format!("{} ", old + 100)), "{list}");
     }
+    // The last one is taken in by a leader whose number its options do not have.
+    cluster.masters.kill(2)?;
+    std::fs::remove_dir_all(cluster.masters.data_directory(2))?;
+    cluster.masters.run_that_refuses(2)?;
+    cluster.masters.run(2)?;
+    cluster.masters.operate(&["replace", "3"])?.succeeded()?;
     // They keep their new numbers, and are a majority.
     cluster.masters.kill(0)?;
     cluster.masters.run(0)?;

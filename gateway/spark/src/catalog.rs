@@ -142,6 +142,15 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         CatType::RefreshByPath(asked) => {
             Box::pin(client.refresh_path(&refreshed(&asked)?)).await.map(|()| Rows::none())
         }
+        CatType::RecoverPartitions(asked) if client.warehouse.has_metastore() => {
+            let repair = Maintenance::RepairPartitions(lake_syntax::PartitionRepair::Add);
+            Box::pin(run_in_engine(
+                client,
+                maintenance("MSCK REPAIR TABLE", name_parts(&refreshed(&asked)?), "", repair),
+                Vec::new(),
+            ))
+            .await
+        }
         CatType::RecoverPartitions(_) | CatType::AnalyzeTable(_) => Ok(Rows::none()),
         other => Box::pin(run_in_engine(client, statement(other).ok_or_else(not_here)?, Vec::new())).await,
     }

@@ -39,6 +39,7 @@ mod iceberg_reads;
 mod lending;
 mod merges;
 mod messages;
+mod metastore;
 mod names;
 mod observed;
 mod operation;

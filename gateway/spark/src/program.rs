@@ -18,6 +18,7 @@ use ring::digest::{Digest, SHA256, digest};
 
 use super::files::Files;
 use super::first_write::FirstWrite;
+use super::metastore;
 use super::pipelines::Place;
 use super::python::Pool;
 
@@ -77,6 +78,9 @@ pub(super) fn files_for(warehouse: &Held<Arc<Warehouse>>, options: PrivateOption
             serde_json::from_str(table).map_err(|_| invalid(format!("{MOUNT_TABLE} is internal: set {MOUNTS}")))?,
         );
     }
+    if let Some(metastore) = metastore::from_settings(&settings)? {
+        warehouse.use_metastore(metastore);
+    }
     let program = Program {
         mounts: settings.get(MOUNTS).cloned(),
         token: digest(&SHA256, token.as_bytes()),
@@ -135,6 +139,14 @@ impl Program {
                 (MOUNTS, _) if value != self.mounts.as_deref() => {
                     return Err(invalid(format!(
                         "{MOUNTS} cannot change in a session: set it with --conf or on the first builder"
+                    )));
+                }
+                (metastore::SETTING, _)
+                    if value.is_some_and(|on| on.trim().eq_ignore_ascii_case("true"))
+                        != self.warehouse.has_metastore() =>
+                {
+                    return Err(invalid(format!(
+                        "{key} cannot change in a session: set it with --conf or on the first builder"
                     )));
                 }
                 (PYTHON_PATH, _) => self.python.set_variable("PYTHONPATH", value),

@@ -21,6 +21,17 @@ pub(crate) fn is_in_place_of(id: u64, listed_id: u64) -> bool {
     id.checked_sub(listed_id).is_some_and(|distance| distance.is_multiple_of(STEP))
 }
 
+/// Lists a master that has replaced a listed one, at the same address. A new member has no other way to answer such a leader,
+/// and without its answer it never gets the log that names the members.
+pub(crate) fn add_sender(listed: &mut Directory, id: u64) {
+    if listed.get(id).is_none() {
+        let predecessor = listed.iter().find(|member| is_in_place_of(id, member.id));
+        if let Some(address) = predecessor.map(|member| member.address.clone()) {
+            listed.insert(Member { id, address, incarnation: String::new() });
+        }
+    }
+}
+
 /// The number of the master in this directory, if it was started as `listed_id` and has replaced another one.
 pub fn replacement_id(data_dir: &Path, listed_id: u64) -> Option<u64> {
     let (listed, _, own) = read(data_dir)?;

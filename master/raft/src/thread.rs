@@ -8,12 +8,12 @@ use lake_metrics::Moves;
 use lake_proto::host::now_ms;
 use tokio::sync::watch;
 
-use crate::Status;
 use crate::member::Directory;
 use crate::node::{Error, Node};
 use crate::peers::Outbound;
 use crate::request::Request;
 use crate::service::Desk;
+use crate::{Status, replacement};
 
 const TICK: Duration = Duration::from_millis(100);
 /// Requests taken together, so that they share an fsync.
@@ -75,7 +75,12 @@ impl Thread {
             Request::ReadIndex { reply } => self.node.read_index(reply),
             // An asker that has gone away needs no answer.
             Request::Group { reply } => drop(reply.send(self.node.group())),
-            Request::Step(messages) => messages.into_iter().for_each(|message| self.node.step(message)),
+            Request::Step(messages) => {
+                for message in messages {
+                    replacement::add_sender(&mut self.listed, message.from);
+                    self.node.step(message);
+                }
+            }
             Request::Unreachable(id) => self.node.unreachable(id),
             Request::SnapshotSent { to, has_arrived } => self.node.snapshot_sent(to, has_arrived),
             Request::HandOver => self.node.hand_over(),

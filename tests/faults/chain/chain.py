@@ -16,7 +16,7 @@ from servers.kafka import Kafka
 from servers.postgres import postgres_18
 from servers.server import Server
 from servers.stores import Minio
-from servers.trino import Trino
+from servers.trino import Trino, in_minio
 from waiting import expect, waiter
 
 SHOP = ROOT / "examples/live"
@@ -42,7 +42,7 @@ class Chain:
         self.kafka = stack.enter_context(Kafka(folder / "kafka"))
         self.debezium = stack.enter_context(Debezium(folder / "debezium", self.postgres, self.kafka, {"topic.prefix": "shop"}))
         self.minio = stack.enter_context(Minio(folder / "minio"))
-        self.trino = stack.enter_context(Trino(folder / "trino", self.minio))
+        self.trino = stack.enter_context(Trino(folder / "trino", in_minio(self.minio)))
         self.cluster = stack.enter_context(Cluster(folder / "cluster", masters=3, memory="2g", environment=self.minio.variables))
         self.job = self.cluster.detached(pathlib.Path(__file__).with_name("job.toml"), "--param", f"brokers={self.kafka.url}")
         self.changes = stack.enter_context(contextlib.ExitStack())

@@ -111,6 +111,7 @@ async fn execute_verb(warehouse: &Warehouse, options: &TableOptions) -> Result<(
             }
             show(&maintain::list(warehouse).await?, options)?;
         }
+        Verb::Import { metastore, dry_run } => show(&warehouse.import(metastore, *dry_run).await?, options)?,
         Verb::Show { table } => show(&maintain::show(warehouse, &table_place(table)?).await?, options)?,
         Verb::History { table, limit } => {
             show(&maintain::history(warehouse, &table_place(table)?, *limit).await?, options)?;

@@ -45,6 +45,15 @@ Examples:
 pub enum Verb {
     /// Lists the tables with their versions, rows and files.
     List,
+    /// Gives the Delta and Parquet tables of a Hive metastore the same names in the warehouse. No file is copied.
+    Import {
+        /// Its address, as in hive.metastore.uris.
+        #[arg(value_name = "thrift://HOST:PORT")]
+        metastore: String,
+        /// Only shows what would be entered.
+        #[arg(long)]
+        dry_run: bool,
+    },
     /// Shows the size, the columns and the properties of a table.
     Show {
         /// Which one.
@@ -220,7 +229,7 @@ impl Verb {
     /// The table that is named.
     pub(super) fn table(&self) -> Option<&str> {
         match self {
-            Self::List | Self::Undo { .. } => None,
+            Self::List | Self::Import { .. } | Self::Undo { .. } => None,
             Self::Show { table }
             | Self::History { table, .. }
             | Self::Diff { table, .. }

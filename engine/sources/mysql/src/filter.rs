@@ -106,9 +106,15 @@ impl Filters {
     }
 
     fn like(&self, column: &Expr, pattern: &str) -> Option<String> {
-        let operand =
-            named(column, &self.operands).filter(|operand| operand.is_string() && operand.column.is_comparable)?;
+        let operand = named(column, &self.operands)
+            .filter(|operand| operand.is_string() && operand.column.is_comparable && !operand.is_padded())?;
         Some(format!("{} LIKE {} ESCAPE '!'", operand.reference(), literal(pattern)))
+    }
+}
+
+impl Operand {
+    const fn is_padded(&self) -> bool {
+        matches!(self.column.kind, Kind::String { padded_to: 1.. })
     }
 }
 
@@ -117,8 +123,10 @@ impl FilterColumn for Operand {
         &self.column.name
     }
 
+    /// Spark compares `char(n)` itself: by its bytes, and without the padding.
     fn reference(&self) -> String {
-        self.column.reference()
+        let column = self.column.reference();
+        if self.is_padded() { format!("CONVERT({column} USING utf8mb4) COLLATE utf8mb4_bin") } else { column }
     }
 
     fn null_operand(&self) -> Option<String> {

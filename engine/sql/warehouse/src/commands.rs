@@ -155,7 +155,7 @@ pub(crate) async fn run_command(session: &Session, statement: &BoundStatement) -
             return Box::pin(register_table(session, name, clauses, *mode)).await;
         }
         BoundStatement::CreateSchema(schema) => return Box::pin(create_schema(session, schema)).await,
-        BoundStatement::Refresh(name) => return Box::pin(refresh_table(session, name)).await,
+        BoundStatement::Refresh(name, repair) => return Box::pin(refresh_table(session, name, *repair)).await,
         BoundStatement::Grant { grant, within } => return Box::pin(grant_rights(session, grant, within)).await,
         BoundStatement::EditCatalog { edit, command } => return edit_catalog(session, edit, command).await,
         BoundStatement::DropSchema { name, if_exists, is_cascade } => {

@@ -60,9 +60,9 @@ pub use self::statement::maintenance::{Upkeep, Work};
 use self::statement::query::Query;
 pub use self::statement::write::{Creation, Matching, SaveMode, TableWrite};
 pub use self::warehouse::Warehouse;
-pub use self::warehouse::file_storage::{FileStorage, ResolveOptions};
 pub use self::warehouse::policy::SessionPolicy;
 pub use self::warehouse::result_cache::AnswerCounts;
+pub use lake_engine_tables::catalog::{FileStorage, Metastore, ResolveOptions};
 
 /// The key under which the columns of a view have the statement that made it.
 const DEFINITION: &str = "lake.definition";

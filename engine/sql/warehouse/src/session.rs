@@ -44,9 +44,9 @@ use crate::planner::routines::{LocalVariables, Routines};
 use crate::planner::temporary::TemporaryTable;
 use crate::planner::transaction::Transaction;
 use crate::statement::bound::in_names;
-use crate::warehouse::file_storage::ResolveOptions;
 use crate::warehouse::placement::Placer;
 use crate::warehouse::{Warehouse, system_user};
+use lake_engine_tables::catalog::ResolveOptions;
 
 const CLAMPS_CHANGES: &str = "spark.databricks.delta.changeDataFeed.timestampOutOfRange.enabled";
 

@@ -3,7 +3,6 @@
 mod access;
 pub(crate) mod branches;
 pub(crate) mod file_columns;
-pub(crate) mod file_storage;
 pub(crate) mod materialized;
 pub(crate) mod placement;
 pub(crate) mod policy;
@@ -33,7 +32,7 @@ use lake_engine_session::runner::offload::Cluster;
 use lake_engine_session::session::{builder, local_config, runtime, session_in, spark_at};
 use lake_engine_sql::overflow;
 use lake_engine_stores::{Profiles, RetryLimit, Stores, parse_url};
-use lake_engine_tables::catalog::{Found, Grants, Objects, Outside, Stored, Tables, User};
+use lake_engine_tables::catalog::{FileStorage, Found, Grants, Metastore, Objects, Outside, Stored, Tables, User};
 use lake_engine_tables::isolation::Commits;
 use lake_engine_tables::log_audit::LogAudit;
 use lake_job::{Language, Pipeline, SENSITIVE, TableName};
@@ -43,7 +42,6 @@ use url::Url;
 
 use self::branches::OpenBranches;
 use self::file_columns::scan_with_file;
-use self::file_storage::FileStorage;
 use self::placement::Fallback;
 use self::post_commit::PostCommitLocks;
 use self::program::ProgramState;
@@ -194,6 +192,16 @@ impl Warehouse {
     /// Lets Delta tables be at any path, for a process that has the rights of its only user.
     pub fn allow_all_locations(&self) {
         self.tables.allow_all_locations();
+    }
+
+    /// Has names found in a Hive metastore, too, and new ones entered there. Only the first call counts.
+    pub fn use_metastore(&self, metastore: Metastore) {
+        self.tables.use_metastore(metastore);
+    }
+
+    /// Whether [`Self::use_metastore`] was called.
+    pub fn has_metastore(&self) -> bool {
+        self.tables.metastore().is_some()
     }
 
     /// The rules for its sessions.

@@ -16,6 +16,7 @@ use lake_syntax::{SettingCommand, quote_name};
 use super::Client;
 use crate::describe::{rows, texts};
 use crate::iceberg::Catalogs;
+use crate::metastore;
 use crate::problem::unsupported;
 use crate::rows::Rows;
 use crate::settings::{
@@ -144,6 +145,10 @@ impl Client {
             let setting = Setting::find(key);
             let is_default = setting.is_default(value.as_deref().unwrap_or_default());
             match setting.verdict {
+                _ if key == metastore::SETTING && !self.warehouse.policy().is_single_program => {
+                    self.warn(format!("the setting {key} has no effect on a shared gateway: use 'lake table import'"));
+                }
+                Verdict::Warned(_) if metastore::is_uris(key) && self.warehouse.has_metastore() => {}
                 Verdict::Warned(reason) => self.warn(format!("the setting {key} has no effect: {reason}")),
                 Verdict::DefaultOnly { remedy, .. } if !is_default && !self.warehouse.policy().follows_spark => {
                     self.warn(format!(

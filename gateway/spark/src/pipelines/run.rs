@@ -101,6 +101,10 @@ impl Place {
 /// What is wrong with the pipeline; `denied` (code `no-right`) for a table that the client may not read or fill; what a run fails
 /// with.
 pub(super) async fn start(client: &Client, operation: &Operation, graph: &Graph, asked: StartRun) -> Result<(), Fault> {
+    if client.warehouse.has_metastore() {
+        let remedy = format!("enter the tables with 'lake table import', and leave out {}", crate::metastore::SETTING);
+        return Err(crate::problem::unsupported("a declarative pipeline over a metastore", &remedy));
+    }
     let (job, functions) = job_of(client, graph, asked.storage.as_deref().unwrap_or_default()).await?;
     let (mut said, mut filled) = (Said::default(), BTreeSet::new());
     for options in runs(graph, &asked)? {

@@ -154,8 +154,14 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow {
         prefix: "",
-        keys: "hive.metastore.uris spark.hive.metastore.uris spark.hadoop.hive.metastore.uris \
-               spark.hadoop.javax.jdo.option.ConnectionURL",
+        keys: "hive.metastore.uris spark.hive.metastore.uris spark.hadoop.hive.metastore.uris",
+        verdict: Warned(
+            "names of tables are kept in the warehouse, unless the program starts with spark.lake.useMetastore=true",
+        ),
+    },
+    SettingRow {
+        prefix: "",
+        keys: "spark.hadoop.javax.jdo.option.ConnectionURL",
         verdict: Warned("names of tables are kept in the warehouse; register others with CREATE TABLE … LOCATION"),
     },
     SettingRow {

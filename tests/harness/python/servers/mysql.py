@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from processes import free_port, run
 
-from .install import from_conda, from_debian
+from .install import from_conda, from_debian, from_maven
 from .server import Server
 
 USER, PASSWORD = "ann", "s3cr+t%"
@@ -76,3 +76,8 @@ class MariaDb(Database):
 
     def program(self) -> Sequence[object]:
         return [self.home / "sbin/mariadbd", *self.files, f"--basedir={self.home}"]
+
+
+def install_driver() -> pathlib.Path:
+    """MySQL's driver for Java. Spark has no dialect for the URLs of MariaDB's own."""
+    return from_maven("mysql-driver", "com.mysql:mysql-connector-j:9.4.0", options=["-DexcludeTransitive"])

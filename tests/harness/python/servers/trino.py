@@ -1,4 +1,4 @@
-"""Trino with the catalogue `delta`, whose tables are in MinIO."""
+"""Trino with catalogues of Delta tables and of Parquet files."""
 import json
 import pathlib
 import sys
@@ -13,24 +13,36 @@ from .server import JAVA, Server, loopback, write_properties
 from .stores import Minio
 
 
+def install_trino() -> pathlib.Path:
+    """This release runs on the host's Java 17, so it needs no JDK of conda-forge."""
+    return from_conda("trino", "trino-server=434", options=["--no-deps"]) / "opt/trino-server"
+
+
+def in_minio(minio: Minio) -> dict[str, str]:
+    """The properties of a catalogue whose names and tables are in the first bucket."""
+    return {"hive.metastore": "file", "hive.metastore.catalog.dir": f"s3://{minio.buckets[0]}/trino",
+            "hive.s3.endpoint": minio.url, "hive.s3.region": "us-east-1", "hive.s3.path-style-access": "true",
+            "hive.s3.aws-access-key": minio.access_key, "hive.s3.aws-secret-key": minio.secret_key}
+
+
 class Trino(Server):
-    def __init__(self, folder: pathlib.Path, minio: Minio) -> None:
+    """Its catalogues `delta` and `hive` find their tables by `properties`."""
+
+    def __init__(self, folder: pathlib.Path, properties: dict[str, str]) -> None:
         super().__init__(folder)
-        # This release runs on the host's Java 17, so it needs no JDK of conda-forge.
-        self.home = from_conda("trino", "trino-server=434", options=["--no-deps"]) / "opt/trino-server"
+        self.home = install_trino()
         port = free_port()
         self.url = f"http://127.0.0.1:{port}"
         self.environment = {"AWS_EC2_METADATA_DISABLED": "true"}
         (folder / "plugin").mkdir()
-        (folder / "plugin/delta-lake").symlink_to(self.home / "plugin/delta-lake")
+        for plugin in ["plugin/delta-lake", "plugin/hive"]:
+            (folder / plugin).symlink_to(self.home / plugin)
         write_properties(folder / "etc/config.properties", {
             "node.environment": "tests", "node.bind-ip": "127.0.0.1", "node.internal-address": "127.0.0.1",
             "http-server.http.port": port, "discovery.uri": self.url})
         write_properties(folder / "etc/catalog/delta.properties", {
-            "connector.name": "delta_lake", "delta.register-table-procedure.enabled": "true",
-            "hive.metastore": "file", "hive.metastore.catalog.dir": f"s3://{minio.buckets[0]}/trino",
-            "hive.s3.endpoint": minio.url, "hive.s3.region": "us-east-1", "hive.s3.path-style-access": "true",
-            "hive.s3.aws-access-key": minio.access_key, "hive.s3.aws-secret-key": minio.secret_key})
+            "connector.name": "delta_lake", "delta.register-table-procedure.enabled": "true", **properties})
+        write_properties(folder / "etc/catalog/hive.properties", {"connector.name": "hive", **properties})
 
     def command(self) -> Sequence[object]:
         return [*JAVA, "-Xmx1500m", "-Djdk.attach.allowAttachSelf=true", "-Dconfig=etc/config.properties", "-cp", self.home / "lib/*",

@@ -43,6 +43,21 @@ impl FileTable {
         Self { is_confined: true, ..self }
     }
 
+    /// The paths of its files, as the store spells them.
+    pub fn keys(&self) -> impl Iterator<Item = &str> {
+        self.files.iter().map(|file| file.open.file.key.as_str())
+    }
+
+    /// The same with only some of [`Self::keys`].
+    #[must_use]
+    pub fn filtered(self, is_kept: impl Fn(&str) -> bool) -> Self {
+        let kept: Vec<usize> =
+            self.keys().enumerate().filter(|(_, key)| is_kept(key)).map(|(index, _)| index).collect();
+        let files = kept.iter().filter_map(|index| self.files.get(*index)).cloned().collect();
+        let row_groups = kept.iter().filter_map(|index| self.row_groups.get(*index)).cloned().collect();
+        Self { files, row_groups, ..self }
+    }
+
     /// The URLs of its files.
     pub fn urls(&self) -> impl ExactSizeIterator<Item = String> {
         self.files.iter().map(|file| file_url(&file.base, &file.open.file.key))

@@ -46,6 +46,11 @@ impl Options {
         }
     }
 
+    /// All of them, by their names in lower case.
+    pub const fn values(&self) -> &BTreeMap<String, String> {
+        &self.values
+    }
+
     /// The value of an option.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.values.get(&name.to_lowercase()).map(String::as_str)

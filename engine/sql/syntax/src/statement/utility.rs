@@ -80,6 +80,8 @@ pub enum Maintenance {
     Generate(String),
     /// REFRESH, REPAIR and ANALYZE TABLE.
     Refresh,
+    /// `MSCK REPAIR TABLE`, `ALTER TABLE … RECOVER PARTITIONS`
+    RepairPartitions(PartitionRepair),
     RefreshMaterializedView {
         has_data: bool,
     },
@@ -171,4 +173,15 @@ impl Show {
             | Self::DescribeSchema(_) => Vec::new(),
         }
     }
+}
+
+/// How the partitions that a metastore lists are made to agree with the folders of their table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PartitionRepair {
+    /// Folders with files become partitions.
+    Add,
+    /// Partitions without files are dropped.
+    Drop,
+    /// Both.
+    Sync,
 }

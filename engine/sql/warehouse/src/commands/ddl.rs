@@ -15,6 +15,7 @@ pub(crate) mod views;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_tables::catalog::{Edit, Grant, Outside, Scope, User, is_audit_table, name_taken};
 use lake_job::TableName;
+use lake_syntax::PartitionRepair;
 
 use super::{access, writes};
 use crate::Answer;
@@ -26,7 +27,7 @@ use crate::session::Session;
 use crate::statement::bound::refused;
 use crate::statement::diagnostics;
 use crate::warehouse::Warehouse;
-use crate::warehouse::file_storage::FileStorage;
+use lake_engine_tables::catalog::FileStorage;
 
 /// Gives a table or a view another name. No file moves.
 pub(crate) async fn rename_table(
@@ -69,11 +70,23 @@ pub(crate) async fn rename_table(
     edit_catalog(session, &edit, "ALTER TABLE").await
 }
 
-/// REFRESH TABLE
-pub(crate) async fn refresh_table(session: &Session, name: &TableName) -> Result<Answer> {
+/// REFRESH TABLE, and MSCK REPAIR TABLE
+pub(crate) async fn refresh_table(
+    session: &Session,
+    name: &TableName,
+    repair: Option<PartitionRepair>,
+) -> Result<Answer> {
+    let tables = &session.warehouse.tables;
     session.warehouse.forget_names().await;
+    if let Some(metastore) = tables.metastore() {
+        metastore.forget().await;
+    }
     if !session.has_temporary(&name.table) {
-        check_exists(&session.warehouse, &session.sight().await?, name).await?;
+        let sight = session.sight().await?;
+        check_exists(&session.warehouse, &sight, name).await?;
+        if let Some((repair, (storage, columns))) = repair.zip(FileStorage::find(&sight.objects, name)) {
+            Box::pin(tables.repair_partitions(&storage, &columns, repair)).await?;
+        }
     }
     Ok(done("REFRESH"))
 }

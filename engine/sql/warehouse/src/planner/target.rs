@@ -7,7 +7,7 @@ use lake_job::TableName;
 use super::transaction::Sight;
 use crate::statement::diagnostics;
 use crate::warehouse::Warehouse;
-use crate::warehouse::file_storage::FileStorage;
+use lake_engine_tables::catalog::FileStorage;
 
 /// The table that a statement writes, as its client sees it.
 ///

@@ -19,7 +19,7 @@ use lake_job::TableName;
 use tokio::sync::OwnedRwLockReadGuard;
 
 use crate::planner::temporary::{Temporaries, WritableTable};
-use crate::warehouse::file_storage::FileStorage;
+use lake_engine_tables::catalog::FileStorage;
 
 /// The warehouse as one client sees it.
 #[derive(Clone)]

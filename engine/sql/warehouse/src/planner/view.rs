@@ -52,7 +52,7 @@ use crate::statement::bound::{BoundStatement, PUBLIC, ViewClauses};
 use crate::statement::column_types::typed_scan;
 use crate::statement::query::Query;
 use crate::statement::{diagnostics, schemas};
-use crate::warehouse::file_storage::FileStorage;
+use lake_engine_tables::catalog::FileStorage;
 
 /// The key among the metadata of a view's columns that has its mode. Older releases keep it when they write the catalogue.
 const ANSI: &str = "spark.sql.ansi.enabled";
@@ -304,7 +304,7 @@ pub(crate) async fn planned(
     own: Own,
 ) -> Result<Arc<dyn TableProvider>> {
     if let Some(storage) = FileStorage::parse(&view.definition) {
-        return storage.rows(&names.warehouse, &view.columns).await;
+        return storage.rows(&names.warehouse.tables, &view.columns).await;
     }
     let within = |error: EngineError| error.within(format!("view {name}"));
     if names.is_above(name, &own) {

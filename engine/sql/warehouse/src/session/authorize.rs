@@ -40,7 +40,7 @@ impl BoundStatement {
             | Self::DescribeQuery(_)
             // Each of them is permitted by itself.
             | Self::MultiInsert(_)
-            | Self::Refresh(_)
+            | Self::Refresh(..)
             | Self::UseSchema(_)
             | Self::SetTimeZone(_)
             | Self::CreateView { is_temporary: true, .. }

@@ -20,8 +20,8 @@ use super::Session;
 use crate::planner::cache::CacheEntry;
 use crate::planner::cache::rows::CachedTable;
 use crate::statement::bound::BoundStatement;
-use crate::warehouse::file_storage::FileStorage;
 use crate::{Upkeep, Work};
+use lake_engine_tables::catalog::FileStorage;
 
 impl Session {
     /// Makes a query a table of this session, which keeps the rows of its first scan. Returns `false`, and does
@@ -116,7 +116,7 @@ impl Session {
     pub(crate) async fn changed_location(&self, statement: &BoundStatement) -> Option<String> {
         let name = match statement {
             BoundStatement::DropTable { name, .. }
-            | BoundStatement::Refresh(name)
+            | BoundStatement::Refresh(name, _)
             | BoundStatement::Rename { from: name, .. }
             | BoundStatement::Maintenance(Upkeep { table: name, work: Work::Restore { .. }, .. }) => name,
             BoundStatement::Relations(command) if let Some(name) = command.dropped() => name,
@@ -138,7 +138,7 @@ impl Session {
         {
             self.uncache(name);
         }
-        if let BoundStatement::Refresh(name) = statement
+        if let BoundStatement::Refresh(name, _) = statement
             && let Some(entry) = self.caches.lock().get(name)
         {
             entry.clear();

@@ -14,7 +14,7 @@ use lake_job::{Language, TableName};
 
 use super::Session;
 use crate::statement::bound::in_names;
-use crate::warehouse::file_storage::ResolveOptions;
+use lake_engine_tables::catalog::ResolveOptions;
 
 impl Session {
     /// Replaces the settings of Spark that statements go by.

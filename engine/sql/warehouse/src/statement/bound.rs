@@ -83,7 +83,7 @@ pub(crate) enum BoundStatement {
         if_exists: bool,
     },
     /// Only its name is checked, because each statement reads a table as it is.
-    Refresh(TableName),
+    Refresh(TableName, Option<lake_syntax::PartitionRepair>),
     Relations(Box<RelationCommand>),
     CreateSchema(CreateSchema),
     Insert {

@@ -82,6 +82,12 @@ impl TableDefinition {
         })
     }
 
+    /// A table with the columns of a schema in the JSON of Spark and Delta.
+    pub fn from_schema_json(schema: &Value) -> Self {
+        let (partition_by, properties) = (Vec::new(), BTreeMap::new());
+        Self { fields: fields_of(schema), partition_by, properties, description: None, is_newly_mapped: false }
+    }
+
     /// That of a new table. `declared` has its comment, and what else a statement says of the same columns.
     pub(crate) fn from_new(table: &NewTable, declared: Option<&Self>) -> Result<Self> {
         let columns = declared.map_or_else(|| Self::new(&table.schema), |declared| Ok(declared.clone()))?;
@@ -181,7 +187,7 @@ impl TableDefinition {
         Ok(protocol.grown_for(&schema, &self.properties).unwrap_or(protocol))
     }
 
-    fn schema_json(&self) -> Value {
+    pub fn schema_json(&self) -> Value {
         json!({ "type": "struct", "fields": self.fields })
     }
 }

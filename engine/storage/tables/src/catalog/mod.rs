@@ -3,15 +3,18 @@
 //! the warehouse and back, as `rows`. `overrides` are the changes of a branch to these. `grants` says who may do what, `rules` with which rows and columns, and `folder_rights` and `run_rights` what follows for runs.
 //! `dependencies` keeps what rules name, and `quarantines` closes these with their tables. `dropped` removes what tables leave behind.
 //! `outside` names tables by their paths, and `claims` keeps new tables out of folders with other files.
+//! `file_storage` describes tables of plain files, and `metastore` adds the names of a Hive metastore.
 //!
 //! Never here: SQL, and what a statement does.
 
 mod claims;
 mod dependencies;
 mod dropped;
+mod file_storage;
 mod folder_rights;
 mod functions;
 mod grants;
+mod metastore;
 mod mounts;
 mod objects;
 mod outside;
@@ -38,8 +41,10 @@ use lake_job::{Pipeline, Read, Table, TableName, location_under};
 use lake_proto::ErrorClass;
 
 pub use self::dropped::{remove_files, remove_table};
+pub use self::file_storage::{FileStorage, ResolveOptions};
 pub use self::functions::{FunctionEdit, SqlFunction, function_exists, no_function};
 pub use self::grants::{Grant, Grantee, Grants, Groups, Right, Scope, User, denied, is_audit_table, quarantine_name};
+pub use self::metastore::{Imported, Metastore, import_metastore};
 pub use self::mounts::{resolve_mount, set_mounts};
 pub use self::objects::{
     CreateMode, Edit, Objects, Place, SchemaOptions, View, folder_path, name_taken, schema_exists,

@@ -18,6 +18,7 @@ use lake_job::TableName;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 
+use super::metastore::Plan;
 use super::objects::{Edit, Objects};
 use super::overrides::Overrides;
 use super::relocation::{relocate, root_transaction};
@@ -73,7 +74,7 @@ impl Stored {
     /// # Errors
     /// That of the store; `internal` (code `catalog`) for a row that cannot be read.
     pub async fn objects(&self) -> Result<Arc<Objects>> {
-        let mut objects = self.in_table().await?;
+        let mut objects = self.in_production().await?;
         if let Some(branch) = self.tables.stores.branch() {
             branch.check_readable().await?;
             objects = Box::pin(Overrides::read(branch)).await?.apply(&objects)?;
@@ -83,7 +84,15 @@ impl Stored {
     }
 
     /// Without the changes of a branch.
-    async fn in_table(&self) -> Result<Arc<Objects>> {
+    async fn in_production(&self) -> Result<Arc<Objects>> {
+        let own = self.in_table().await?;
+        let Some(metastore) = self.tables.metastore() else { return Ok(own) };
+        let names = Box::pin(metastore.names(&self.tables)).await?;
+        Ok(names.shared_overlay(&own, self.tables.stores.branch().is_some()))
+    }
+
+    /// Without the names of a metastore, too.
+    pub(super) async fn in_table(&self) -> Result<Arc<Objects>> {
         match self.open().await? {
             Some(snapshot) => self.of(&snapshot).await,
             None => Ok(Arc::default()),
@@ -103,18 +112,25 @@ impl Stored {
     /// # Errors
     /// As [`Self::change`].
     pub async fn change_all(&self, edits: &[Edit]) -> Result<()> {
+        let entered = match self.tables.metastore() {
+            Some(metastore) => Box::pin(metastore.enter(&self.tables, self.in_table().await?.as_ref(), edits)).await?,
+            None => None,
+        };
         for _ in 1..ATTEMPTS {
-            match Box::pin(self.attempt(edits)).await {
+            match Box::pin(self.attempt(edits, entered.as_ref())).await {
                 Err(error) if error.class() == ErrorClass::Conflict && error.kind() == ErrorCode::DeltaConflict => {}
                 outcome => return outcome,
             }
         }
-        Box::pin(self.attempt(edits)).await
+        Box::pin(self.attempt(edits, entered.as_ref())).await
     }
 
-    async fn attempt(&self, edits: &[Edit]) -> Result<()> {
+    /// `entered` is what a metastore has taken of the edits.
+    async fn attempt(&self, edits: &[Edit], entered: Option<&Plan>) -> Result<()> {
         let Some(branch) = self.tables.stores.branch() else {
-            return Box::pin(self.replace(&|objects| objects.after_all(edits))).await;
+            let change =
+                |own: &Objects| entered.map_or_else(|| own.after_all(edits), |plan| plan.remainder(own, edits));
+            return Box::pin(self.replace(&change)).await;
         };
         // The rights that a run gives are published with its tables.
         if branch.record().run.is_none() && edits.iter().any(|edit| matches!(edit, Edit::Grant(_))) {
@@ -124,7 +140,7 @@ impl Stored {
             self.tables.stores.refuse_on_branch("a change of policies or masks")?;
         }
         let overrides = Box::pin(Overrides::read(branch)).await?;
-        let before = overrides.apply(&self.in_table().await?)?;
+        let before = overrides.apply(&self.in_production().await?)?;
         let after = before.after_all(edits)?;
         // The fork says which rows the branch has dropped: later ones of production keep it from being published.
         for edit in edits {

@@ -18,6 +18,7 @@ use parking_lot::Mutex;
 use url::Url;
 
 use super::grants::{Grants, Right, Scope, User};
+use super::metastore::Metastore;
 use super::objects::{Objects, Place, folder_path};
 use super::outside::Outside;
 
@@ -37,6 +38,7 @@ pub struct Tables {
     /// Where tables may be that are named by their URLs.
     pub outside: OnceLock<Outside>,
     allows_all_locations: AtomicBool,
+    metastore: OnceLock<Arc<Metastore>>,
     /// What folders cannot say, as it was read last.
     objects: Mutex<Arc<Objects>>,
     /// By their places.
@@ -72,6 +74,7 @@ impl Tables {
             of_job,
             outside,
             allows_all_locations: AtomicBool::new(false),
+            metastore: OnceLock::new(),
             objects: Mutex::default(),
             known: Mutex::default(),
         }
@@ -82,7 +85,23 @@ impl Tables {
     pub fn through(&self, stores: Arc<Stores>) -> Self {
         let (of_job, outside) = (self.of_job.clone(), self.outside.clone());
         let allows_all_locations = AtomicBool::new(self.allows_all_locations());
-        Self { of_job, outside, allows_all_locations, ..Self::below(stores, self.root.clone()) }
+        Self {
+            of_job,
+            outside,
+            allows_all_locations,
+            metastore: self.metastore.clone(),
+            ..Self::below(stores, self.root.clone())
+        }
+    }
+
+    /// Only the first call counts.
+    pub fn use_metastore(&self, metastore: Metastore) {
+        self.metastore.get_or_init(|| Arc::new(metastore));
+    }
+
+    /// The Hive metastore whose names count besides those of the warehouse.
+    pub fn metastore(&self) -> Option<&Metastore> {
+        self.metastore.get().map(AsRef::as_ref)
     }
 
     /// Lets tables be anywhere, for a process that has the rights of its only user.
@@ -301,6 +320,11 @@ impl Tables {
         if let Some(location) = Outside::location(name) {
             self.check_outside(&location, Use::Read)?;
         }
+        if let Some(metastore) =
+            self.metastore().filter(|_| objects.location(name).is_none() && !objects.views.contains_key(name))
+        {
+            metastore.check_readable(objects, name).await?;
+        }
         if let Some(url) = objects.location(name) {
             self.check_location(&parse_url(url)?)
                 .map_err(|error| error.within(format!("the LOCATION of table {name}")))?;
@@ -467,7 +491,7 @@ impl Tables {
     }
 
     /// Names of the folders right below another one that a schema or table can have. Partitions have none.
-    async fn folders(&self, above: &Url) -> Result<Vec<String>> {
+    pub(super) async fn folders(&self, above: &Url) -> Result<Vec<String>> {
         let (store, path) = (self.stores.store(above)?, Stores::path(above)?);
         let listed = store.list_with_delimiter(Some(&path)).await;
         let listed =

@@ -38,6 +38,15 @@ impl Warehouse {
         self.tables.stores.cleaned_up().await;
     }
 
+    /// Gives the tables of the Hive metastore at `uris` the same names here.
+    ///
+    /// # Errors
+    /// That of the metastore or the store.
+    pub async fn import(&self, uris: &str, dry_run: bool) -> Result<crate::catalog::Imported, Fault> {
+        let metastore = crate::catalog::Metastore::new(uris, None)?;
+        Ok(Box::pin(crate::catalog::import_metastore(self.tables.clone(), &metastore, dry_run)).await?)
+    }
+
     /// The tables below `root`, an absolute URL; stores are reached as the environment of this process says.
     ///
     /// # Errors

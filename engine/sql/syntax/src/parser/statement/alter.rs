@@ -38,7 +38,7 @@ impl Parser<'_> {
         let action = if self.accept_any(&["RENAME TO", "RENAME AS"]) {
             AlterAction::Rename(self.table_name()?)
         } else if self.accept("RECOVER PARTITIONS") {
-            return Ok(StatementKind::Maintenance(name, Maintenance::Refresh));
+            return Ok(StatementKind::Maintenance(name, Maintenance::RepairPartitions(crate::PartitionRepair::Add)));
         } else if self.accept("OWNER TO") {
             AlterAction::Owner(self.role_name()?)
         } else if self.is_spark() && !if_exists && self.accept("DROP FEATURE") {

@@ -103,8 +103,15 @@ impl Parser<'_> {
     pub(super) fn repair(&mut self) -> Result<Option<StatementKind>> {
         self.accept("REPAIR");
         let table = self.clause("TABLE", Self::table_name)?;
-        self.accept_any(&["ADD PARTITIONS", "DROP PARTITIONS", "SYNC PARTITIONS"]);
-        Ok(table.map(|table| StatementKind::Maintenance(table, Maintenance::Refresh)))
+        let repair = if self.accept("DROP PARTITIONS") {
+            crate::PartitionRepair::Drop
+        } else if self.accept("SYNC PARTITIONS") {
+            crate::PartitionRepair::Sync
+        } else {
+            self.accept("ADD PARTITIONS");
+            crate::PartitionRepair::Add
+        };
+        Ok(table.map(|table| StatementKind::Maintenance(table, Maintenance::RepairPartitions(repair))))
     }
 
     /// Each commit has the statistics of its files.

@@ -35,8 +35,8 @@ use crate::planner::modifiers::with_modifiers;
 use crate::planner::view::{Planned, view_plan};
 use crate::session::Session;
 use crate::statement::bound::{TableClauses, refused};
-use crate::warehouse::file_storage::FileStorage;
 use crate::warehouse::materialized;
+use lake_engine_tables::catalog::FileStorage;
 
 /// Makes a table of the rows of a query. Its first commit has all that the statement says.
 pub(crate) async fn create_table(

@@ -8,7 +8,7 @@ use lake_job::TableName;
 
 use crate::planner::view::{default_schema, stored_query};
 use crate::statement::bind::Binder;
-use crate::warehouse::file_storage::FileStorage;
+use lake_engine_tables::catalog::FileStorage;
 
 /// Names that a warning lists.
 const SHOWN: usize = 10;

@@ -14,8 +14,8 @@ use crate::planner::transaction::Sight;
 use crate::session::Session;
 use crate::statement::bound::refused;
 use crate::warehouse::Warehouse;
-use crate::warehouse::file_storage::FileStorage;
 use crate::{Answer, EntryKind};
+use lake_engine_tables::catalog::FileStorage;
 
 /// A statement does not wait longer for files of others.
 const LONGEST_REMOVAL: Duration = Duration::from_secs(30);

@@ -9,14 +9,14 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::DeltaTable;
 use lake_engine_stores::parse_url;
 use lake_engine_tables::catalog::{
-    CreateMode, Edit, Outside, Place, Right, SchemaOptions, Scope, folder_path, schema_exists, table_url,
+    CreateMode, Edit, Objects, Outside, Place, Right, SchemaOptions, Scope, folder_path, schema_exists, table_url,
 };
 use lake_job::TableName;
 use url::Url;
 
 use crate::Answer;
 use crate::commands::ddl::{creator, has_schema};
-use crate::commands::done;
+use crate::commands::{done, no_schema};
 use crate::planner::transaction::Sight;
 use crate::session::Session;
 use crate::statement::bound::{CreateSchema, refused};
@@ -49,6 +49,9 @@ pub(crate) async fn place_table(
     if !is_taken && sight.objects.location(name).is_some() {
         // Its folder was removed, and its name and rights are still another user's.
         sight.objects.grants.check(&session.user(), Right::Own, &Scope::Table(name.clone()))?;
+    }
+    if !is_taken {
+        Box::pin(check_database(session, &sight.objects, name)).await?;
     }
     let current = tables.location_by(&sight.objects, name);
     let url = match location {
@@ -101,6 +104,16 @@ pub(crate) async fn place_table(
         return Err(refused("a new table at a LOCATION is seen at once, and no part of a transaction: COMMIT first"));
     }
     Ok(Placement { sight, edits, is_new: found.is_none() })
+}
+
+/// Beside a metastore, a schema does not come with its first table: no other engine would find that table.
+pub(crate) async fn check_database(session: &Session, objects: &Objects, name: &TableName) -> Result<()> {
+    let (warehouse, schema) = (&session.warehouse, &name.schema);
+    if !warehouse.has_metastore() || warehouse.tables.is_elsewhere(name) || schema.is_empty() {
+        return Ok(());
+    }
+    let is_there = objects.schemas.contains_key(schema) || warehouse.schemas().await?.contains(schema);
+    if is_there { Ok(()) } else { Err(no_schema(schema)) }
 }
 
 /// Gives a table that is at its place by now its name, and a new one its owner.
@@ -206,7 +219,7 @@ async fn claim_folder(session: &Session, name: &TableName, folder: &Url) -> Resu
 fn schema_location(warehouse: &Warehouse, name: &str, location: &str) -> Result<Option<String>> {
     let (url, tables) = (relative_to_warehouse(warehouse, location)?, &warehouse.tables);
     match tables.path_below_root(&url) {
-        Some(path) if path == name => Ok(None),
+        Some(path) if path == name && !warehouse.has_metastore() => Ok(None),
         Some(_) if !tables.allows_all_locations() => {
             Err(refused("in the warehouse a schema has the folder of its name: leave out LOCATION"))
         }

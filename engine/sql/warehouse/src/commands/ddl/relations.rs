@@ -16,8 +16,8 @@ use crate::commands::done;
 use crate::planner::transaction::Sight;
 use crate::session::Session;
 use crate::statement::bound::{RelationCommand, Verb, refused};
-use crate::warehouse::file_storage::FileStorage;
 use crate::warehouse::materialized;
+use lake_engine_tables::catalog::FileStorage;
 
 /// What a name means.
 #[derive(Debug, Clone, Copy)]

@@ -22,7 +22,7 @@ use crate::planner::view::{
 };
 use crate::session::Session;
 use crate::statement::bound::{BoundStatement, ViewClauses, refused};
-use crate::warehouse::file_storage::FileStorage;
+use lake_engine_tables::catalog::FileStorage;
 
 /// The view that a statement describes.
 pub(crate) fn define_view(

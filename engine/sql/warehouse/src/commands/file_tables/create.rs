@@ -20,7 +20,7 @@ use super::write::write_files;
 use crate::Answer;
 use crate::commands::ddl::create_table::comment_edits;
 use crate::commands::ddl::drop::remove_folders;
-use crate::commands::ddl::locations::{not_empty, table_location};
+use crate::commands::ddl::locations::{check_database, not_empty, table_location};
 use crate::commands::ddl::{creator, edit_catalog};
 use crate::commands::done;
 use crate::commands::writes::{check_name, inserted, spelled};
@@ -30,7 +30,7 @@ use crate::statement::bound::{TableClauses, refused};
 use crate::statement::query::Query;
 use crate::statement::write::{Creation, Matching, SaveMode, TableWrite};
 use crate::warehouse::Warehouse;
-use crate::warehouse::file_storage::FileStorage;
+use lake_engine_tables::catalog::FileStorage;
 
 /// `planned` has the declared columns or the query. Without it the files give the columns.
 pub(crate) async fn create_file_table(
@@ -45,6 +45,7 @@ pub(crate) async fn create_file_table(
     if sight.objects.views.contains_key(name) || sight.open(&session.warehouse.tables, name).await?.is_some() {
         return if mode == CreateMode::IfNotExists { Ok(done("CREATE TABLE")) } else { Err(name_taken("table", name)) };
     }
+    Box::pin(check_database(session, &sight.objects, name)).await?;
     let url = table_location(&session.warehouse, clauses.location.as_deref().unwrap_or_default()).await?;
     let mut storage =
         file_storage(session, name, clauses.file_format.as_deref().unwrap_or_default(), &url, &clauses.options)?;
@@ -149,6 +150,7 @@ async fn replace_file_table(
     planned: Planned,
     write: &TableWrite,
 ) -> Result<()> {
+    Box::pin(check_database(session, objects, name)).await?;
     let old_folder = FileStorage::find(objects, name).and_then(|(old, _)| old.managed_folder());
     let url = match (&write.location, &old_folder) {
         (Some(location), _) => table_location(&session.warehouse, location).await?,
@@ -206,7 +208,14 @@ fn file_storage(
     }
     let zone = session.context.copied_config().options().execution.time_zone.clone();
     options.set_default("timeZone", zone.as_deref().unwrap_or("UTC"));
-    Ok(FileStorage { format, location: url.to_string(), partition_by: Vec::new(), is_managed: false, options })
+    Ok(FileStorage {
+        format,
+        location: url.to_string(),
+        partition_by: Vec::new(),
+        is_managed: false,
+        options,
+        partitions_in: None,
+    })
 }
 
 /// Writes the first rows, and returns the table's columns.
@@ -216,7 +225,7 @@ async fn fill_folder(
     planned: Planned,
     mode: SaveMode,
 ) -> Result<SchemaRef> {
-    let columns = storage.arrange(planning::columns(&planned.context, &planned.plan)?.as_ref())?;
+    let columns = arrange(storage, planning::columns(&planned.context, &planned.plan)?.as_ref())?;
     // Spark drops a table that it overwrites, and so all partitions of a managed one.
     let write = TableWrite { mode, is_dynamic: storage.is_managed.then_some(false), ..TableWrite::default() };
     Box::pin(write_files(session, storage, &columns, planned, &write, None)).await?;
@@ -230,8 +239,8 @@ async fn discover_columns(
     declared: Option<Planned>,
 ) -> Result<SchemaRef> {
     let declared = declared.map(|planned| planning::columns(&planned.context, &planned.plan)).transpose()?;
-    let declared = declared.map(|columns| storage.arrange(&columns)).transpose()?;
-    let Some(files) = storage.open(warehouse, declared.clone()).await? else {
+    let declared = declared.map(|columns| arrange(storage, &columns)).transpose()?;
+    let Some(files) = storage.open(&warehouse.tables, declared.clone()).await? else {
         let message =
             format!("Unable to infer schema, because nothing is at '{}': declare the columns", storage.location);
         return declared.ok_or_else(|| EngineError::invalid("file-schema", message));
@@ -240,7 +249,7 @@ async fn discover_columns(
         storage.partition_by = files.partition_columns();
     }
     storage.check_partitions(&files)?;
-    storage.arrange(&files.schema())
+    arrange(storage, &files.schema())
 }
 
 async fn catalog_edit(
@@ -251,26 +260,22 @@ async fn catalog_edit(
     comment: Option<String>,
     mode: CreateMode,
 ) -> Result<Edit> {
-    let definition = serde_json::to_string(storage).map_err(|error| EngineError::internal(error.to_string()))?;
-    let view = View { definition, language: session.language, columns, comment };
+    let view = View { definition: storage.definition()?, language: session.language, columns, comment };
     Ok(Edit::CreateView { name: name.clone(), view, mode, owner: creator(session, &session.sight().await?) })
 }
 
-impl FileStorage {
-    /// The columns with those of partitions at the end, which get their spelling.
-    fn arrange(&mut self, columns: &Schema) -> Result<SchemaRef> {
-        self.partition_by = spelled(&self.partition_by, columns.fields());
-        let mut fields: Vec<_> =
-            columns.fields().iter().filter(|field| !self.partition_by.contains(field.name())).collect();
-        for name in &self.partition_by {
-            let missing =
-                || EngineError::invalid("write-columns", format!("there is no column '{name}' to partition by"));
-            fields.push(find(columns.fields(), name).ok_or_else(missing)?);
-        }
-        let fields: Vec<Field> =
-            fields.iter().map(|field| Field::new(field.name(), plain(field.data_type()), true)).collect();
-        Ok(Arc::new(Schema::new(fields)))
+/// The columns with those of partitions at the end, which get their spelling.
+fn arrange(storage: &mut FileStorage, columns: &Schema) -> Result<SchemaRef> {
+    storage.partition_by = spelled(&storage.partition_by, columns.fields());
+    let mut fields: Vec<_> =
+        columns.fields().iter().filter(|field| !storage.partition_by.contains(field.name())).collect();
+    for name in &storage.partition_by {
+        let missing = || EngineError::invalid("write-columns", format!("there is no column '{name}' to partition by"));
+        fields.push(find(columns.fields(), name).ok_or_else(missing)?);
     }
+    let fields: Vec<Field> =
+        fields.iter().map(|field| Field::new(field.name(), plain(field.data_type()), true)).collect();
+    Ok(Arc::new(Schema::new(fields)))
 }
 
 fn check_clauses(clauses: &TableClauses, mode: CreateMode) -> Result<()> {

@@ -19,7 +19,7 @@ use crate::session::Session;
 use crate::statement::bound::refused;
 use crate::statement::inserts::Partition;
 use crate::statement::write::{Matching, SaveMode, TableWrite};
-use crate::warehouse::file_storage::FileStorage;
+use lake_engine_tables::catalog::FileStorage;
 
 const OVERWRITE_MODE: &str = "partitionOverwriteMode";
 
@@ -48,6 +48,7 @@ pub(crate) async fn write_files(
     let plan = conform(&planned, columns, &write.matching, &fixed)?;
     let mode = if is_dynamic || is_partial { "dynamic" } else { "static" };
     let target = folder_target(session, storage, found, mode).await?;
+    let before = Box::pin(session.warehouse.tables.files_before_write(storage, columns)).await?;
     let (planned, label) = (Planned { plan, ..planned }, format!("write {}", storage.location));
     let partitioning = write.file_count.map_or(RequestedPartitioning::Any, |count| RequestedPartitioning::Hash {
         count: Some(count),
@@ -60,6 +61,7 @@ pub(crate) async fn write_files(
             Some(files) => files.rows,
             None => Box::pin(write_here(session, planned, &target, found, &label)).await?,
         };
+    Box::pin(session.warehouse.tables.list_written_partitions(storage, columns, before)).await?;
     if is_one_partition && count == 0 {
         return Err(refused("a query without rows cannot replace a partition of plain files: remove its folder"));
     }

@@ -40,7 +40,8 @@ impl Binder<'_> {
             Maintenance::Generate(_) => {
                 return Err(refused("GENERATE takes the mode symlink_format_manifest, FOR TABLE, and a table"));
             }
-            Maintenance::Refresh => BoundStatement::Refresh(table),
+            Maintenance::Refresh => BoundStatement::Refresh(table, None),
+            Maintenance::RepairPartitions(repair) => BoundStatement::Refresh(table, Some(repair)),
             Maintenance::RefreshMaterializedView { has_data } => {
                 self.relation_command(Verb::Refresh { has_data }, std::slice::from_ref(name))?
             }

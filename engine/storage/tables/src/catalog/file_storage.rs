@@ -1,7 +1,7 @@
 //! Tables of plain files: a name and columns for a folder of CSV, JSON, Parquet or text. Edge.
 //!
 //! The catalogue keeps one as a view whose definition is JSON, which no statement can be. So nothing takes its folder for a Delta
-//! table. `commands::file_tables` creates and writes them.
+//! table.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::spark;
 use lake_engine_files::spark::{FileTable, Format, Location, Options, ReadRequest};
 use lake_engine_stores::parse_url;
-use lake_engine_tables::catalog::Objects;
 use lake_job::TableName;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use crate::warehouse::Warehouse;
+use super::objects::Objects;
+use super::tables::Tables;
 
 /// Checks the options of a table, and adds the defaults that the settings in its last argument give. It also returns warnings.
 pub type ResolveOptions =
@@ -35,39 +35,52 @@ pub struct FileStorage {
     pub partition_by: Vec<String>,
     /// Whether DROP TABLE removes the files.
     pub is_managed: bool,
-    pub(crate) options: Options,
+    /// Of the format.
+    pub options: Options,
+    /// Its name in a metastore that lists its partitions. Other folders are no part of it then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partitions_in: Option<TableName>,
 }
 
 impl FileStorage {
     /// `None` for the definition of a view.
-    pub(crate) fn parse(definition: &str) -> Option<Self> {
+    pub fn parse(definition: &str) -> Option<Self> {
         serde_json::from_str(definition).ok()
     }
 
+    /// What the catalogue keeps.
+    pub fn definition(&self) -> Result<String> {
+        serde_json::to_string(self).map_err(|error| EngineError::internal(error.to_string()))
+    }
+
     /// That of a name, with the table's columns.
-    pub(crate) fn find(objects: &Objects, name: &TableName) -> Option<(Self, SchemaRef)> {
+    pub fn find(objects: &Objects, name: &TableName) -> Option<(Self, SchemaRef)> {
         let view = objects.views.get(name)?;
         Some((Self::parse(&view.definition)?, view.columns.clone()))
     }
 
     /// The folder that goes with the table's name.
-    pub(crate) fn managed_folder(&self) -> Option<Url> {
+    pub fn managed_folder(&self) -> Option<Url> {
         parse_url(&self.location).ok().filter(|_| self.is_managed)
     }
 
     /// The rows of the files that are there now.
-    pub(crate) async fn rows(&self, warehouse: &Warehouse, columns: &SchemaRef) -> Result<Arc<dyn TableProvider>> {
-        let Some(files) = self.open(warehouse, Some(columns.clone())).await? else {
-            return Ok(Arc::new(EmptyTable::new(columns.clone())));
-        };
-        self.check_partitions(&files)?;
-        Ok(Arc::new(files))
+    pub async fn rows(&self, tables: &Tables, columns: &SchemaRef) -> Result<Arc<dyn TableProvider>> {
+        let mut files = self.open(tables, Some(columns.clone())).await?;
+        files.iter().try_for_each(|files| self.check_partitions(files))?;
+        if let Some(metastore) = tables.metastore() {
+            files = Box::pin(metastore.listed_files(self, files)).await?;
+        }
+        Ok(match files {
+            Some(files) => Arc::new(files),
+            None => Arc::new(EmptyTable::new(columns.clone())),
+        })
     }
 
     /// `None` when nothing is at the location.
-    pub(crate) async fn open(&self, warehouse: &Warehouse, schema: Option<SchemaRef>) -> Result<Option<FileTable>> {
-        warehouse.tables.check_location(&parse_url(&self.location)?)?;
-        let locations = vec![Location { url: self.location.clone(), stores: warehouse.stores.clone() }];
+    pub async fn open(&self, tables: &Tables, schema: Option<SchemaRef>) -> Result<Option<FileTable>> {
+        tables.check_location(&parse_url(&self.location)?)?;
+        let locations = vec![Location { url: self.location.clone(), stores: tables.stores.clone() }];
         let request =
             ReadRequest { format: self.format, locations, base_path: None, options: self.options.clone(), schema };
         match Box::pin(spark::open(request)).await {
@@ -76,7 +89,8 @@ impl FileStorage {
         }
     }
 
-    pub(crate) fn check_partitions(&self, files: &FileTable) -> Result<()> {
+    /// Refuses folders that name other columns than the table does.
+    pub fn check_partitions(&self, files: &FileTable) -> Result<()> {
         let (found, declared) = (files.partition_columns().join(", "), self.partition_by.join(", "));
         if files.urls().next().is_none() || found.eq_ignore_ascii_case(&declared) {
             return Ok(());
