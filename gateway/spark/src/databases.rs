@@ -199,14 +199,15 @@ impl Options {
         }
         for parameter in parameters.split('&').filter(|parameter| !parameter.is_empty()) {
             let (key, value) = parameter.split_once('=').unwrap_or((parameter, "true"));
-            options.set(direction, key, &decode(value))?;
+            let value = if mysql::has_option(&key.to_lowercase()) { self::decode(value) } else { decode(value) };
+            options.set(direction, key, &value)?;
         }
         let ssl = options.ssl.take();
         let (scheme, parameters) = match product {
             Product::Postgres => {
                 ("postgres", ssl.map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default())
             }
-            Product::Mysql => ("mysql", mysql::parameters(&options.of_mysql, ssl)),
+            Product::Mysql => ("mysql", mysql::parameters(scheme, &options.of_mysql, ssl)),
         };
         let url = format!("{scheme}://{}@{}/{database}{parameters}", encoded(&options.user), hosts.join(","));
         Ok((Connection { product, hosts, url, password: options.password.take() }, options))
@@ -239,6 +240,16 @@ impl Options {
             "createtablecolumntypes" => value.clone_into(&mut self.column_types),
             "prefertimestampntz" => self.prefers_timestamp_ntz = value.eq_ignore_ascii_case("true"),
             "stringtype" => self.has_untyped_strings = value.eq_ignore_ascii_case("unspecified"),
+            "pushdownpredicate" if self.product == Product::Mysql && value.eq_ignore_ascii_case("false") => {
+                let remedy = "leave it out, and compare binary(column) where case must count";
+                return Err(unsupported("pushDownPredicate=false with MySQL", remedy));
+            }
+            name if mysql::has_option(name) && self.product == Product::Postgres => {
+                return Err(unsupported(
+                    &format!("the option {option} with PostgreSQL"),
+                    "it is one of MySQL: leave it out",
+                ));
+            }
             name if mysql::has_option(name) => _ = self.of_mysql.insert(name.to_owned(), value.to_owned()),
             // The table of options says that the others change no result.
             _ => {}
@@ -328,6 +339,8 @@ mod tests {
     fn a_url_that_leads_elsewhere_is_refused() {
         for url in [
             "jdbc:oracle://db/shop",
+            "jdbc:postgresql://db/shop?requireSSL=true",
+            "jdbc:mysql://db/shop?pushDownPredicate=false",
             "jdbc:mysql://db/shop?socket=/run/other",
             "jdbc:mysql://(host=other)/shop",
             "jdbc:mysql://db/shop?sslCa=/etc/other",
@@ -338,6 +351,15 @@ mod tests {
             "jdbc:postgresql:///shop",
         ] {
             assert_eq!(asked(&[("url", url), ("dbtable", "t")]).unwrap_err().code, "spark-unsupported", "{url}");
+        }
+    }
+
+    #[test]
+    fn use_ssl_checks_the_certificate_where_the_driver_of_the_url_does() {
+        for (scheme, mode) in [("mysql", "REQUIRED"), ("mariadb", "VERIFY_IDENTITY")] {
+            let url = format!("jdbc:{scheme}://db/shop?useSSL=true&serverTimezone=GMT%2B8");
+            let found = asked(&[("url", &url), ("dbtable", "t"), ("user", "ann")]).unwrap();
+            assert_eq!(found.undecoded.url, format!("mysql://ann@db:3306/shop?sslMode={mode}&servertimezone=GMT%2B8"));
         }
     }
 

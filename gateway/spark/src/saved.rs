@@ -94,7 +94,7 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
         }
         None => {
             let what = format!("df.write.save() without a path, in the format '{}'", format.unwrap_or_default());
-            return Err(unsupported(&what, "name a path, or use the format jdbc with PostgreSQL"));
+            return Err(unsupported(&what, "name a path, or use the format jdbc with PostgreSQL or MySQL"));
         }
     };
     let mode = match SaveMode::try_from(write.mode).unwrap_or(SaveMode::Unspecified) {

@@ -1,5 +1,6 @@
 """What one engine makes, changes or drops by name, the others see."""
 import json
+import shutil
 import subprocess
 import time
 
@@ -102,6 +103,27 @@ def test_rows_outside_the_folder_of_an_empty_table_are_not_overlooked(spark, lak
     assert f"{tmp_path}/far" in lake().fails("TABLE t")
 
 
+def test_an_overwrite_keeps_the_partitions_that_spark_keeps(spark, lake):
+    program, seen = lake(), []
+    spark("SET hive.exec.dynamic.partition.mode = nonstrict")
+    for number, engine in enumerate([spark, program]):
+        spark(f"CREATE TABLE h{number} (n INT) PARTITIONED BY (k INT) STORED AS PARQUET", f"INSERT INTO h{number} VALUES (1, 1), (2, 2)")
+        engine(f"REFRESH TABLE h{number}", f"INSERT OVERWRITE h{number} VALUES (3, 2)")
+        seen.append(spark(f"TABLE h{number}"))
+    assert seen == [[[1, 1], [3, 2]]] * 2
+
+
+def test_no_files_go_that_the_metastore_does_not_own(spark, lake, db, metastore, tmp_path):
+    folder = metastore.warehouse / f"{db}.db"
+    spark("CREATE TABLE damaged USING delta AS SELECT 1 AS n", "CREATE TABLE p USING parquet PARTITIONED BY (k) AS SELECT 1 AS n, 1 AS k")
+    shutil.rmtree(folder / "damaged/_delta_log")
+    shutil.copytree(folder / "p/k=1", folder / "p/k=2")
+    program, files = lake(), set(folder.rglob("*.parquet"))
+    program(f"CREATE TABLE damaged (n INT) USING delta LOCATION '{tmp_path}/other'")
+    assert "k=2" in program.fails("TRUNCATE TABLE p") and "plain files" in program.fails("CONVERT TO DELTA p")
+    assert set(folder.rglob("*.parquet")) == files
+
+
 def test_what_is_not_read_is_refused_and_stays(spark, lake, db):
     spark("CREATE TABLE orc USING orc AS SELECT 1 AS n", "CREATE VIEW v AS TABLE orc", "CREATE TABLE fine USING delta AS SELECT 1 AS n",
           "CREATE TABLE buckets USING parquet CLUSTERED BY (n) INTO 2 BUCKETS AS SELECT 1 AS n")
@@ -120,8 +142,10 @@ def test_a_branch_changes_nothing_in_the_metastore(spark, lake, db, tmp_path):
     program("INSERT INTO a VALUES (2)", "DROP TABLE b", "DROP TABLE p", "ALTER TABLE c RENAME TO d", "CREATE TABLE e USING delta AS TABLE a",
             "CREATE DATABASE of_branch")
     assert names(program) == ["a", "d", "e"] and program("TABLE e") == [[1], [2]]
-    published = subprocess.run([BIN / "lake", "branch", "publish", "trial", "--warehouse", tmp_path / "w"], capture_output=True, text=True)
-    assert "branch-conflict" in published.stderr, published
+    lake("--branch", "new")("CREATE TABLE f USING delta AS TABLE a")
+    for branch in ["trial", "new"]:
+        published = subprocess.run([BIN / "lake", "branch", "publish", branch, "--warehouse", tmp_path / "w"], capture_output=True, text=True)
+        assert "a branch never changes" in published.stderr, published
     assert {name: spark(f"TABLE {name}") for name in names(spark)} == {name: [[1]] for name in "abcp"}
     assert ["of_branch"] not in spark("SHOW DATABASES")
     lake("--branch", "rows")("INSERT INTO a VALUES (3)")
@@ -147,9 +171,12 @@ def test_one_command_enters_all_tables_without_their_files(spark, lake, db, meta
 
     spark("CREATE TABLE d USING delta AS SELECT 1 AS n", "CREATE TABLE o USING orc AS SELECT 1 AS n",
           "CREATE TABLE p USING parquet PARTITIONED BY (k) AS SELECT 1 AS n, 2 AS k",
-          f"CREATE TABLE q USING parquet PARTITIONED BY (k) LOCATION '{tmp_path}/q' AS TABLE p", "ALTER TABLE q DROP PARTITION (k = 2)")
-    assert enter("--dry-run") == enter() == [["d", "p"], ["o", "q"]]
+          f"CREATE TABLE q USING parquet PARTITIONED BY (k) LOCATION '{tmp_path}/q' AS TABLE p", "ALTER TABLE q DROP PARTITION (k = 2)",
+          "CREATE TABLE r USING parquet PARTITIONED BY (k) AS TABLE p")
+    assert enter("--dry-run") == enter() == [["d", "p", "r"], ["o", "q"]]
     assert enter()[0] == []
+    lake()("py:spark.sql('SELECT 1 AS n, 2 AS k UNION SELECT 3, 4').write.partitionBy('k').saveAsTable('r', 'parquet', 'overwrite')")
+    assert spark("TABLE r") == [[1, 2], [3, 4]]
     program = lake(**OFF)
     assert (program("TABLE d"), program("TABLE p")) == ([[1]], [[1, 2]])
     program("DROP TABLE d", "DROP TABLE p")

@@ -53,6 +53,13 @@ def test_filters_of_a_job_ignore_the_collation(project, db, condition, expected)
     assert project.rows("b.t") == [(value,) for value in expected]
 
 
+def test_a_year_is_compared_as_its_number(project, db):
+    db.sql("CREATE TABLE t (y year); INSERT INTO t VALUES (1999)")
+    copy(project, db.url, sql="SELECT * FROM s WHERE y >= 1")
+    project.run()
+    assert project.rows("b.t") == [(1999,)]
+
+
 def test_workers_read_each_row_of_all_ranges_once(project, db, monkeypatch):
     db.sql(f"""{DIGITS} CREATE TABLE t (id int PRIMARY KEY, k decimal(9,1), day date);
         INSERT INTO t SELECT n, IF(n % 7, n * n / 3 - 500, NULL), IF(n % 5, '2024-01-01' + INTERVAL n DAY, NULL) FROM {NUMBERS}""")
@@ -108,9 +115,9 @@ def test_an_export_makes_its_table_and_appends_replaces_or_upserts(project, db):
     project.run("--dry-run")
     assert db.sql("SHOW TABLES") == []
     project.run()
-    export("('A', TIMESTAMP '2025-01-01 00:00:00Z'), ('b', NULL)", "upsert", 'keys = ["k"]')
+    export("('A', TIMESTAMP '2025-01-01 00:00:00Z'), ('a ', NULL)", "upsert", 'keys = ["k"]')
     project.run()
-    stored = [["A", "2025-01-01 00:00:00.000000"], ["a", "2023-12-31 23:00:00.000001"], ["b", "NULL"], ["it's \\\\", "NULL"]]
+    stored = [["A", "2025-01-01 00:00:00.000000"], ["a", "2023-12-31 23:00:00.000001"], ["a ", "NULL"], ["it's \\\\", "NULL"]]
     assert sorted(db.sql("SELECT * FROM `out`")) == stored
     for rows, mode, keys in [("('c', NULL), ('c', NULL)", "upsert", 'keys = ["k"]'), ("('c', NULL), (NULL, NULL)", "upsert", 'keys = ["k"]'),
                              ("('c', NULL), ('c', NULL)", "replace", ""), ("('c', NULL), ('a', NULL)", "append", "")]:
@@ -120,6 +127,23 @@ def test_an_export_makes_its_table_and_appends_replaces_or_upserts(project, db):
     export("('z', NULL)", "replace")
     project.run()
     assert db.sql("SELECT * FROM `out`") == [["z", "NULL"]]
+
+
+def test_a_key_of_zero_stays_zero(project, db):
+    db.sql("CREATE TABLE `out` (k int AUTO_INCREMENT PRIMARY KEY)")
+    job(project, db.url, EXPORT.format("SELECT 0 AS k", "upsert", 'keys = ["k"]'))
+    project.run()
+    project.run()
+    assert db.sql("SELECT * FROM `out`") == [["0"]]
+
+
+@pytest.mark.parametrize("point", ["export-before-commit", "export-after-commit"])
+def test_the_rows_of_a_killed_driver_are_there_once(project, db, point):
+    job(project, db.url, EXPORT.format("SELECT id FROM range(1000)", "append", ""))
+    kill = Point(project.folder / "point", point, "kill")
+    with Cluster(project.folder / "cluster", environment={**kill.environment, "MYSQL_PWD": PASSWORD}) as cluster:
+        cluster.submit(project.folder / "job.toml", "--supervise")
+    assert kill.fired() and db.sql("SELECT count(*), count(DISTINCT id) FROM `out`") == [["1000", "1000"]]
 
 
 @pytest.mark.parametrize("table, mode, code", [
@@ -136,7 +160,7 @@ def test_a_table_that_would_lose_or_change_rows_is_refused(project, db, table, m
 
 
 def test_a_program_that_fails_leaves_the_table_and_one_that_reads_it_may_replace_it(project, db):
-    db.sql(f"{DIGITS} CREATE TABLE t AS SELECT n FROM {NUMBERS}")
+    db.sql(f"{DIGITS} CREATE TABLE t (UNIQUE (n)) AS SELECT n FROM {NUMBERS}")
     program = project.write("job.py", f"""
 import os
 from pyspark.sql import SparkSession
@@ -148,9 +172,13 @@ for table, mode, truncate in [("t", "append", ""), ("t", "overwrite", "true"), (
         failing.write.jdbc(url, table, mode, account | {{"truncate": truncate}})
     except Exception as error:
         print("late" in str(error))
+try:
+    spark.range(2).selectExpr("1 AS n").write.jdbc(url, "t", "overwrite", account | {{"truncate": "true"}})
+except Exception as error:
+    print("Duplicate" in str(error))
 for truncate in ["true", "false"]:
     spark.read.jdbc(url, "t", properties=account).selectExpr("n + 1 AS n").write.jdbc(url, "t", "overwrite", account | {{"truncate": truncate}})
 """)
     done = project.lake("submit", program)
-    assert done.stdout.split() == ["True"] * 4 and done.returncode == 0, done.stdout + done.stderr
+    assert done.stdout.split() == ["True"] * 5 and done.returncode == 0, done.stdout + done.stderr
     assert db.sql("SELECT count(*), min(n) FROM t; SHOW TABLES") == [["1000", "2"], ["digits"], ["t"]]

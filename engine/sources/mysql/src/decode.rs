@@ -147,11 +147,10 @@ impl Decoder {
                 let time = text.get(11..).and_then(time).ok_or(NO_DATE)?;
                 instant(date.and_time(time), self.zone).map(Some)
             }),
-            Kind::Time { .. } => raw.primitives::<TimestampMicrosecondType>(kind, |text| {
+            Kind::Time { step_micros, .. } => raw.primitives::<TimestampMicrosecondType>(kind, |text| {
                 let time = time(text).ok_or("a time that is not within a day: cast it to CHAR in a query")?;
-                // Java's times have milliseconds.
                 instant(NaiveDate::default().and_time(time), self.local_zone)
-                    .map(|micros| Some(micros - micros.rem_euclid(1000)))
+                    .map(|micros| Some(micros - micros.rem_euclid(step_micros)))
             }),
         }
     }

@@ -9,7 +9,7 @@ use crate::session::Purpose;
 /// `target` names the connection and its server.
 pub(crate) fn of_connecting(error: &Error, target: &str) -> EngineError {
     let tls = |what: &dyn std::fmt::Display| {
-        let remedy = "name the server's authority with sslCa and its host as its certificate does, or set sslMode";
+        let remedy = "name the server's authority with sslCa in a job or SSL_CERT_FILE for a program, and its host as its certificate does";
         EngineError::invalid("source-tls", format!("no encrypted connection to {target}: {what}; {remedy}"))
     };
     match error {

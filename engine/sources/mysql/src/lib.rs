@@ -1,7 +1,7 @@
 //! MySQL and MariaDB: their driver and their types. The plan node, ranges and filters are those of `lake_engine_database`.
 //!
-//! These servers cannot share a snapshot between connections. So each range of a relation shows the moment at which its own
-//! statement began.
+//! These servers cannot share a snapshot between connections. So each range of a relation has the rows of the time at
+//! which its own statement began.
 //!
 //! Rooms: `session`, `provider`, `scan` (edge); `options`, `types`, `decode`, `encode`, `filter`, `ranges`, `errors` (pure).
 //! Never here: when rows are written, and into which table.

@@ -33,6 +33,8 @@ pub struct MysqlProvider {
     scan: MysqlScan,
     filters: Filters,
     pieces: Vec<Piece>,
+    /// An update can move a row from one range to another.
+    has_moving_key: bool,
     /// What has the connection; `None` = what the session has that reads it.
     stores: Option<Arc<Stores>>,
 }
@@ -54,6 +56,13 @@ impl MysqlProvider {
         Self { stores: Some(stores), ..self }
     }
 
+    /// Why these may not be the rows that the relation had at any one time.
+    pub fn warning(&self) -> Option<String> {
+        let text = "each range is read at a time of its own, so a row whose partition_by changes meanwhile is read twice or never: \
+                    divide by the primary key";
+        self.has_moving_key.then(|| text.to_owned())
+    }
+
     async fn describe(stores: &Stores, name: &str, source: &DatabaseSource, typing: Typing) -> Result<Self> {
         let mut session = Session::open(stores, &source.connection, Purpose::Read, &typing).await?;
         // The line break ends a comment.
@@ -72,12 +81,14 @@ impl MysqlProvider {
             Some(key) => key_pieces(&mut session, &from, &columns, &key, source.partitions).await?,
             None => return Err(no_key("the table has no primary key")),
         };
+        let is_primary = |key: &String| primary.is_some_and(|primary| primary.name_str().eq_ignore_ascii_case(key));
+        let has_moving_key = pieces.len() > 1 && source.partition_by.as_ref().is_some_and(|key| !is_primary(key));
         let rows = estimate_rows(&mut session, &from).await.unwrap_or(ASSUMED_ROWS);
         let (source, connection) = (name.to_owned(), source.connection.clone());
         let query = Query { source, connection, from, filter: None, limit: None, is_stored: false, rows, bytes: 0 };
         let calendar = Calendar::new(&typing, session.options());
         let filters = Filters::new(&columns, &typing, &calendar)?;
-        Ok(Self { query, scan: MysqlScan { columns, typing, calendar }, filters, pieces, stores: None })
+        Ok(Self { query, scan: MysqlScan { columns, typing, calendar }, filters, pieces, has_moving_key, stores: None })
     }
 }
 
@@ -137,7 +148,7 @@ async fn key_pieces(
     let reference = column.reference();
     let ends = session.strings(&format!("SELECT MIN({reference}), MAX({reference}) FROM {from}")).await?.concat();
     let [low, high] = ends.as_slice() else { return Err(EngineError::internal("a key has not two ends")) };
-    let cuts = ranges::cuts(column.kind, low, high, partitions);
+    let cuts = ranges::cuts(column.kind, low, high, partitions).filter(|_| column.is_comparable);
     Ok(of_key(&reference, &cuts.ok_or_else(|| no_key(&format!("column '{key}' is no number, date or timestamp")))?))
 }
 

@@ -19,9 +19,10 @@ use crate::types::Typing;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const KEEPALIVE: Duration = Duration::from_secs(30);
 /// The server would give up a reader whose consumer pauses for a minute.
-const FOR_READING: &str = "SET NAMES utf8mb4; SET net_write_timeout = 86400; SET SESSION TRANSACTION READ ONLY";
+const FOR_READING: &str =
+    "SET NAMES utf8mb4; SET net_write_timeout = 86400, lock_wait_timeout = 600; SET SESSION TRANSACTION READ ONLY";
 /// Without a strict mode the server stores another value in the place of one that does not fit. `encode` relies on the other mode.
-const FOR_WRITING: &str = "SET NAMES utf8mb4; SET autocommit = 1, lock_wait_timeout = 120, innodb_lock_wait_timeout = 120, \
+const FOR_WRITING: &str = "SET NAMES utf8mb4; SET autocommit = 1, wait_timeout = 86400, lock_wait_timeout = 120, innodb_lock_wait_timeout = 120, \
                            sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES')";
 
 /// What a session is opened for.
@@ -62,7 +63,9 @@ impl Session {
         let mut session = Self { connection: Some(connection), options, target, purpose };
         session.run(if purpose == Purpose::Read { FOR_READING } else { FOR_WRITING }).await?;
         if *typing == Typing::Job {
-            session.run("SET time_zone = '+00:00'").await?;
+            // Otherwise the server takes a key of 0 for the wish to count one.
+            let mode = "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'NO_AUTO_VALUE_ON_ZERO')";
+            session.run(&format!("SET time_zone = '+00:00', sql_mode = {mode}")).await?;
         }
         Ok(session)
     }

@@ -64,9 +64,10 @@ pub(crate) enum Kind {
     Timestamp {
         has_zone: bool,
     },
-    /// On the first day of 1970.
+    /// On the first day of 1970, cut to a multiple of the step.
     Time {
         has_zone: bool,
+        step_micros: i64,
     },
 }
 
@@ -92,6 +93,8 @@ impl Column {
         };
         let is_comparable = match found.column_type() {
             MYSQL_TYPE_JSON | MYSQL_TYPE_GEOMETRY | MYSQL_TYPE_TIME => false,
+            // The server takes 99 for 1999.
+            ColumnType::MYSQL_TYPE_YEAR => false,
             MYSQL_TYPE_NEWDECIMAL => precision(found) <= MAX_PRECISION,
             _ => true,
         };
@@ -123,7 +126,7 @@ impl Kind {
             Self::String { .. } => DataType::Utf8,
             Self::Binary | Self::BitDigits => DataType::Binary,
             Self::Date | Self::Year => DataType::Date32,
-            Self::Timestamp { has_zone } | Self::Time { has_zone } => {
+            Self::Timestamp { has_zone } | Self::Time { has_zone, .. } => {
                 DataType::Timestamp(TimeUnit::Microsecond, has_zone.then(|| "UTC".into()))
             }
         }
@@ -160,7 +163,7 @@ fn of_spark(found: &mysql_async::Column, options: &Options, prefers_timestamp_nt
         ColumnType::MYSQL_TYPE_DATE | ColumnType::MYSQL_TYPE_NEWDATE => Kind::Date,
         ColumnType::MYSQL_TYPE_DATETIME => Kind::Timestamp { has_zone: !prefers_timestamp_ntz },
         ColumnType::MYSQL_TYPE_TIMESTAMP => Kind::Timestamp { has_zone: true },
-        ColumnType::MYSQL_TYPE_TIME => Kind::Time { has_zone: !prefers_timestamp_ntz },
+        ColumnType::MYSQL_TYPE_TIME => Kind::Time { has_zone: !prefers_timestamp_ntz, step_micros: 1_000 },
         ColumnType::MYSQL_TYPE_JSON => Kind::String { padded_to: 0 },
         _ if found.character_set() == BINARY_CHARSET => Kind::Binary,
         // `char`, `enum` and `set`.
@@ -172,12 +175,13 @@ fn of_spark(found: &mysql_async::Column, options: &Options, prefers_timestamp_nt
 fn of_spark_3(found: &mysql_async::Column, options: &Options, prefers_timestamp_ntz: bool) -> Kind {
     let is_unsigned = found.flags().contains(ColumnFlags::UNSIGNED_FLAG);
     match (of_spark(found, options, prefers_timestamp_ntz), found.column_type()) {
-        (Kind::Int16, _) => Kind::Int32,
+        (Kind::Int16, ColumnType::MYSQL_TYPE_SHORT) => Kind::Int32,
         (Kind::Int32, ColumnType::MYSQL_TYPE_INT24) if is_unsigned => Kind::Int64,
         (Kind::Float32, _) => Kind::Float64,
         (Kind::BitDigits, _) => Kind::BitNumber,
         (Kind::Decimal { .. }, ColumnType::MYSQL_TYPE_NEWDECIMAL) => decimal(precision(found), found.decimals().into()),
         (Kind::Timestamp { .. }, _) => Kind::Timestamp { has_zone: !prefers_timestamp_ntz },
+        (Kind::Time { .. }, _) => Kind::Time { has_zone: true, step_micros: 1_000_000 },
         (kind, _) => kind,
     }
 }

@@ -376,6 +376,13 @@ impl Warehouse {
         }
     }
 
+    /// For a statement that removes files, or is asked to look again.
+    pub(super) async fn forget_metastore(&self) {
+        if let Some(metastore) = self.tables.metastore() {
+            metastore.forget().await;
+        }
+    }
+
     /// Makes the next look at names and columns a fresh one: this process has changed some.
     pub(super) async fn forget_names(&self) {
         *self.listed.lock().await = None;

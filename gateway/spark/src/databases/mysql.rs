@@ -16,11 +16,12 @@ pub(super) fn has_option(name: &str) -> bool {
 }
 
 /// The end of the URL, from its question mark on.
-pub(super) fn parameters(options: &BTreeMap<String, String>, ssl_mode: Option<String>) -> String {
+pub(super) fn parameters(scheme: &str, options: &BTreeMap<String, String>, ssl_mode: Option<String>) -> String {
     let is = |name: &str, value: &str| options.get(name).is_some_and(|given| given.eq_ignore_ascii_case(value));
     let implied = match () {
         () if is("usessl", "false") => "DISABLED",
         () if is("verifyservercertificate", "true") => "VERIFY_CA",
+        () if scheme == "jdbc:mariadb" && is("usessl", "true") => "VERIFY_IDENTITY",
         () if is("requiressl", "true") || is("usessl", "true") => "REQUIRED",
         () => "PREFERRED",
     };

@@ -50,7 +50,7 @@ pub(crate) fn path_option<'a>(options: impl IntoIterator<Item = (&'a String, &'a
 /// `invalid-job` (code `spark-unsupported`) for another format.
 pub(crate) fn file_format(name: &str, call: &str) -> Result<Format, Fault> {
     let own = name.trim_start_matches("com.databricks.spark.").trim_start_matches("org.apache.spark.sql.");
-    let remedy = "use delta, parquet, csv, json, text, avro, xml, binaryFile, kafka, or jdbc with PostgreSQL; a job also reads Excel";
+    let remedy = "use delta, parquet, csv, json, text, avro, xml, binaryFile, kafka, or jdbc with PostgreSQL or MySQL; a job also reads Excel";
     Format::parse(own).ok_or_else(|| unsupported(&format!("{call} in the format '{name}'"), remedy))
 }
 

@@ -28,7 +28,7 @@ class Metastore(Server):
         self.uri = f"thrift://127.0.0.1:{self.port}"
         properties = {
             "hive.metastore.warehouse.dir": self.warehouse, "datanucleus.schema.autoCreateAll": "true",
-            "hive.metastore.schema.verification": "false", "hive.async.log.enabled": "false",
+            "hive.metastore.schema.verification": "false", "hive.async.log.enabled": "false", "datanucleus.connectionPoolingType": "HikariCP",
             # Without the rest of Hive, the usual classes for these are missing.
             "metastore.task.threads.always": "org.apache.hadoop.hive.metastore.events.EventCleanerTask",
             "metastore.expression.proxy": "org.apache.hadoop.hive.metastore.DefaultPartitionExpressionProxy"}

@@ -49,16 +49,24 @@ class Trino(Server):
                 "io.trino.server.TrinoServer"]
 
     def is_ready(self) -> bool:
-        return self.has_logged("SERVER STARTED")
+        """Its one node announces its catalogues some seconds after the start."""
+        return self.has_logged("SERVER STARTED") and "error" not in self.answer("SELECT count(*) FROM delta.information_schema.schemata")
 
     def query(self, sql: str) -> list[list[Any]]:
+        answer = self.answer(sql)
+        if "error" in answer:
+            sys.exit(f"Trino fails at {sql}: {answer['error']['message']}")
+        return list(answer["rows"])
+
+    def answer(self, sql: str) -> dict[str, Any]:
+        """Has `rows` or `error`."""
         rows = []
         request: urllib.request.Request | str | None = urllib.request.Request(f"{self.url}/v1/statement", sql.encode(), {"X-Trino-User": "tests"})
         while request:
             with loopback.open(request, timeout=120) as response:
-                page = json.load(response)
+                page: dict[str, Any] = json.load(response)
             if "error" in page:
-                sys.exit(f"Trino fails at {sql}: {page['error']['message']}")
+                return page
             rows += page.get("data", [])
             request = page.get("nextUri")
-        return rows
+        return {"rows": rows}

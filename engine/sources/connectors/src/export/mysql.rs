@@ -47,7 +47,9 @@ pub(super) async fn send(
     let sent = insert_rows(&mut session, &target.qualify(STAGED), rows, &Typing::Job).await?;
     permission.await?;
     if target.engine.is_none() {
-        session.run(&format!("CREATE TABLE IF NOT EXISTS {} {}", target.name, new_table(&columns, &to.keys)?)).await?;
+        session
+            .run(&format!("CREATE TABLE IF NOT EXISTS {} {}", target.name, new_table(&columns, &to.keys, &target)?))
+            .await?;
     }
     // From here on others may wait for this session: the server ends it when this process hangs.
     session.run("SET wait_timeout = 60; START TRANSACTION").await?;
@@ -105,7 +107,7 @@ async fn prepare(
     columns: &Schema,
 ) -> Result<String> {
     let (name, staged, list) = (&target.name, target.qualify(STAGED), column_list(columns));
-    let definitions = new_table(columns, &to.keys)?;
+    let definitions = new_table(columns, &to.keys, target)?;
     let insert = format!("INSERT INTO {name} ({list}) SELECT {list} FROM {staged}");
     let update = |field: &arrow::datatypes::FieldRef| format!("{name}.{0} = {staged}.{0}", identifier(field.name()));
     let statements = match to.mode {
@@ -136,7 +138,7 @@ async fn prepare(
 }
 
 /// What follows the name in CREATE TABLE.
-fn new_table(columns: &Schema, keys: &[String]) -> Result<String> {
+fn new_table(columns: &Schema, keys: &[String], target: &Target) -> Result<String> {
     if let Some(key) =
         keys.iter().find(|key| !columns.fields().iter().any(|field| field.name().eq_ignore_ascii_case(key)))
     {
@@ -149,9 +151,9 @@ fn new_table(columns: &Schema, keys: &[String]) -> Result<String> {
     for field in columns.fields() {
         let is_key = keys.iter().any(|key| key.eq_ignore_ascii_case(field.name()));
         let kind = match plain(field.data_type()) {
-            // An index needs a length, and keys that differ by case are other keys.
+            // An index needs a length, and keys that differ by case or by trailing spaces are other keys.
             DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View if is_key => {
-                "VARCHAR(255) COLLATE utf8mb4_bin".to_owned()
+                format!("VARCHAR(255) COLLATE {}", target.exact_collation)
             }
             DataType::Binary | DataType::LargeBinary | DataType::BinaryView if is_key => "VARBINARY(255)".to_owned(),
             _ => column_type(field, &Typing::Job)?,

@@ -19,8 +19,9 @@ impl Source for DatabaseSource {
     async fn open(&self, name: &str, stores: &Arc<Stores>, _table: Option<&Url>) -> Result<Opened> {
         if is_mysql(&self.connection, stores) {
             let provider = Arc::new(MysqlProvider::open(stores, name, self, Typing::Job).await?);
+            let shown = Shown { warnings: provider.warning().into_iter().collect(), ..Shown::default() };
             // Nothing tells whether the rows are those of an earlier read.
-            return Ok(Opened { position: format!("mysql {}", Uuid::new_v4()), provider, shown: Shown::default() });
+            return Ok(Opened { position: format!("mysql {}", Uuid::new_v4()), provider, shown });
         }
         let relation = provider(stores.clone(), name, self).await?;
         Ok(Opened { position: relation.pinned(), provider: Arc::new(relation), shown: Shown::default() })

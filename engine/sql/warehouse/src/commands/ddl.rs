@@ -78,9 +78,7 @@ pub(crate) async fn refresh_table(
 ) -> Result<Answer> {
     let tables = &session.warehouse.tables;
     session.warehouse.forget_names().await;
-    if let Some(metastore) = tables.metastore() {
-        metastore.forget().await;
-    }
+    session.warehouse.forget_metastore().await;
     if !session.has_temporary(&name.table) {
         let sight = session.sight().await?;
         check_exists(&session.warehouse, &sight, name).await?;

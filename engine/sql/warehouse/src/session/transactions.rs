@@ -225,6 +225,11 @@ impl Session {
         let edits = Box::pin(with_closed_quarantines(self, edits)).await?;
         if let Some(transaction) = self.transaction().as_mut() {
             cancellation::checkpoint()?;
+            if self.warehouse.has_metastore() && !edits.is_empty() {
+                return Err(crate::statement::bound::refused(
+                    "a metastore has no transactions: COMMIT before a change of names",
+                ));
+            }
             transaction.edits.extend(edits);
             return Ok(());
         }

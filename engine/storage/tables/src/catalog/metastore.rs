@@ -16,12 +16,14 @@ mod types;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::DeltaTable;
 use lake_engine_metastore::{Client, parse_uris};
+use lake_engine_stores::branch::Branch;
 use lake_job::TableName;
+use lake_proto::ErrorClass;
 use tokio::sync::Mutex;
 
 pub use self::import::{Imported, import_metastore};
@@ -34,6 +36,7 @@ use super::tables::Tables;
 const CODE: &str = "metastore";
 /// The names are read again when they are so many times older than reading them took. That bounds the share of the time spent on it.
 const MAX_AGE_FACTOR: u32 = 20;
+const MAX_AGE: Duration = Duration::from_secs(60);
 
 /// One metastore, and what was last read of it.
 pub struct Metastore {
@@ -72,7 +75,7 @@ impl Metastore {
         }
         let begun = Instant::now();
         let names = Arc::new(self.read(tables).await?);
-        *cache = Some((names.clone(), Instant::now() + begun.elapsed() * MAX_AGE_FACTOR));
+        *cache = Some((names.clone(), Instant::now() + (begun.elapsed() * MAX_AGE_FACTOR).min(MAX_AGE)));
         Ok(names)
     }
 
@@ -85,25 +88,37 @@ impl Metastore {
         }
     }
 
-    /// Makes the metastore's part of the edits, one call after the other. `None` on a branch.
-    pub(super) async fn enter(&self, tables: &Tables, own: &Objects, edits: &[Edit]) -> Result<Option<Plan>> {
+    /// The edit that keeps a branch from being published, if these edits are about names of the metastore. They would be published
+    /// in the warehouse alone, where Spark does not find them.
+    pub(super) async fn branch_mark(
+        &self,
+        tables: &Tables,
+        branch: &Branch,
+        own: &Objects,
+        edits: &[Edit],
+    ) -> Result<Option<Edit>> {
         let names = self.names(tables).await?;
-        if let Some(branch) = tables.stores.branch() {
-            // Its names would be published in the warehouse alone, where Spark does not find them.
-            if branch.record().run.is_some() && edits.iter().any(|edit| plan::is_for_metastore(&names, own, edit)) {
-                let message = "a run that publishes its tables together cannot change names of the metastore: create, drop and rename \
-                               tables in a run of their own";
-                return Err(EngineError::invalid(CODE, message));
-            }
+        if !edits.iter().any(|edit| plan::is_for_metastore(&names, own, edit)) {
             return Ok(None);
         }
+        if branch.record().run.is_some() {
+            let message = "a run that publishes its tables together cannot change names of the metastore: create, drop and rename \
+                           tables in a run of their own";
+            return Err(EngineError::invalid(CODE, message));
+        }
+        Ok(Some(Edit::CommentOnTable { name: mark_name(), comment: Some(String::new()) }))
+    }
+
+    /// Makes the metastore's part of the edits, one call after the other.
+    pub(super) async fn enter(&self, tables: &Tables, own: &Objects, edits: &[Edit]) -> Result<Plan> {
+        let names = self.names(tables).await?;
         let plan = Plan::new(names, own, edits, tables.root())?;
         if !plan.changes.is_empty() {
             let applied = async { changes::apply(&mut self.connect().await?, tables, &plan.changes).await }.await;
             self.forget().await;
             applied?;
         }
-        Ok(Some(plan))
+        Ok(plan)
     }
 
     async fn connect(&self) -> Result<Client> {
@@ -137,4 +152,19 @@ impl Metastore {
         }
         Ok(names)
     }
+}
+
+/// Refuses to publish a catalogue that has the mark of [`Metastore::branch_mark`].
+pub(super) fn check_publishable(objects: &Objects) -> Result<()> {
+    if !objects.comments.contains_key(&mark_name()) {
+        return Ok(());
+    }
+    let message = "the branch has created, dropped or renamed names of a Hive metastore, which a branch never changes: repeat its \
+                   work in production";
+    Err(EngineError::new(ErrorClass::Conflict, "branch-conflict", message))
+}
+
+/// No table can have it.
+fn mark_name() -> TableName {
+    TableName { schema: ".lake".to_owned(), table: "metastore".to_owned() }
 }

@@ -119,6 +119,7 @@ impl Overrides {
     /// # Errors
     /// `conflict` (code `branch-conflict`) with each object that both have changed.
     pub(super) fn merge(&self, production: &Objects, now_ms: i64) -> Result<Objects> {
+        super::metastore::check_publishable(&self.over(production, |_| false)?)?;
         let mut merged = self.over(production, is_named)?;
         // The files of a table stay for some time after production has lost it.
         for (path, at_ms) in &mut merged.dropped {

@@ -88,7 +88,7 @@ impl Stored {
         let own = self.in_table().await?;
         let Some(metastore) = self.tables.metastore() else { return Ok(own) };
         let names = Box::pin(metastore.names(&self.tables)).await?;
-        Ok(names.shared_overlay(&own, self.tables.stores.branch().is_some()))
+        Ok(names.shared_overlay(&own))
     }
 
     /// Without the names of a metastore, too.
@@ -112,10 +112,17 @@ impl Stored {
     /// # Errors
     /// As [`Self::change`].
     pub async fn change_all(&self, edits: &[Edit]) -> Result<()> {
-        let entered = match self.tables.metastore() {
-            Some(metastore) => Box::pin(metastore.enter(&self.tables, self.in_table().await?.as_ref(), edits)).await?,
-            None => None,
-        };
+        let (mut edits, mut entered) = (edits.to_vec(), None);
+        if let Some(metastore) = self.tables.metastore() {
+            let own = self.in_table().await?;
+            match self.tables.stores.branch() {
+                Some(branch) => {
+                    edits.extend(Box::pin(metastore.branch_mark(&self.tables, branch, &own, &edits)).await?)
+                }
+                None => entered = Some(Box::pin(metastore.enter(&self.tables, &own, &edits)).await?),
+            }
+        }
+        let edits = edits.as_slice();
         for _ in 1..ATTEMPTS {
             match Box::pin(self.attempt(edits, entered.as_ref())).await {
                 Err(error) if error.class() == ErrorClass::Conflict && error.kind() == ErrorCode::DeltaConflict => {}

@@ -50,9 +50,12 @@ pub async fn save_mysql_table(
             let (staged, list) = (target.qualify(STAGED), column_list(&rows.schema()));
             session.run(&format!("CREATE TEMPORARY TABLE {staged} SELECT {list} FROM {name} LIMIT 0")).await?;
             insert_rows(session, &staged, rows, typing).await?;
-            session
-                .run(&format!("TRUNCATE TABLE {name}; INSERT INTO {name} ({list}) SELECT {list} FROM {staged}"))
-                .await
+            let insert = format!("INSERT INTO {name} ({list}) SELECT {list} FROM {staged}");
+            // TRUNCATE cannot be taken back, and DELETE neither resets AUTO_INCREMENT nor keeps triggers quiet. So it is only a trial.
+            if engine.has_transactions {
+                session.run(&format!("START TRANSACTION; DELETE FROM {name}; {insert}; ROLLBACK")).await?;
+            }
+            session.run(&format!("TRUNCATE TABLE {name}; {insert}")).await
         }
     }
 }

@@ -26,6 +26,8 @@ pub(super) struct Target {
     pub(super) shown: String,
     /// `None` when there is no such table.
     pub(super) engine: Option<Engine>,
+    /// The server's name for the collation that compares bytes.
+    pub(super) exact_collation: String,
 }
 
 pub(super) struct Engine {
@@ -42,7 +44,11 @@ impl Target {
         }
         let (name, shown) =
             (format!("{}.{}", identifier(&database), identifier(&to.table)), format!("{database}.{}", to.table));
-        let mut target = Self { database, table: to.table.clone(), name, shown, engine: None };
+        let collations = "SELECT collation_name FROM information_schema.collations \
+                          WHERE collation_name IN ('utf8mb4_0900_bin', 'utf8mb4_nopad_bin')";
+        let exact_collation =
+            session.strings(collations).await?.concat().pop().unwrap_or_else(|| "utf8mb4_bin".to_owned());
+        let mut target = Self { database, table: to.table.clone(), name, shown, engine: None, exact_collation };
         let query = format!(
             "SELECT table_type = 'VIEW', e.transactions = 'YES' FROM information_schema.tables t \
              LEFT JOIN information_schema.engines e ON e.engine = t.engine WHERE {}",

@@ -28,6 +28,7 @@ pub(crate) async fn drop_table(session: &Session, name: &TableName, if_exists: b
     if own.is_some() {
         return Ok(done("DROP TABLE"));
     }
+    session.warehouse.forget_metastore().await;
     let (sight, tables) = (session.sight().await?, &session.warehouse.tables);
     if sight.objects.location(name).is_none() && sight.open(tables, name).await?.is_none() {
         if FileStorage::find(&sight.objects, name).is_some() {
@@ -76,6 +77,7 @@ pub(crate) async fn remove_dropped(warehouse: &Warehouse) {
 /// user.
 pub(crate) async fn drop_schema(session: &Session, name: &str, if_exists: bool, cascade: bool) -> Result<Answer> {
     session.warehouse.forget_names().await;
+    session.warehouse.forget_metastore().await;
     let sight = session.sight().await?;
     if !has_schema(&session.warehouse, &sight, name).await? {
         return if if_exists { Ok(done("DROP SCHEMA")) } else { Err(no_schema(name)) };

@@ -53,6 +53,9 @@ pub(crate) async fn place_table(
     if !is_taken {
         Box::pin(check_database(session, &sight.objects, name)).await?;
     }
+    if is_taken && session.warehouse.has_metastore() && tables.path(&sight.objects, name).is_some() {
+        warn_of_own_name(session, name);
+    }
     let current = tables.location_by(&sight.objects, name);
     let url = match location {
         Some(location) => Some(table_location(&session.warehouse, location).await?),
@@ -112,8 +115,17 @@ pub(crate) async fn check_database(session: &Session, objects: &Objects, name: &
     if !warehouse.has_metastore() || warehouse.tables.is_elsewhere(name) || schema.is_empty() {
         return Ok(());
     }
+    // Each database of the metastore has a location.
+    if objects.schema_options.get(schema).is_none_or(|options| options.location.is_none()) {
+        warn_of_own_name(session, name);
+    }
     let is_there = objects.schemas.contains_key(schema) || warehouse.schemas().await?.contains(schema);
     if is_there { Ok(()) } else { Err(no_schema(schema)) }
+}
+
+pub(crate) fn warn_of_own_name(session: &Session, name: &TableName) {
+    *session.warning.lock() =
+        Some(format!("{name} is a name of the warehouse, and not of the metastore: other engines do not find it"));
 }
 
 /// Gives a table that is at its place by now its name, and a new one its owner.

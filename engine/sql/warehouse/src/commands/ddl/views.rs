@@ -146,6 +146,9 @@ pub(crate) async fn create_view(
         command,
     )
     .await?;
+    if session.warehouse.has_metastore() {
+        super::locations::warn_of_own_name(session, name);
+    }
     if !clauses.column_comments.is_empty() && (older.is_none() || mode != CreateMode::IfNotExists) {
         let edit = |(column, text)| Edit::CommentOnColumn { name: name.clone(), column, comment: Some(text) };
         Box::pin(session.edit_all(clauses.column_comments.clone().into_iter().map(edit).collect())).await?;

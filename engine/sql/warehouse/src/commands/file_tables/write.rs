@@ -72,6 +72,9 @@ pub(crate) async fn truncate_files(session: &Session, storage: &FileStorage, col
     if !storage.is_managed {
         return Err(refused("TRUNCATE TABLE is not allowed for plain files at a LOCATION: write INSERT OVERWRITE"));
     }
+    if let Some(metastore) = session.warehouse.tables.metastore() {
+        Box::pin(metastore.check_all_listed(&session.warehouse.tables, storage, columns)).await?;
+    }
     let target = folder_target(session, storage, Found::Replace, "static").await?;
     let rows: SendableRecordBatchStream = Box::pin(EmptyRecordBatchStream::new(Arc::clone(columns)));
     Box::pin(save(&session.warehouse.stores, &target, Found::Replace, rows)).await.map(drop)

@@ -132,6 +132,12 @@ async fn convert_folder(
     partitions: Option<&Query>,
 ) -> Result<RecordBatch> {
     let tables = &session.warehouse.tables;
+    if session.warehouse.has_metastore() && sight.objects.views.contains_key(name) {
+        let message = format!(
+            "the metastore would still take {name} for plain files: write CREATE TABLE … USING delta AS SELECT"
+        );
+        return Err(crate::statement::bound::refused(&message));
+    }
     let Some(location) = tables.location_by(&sight.objects, name) else {
         return Err(table_not_found(&session.warehouse, name).await);
     };

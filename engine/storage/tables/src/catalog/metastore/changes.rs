@@ -9,12 +9,16 @@ use lake_syntax::PartitionRepair;
 use super::partitions;
 use super::plan::Change;
 use super::translate::{self, PATH, database_name};
+use crate::catalog::objects::CreateMode;
 use crate::catalog::tables::Tables;
 
 pub(super) async fn apply(client: &mut Client, tables: &Tables, changes: &[Change]) -> Result<()> {
     for change in changes {
         match change {
-            Change::CreateDatabase(database) => client.create_database(database).await?,
+            Change::CreateDatabase(database, mode) => match client.create_database(database).await {
+                Err(error) if error.class() == ErrorClass::Conflict && *mode == CreateMode::IfNotExists => {}
+                created => created?,
+            },
             Change::AlterDatabase(database) => client.alter_database(database).await?,
             Change::DropDatabase(name) => client.drop_database(name).await?,
             Change::CreateTable(table, files) => {
@@ -25,8 +29,11 @@ pub(super) async fn apply(client: &mut Client, tables: &Tables, changes: &[Chang
                     partitions::repair(client, &table, storage, &keys, PartitionRepair::Add).await?;
                 }
             }
-            Change::DropTable { name, location, deletes_files } => {
+            Change::DropTable { name, location, is_managed, deletes_files } => {
                 let table = unchanged(client, name, location).await?;
+                if translate::is_managed(&table) != *is_managed {
+                    return Err(changed(name));
+                }
                 client.drop_table(&table, *deletes_files).await?;
             }
             Change::RenameTable { from, to, location } => rename(client, from, to, location).await?,
@@ -41,9 +48,12 @@ async fn unchanged(client: &mut Client, name: &TableName, location: &str) -> Res
     if translate::location(&table).is_ok_and(|url| url.as_str() == location) {
         return Ok(table);
     }
-    let message =
-        format!("others have moved or replaced table {name} of the metastore meanwhile: look at it, and try again");
-    Err(EngineError::new(ErrorClass::Conflict, ErrorCode::TableExists, message))
+    Err(changed(name))
+}
+
+fn changed(name: &TableName) -> EngineError {
+    let message = format!("others have changed table {name} of the metastore meanwhile: look at it, and try again");
+    EngineError::new(ErrorClass::Conflict, ErrorCode::TableExists, message)
 }
 
 /// The server may move the folder of a managed table, and does not know that Spark has the path a second time.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::DeltaTable;
-use lake_engine_files::spark::FileTable;
 use lake_engine_stores::parse_url;
 use lake_job::TableName;
 use lake_proto::quantity::counted;
@@ -43,7 +42,9 @@ pub async fn import_metastore(tables: Arc<Tables>, metastore: &Metastore, dry_ru
     let (mut imported, mut edits) = (Imported { dry_run, ..Imported::default() }, Vec::new());
     for (name, entry) in &names.tables {
         let edit = match entry {
-            _ if names.is_own(&own, name) => Err(EngineError::invalid(CODE, "the warehouse has this name already")),
+            _ if names.is_in_warehouse(&own, name) => {
+                Err(EngineError::invalid(CODE, "the warehouse has this name already"))
+            }
             Entry::Unreadable(why) => Err(EngineError::invalid(CODE, format!("it {why}"))),
             Entry::Delta { url, .. } => of_delta(&tables, name, url).await,
             Entry::Files(storage, view) => Box::pin(of_files(&tables, metastore, name, storage, view)).await,
@@ -79,13 +80,7 @@ async fn of_files(
     storage: &FileStorage,
     view: &View,
 ) -> Result<Edit> {
-    let count = |files: &Option<FileTable>| files.iter().flat_map(FileTable::keys).count();
-    let files = storage.open(tables, Some(view.columns.clone())).await?;
-    if count(&files) != count(&metastore.listed_files(storage, files).await?) {
-        let message =
-            "it has folders that are no partitions, and would get their rows; remove them, or run MSCK REPAIR TABLE";
-        return Err(EngineError::invalid(CODE, message));
-    }
+    metastore.check_all_listed(tables, storage, &view.columns).await?;
     let definition = FileStorage { is_managed: false, partitions_in: None, ..storage.clone() }.definition()?;
     Ok(Edit::CreateView {
         name: name.clone(),

@@ -18,13 +18,8 @@ pub(in crate::catalog) struct Names {
     pub(super) tables: BTreeMap<TableName, Entry>,
     /// Names whose folder in the warehouse has another Delta table.
     pub(super) in_folders: BTreeSet<TableName>,
-    last_overlay: Mutex<Option<Overlay>>,
-}
-
-struct Overlay {
-    own: Arc<Objects>,
-    is_branch: bool,
-    result: Arc<Objects>,
+    /// A catalogue, and what the overlay has made of it.
+    last_overlay: Mutex<Option<(Arc<Objects>, Arc<Objects>)>>,
 }
 
 pub(super) enum Entry {
@@ -38,6 +33,14 @@ pub(super) enum Entry {
 }
 
 impl Entry {
+    pub(super) fn is_managed(&self) -> bool {
+        match self {
+            Self::Delta { is_managed, .. } => *is_managed,
+            Self::Files(storage, _) => storage.is_managed,
+            Self::Unreadable(_) => false,
+        }
+    }
+
     pub(super) fn location(&self) -> Option<&str> {
         match self {
             Self::Delta { url, .. } => Some(url),
@@ -49,28 +52,34 @@ impl Entry {
 
 impl Names {
     /// Whether the warehouse has a table or view of this name itself.
-    pub(super) fn is_own(&self, own: &Objects, name: &TableName) -> bool {
+    pub(super) fn is_in_warehouse(&self, own: &Objects, name: &TableName) -> bool {
         own.views.contains_key(name)
             || own.places.get(name).map_or_else(|| self.in_folders.contains(name), |place| *place != Place::Gone)
+    }
+
+    /// Whether that is another one than the metastore has. After an import both have the same, and a change goes to both.
+    pub(super) fn is_own(&self, own: &Objects, name: &TableName) -> bool {
+        let is_same = match self.tables.get(name) {
+            Some(Entry::Delta { url, .. }) => own.location(name) == Some(url),
+            Some(Entry::Files(storage, _)) => {
+                FileStorage::find(own, name).is_some_and(|(own, _)| own.location == storage.location)
+            }
+            Some(Entry::Unreadable(_)) | None => false,
+        };
+        self.is_in_warehouse(own, name) && !is_same
     }
 
     pub(super) fn entry(&self, own: &Objects, name: &TableName) -> Option<&Entry> {
         self.tables.get(name).filter(|_| !self.is_own(own, name))
     }
 
-    /// As [`Self::overlay`]. On a branch no table is managed, so that publishing it removes no files.
-    pub(in crate::catalog) fn shared_overlay(&self, own: &Arc<Objects>, is_branch: bool) -> Arc<Objects> {
+    /// As [`Self::overlay`], which is computed once for the same catalogue.
+    pub(in crate::catalog) fn shared_overlay(&self, own: &Arc<Objects>) -> Arc<Objects> {
         let mut last = self.last_overlay.lock();
-        if let Some(last) = last.as_ref().filter(|last| last.own == *own && last.is_branch == is_branch) {
-            return last.result.clone();
+        match last.as_ref().filter(|(below, _)| below == own) {
+            Some((_, result)) => result.clone(),
+            None => last.insert((own.clone(), Arc::new(self.overlay(own)))).1.clone(),
         }
-        let mut result = self.overlay(own);
-        for (name, place) in &mut result.places {
-            if let Place::Located { is_managed, .. } = place {
-                *is_managed &= !is_branch || self.entry(own, name).is_none();
-            }
-        }
-        last.insert(Overlay { own: own.clone(), is_branch, result: Arc::new(result) }).result.clone()
     }
 
     pub(super) fn overlay(&self, own: &Objects) -> Objects {

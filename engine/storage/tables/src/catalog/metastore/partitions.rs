@@ -29,6 +29,23 @@ impl Metastore {
         Ok(files.map(|files| files.filtered(|key| listed.contains_key(folder(key, storage)))))
     }
 
+    /// Refuses a table with files that are in none of its partitions, for what would take all its folders.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `metastore`).
+    pub async fn check_all_listed(&self, tables: &Tables, storage: &FileStorage, columns: &SchemaRef) -> Result<()> {
+        let Some((mut client, table)) = self.open(storage).await? else { return Ok(()) };
+        let (listed, keys) = (listed(&mut client, &table, storage).await?, keys(tables, storage, columns).await?);
+        match folders(&keys, storage).into_iter().find(|path| !listed.contains_key(*path)) {
+            Some(path) => {
+                let message =
+                    format!("the table's folder {path} is none of its partitions: remove it, or run MSCK REPAIR TABLE");
+                Err(EngineError::invalid(CODE, message))
+            }
+            None => Ok(()),
+        }
+    }
+
     async fn open(&self, storage: &FileStorage) -> Result<Option<(Client, Table)>> {
         let Some(name) = &storage.partitions_in else { return Ok(None) };
         let mut client = self.connect().await?;
@@ -44,7 +61,16 @@ impl Tables {
     /// `invalid-job` on a branch, and for partitions that are not in their usual folders; the store's class.
     pub async fn files_before_write(&self, storage: &FileStorage, columns: &SchemaRef) -> Result<Keys> {
         let Some((mut client, table)) = self.open_partitions(storage).await? else { return Ok(Keys::new()) };
-        listed(&mut client, &table, storage).await?;
+        let is_ours = |path: &&String| {
+            path.split('/').zip(&storage.partition_by).all(|(part, name)| part.starts_with(&format!("{name}=")))
+        };
+        // New rows would go into a second folder for the same values, which no partition has.
+        if let Some(path) = listed(&mut client, &table, storage).await?.keys().find(|path| !is_ours(path)) {
+            let message = format!(
+                "the folder {path} spells its columns otherwise than the table does: write this table with Spark"
+            );
+            return Err(EngineError::invalid(CODE, message));
+        }
         keys(self, storage, columns).await
     }
 

@@ -11,7 +11,7 @@ use url::Url;
 use super::names::{Entry, Names};
 use super::{CODE, translate};
 use crate::catalog::file_storage::FileStorage;
-use crate::catalog::objects::{Edit, Objects, Place, View};
+use crate::catalog::objects::{CreateMode, Edit, Objects, Place, View};
 
 pub(in crate::catalog) struct Plan {
     names: Arc<Names>,
@@ -25,15 +25,16 @@ pub(in crate::catalog) struct Plan {
 }
 
 pub(super) enum Change {
-    CreateDatabase(Database),
+    CreateDatabase(Database, CreateMode),
     AlterDatabase(Database),
     DropDatabase(String),
     /// With the files of a table that is no Delta table.
     CreateTable(Box<Table>, Option<(FileStorage, View)>),
-    /// The table must still be at `location`.
+    /// The table must still be at `location`, and of the same kind.
     DropTable {
         name: TableName,
         location: String,
+        is_managed: bool,
         deletes_files: bool,
     },
     RenameTable {
@@ -74,6 +75,14 @@ impl Plan {
         for edit in edits.iter().filter(|edit| is_for_metastore(&names, own, edit)) {
             plan.add(edit, (&before, &after), root)?;
         }
+        // A name that gets another table at once has its new files already, perhaps in the old folder.
+        if plan.changes.iter().any(|change| matches!(change, Change::CreateTable(..))) {
+            for change in &mut plan.changes {
+                if let Change::DropTable { deletes_files, .. } = change {
+                    *deletes_files = false;
+                }
+            }
+        }
         Ok(plan)
     }
 
@@ -88,8 +97,12 @@ impl Plan {
         for name in untouched.chain(&self.tables) {
             after.views.remove(name);
             after.places.remove(name);
+            // The copy that an import has made goes when its table changes.
+            let is_changed = self.tables.contains(name);
+            let place = own.places.get(name).filter(|place| !is_changed || **place == Place::Gone).cloned();
             let tombstone = self.tombstones.contains(name).then_some(Place::Gone);
-            after.places.extend(own.places.get(name).cloned().or(tombstone).map(|place| (name.clone(), place)));
+            after.places.extend(place.or(tombstone).map(|place| (name.clone(), place)));
+            after.views.extend(own.views.get(name).filter(|_| !is_changed).map(|view| (name.clone(), view.clone())));
         }
         for schema in self.names.databases.keys().chain(&self.new_schemas) {
             let is_kept = after.schemas.remove(schema).is_some();
@@ -114,9 +127,8 @@ impl Plan {
             Edit::CreateView { name, view, .. } => {
                 let Some(storage) = FileStorage::parse(&view.definition) else { return Ok(()) };
                 let table = translate::file_table(name, &storage, view, self.scheme(name))?;
-                // The statement has written the new files, and removes the old ones itself.
-                if let Some(location) = self.release(name, root) {
-                    self.changes.push(Change::DropTable { name: name.clone(), location, deletes_files: false });
+                if self.names.tables.contains_key(name) {
+                    self.drop_table(name, before, root);
                 }
                 self.changes.push(Change::CreateTable(Box::new(table), Some((storage, view.clone()))));
             }
@@ -126,11 +138,11 @@ impl Plan {
                 self.tables.insert(to.clone());
                 self.changes.push(Change::RenameTable { from: from.clone(), to: to.clone(), location });
             }
-            Edit::CreateSchema { name, .. } => {
+            Edit::CreateSchema { name, mode } => {
                 self.new_schemas.insert(name.clone());
                 let location = translate::path(&format!("{}/{name}.db", root.as_str().trim_end_matches('/')), None);
                 let database = Database { name: name.clone(), location, ..Database::default() };
-                self.changes.push(Change::CreateDatabase(translate::database(database, after)));
+                self.changes.push(Change::CreateDatabase(translate::database(database, after), *mode));
             }
             Edit::SetSchemaOptions { name, .. } | Edit::CommentOnSchema { name, .. } => {
                 let known = self.names.databases.get(name).cloned();
@@ -163,7 +175,8 @@ impl Plan {
     fn drop_table(&mut self, name: &TableName, before: &Objects, root: &Url) {
         let location = self.release(name, root).unwrap_or_default();
         let deletes_files = !before.has_alias(name, &location);
-        self.changes.push(Change::DropTable { name: name.clone(), location, deletes_files });
+        let is_managed = self.names.tables.get(name).is_some_and(Entry::is_managed);
+        self.changes.push(Change::DropTable { name: name.clone(), location, is_managed, deletes_files });
     }
 
     /// Notes that a name loses its table, and returns where that is.

@@ -113,13 +113,18 @@ fn readable(name: &TableName, table: &Table, resolver: Option<&Resolver>) -> Res
     let (columns, partition_by) = columns(table)?;
     let is_listed =
         provider(table).is_none() || table.properties.get(PARTITION_PROVIDER).is_some_and(|who| who == "catalog");
+    let mut options = options(table, format, resolver)?;
+    if provider(table).is_none() {
+        // In a table of Hive's kind, Spark replaces only the partitions that get rows.
+        options.set("partitionOverwriteMode", "dynamic");
+    }
     let storage = FileStorage {
         format,
         location: location(table)?.into(),
         partitions_in: (is_listed && !partition_by.is_empty()).then(|| name.clone()),
         partition_by,
         is_managed: is_managed(table),
-        options: options(table, format, resolver)?,
+        options,
     };
     let comment = table.properties.get(COMMENT).cloned();
     let view =
