@@ -13,6 +13,7 @@
 mod audit;
 mod daemon;
 mod endpoints;
+mod files;
 mod flight;
 mod http;
 mod iceberg;

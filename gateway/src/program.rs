@@ -1,5 +1,5 @@
 //! The program `lake-gateway`: the daemon; with `user` as its first argument the command that prints a user's line; with
-//! `private` the gateway of one PySpark program; with `reference` what the pages of `docs/reference` are made from. Edge.
+//! `private` the gateway of one PySpark program, and with `files` its way to S3; with `reference` what the pages of `docs/reference` are made from. Edge.
 
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -14,12 +14,15 @@ use lake_telemetry::Settings;
 use tokio::signal::unix::SignalKind;
 
 use crate::daemon::{FILE_THREADS, Gateway, SERVICE_THREADS};
-use crate::{private, reference, user_command};
+use crate::{files, private, reference, user_command};
 
 /// Runs the program with these arguments, the first of which is its name. It writes to stdout and stderr, and the daemon
 /// ends on SIGTERM and SIGINT.
 pub fn main(arguments: Vec<OsString>) -> ExitCode {
     let mut arguments: Vec<String> = arguments.into_iter().map(|word| word.to_string_lossy().into_owned()).collect();
+    if arguments.get(1).is_some_and(|word| word == "files") {
+        return files::run().map_or_else(|error| ExitCode::from(error.class().exit_code()), |()| ExitCode::SUCCESS);
+    }
     if arguments.get(1).is_some_and(|word| word == "private") {
         keep_memory(config::NAME, &arguments);
         // Its program reports the failure.

@@ -20,7 +20,7 @@ from lake_spark.errors import JavaError, Substitute, unsupported
 from lake_spark.hadoop_files import ContentSummary, FileStatus, InputStream, OutputStream, RemoteIterator, java_errors
 from lake_spark.hadoop_path import URI, Path, expand_braces, has_wildcards
 from lake_spark.settings import BRANCH, launch_settings
-from lake_spark.stores import PREFIX, connect, needs_encryption
+from lake_spark.stores import PREFIX, connect
 
 
 class Configuration(Substitute):
@@ -49,8 +49,7 @@ class Configuration(Substitute):
         root = Path(path if path.scheme else str(self.get("fs.defaultFS")), "/")
         if root.scheme == "file":
             return FileSystem.getLocal(self)
-        store = connect(self._settings, root.scheme, root.authority)
-        return FileSystem(root, store, needs_encryption(self._settings, root.scheme, root.authority))
+        return FileSystem(root, connect(self._settings, root.scheme, root.authority))
 
 
 class SessionConfiguration(Configuration):
@@ -77,8 +76,8 @@ class FileSystem(Substitute):
     # The program's. Files have no branches, so it changes only those that its job allows.
     branch: ClassVar[str | None] = launch_settings().get(BRANCH)
 
-    def __init__(self, root: Path, store: Any, is_encrypted: bool = False) -> None:
-        self._root, self._store, self._is_encrypted = root, store, is_encrypted
+    def __init__(self, root: Path, store: Any) -> None:
+        self._root, self._store = root, store
         # The authority of a container also has its account.
         self._bucket = root.authority.partition("@")[0]
         self._is_local = root.scheme == "file"
@@ -192,9 +191,6 @@ class FileSystem(Substitute):
     @java_errors()
     def create(self, path: Path, overwrite: bool = True) -> OutputStream:
         self._check_write(path)
-        if self._is_encrypted:
-            raise unsupported(f"FileSystem.create of {path} with fs.s3a.encryption.algorithm",
-                              "write it with df.write, or unset the setting and rely on the default encryption of the bucket")
         if not overwrite and self.exists(path):
             raise JavaError("org.apache.hadoop.fs.FileAlreadyExistsException", f"File already exists: {path}")
         if self._is_local:

@@ -1,4 +1,4 @@
-"""The file systems of `pyarrow.fs` for object stores, by Hadoop's settings and the variables that the gateway goes by."""
+"""The file systems of object stores, which are those of `pyarrow.fs` but for S3, by Hadoop's settings and the variables that the gateway goes by."""
 from __future__ import annotations
 
 import functools
@@ -11,6 +11,7 @@ from typing import Any
 
 from pyarrow import fs
 
+from lake_spark import s3
 from lake_spark.errors import JavaError, unsupported
 from lake_spark.settings import AZURE_SCHEMES, S3_SCHEMES
 
@@ -30,18 +31,13 @@ google_variable = threading.Lock()
 
 def connect(settings: dict[str, str], scheme: str, authority: str) -> Any:
     if scheme in S3_SCHEMES:
-        return connect_s3(**s3_options(settings, authority))
+        return s3.connect(settings, authority)
     if scheme in AZURE_SCHEMES:
         return connect_azure(**azure_options(settings, authority))
     if scheme == "gs":
         return connect_google(**google_options(settings))
     mounts = "add the folder to spark.lake.mounts, or " if scheme == "dbfs" else ""
     raise unsupported(f"the file system {scheme}:", f"{mounts}use a local path, s3a://, abfss:// or gs://")
-
-
-def s3_setting(settings: dict[str, str], bucket: str, name: str) -> str:
-    """That of the bucket comes first."""
-    return expand(settings.get(f"{PREFIX}fs.s3a.bucket.{bucket}.{name}") or settings.get(f"{PREFIX}fs.s3a.{name}", ""))
 
 
 def expand(value: str) -> str:
@@ -53,27 +49,6 @@ def expand(value: str) -> str:
         return found
 
     return re.sub(r"\$\{env\.([^}:-]+)(?:(:?-)([^}]*))?\}", fill, value)
-
-
-def needs_encryption(settings: dict[str, str], scheme: str, bucket: str) -> bool:
-    """Whether writes must name an encryption, which pyarrow cannot."""
-    names = ("encryption.algorithm", "server-side-encryption-algorithm")
-    return scheme in S3_SCHEMES and any(s3_setting(settings, bucket, name) for name in names)
-
-
-def s3_options(settings: dict[str, str], bucket: str) -> dict[str, Any]:
-    """The arguments of pyarrow's S3FileSystem for `fs.s3a.*`."""
-    setting = functools.partial(s3_setting, settings, bucket)
-    endpoint = setting("endpoint") or os.environ.get("AWS_ENDPOINT_URL", "")
-    scheme, _, host = endpoint.rstrip("/").rpartition("://")
-    options = {
-        "endpoint_override": host, "scheme": scheme or ("http" if setting("connection.ssl.enabled").lower() == "false" else "https"),
-        "region": setting("endpoint.region") or os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or "us-east-1",
-    }
-    if setting("aws.credentials.provider").endswith("AnonymousAWSCredentialsProvider") and not setting("access.key"):
-        return {**options, "anonymous": True}
-    options.update(access_key=setting("access.key"), secret_key=setting("secret.key"), session_token=setting("session.token"))
-    return {name: value for name, value in options.items() if value}
 
 
 def azure_options(settings: dict[str, str], authority: str) -> dict[str, str]:
@@ -165,11 +140,6 @@ def google_options(settings: dict[str, str]) -> dict[str, Any]:
             return {**options, "key_file": key_file or of_gcloud}
     # Without a file pyarrow would ask the instance for its account.
     raise failure(f"FileSystem has no key file for gs://: set fs.gs.auth.service.account.json.keyfile, or {USE_FRAMES}")
-
-
-@functools.lru_cache(maxsize=8)
-def connect_s3(**options: Any) -> Any:
-    return fs.S3FileSystem(**options)
 
 
 @functools.lru_cache(maxsize=8)

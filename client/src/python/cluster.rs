@@ -76,9 +76,12 @@ pub(super) fn parse_options(
         words.extend(submission.environment.get(variable).map(|value| format!("{option}={value}")));
     }
     let options = Options::parse_from(words);
-    if options.dry_run || options.submission_id.is_some() || submission.environment.contains_key("SPARK_REMOTE") {
+    if options.dry_run
+        || (options.submission_id.is_some() && mode != DeployMode::Cluster)
+        || submission.environment.contains_key("SPARK_REMOTE")
+    {
         return Err(usage(
-            "LAKE_DRY_RUN, LAKE_SUBMISSION_ID and --remote do not go with a program in cluster mode, or with --publish",
+            "LAKE_DRY_RUN and --remote do not go with a program in cluster mode, or with --publish; LAKE_SUBMISSION_ID needs cluster mode",
         ));
     }
     Ok(options)

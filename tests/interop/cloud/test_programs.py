@@ -142,9 +142,10 @@ def test_s3_gets_the_encryption_and_the_checksum_that_a_program_sets(project):
             spark.range(3).write.format("delta").save(f"{lake}/t")
             print("rows:", spark.read.format("delta").load(f"{lake}/t").count())
             path = spark._jvm.org.apache.hadoop.fs.Path(f"{lake}/plain")
-            path.getFileSystem(spark._jsc.hadoopConfiguration()).create(path)
+            files = path.getFileSystem(spark._jsc.hadoopConfiguration())
+            print("file:", files.createNewFile(path) and files.isFile(path))
         """)
-    assert "rows: 3" in done.stdout and "fs.s3a.encryption.algorithm is not supported" in done.stderr, done.stderr
+    assert "rows: 3" in done.stdout and "file: True" in done.stdout, done.stderr
 
 
 def test_a_path_that_is_one_object_is_replaced_or_refused(project, cloud):

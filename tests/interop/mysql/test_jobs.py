@@ -166,7 +166,7 @@ import os
 from pyspark.sql import SparkSession
 spark, url = SparkSession.builder.getOrCreate(), "{db.jdbc_url.replace("mysql", "mariadb")}"
 account = {{"user": "ann", "password": os.environ["MYSQL_PWD"]}}
-failing = spark.range(300000, numPartitions=1).selectExpr("if(id < 299999, id, raise_error('late')) AS n")
+failing = spark.range(300000, numPartitions=1).selectExpr("if(id < 299999, id + 1000, raise_error('late')) AS n")
 for table, mode, truncate in [("t", "append", ""), ("t", "overwrite", "true"), ("t", "overwrite", "false"), ("new", "error", "")]:
     try:
         failing.write.jdbc(url, table, mode, account | {{"truncate": truncate}})

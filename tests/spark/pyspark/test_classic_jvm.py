@@ -1,10 +1,12 @@
 """Hadoop's file system, its configuration and log4j, through `_jvm`."""
+import gzip
+import random
+
 import pytest
 from py4j.java_gateway import java_import
 from py4j.protocol import Py4JJavaError
 from pyspark.errors import IllegalArgumentException
 
-from lake_spark.stores import s3_options
 
 
 def test_files_are_listed_moved_and_removed(spark, tmp_path):
@@ -39,8 +41,7 @@ def test_the_configuration_reaches_every_session_and_the_bucket(spark):
     for session in (spark, spark.newSession()):
         assert session.conf.get("spark.hadoop.fs.s3a.endpoint") == "http://127.0.0.1:1"
     spark.conf.set("fs.s3a.secret.key", "later")
-    assert s3_options(configuration._settings, "own") == {
-        "endpoint_override": "127.0.0.1:1", "scheme": "http", "region": "us-east-1", "access_key": "own", "secret_key": "later"}
+    assert [configuration.get(f"fs.s3a.{key}") for key in ("bucket.own.access.key", "secret.key")] == ["own", "later"]
 
 
 def test_loggers_follow_the_level_and_other_classes_are_refused(spark, capsys):
@@ -54,3 +55,33 @@ def test_loggers_follow_the_level_and_other_classes_are_refused(spark, capsys):
         spark._jvm.java.sql.DriverManager.getConnection("jdbc:postgresql:shop")
     with pytest.raises(NotImplementedError, match="hdfs"):
         spark._jvm.org.apache.hadoop.fs.Path("hdfs:///in").getFileSystem(spark._jsc.hadoopConfiguration())
+
+
+def test_files_and_empty_folders_of_a_bucket(spark, minio):
+    configuration, Path = spark._jsc.hadoopConfiguration(), spark._jvm.org.apache.hadoop.fs.Path
+    keys = {"access.key": "wrong", "secret.key": "wrong", "bucket.lake.access.key": minio.access_key, "bucket.lake.secret.key": minio.secret_key}
+    for key, value in {"endpoint": minio.url, **keys}.items():
+        configuration.set(f"fs.s3a.{key}", value)
+    root = "s3a://lake/hadoop é"
+    files = Path(root).getFileSystem(configuration)
+
+    def names(folder):
+        return [(entry.getPath().getName(), entry.isDirectory()) for entry in files.listStatus(Path(f"{root}/{folder}"))]
+
+    assert not files.exists(Path(root)) and files.mkdirs(Path(f"{root}/empty/inner")) and names("empty") == [("inner", True)]
+    content = gzip.compress(b"a\nb\n") + gzip.compress(random.Random(1).randbytes(10 << 20).hex().encode(), 1)
+    stream = files.create(Path(f"{root}/in/a 50%#.gz"))
+    stream.write(content)
+    stream.close()
+    assert minio.get("lake", "hadoop é/in/a 50%#.gz") == files.open(Path(f"{root}/in/a 50%#.gz")).readAllBytes() == content
+    assert spark.sparkContext.textFile(f"{root}/in").map(len).collect() == [1, 1, 20 << 20]
+    assert files.rename(Path(f"{root}/in/a 50%#.gz"), Path(f"{root}/empty/inner")) and names("in") == []
+    assert files.getContentSummary(Path(f"{root}/empty")).getDirectoryCount() == 2
+    assert files.delete(Path(f"{root}/empty"), True) and names("") == [("in", True)]
+    assert files.delete(Path(root), True) and not files.exists(Path(root))
+    with pytest.raises(Exception, match="FileNotFoundException"):
+        files.open(Path(f"{root}/gone"))
+    configuration.set("fs.s3a.bucket.lake.secret.key", "hunter2")
+    with pytest.raises(Exception, match="IOException") as refusal:
+        Path(root).getFileSystem(configuration).exists(Path(root))
+    assert "hunter2" not in str(refusal.value)

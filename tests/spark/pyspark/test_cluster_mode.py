@@ -95,6 +95,13 @@ def test_files_arguments_and_settings_travel_and_no_daemon_keeps_them(cluster, s
     assert subprocess.run(["grep", "-rls", SECRET, cluster.folder], capture_output=True).stdout == b""
 
 
+def test_a_repeated_submission_starts_the_program_once(cluster, submit, tmp_path):
+    program, variables = f"\nprint('run', file=open('{tmp_path}/runs', 'a'))\n", {"LAKE_SUBMISSION_ID": "01993e6b-0000-7000-8000-000000000001"}
+    runs = [submit("--master", cluster.url, "--deploy-mode", "cluster", *WAIT, program, env=variables) for _ in range(2)]
+    assert [done.returncode for done in runs] == [0, 0], runs
+    assert (tmp_path / "runs").read_text() == "run\n"
+
+
 def test_named_tables_are_refused_in_the_temporary_folder_of_a_worker(send, logs, tmp_path):
     done = send(*WAIT, f"""
         import os, pytest

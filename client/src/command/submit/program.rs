@@ -34,7 +34,7 @@ impl Run<'_> {
             kind: pyspark::KIND.to_owned(),
         };
         let request = SubmitRequest {
-            submission_id: Uuid::now_v7().to_string(),
+            submission_id: self.options.submission_id.unwrap_or_else(Uuid::now_v7).to_string(),
             pipeline: job.map_or_else(|| Ok("{}".into()), Pipeline::to_json)?.into(),
             options: Some(options),
             program: Some(program.clone()),

@@ -13,6 +13,9 @@ use tokio_postgres::error::{DbError, ErrorPosition};
 /// Code of a snapshot that no longer exists at the server.
 pub(super) const SNAPSHOT_GONE: &str = "source-snapshot";
 
+pub(super) const WITHOUT_POOLER: &str =
+    "following changes needs a direct connection, and not one through a pooler such as PgBouncer";
+
 /// Class and code of an SQLSTATE.
 pub(super) fn class_of(sqlstate: &str) -> (ErrorClass, &'static str) {
     match sqlstate {
@@ -45,6 +48,13 @@ pub(super) fn class_of(sqlstate: &str) -> (ErrorClass, &'static str) {
 /// An error of a statement. `query` is the text that the server's position points into, when the user wrote it.
 pub(super) fn of_statement(error: &Error, query: Option<&str>) -> EngineError {
     if let Some(database) = error.as_db_error() {
+        // A prepared statement is there twice, or missing, only when the session is not ours alone.
+        if matches!(database.code().code(), "42P05" | "26000") {
+            return EngineError::invalid(
+                "source-connection",
+                format!("{}; {WITHOUT_POOLER}", describe(database, query)),
+            );
+        }
         let (class, code) = class_of(database.code().code());
         return EngineError::new(class, code, describe(database, query));
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_job::{Setting, StorageProfile};
 use lake_proto::store_url::Cloud;
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
 use object_store::{ClientConfigKey, ClientOptions, ObjectStore};
 use url::{Host, Url};
 
@@ -39,6 +39,25 @@ pub(super) fn open(
     access: &Access,
     retry_limit: RetryLimit,
 ) -> Result<Arc<dyn ObjectStore>> {
+    let S3Client { store, declared, .. } = client(url, profile, access, retry_limit)?;
+    Ok(if declared.is_on("single_writer") { Arc::new(SingleWriter(store)) } else { Arc::new(store) })
+}
+
+/// The library's client, with what a request needs that it cannot make.
+pub(super) struct S3Client {
+    pub(super) store: AmazonS3,
+    pub(super) declared: Options,
+    pub(super) connector: Connector,
+    pub(super) options: ClientOptions,
+    pub(super) region: String,
+}
+
+pub(super) fn client(
+    url: &Url,
+    profile: Option<&StorageProfile>,
+    access: &Access,
+    retry_limit: RetryLimit,
+) -> Result<S3Client> {
     let bucket = url.host_str().filter(|host| !host.is_empty());
     let bucket = bucket.ok_or_else(|| EngineError::invalid("url-bucket", format!("'{url}' names no bucket")))?;
     let unusable =
@@ -55,9 +74,10 @@ pub(super) fn open(
     }
     let bundle = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty());
     let bundle = bundle.map(|path| amazon::authorities(Path::new(&path))).unwrap_or_default();
+    let (options, connector) = (declared.with_timeouts(options), Connector::new(bucket, &region).with_bundle(bundle));
     let mut builder = builder
-        .with_client_options(declared.with_timeouts(options))
-        .with_http_connector(Connector::new(bucket, &region).with_bundle(bundle))
+        .with_client_options(options.clone())
+        .with_http_connector(connector.clone())
         .with_retry(retry_limit.retry());
     if let Some(keys) = profile.map(|profile| kept_in_files(url, profile, access)).transpose()?.flatten() {
         builder = builder.with_credentials(Arc::new(keys));
@@ -66,7 +86,7 @@ pub(super) fn open(
         builder = builder.with_request_payer(true);
     }
     let store = builder.build().map_err(|error| unusable(error.to_string()))?;
-    Ok(if declared.is_on("single_writer") { Arc::new(SingleWriter(store)) } else { Arc::new(store) })
+    Ok(S3Client { store, declared, connector, options, region })
 }
 
 /// Keys that are kept in files are read again while the store is in use.

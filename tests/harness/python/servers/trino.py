@@ -9,7 +9,7 @@ from typing import Any
 from processes import free_port
 
 from .install import from_conda
-from .server import JAVA, Server, loopback, write_properties
+from .server import JAVA, Server, loopback, wait_for, write_properties
 from .stores import Minio
 
 
@@ -49,11 +49,15 @@ class Trino(Server):
                 "io.trino.server.TrinoServer"]
 
     def is_ready(self) -> bool:
-        """Its one node announces its catalogues some seconds after the start."""
-        return self.has_logged("SERVER STARTED") and "error" not in self.answer("SELECT count(*) FROM delta.information_schema.schemata")
+        return self.has_logged("SERVER STARTED")
 
     def query(self, sql: str) -> list[list[Any]]:
-        answer = self.answer(sql)
+        def with_a_node() -> dict[str, Any] | None:
+            """Its one node is announced some seconds after the start, and counts as lost while the host is busy."""
+            found = self.answer(sql)
+            return None if found.get("error", {}).get("errorName") == "NO_NODES_AVAILABLE" else found
+
+        answer = wait_for("a node of Trino", with_a_node)
         if "error" in answer:
             sys.exit(f"Trino fails at {sql}: {answer['error']['message']}")
         return list(answer["rows"])

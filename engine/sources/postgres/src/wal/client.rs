@@ -90,6 +90,10 @@ fn tunnel(connection: &Connection, name: &str, server: &Server) -> Result<Tunnel
 pub(super) fn explain(error: &PgWireError) -> EngineError {
     let message = format!("the database does not send its log: {error}");
     match error {
+        // A pooler refuses the parameter `replication` as a breach of the protocol.
+        PgWireError::Server(text) if sqlstate(text) == "08P01" => {
+            EngineError::invalid("source-connection", format!("{message}; {}", errors::WITHOUT_POOLER))
+        }
         PgWireError::Server(text) => {
             let (class, code) = errors::class_of(sqlstate(text));
             EngineError::new(class, code, message)
