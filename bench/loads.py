@@ -32,7 +32,7 @@ def loads(arguments: argparse.Namespace, scratch: pathlib.Path) -> Figures:
     with MariaDb(scratch / "mariadb") as server:
         server.sql(ORDERS.format(rows))
         runs["mariadb"] = compare([JOBS / "jdbc_program.py", server.jdbc_url, rows, output], install_driver(), arguments.runs)
-    figures = {}
+    figures: dict[str, float] = {}
     for source, seconds in runs.items():
         ours, theirs = statistics.median(seconds["lake"]), statistics.median(seconds["spark"])
         figures |= {f"{source}_lake_s": ours, f"{source}_spark_s": theirs, f"{source}_ratio": ours / theirs}

@@ -125,6 +125,36 @@ impl Gateway {
 }
 
 #[test]
+fn a_result_column_names_the_table_column_that_it_is() -> Result<()> {
+    let gateway = Gateway::start(&[])?;
+    Runtime::new()?.block_on(async {
+        let mut tasks = JoinSet::new();
+        let client = gateway.connect(&mut tasks).await?;
+        client
+            .batch_execute("create view v as select numbers from gold.buckets; set search_path = gold, public")
+            .await?;
+        let union = "select bucket from buckets union select id from bronze.numbers";
+        for (query, expected) in [
+            ("select b.numbers as n, bucket + 1, v.* from buckets b, v", "buckets.numbers - v.numbers"),
+            ("with buckets as (select 1 as bucket) select bucket from buckets", "-"),
+            (union, "-"),
+        ] {
+            let mut found = Vec::new();
+            for column in client.prepare(query).await?.columns() {
+                let (table, number) = (column.table_oid().unwrap_or(0), column.column_id().unwrap_or(0));
+                let lookup = format!(
+                    "select relname || '.' || attname from pg_class c join pg_attribute on attrelid = c.oid \
+                     where c.oid = {table} and attnum = {number}"
+                );
+                found.push(client.query_opt(&lookup, &[]).await?.map_or_else(|| "-".to_owned(), |row| row.get(0)));
+            }
+            assert_eq!(found.join(" "), expected, "{query}");
+        }
+        Ok(())
+    })
+}
+
+#[test]
 fn psql_lists_describes_and_reads_the_tables() -> Result<()> {
     let mut gateway = Gateway::start(&[])?;
     let rows = |commands: &[&str]| -> Result<String> {

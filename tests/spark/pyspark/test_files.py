@@ -104,7 +104,7 @@ def test_what_is_not_served_is_refused_by_name(spark):
     for named, call in {
         "HDFS": lambda: spark.read.csv("hdfs://127.0.0.1/in"),
         "Azure": lambda: spark.range(1).write.csv("wasbs://c@127.0.0.1/out"),
-        "SQL Server": lambda: spark.read.jdbc("jdbc:sqlserver://127.0.0.1;encrypt=false", "t").collect(),
+        "Oracle": lambda: spark.read.jdbc("jdbc:oracle:thin:@127.0.0.1:1/d", "t").collect(),
         "SQL Server": lambda: spark.range(1).write.jdbc("jdbc:sqlserver://127.0.0.1;databaseName=d", "t"),
         "badRecordsPath": lambda: spark.read.option("badRecordsPath", "bad").csv("."),
         "'orc'": lambda: spark.range(1).write.orc("out"),

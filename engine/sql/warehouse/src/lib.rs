@@ -49,6 +49,7 @@ pub use self::commands::routines::{Interpretation, ResultSet};
 pub use self::commands::show::output::{SPARK_CATALOG, matches_pattern};
 pub use self::commands::show::spark;
 pub use self::planner::cache::ORDER_SENSITIVE;
+pub use self::planner::origins::ColumnOrigin;
 pub use self::planner::routines::LocalVariables;
 pub use self::session::parts::Part;
 pub use self::session::write_settings::parse_transaction;
@@ -190,6 +191,7 @@ pub struct Prepared {
     columns: SchemaRef,
     /// The same with Spark's nullability, for a query of a Spark client.
     spark_columns: Option<SchemaRef>,
+    origins: Arc<[Option<ColumnOrigin>]>,
     parameters: Vec<Option<DataType>>,
     /// A hash of the plan of a query. While that stays the same, so do its columns.
     fingerprint: Option<u64>,
@@ -201,6 +203,11 @@ impl Prepared {
     /// Columns of the answer; without fields for commands.
     pub fn columns(&self) -> &SchemaRef {
         &self.columns
+    }
+
+    /// Where each of them is from, as far as is known for a query in PostgreSQL's language.
+    pub fn origins(&self) -> &[Option<ColumnOrigin>] {
+        &self.origins
     }
 
     /// The same as `df.schema` has them.

@@ -6,6 +6,7 @@ pub(crate) mod errors;
 pub(crate) mod modifiers;
 pub(crate) mod names;
 pub(crate) mod nullability;
+pub(crate) mod origins;
 pub(crate) mod own_reads;
 pub(crate) mod result_key;
 pub(crate) mod routines;

@@ -148,7 +148,7 @@ fn schema(entry: &Entry) -> &str {
     if entry.name.schema.is_empty() { PUBLIC } else { &entry.name.schema }
 }
 
-pub(super) fn hashed_id(name: &str) -> i32 {
+pub(crate) fn hashed_id(name: &str) -> i32 {
     // FNV-1a: the same on every host and in every release.
     let hash = name
         .bytes()

@@ -38,6 +38,7 @@ pub(crate) use self::backends::{Backend, Identity};
 use self::builtin::Builtin;
 pub(crate) use self::facts::Facts;
 use self::information_schema::InformationSchema;
+pub(crate) use self::listing::hashed_id;
 pub use self::listing::{Listing, Relation};
 use self::pg_catalog::PgCatalog;
 

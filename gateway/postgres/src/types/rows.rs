@@ -1,10 +1,13 @@
 //! Batches as rows on the wire. Pure.
 
+use std::sync::Arc;
+
 use arrow::array::{Array as _, ArrayRef, RecordBatch};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Field, Schema};
+use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use bytes::{BufMut, BytesMut};
 use lake_engine_base::EngineError;
+use lake_engine_warehouse::ColumnOrigin;
 use lake_gateway_base::problem::Problem;
 use lake_pg_values::Zone;
 use lake_pg_values::binary::NULL_LENGTH;
@@ -14,6 +17,10 @@ use pgwire::messages::data::DataRow;
 
 use super::cells::{Cells, sized};
 use super::kinds;
+use crate::catalog::hashed_id;
+
+const TABLE_ID: &str = "lake.postgres.table_id";
+const COLUMN_NUMBER: &str = "lake.postgres.column_number";
 
 /// What rows are cut off of: as large as what is sent at once.
 const BUFFER_BYTES: usize = 16 << 10;
@@ -35,14 +42,33 @@ pub(crate) fn formats(wished: &Format, columns: usize) -> Result<Vec<FieldFormat
     }
 }
 
+/// The columns, with what [`fields`] says about their tables.
+pub(crate) fn with_origins(columns: &SchemaRef, origins: &[Option<ColumnOrigin>]) -> SchemaRef {
+    let mut fields = columns.fields().to_vec();
+    for (field, origin) in fields.iter_mut().zip(origins) {
+        if let Some(ColumnOrigin { relation, position }) = origin {
+            let ids = [(TABLE_ID, hashed_id(relation).to_string()), (COLUMN_NUMBER, (position + 1).to_string())];
+            Arc::make_mut(field).metadata_mut().extend(ids.map(|(key, id)| (key.to_owned(), id)));
+        }
+    }
+    Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
+}
+
 /// The columns of an answer as clients read them.
 pub(crate) fn fields(columns: &Schema, formats: &[FieldFormat]) -> Vec<FieldInfo> {
     let field = columns.fields().iter().zip(formats).map(|(field, format)| {
         let kind = kinds::of_field(field);
         let size = kinds::layout(&kind.wire).size;
-        FieldInfo::new(field.name().clone(), None, None, kind.wire, *format)
-            .with_type_size(size)
-            .with_type_modifier(kind.modifier)
+        let origin = |key: &str| field.metadata().get(key).map(String::as_str).unwrap_or_default();
+        FieldInfo::new(
+            field.name().clone(),
+            origin(TABLE_ID).parse().ok(),
+            origin(COLUMN_NUMBER).parse().ok(),
+            kind.wire,
+            *format,
+        )
+        .with_type_size(size)
+        .with_type_modifier(kind.modifier)
     });
     field.collect()
 }

@@ -117,7 +117,18 @@ impl Session {
         let fingerprint = planned.as_ref().filter(|_| is_checked).map(fingerprint);
         let for_spark = planned.as_ref().filter(|_| is_checked && self.answers_as_delta());
         let spark_columns = for_spark.map(|planned| with_spark_nullability(&columns, &planned.plan));
-        Ok(Prepared { statement, text: text.into(), columns, spark_columns, parameters, fingerprint, part: None })
+        let for_postgres = planned.as_ref().filter(|_| is_checked && self.language == Language::Postgres);
+        let origins = for_postgres.map(crate::planner::origins::origins).unwrap_or_default().into();
+        Ok(Prepared {
+            statement,
+            text: text.into(),
+            columns,
+            spark_columns,
+            origins,
+            parameters,
+            fingerprint,
+            part: None,
+        })
     }
 
     /// As [`Self::prepare`]. `declared` has the types that the client has given to parameters. A name without a schema is looked for
