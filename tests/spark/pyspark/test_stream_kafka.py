@@ -1,6 +1,7 @@
 """Topics as sources and sinks, over Apache Kafka."""
 import json
 import pathlib
+import threading
 
 import pytest
 from pyspark import errors
@@ -87,6 +88,29 @@ def test_a_topic_that_is_missing_keeps_its_position_and_the_lag_is_reported(spar
     query.awaitTermination()
     assert [progress["sources"][0]["metrics"]["maxOffsetsBehindLatest"] for progress in query.recentProgress] == ["1", "0"]
     assert json.loads(pathlib.Path("checkpoint/offsets/2").read_text().splitlines()[2]) == {"orders": {"0": 2, "1": 2}, "away": {"0": 7}}
+
+
+@pytest.mark.parametrize("fails_on_loss", [True, False])
+def test_a_topic_that_is_made_anew_is_noticed_although_its_end_has_passed_the_old_one(spark, kafka, fails_on_loss):
+    seen, is_recreated = [], threading.Event()
+
+    def collect(batch, _):
+        seen.extend(row[0] for row in batch.collect())
+        is_recreated.wait(60)
+
+    send(spark, kafka, 0)
+    frame = values(orders(spark.readStream, kafka, startingOffsets="earliest", failOnDataLoss=fails_on_loss))
+    query = frame.writeStream.foreachBatch(collect).start()
+    wait_until(lambda: seen == [0])
+    kafka.reset()
+    send(spark, kafka, 2, 4, 6)
+    is_recreated.set()
+    if fails_on_loss:
+        with pytest.raises(errors.StreamingQueryException, match="'orders' was deleted and made anew.*failOnDataLoss"):
+            query.processAllAvailable()
+    else:
+        wait_until(lambda: 6 in seen)
+        assert seen == [0, 2, 4, 6]
 
 
 def test_a_query_outlasts_a_broker_that_is_away(spark, kafka):

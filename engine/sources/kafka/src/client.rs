@@ -111,15 +111,15 @@ impl Client {
         }
     }
 
-    /// Whether the topic is still the one with this id.
+    /// The [`Topic::id`] that the brokers have now.
     ///
     /// # Errors
     /// As [`Self::topic`].
-    pub(super) async fn has(&self, name: &str, id: &str) -> Result<bool> {
+    pub(super) async fn topic_id(&self, name: &str) -> Result<String> {
         let retries = Retries::new(&self.cluster.what);
         loop {
             match Box::pin(self.cluster.refresh(name)).await {
-                Ok(found) => return Ok(found.id == id),
+                Ok(found) => return Ok(found.id.clone()),
                 Err(error) => retries.wait(error).await?,
             }
         }

@@ -292,7 +292,7 @@ impl Reader {
         let stores = &self.stores;
         let opened = self.client.get_or_try_init(|| open(stores, connection));
         let client = Box::pin(opened).await?;
-        if !Box::pin(client.has(topic, id)).await? {
+        if Box::pin(client.topic_id(topic)).await? != *id {
             let message = format!("topic '{topic}' was made anew while it was read: run the job again");
             return Err(EngineError::new(ErrorClass::InvalidJob, "source-replaced", message));
         }

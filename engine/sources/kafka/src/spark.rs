@@ -46,6 +46,14 @@ impl Connection {
         Box::pin(self.0.topic(name)).await
     }
 
+    /// It changes when the topic is made anew. `None` from brokers before Kafka 2.8.
+    ///
+    /// # Errors
+    /// See [`Connection`].
+    pub async fn topic_id(&self, topic: &str) -> Result<Option<String>> {
+        Ok(Some(Box::pin(self.0.topic_id(topic)).await?).filter(|id| id.bytes().any(|digit| digit != b'0')))
+    }
+
     /// Where the partitions end, with one request.
     ///
     /// # Errors

@@ -3,10 +3,11 @@
 //! A position has the next offset of each partition. A partition that it lacks is new, and is read from its beginning.
 
 mod client_options;
+mod positions;
 mod settings;
 mod table;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -22,6 +23,7 @@ use lake_proto::v1::SourceBacklog;
 use serde_json::{Value, json};
 
 pub use self::client_options::{broker_profile, brokers, isolation};
+use self::positions::{backlog, get, limit_ends, partitions};
 use self::settings::{Bound, EARLIEST, LATEST, Positions, Subscription};
 pub use self::table::KafkaTable;
 use super::{Input, ReadLimit, Source, SourceLog, position};
@@ -48,6 +50,8 @@ pub struct KafkaSource {
     topics: Option<(Vec<String>, Instant)>,
     /// Partitions that were read, and that the brokers did not have at the last poll.
     missing: BTreeSet<(String, i32)>,
+    /// Of the topics that the positions belong to. Spark's checkpoint has no place for them.
+    topic_ids: BTreeMap<String, String>,
     origin: Positions,
     latest: Positions,
     /// From [`Source::fix_end`] on, `latest` stays.
@@ -75,6 +79,7 @@ impl KafkaSource {
             last_batch: None,
             topics: None,
             missing: BTreeSet::new(),
+            topic_ids: BTreeMap::new(),
             origin: Positions::new(),
             latest: Positions::new(),
             is_fixed: false,
@@ -260,6 +265,29 @@ impl KafkaSource {
         Ok(Some(if is_new { 0 } else { end }))
     }
 
+    /// Takes the ends of topics that were made anew back to 0. Their offsets do not show it once they have passed the old ones.
+    async fn rewind_recreated(&mut self, start: &Positions, ends: &mut Positions) -> Result<()> {
+        for (topic, ends) in ends {
+            let start = start.get(topic);
+            if start == Some(ends) && self.topic_ids.contains_key(topic) {
+                continue;
+            }
+            let id = match self.connect().await?.topic_id(topic).await {
+                Err(error) if error.kind() == ErrorCode::SourceTopic => None,
+                found => found?,
+            };
+            let Some(id) = id else { continue };
+            let was_read = start.is_some_and(|start| start.values().any(|offset| *offset > 0));
+            if was_read && self.topic_ids.get(topic).is_some_and(|known| *known != id) {
+                self.lost(&format!("topic '{topic}' was deleted and made anew"))?;
+                ends.values_mut().for_each(|end| *end = 0);
+            } else {
+                self.topic_ids.insert(topic.clone(), id);
+            }
+        }
+        Ok(())
+    }
+
     async fn table(&mut self, from: &Positions, to: &Positions) -> Result<RecordTable> {
         let (firsts, mut ranges) = (self.offsets(EARLIEST).await?, Vec::new());
         for (key @ (topic, partition), until) in partitions(to) {
@@ -334,6 +362,7 @@ impl Source for KafkaSource {
                 self.missing.remove(&(topic.to_owned(), partition));
             }
         }
+        self.rewind_recreated(&start, &mut ends).await?;
         if from.is_some() && ends == start {
             return Ok(None);
         }
@@ -380,30 +409,6 @@ impl Source for KafkaSource {
     }
 }
 
-fn partitions(positions: &Positions) -> impl Iterator<Item = ((&str, i32), i64)> {
-    positions.iter().flat_map(|(topic, all)| all.iter().map(move |(partition, at)| ((topic.as_str(), *partition), *at)))
-}
-
-fn get(positions: &Positions, (topic, partition): (&str, i32)) -> Option<i64> {
-    positions.get(topic)?.get(&partition).copied()
-}
-
-fn backlog(start: &Positions, ends: &Positions) -> u64 {
-    partitions(ends).map(|(key, end)| u64::try_from(end - get(start, key).unwrap_or(0)).unwrap_or(0)).sum()
-}
-
-/// Divides `max` records among the partitions by their backlog. Each that has one gets a record at least.
-fn limit_ends(start: &Positions, ends: &mut Positions, max: u64) {
-    let total = i128::from(backlog(start, ends).max(1));
-    for (topic, ends) in ends {
-        for (partition, end) in ends {
-            let at = get(start, (topic, *partition)).unwrap_or(0);
-            let share = i128::from(max) * i128::from(*end - at) / total;
-            *end = at.saturating_add(i64::try_from(share.max(1)).unwrap_or(i64::MAX)).min(*end);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use arrow::array::AsArray as _;
@@ -443,13 +448,5 @@ mod tests {
         let values = arrow::compute::cast(&records["value"], &DataType::Utf8).unwrap();
         assert_eq!((values.as_string::<i32>().iter().collect::<Vec<_>>(), input.rows()), (vec![Some("new")], 1));
         Box::pin(producer.close()).await.unwrap();
-    }
-
-    #[test]
-    fn a_limit_is_shared_by_backlog_and_starves_no_partition() {
-        let positions = |offsets: [i64; 4]| Positions::from([("t".to_owned(), (0..).zip(offsets).collect())]);
-        let mut ends = positions([1_010, 3_000, 6, 7]);
-        limit_ends(&positions([10, 0, 5, 7]), &mut ends, 100);
-        assert_eq!(ends, positions([34, 74, 6, 7]));
     }
 }
