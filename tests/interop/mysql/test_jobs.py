@@ -176,9 +176,15 @@ try:
     spark.range(2).selectExpr("1 AS n").write.jdbc(url, "t", "overwrite", account | {{"truncate": "true"}})
 except Exception as error:
     print("Duplicate" in str(error))
+large = spark.sql("SELECT binary(repeat('x', 40000000)) AS n")
+for table, mode in [("t", "overwrite"), ("new", "error")]:
+    try:
+        large.write.jdbc(url, table, mode, account)
+    except Exception as error:
+        print("raise the server's max_allowed_packet" in str(error))
 for truncate in ["true", "false"]:
     spark.read.jdbc(url, "t", properties=account).selectExpr("n + 1 AS n").write.jdbc(url, "t", "overwrite", account | {{"truncate": truncate}})
 """)
     done = project.lake("submit", program)
-    assert done.stdout.split() == ["True"] * 5 and done.returncode == 0, done.stdout + done.stderr
+    assert done.stdout.split() == ["True"] * 7 and done.returncode == 0, done.stdout + done.stderr
     assert db.sql("SELECT count(*), min(n) FROM t; SHOW TABLES") == [["1000", "2"], ["digits"], ["t"]]

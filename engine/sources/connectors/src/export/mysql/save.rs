@@ -23,10 +23,14 @@ pub async fn save_mysql_table(
     found: Found,
     rows: SendableRecordBatchStream,
 ) -> Result<()> {
-    let session = &mut Box::pin(Session::open(stores, &to.target.connection, Purpose::Write, typing)).await?;
+    let open = || Box::pin(Session::open(stores, &to.target.connection, Purpose::Write, typing));
+    let mut owned = open().await?;
+    let session = &mut owned;
     let target = Target::find(session, &to.target).await?;
     let (name, shown, definitions) = (&target.name, &target.shown, definitions(&rows.schema(), to, typing)?);
-    let Some(engine) = &target.engine else { return create(session, name, &definitions, rows, typing).await };
+    let Some(engine) = &target.engine else {
+        return create(owned, open(), name, &definitions, rows, typing).await.map(drop);
+    };
     match found {
         Found::Leave => Ok(()),
         Found::Refuse => {
@@ -42,7 +46,7 @@ pub async fn save_mysql_table(
         Found::Replace if to.replacement == Replacement::Recreate => {
             let [new, old] =
                 ["staging", "replaced"].map(|role| target.qualify(&format!("lake_{role}_{}", Uuid::new_v4().simple())));
-            create(session, &new, &definitions, rows, typing).await?;
+            let mut session = create(owned, open(), &new, &definitions, rows, typing).await?;
             let swapped = session.run(&format!("RENAME TABLE {name} TO {old}, {new} TO {name}")).await;
             swapped.and(session.run(&format!("DROP TABLE IF EXISTS {old}, {new}")).await)
         }
@@ -60,21 +64,22 @@ pub async fn save_mysql_table(
     }
 }
 
+/// A table that could not be filled is dropped over the `other` connection, because the first may be broken.
 async fn create(
-    session: &mut Session,
+    mut session: Session,
+    other: impl Future<Output = Result<Session>>,
     name: &str,
     definitions: &str,
     rows: SendableRecordBatchStream,
     typing: &Typing,
-) -> Result<()> {
+) -> Result<Session> {
     session.run(&format!("CREATE TABLE {name} ({definitions})")).await?;
-    let filled = append(session, name, rows, typing).await;
-    if filled.is_err()
-        && let Err(error) = session.run(&format!("ROLLBACK; DROP TABLE {name}")).await
-    {
+    let Err(failure) = append(&mut session, name, rows, typing).await else { return Ok(session) };
+    drop(session);
+    if let Err(error) = async { other.await?.run(&format!("DROP TABLE {name}")).await }.await {
         tracing::warn!(table = name, %error, "an empty table could not be dropped");
     }
-    filled
+    Err(failure)
 }
 
 async fn append(session: &mut Session, name: &str, rows: SendableRecordBatchStream, typing: &Typing) -> Result<()> {
