@@ -56,6 +56,10 @@ pub(crate) async fn create_table(
     };
     if let Some(format) = clauses.file_format.as_ref().filter(|_| clauses.ignored.is_empty()) {
         warn_of_delta(session, name, format);
+    } else if let Some((storage, _)) =
+        clauses.like.as_ref().and_then(|model| FileStorage::find(&placement.sight.objects, model))
+    {
+        warn_of_delta(session, name, storage.format.name());
     }
     let mut arranged = Box::new(clauses.clone());
     let model = match clauses
