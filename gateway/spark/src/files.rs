@@ -2,6 +2,7 @@
 //! lets them. Edge: opens them.
 
 mod job_source;
+mod literal_paths;
 mod reading;
 mod request;
 mod writing;

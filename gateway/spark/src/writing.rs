@@ -26,7 +26,7 @@ const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
 pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
     let Save { query, table, target, buckets, for_workers } = save;
     if client.warehouse.branch().is_some() {
-        check_on_branch(client, &target)?;
+        check_on_branch(client, &target).await?;
     }
     let _lent = lend(client, &query.lent).await?;
     if let Some(rows) = for_workers.filter(|_| client.session.has_own_workers())
@@ -59,10 +59,10 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
 }
 
 /// Only Delta tables have branches.
-fn check_on_branch(client: &Client, target: &Target) -> Result<(), Fault> {
+async fn check_on_branch(client: &Client, target: &Target) -> Result<(), Fault> {
     let names = match target {
         Target::Table(_) | Target::Discard => return Ok(()),
-        Target::Files(files, _) => vec![files.target(client)?.url],
+        Target::Files(files, _) => vec![files.target(client).await?.url],
         Target::Database(database, _) => {
             let DatabaseTarget { schema, table, .. } = &database.table.target;
             vec![schema.as_ref().map_or_else(|| table.clone(), |schema| format!("{schema}.{table}"))]
@@ -79,7 +79,7 @@ async fn write_on_workers(client: &Client, target: &Target, rows: ExportRows) ->
     let session = client.session.clone();
     match *target {
         Target::Files(ref files, found) => {
-            let target = files.target(client)?;
+            let target = files.target(client).await?;
             Ok(apart(move || async move { session.export_files(rows, &target, found).await }).await?)
         }
         Target::Database(ref database, _) if !database.is_for_workers() => Ok(false),

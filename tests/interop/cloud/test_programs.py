@@ -159,3 +159,17 @@ def test_a_path_that_is_one_object_is_replaced_or_refused(project, cloud):
         spark.range(2).write.json(path, "overwrite")
         assert sorted(spark.read.json(path).collect()) == [(0,), (1,)]
     """)
+
+
+def test_a_percent_sign_in_a_path_is_itself(project, cloud):
+    cloud.server.put("landing", "a b/one.txt", "space")
+    run(project, cloud.form, cloud.spark_settings, """
+        assert spark.read.text(f"{landing}/a%20b/*").collect() == [("space",)]
+        spark.sql("SELECT 1 id, '10:00' at UNION ALL SELECT 2, '11:00'").write.parquet(f"{lake}/days", partitionBy="at")
+        spark.sql("SELECT 3 id").write.parquet(f"{lake}/days/at=10%3A00", "overwrite")
+        assert spark.read.parquet(f"{lake}/days/at=11%3A00").collect() == [(2,)]
+        assert sorted(spark.read.parquet(f"{lake}/days").collect()) == [(2, "11:00"), (3, "10:00")]
+        for name in ("c%20d", "c d"):
+            spark.createDataFrame([(name,)]).write.text(f"{lake}/{name}")
+        assert spark.read.text(f"{lake}/c%20d").collect() == [("c%20d",)]
+    """)

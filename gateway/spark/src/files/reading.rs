@@ -91,10 +91,13 @@ impl Reading {
         let (files, options) = (&client.files, engine_options(client, self.format, Direction::Read, &self.options)?);
         let mut locations = Vec::with_capacity(self.paths.len());
         for path in &self.paths {
-            let url = files.locate(path, CALL)?;
+            let url = Box::pin(files.locate_literally(path, CALL, Right::Read)).await?;
             locations.push(Location { stores: files.stores_for(&url, Right::Read)?.clone(), url });
         }
-        let base_path = options.get("basePath").map(|path| files.locate(path, CALL)).transpose()?;
+        let base_path = match options.get("basePath") {
+            Some(path) => Some(Box::pin(files.locate_literally(path, CALL, Right::Read)).await?),
+            None => None,
+        };
         let schema = self.declared_columns(client).await?;
         Ok(ReadRequest { format: self.format, locations, base_path, options, schema })
     }

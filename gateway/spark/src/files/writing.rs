@@ -10,6 +10,7 @@ use futures::TryStreamExt as _;
 use lake_engine_connectors::export::{FolderTarget, Found};
 use lake_engine_files::spark::Format;
 use lake_proto::Fault;
+use lake_proto::places::Right;
 use lake_spark_proto::WriteOperation;
 
 use super::request::{engine_options, file_format};
@@ -43,8 +44,20 @@ impl FileWrite {
     ///
     /// # Errors
     /// Those of the path and the options.
-    pub(crate) fn target(&self, client: &Client) -> Result<FolderTarget, Fault> {
-        let url = client.files.locate(self.path.trim_end_matches('/'), CALL)?;
+    pub(crate) async fn target(&self, client: &Client) -> Result<FolderTarget, Fault> {
+        let url = Box::pin(client.files.locate_literally(self.path.trim_end_matches('/'), CALL, Right::Write)).await?;
+        self.target_at(client, url)
+    }
+
+    /// The same for a stream, whose checkpoint may belong to files under the decoded name.
+    ///
+    /// # Errors
+    /// As [`Self::target`].
+    pub(crate) fn stream_target(&self, client: &Client) -> Result<FolderTarget, Fault> {
+        self.target_at(client, client.files.locate(self.path.trim_end_matches('/'), CALL)?)
+    }
+
+    fn target_at(&self, client: &Client, url: String) -> Result<FolderTarget, Fault> {
         let options = engine_options(client, self.format, Direction::Write, &self.options)?;
         Ok(FolderTarget { url, format: self.format, options, partition_by: self.partition_by.clone() })
     }
@@ -60,7 +73,7 @@ impl FileWrite {
         rows: SendableRecordBatchStream,
         query: &str,
     ) -> Result<(), Fault> {
-        let target = self.target(client)?;
+        let target = self.target(client).await?;
         let url = target.url.clone();
         client.warehouse.record_origin(&url, query);
         let count = Arc::new(AtomicU64::new(0));

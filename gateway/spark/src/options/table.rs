@@ -168,6 +168,7 @@ pub const OPTIONS: &[OptionRow] = &[
     row(JDBC, BOTH, "useUnicode characterEncoding permitMysqlScheme useCompression useLegacyDatetimeCode", NoEffect),
     row(JDBC, BOTH, "queryTimeout", Only("0", LEAVE_OUT)),
     row(JDBC, BOTH, "currentSchema", Refused("write schema.table")),
+    row(JDBC, BOTH, "sessionVariables", Refused("set the variables in the server, or leave them out")),
     row(JDBC, READ, "customSchema", Refused("cast the columns after the read")),
     row(JDBC, READ, "sessionInitStatement prepareQuery", Refused("put all of it into the option query")),
     row(JDBC, WRITE, "createTableOptions tableComment", Refused("create the table first, and set truncate to true")),

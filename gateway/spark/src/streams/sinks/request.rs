@@ -93,7 +93,7 @@ impl SinkRequest {
                 let partitioning_columns = asked.partitioning_column_names.clone();
                 let write = WriteOperation { options, partitioning_columns, ..WriteOperation::default() };
                 let path = path.ok_or_else(|| missing("path: name one in start()"))?;
-                Ok(Self::Files(FileWrite::new(&format, &path, &write)?.target(client)?))
+                Ok(Self::Files(FileWrite::new(&format, &path, &write)?.stream_target(client)?))
             }
         }
     }
