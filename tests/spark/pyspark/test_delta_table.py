@@ -75,6 +75,15 @@ def test_convert_takes_the_columns_of_all_files_and_folders(spark: Any, tmp_path
     assert set(deltalake.DeltaTable(tmp_path / "old files").to_pyarrow_table(columns=["shop"])["shop"].to_pylist()) == {"a/b c", None}
 
 
+def test_convert_takes_names_that_differ_by_case_for_one_column(spark: Any, tmp_path: pathlib.Path) -> None:
+    (tmp_path / "old").mkdir()
+    for number, (amount, town) in enumerate([("amount", "town"), ("Amount", "Town")]):
+        columns = {amount: [number], "who": [{town: "Graz"}], "all": [[{town: "Linz"}]]}
+        pq.write_table(pa.table(columns), tmp_path / "old" / f"{number}.parquet")
+    frame = DeltaTable.convertToDelta(spark, "parquet.`old`").toDF()
+    assert rows(frame.selectExpr("amount", "who.town", "all[0].town")) == [(0, "Graz", "Linz"), (1, "Graz", "Linz")]
+
+
 def test_clones_have_the_rows_of_their_version_and_leave_the_source_alone(spark: Any, tmp_path: pathlib.Path) -> None:
     path = tmp_path / "the source"
     source = (DeltaTable.create(spark).location(str(path)).addColumn("item", "long").addColumn("shop", "string").partitionedBy("shop")

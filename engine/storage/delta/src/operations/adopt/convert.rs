@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use arrow::datatypes::{Fields, Schema, SchemaRef, TimeUnit};
+use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, TimeUnit};
 use datafusion::datasource::physical_plan::parquet::Int96Coercer;
 use delta_kernel::engine::arrow_conversion::TryIntoKernel;
 use delta_kernel::schema::StructType;
@@ -49,7 +49,8 @@ pub async fn convert(stores: &Arc<Stores>, location: &Url, partitions: &Schema, 
     let mut footers = stream::iter(files).map(move |file| footer(root.clone(), file)).buffered(FOOTERS_AT_ONCE).boxed();
     while let Some((file, schema, rows)) = footers.try_next().await? {
         let path = file.location.to_string();
-        columns = Schema::try_merge([columns, schema.as_ref().clone()]).map_err(|error| {
+        let respelled = Schema::new(spelled_as(columns.fields(), schema.fields()));
+        columns = Schema::try_merge([columns, respelled]).map_err(|error| {
             refused(format!(
                 "file '{path}' has other types than the files before it ({error}): write the files with one schema"
             ))
@@ -91,6 +92,32 @@ pub async fn convert(stores: &Arc<Stores>, location: &Url, partitions: &Schema, 
         ..Draft::default()
     };
     Box::pin(put_first(stores, location, draft)).await
+}
+
+/// Names that differ only by case are one column, which keeps its first spelling.
+fn spelled_as(known: &Fields, given: &Fields) -> Fields {
+    let respell = |field: &FieldRef| {
+        let first = known.iter().find(|first| first.name().eq_ignore_ascii_case(field.name()));
+        // A file that has both spellings must not have them merged.
+        let is_unique = || given.iter().filter(|other| other.name().eq_ignore_ascii_case(field.name())).count() == 1;
+        match first.filter(|first| *first != field && is_unique()) {
+            Some(first) => Arc::new(nested_as(first, field).with_name(first.name())),
+            None => field.clone(),
+        }
+    };
+    given.iter().map(respell).collect()
+}
+
+fn nested_as(known: &Field, given: &Field) -> Field {
+    let data_type = match (known.data_type(), given.data_type()) {
+        (DataType::Struct(known), DataType::Struct(given)) => DataType::Struct(spelled_as(known, given)),
+        (DataType::List(known), DataType::List(given)) => DataType::List(Arc::new(nested_as(known, given))),
+        (DataType::Map(known, _), DataType::Map(given, sorted)) => {
+            DataType::Map(Arc::new(nested_as(known, given)), *sorted)
+        }
+        (_, given) => given.clone(),
+    };
+    given.clone().with_data_type(data_type)
 }
 
 /// The files that Spark reads in the folder, in the order of their paths.
