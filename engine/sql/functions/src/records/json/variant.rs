@@ -1,6 +1,6 @@
 //! The JSON that a variant is kept as: compact, with sorted keys, and with each digit of a decimal. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use arrow::datatypes::DECIMAL128_MAX_PRECISION;
@@ -13,6 +13,15 @@ pub(crate) fn canonical(json: &str) -> Option<String> {
     let mut text = String::with_capacity(json.len());
     write(JsonSyntax::WITHOUT_OPTIONS.parse(json, &mut Vec::new())?, &mut text)?;
     Some(text)
+}
+
+/// Whether some object of it has a key twice.
+pub(crate) fn has_duplicate_keys(json: &str) -> bool {
+    fn has(value: Value<'_>) -> bool {
+        let mut keys = BTreeSet::new();
+        value.children().any(|child| (value.token.kind == Kind::Object && !keys.insert(child.name())) || has(child))
+    }
+    JsonSyntax::WITHOUT_OPTIONS.parse(json, &mut Vec::new()).is_some_and(has)
 }
 
 /// The digits before and after the point, without zeros at either end; `None` for a number that a variant keeps as a double.
