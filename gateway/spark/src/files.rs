@@ -275,8 +275,13 @@ mod tests {
             let columns = batch.schema();
             let rows = Box::pin(MemoryStream::try_new(vec![batch], columns, None).unwrap());
             let url = format!("file://{root}/{folder}").trim_end_matches('/').to_owned();
-            let target =
-                FolderTarget { url, format: Format::Json, options: Options::default(), partition_by: Vec::new() };
+            let target = FolderTarget {
+                url,
+                format: Format::Json,
+                options: Options::default(),
+                partition_by: Vec::new(),
+                replaced_folders: Default::default(),
+            };
             let outcome = files.write(target, found, rows).await;
             let has_refused = outcome.as_ref().is_err_and(|fault| fault.kind() == ErrorCode::SparkUnsupported);
             assert!(has_refused == is_refused && outcome.is_err() == is_refused, "{folder} {found:?}: {outcome:?}");

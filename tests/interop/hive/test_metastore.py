@@ -113,6 +113,12 @@ def test_an_overwrite_keeps_the_partitions_that_spark_keeps(spark, lake):
     assert seen == [[[1, 1], [3, 2]]] * 2
 
 
+def test_a_dropped_partition_is_gone_for_spark_too(spark, lake):
+    spark("CREATE TABLE t (n INT, k INT) USING parquet PARTITIONED BY (k)", "INSERT INTO t VALUES (1, 1), (2, 2)")
+    lake()("ALTER TABLE t DROP PARTITION (k = 1)")
+    assert spark("SHOW PARTITIONS t") == [["k=2"]] and spark("REFRESH TABLE t", "TABLE t") == [[2, 2]]
+
+
 def test_no_files_go_that_the_metastore_does_not_own(spark, lake, db, metastore, tmp_path):
     folder = metastore.warehouse / f"{db}.db"
     spark("CREATE TABLE damaged USING delta AS SELECT 1 AS n", "CREATE TABLE p USING parquet PARTITIONED BY (k) AS SELECT 1 AS n, 1 AS k")

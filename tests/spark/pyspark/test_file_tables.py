@@ -2,7 +2,7 @@
 from pathlib import Path
 
 import pytest
-from pyspark.errors import AnalysisException
+from pyspark.errors import AnalysisException, PySparkException
 
 
 def rows(frame):
@@ -22,6 +22,7 @@ def test_a_table_names_files_that_outlive_it(spark):
     for statement, words in [
         ("DELETE FROM t", "plain files"),
         ("TRUNCATE TABLE t", "LOCATION"),
+        ("ALTER TABLE t DROP PARTITION (id = 1)", "LOCATION"),
         ("INSERT INTO t VALUES (3)", "do not fit"),
         ("CREATE TABLE t USING csv LOCATION 'in'", "already exists"),
         ("CREATE TABLE u USING csv LOCATION 'in' AS SELECT 1 AS id", "not empty"),
@@ -45,6 +46,47 @@ def test_partitions_of_plain_files_are_written_and_found(spark):
     spark.sql("CREATE TABLE u USING parquet LOCATION 'p'")
     spark.sql("MSCK REPAIR TABLE u")
     assert rows(spark.table("u")) == [(3, 1), (4, 2)]
+
+
+@pytest.mark.parametrize(("statement", "ids"), [
+    ("INSERT OVERWRITE t PARTITION (y = 1, m) SELECT 9, '03'", [3, 4, 9]),
+    ("INSERT OVERWRITE t PARTITION (y = 1, m = '01') SELECT 9 WHERE false", [2, 3, 4]),
+    ("INSERT OVERWRITE t PARTITION (y = 10, m = NULL) SELECT 9 WHERE false", [1, 2, 3]),
+    ("ALTER TABLE t DROP PARTITION (Y = '1')", [3, 4]),
+    ("ALTER TABLE t DROP PARTITION (y = 1, m = 01), PARTITION (y = 10, m = NULL)", [2, 3]),
+    ("ALTER TABLE t DROP IF EXISTS PARTITION (y = 7)", [1, 2, 3, 4]),
+    ("ALTER TABLE t DROP PARTITION (y = 1), PARTITION (y = 7)", "no partition .y = 7"),
+    ("ALTER TABLE t DROP PARTITION (id = 1)", "no partition column"),
+    ("ALTER TABLE t DROP PARTITION (y = 'x')", "CAST_INVALID_INPUT"),
+    ("ALTER TABLE t DROP PARTITION (y = rand())", "constants"),
+    ("INSERT OVERWRITE t PARTITION (y, m = '01') SELECT 9, 1", "first partition columns"),
+])
+def test_only_the_named_partitions_are_replaced_or_dropped(spark, statement, ids):
+    frame = spark.sql("FROM VALUES (1, 1, '01'), (2, 1, '1'), (3, 10, '01'), (4, 10, NULL) AS t(id, y, m) SELECT *")
+    frame.write.saveAsTable("t", "parquet", partitionBy=["y", "m"])
+    if isinstance(ids, str):
+        with pytest.raises(PySparkException, match=ids):
+            spark.sql(statement)
+        ids = [1, 2, 3, 4]
+    else:
+        spark.sql(statement)
+    assert rows(spark.table("t").select("id")) == [(number,) for number in ids]
+
+
+@pytest.mark.parametrize("kind", ["parquet", "csv", "json"])
+def test_added_columns_come_before_the_partitions_and_are_null_in_old_files(spark, kind):
+    spark.sql("SELECT 1 AS id, 7 AS day").write.saveAsTable("t", kind, partitionBy="day")
+    spark.sql("COMMENT ON TABLE t IS 'kept'")
+    spark.sql("ALTER TABLE t ADD COLUMNS (note STRING COMMENT 'new')")
+    spark.sql("INSERT INTO t VALUES (2, 'x', 8)")
+    assert rows(spark.table("t")) == [(1, None, 7), (2, "x", 8)]
+    spark.sql("ALTER TABLE t ADD COLUMN later INT")
+    assert (spark.catalog.getTable("t").description, spark.catalog.listColumns("t")[1].description) == ("kept", "new")
+    for columns in ("DAY INT", "n INT FIRST", "n INT NOT NULL"):
+        with pytest.raises(AnalysisException):
+            spark.sql(f"ALTER TABLE t ADD COLUMNS ({columns})")
+    spark.sql("DROP TABLE t")
+    assert not Path("spark-warehouse/t").exists()
 
 
 def test_save_as_table_writes_the_format_that_it_names(spark):

@@ -1,6 +1,6 @@
 //! `df.write` of plain files. Edge.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -59,7 +59,13 @@ impl FileWrite {
 
     fn target_at(&self, client: &Client, url: String) -> Result<FolderTarget, Fault> {
         let options = engine_options(client, self.format, Direction::Write, &self.options)?;
-        Ok(FolderTarget { url, format: self.format, options, partition_by: self.partition_by.clone() })
+        Ok(FolderTarget {
+            url,
+            format: self.format,
+            options,
+            partition_by: self.partition_by.clone(),
+            replaced_folders: BTreeSet::new(),
+        })
     }
 
     /// Writes the rows of `query`, which are ordered by their partitions.

@@ -50,6 +50,9 @@ pub struct FolderTarget {
     pub options: Options,
     /// The columns that name subfolders.
     pub partition_by: Vec<String>,
+    /// The keys of partitions that a dynamic overwrite replaces even if they get no rows.
+    #[serde(default)]
+    pub replaced_folders: BTreeSet<String>,
 }
 
 impl FolderTarget {
@@ -103,6 +106,7 @@ struct Destination {
     is_file: bool,
     replaces_file: bool,
     is_dynamic: bool,
+    replaced_folders: BTreeSet<String>,
     marks_success: bool,
     /// An account of Azure with a hierarchical namespace keeps a directory when its last file goes.
     has_directories: bool,
@@ -157,6 +161,7 @@ impl Destination {
             is_file,
             replaces_file,
             is_dynamic,
+            replaced_folders: to.replaced_folders.clone(),
             marks_success,
             has_directories,
         }))
@@ -173,6 +178,7 @@ impl Destination {
             is_file: _,
             replaces_file,
             is_dynamic,
+            replaced_folders,
             marks_success,
             has_directories,
         } = self;
@@ -189,9 +195,8 @@ impl Destination {
         files.show().await?;
         lake_proto::point::reached("files-shown");
         if found == Found::Replace {
-            there.retain(|path| {
-                !is_dynamic || folders_above(path.as_ref()).any(|folder| files.folders.contains_key(folder))
-            });
+            let is_replaced = |folder: &str| files.folders.contains_key(folder) || replaced_folders.contains(folder);
+            there.retain(|path| !is_dynamic || folders_above(path.as_ref()).any(is_replaced));
             store.put(&pending, PutPayload::from(relative_lines(&there, &root))).await?;
             lake_proto::point::reached("files-replaced");
             if local.is_some() {
@@ -425,6 +430,7 @@ mod tests {
         let stores = Arc::new(Stores::default());
         let place = folder.path().join("out");
         let to = |partition_by: &[&str]| FolderTarget {
+            replaced_folders: BTreeSet::new(),
             url: format!("file://{}", place.display()),
             format: Format::Json,
             options: Options::default(),

@@ -1,6 +1,6 @@
 //! The files of one `spark.read` as a table. It keeps the list that it was opened with. Edge.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arrow::array::{AsArray, RecordBatch};
@@ -70,6 +70,18 @@ impl FileTable {
     pub fn input_files(&self, state: &dyn Session, filters: &[Expr]) -> Result<Vec<String>> {
         let wanted = self.wanted_files(state, filters)?;
         Ok(self.urls().zip(wanted).filter_map(|(url, is_wanted)| is_wanted.then_some(url)).collect())
+    }
+
+    /// The keys of the folders of just those partitions that fulfil all filters.
+    ///
+    /// # Errors
+    /// `invalid-job` (code `file-partitions`) for a filter that the names of folders do not decide; those of a filter.
+    pub fn partition_folders(&self, state: &dyn Session, filters: &[Expr]) -> Result<BTreeSet<String>> {
+        if !filters.iter().all(|filter| self.prunes_files(filter)) {
+            return Err(EngineError::invalid("file-partitions", "PARTITION takes partition columns and constants"));
+        }
+        let wanted = self.files.iter().zip(self.wanted_files(state, filters)?).filter(|(_, is_wanted)| *is_wanted);
+        Ok(wanted.map(|(file, _)| file.folder().to_owned()).collect())
     }
 
     /// The file or folder that its scans name.

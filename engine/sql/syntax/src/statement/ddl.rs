@@ -219,6 +219,11 @@ pub enum Alteration {
     Columns(Vec<Alteration>),
     SetNotNull(Vec<String>),
     DropNotNull(Vec<String>),
+    /// Each has columns with the SQL of their values.
+    DropPartitions {
+        partitions: Vec<Vec<(String, String)>>,
+        if_exists: bool,
+    },
     /// The transform that is dropped, and the one that is added.
     Partitioning(Option<PartitionTransform>, Option<PartitionTransform>),
     Comment(Option<String>),

@@ -100,7 +100,17 @@ pub(crate) async fn edit_catalog(session: &Session, edit: &Edit, command: &str) 
         return Ok(done(command));
     }
     let sight = session.sight().await?;
-    let left = Box::pin(comment_in_log(session, edit)).await?;
+    let left = match edit {
+        Edit::CommentOnTable { name, comment } if sight.file_table(name).is_some() => {
+            if session.warehouse.tables.metastore().is_some() {
+                return Err(refused(
+                    "COMMENT ON TABLE of plain files is not supported with a metastore: run it with Spark",
+                ));
+            }
+            Some(Edit::CommentOnView { name: name.clone(), comment: comment.clone() })
+        }
+        _ => Box::pin(comment_in_log(session, edit)).await?,
+    };
     if left.is_none() {
         check_edit(session, &sight, edit).await?;
     }

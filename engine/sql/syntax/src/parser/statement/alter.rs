@@ -60,6 +60,15 @@ impl Parser<'_> {
             Alteration::Partitioning(None, Some(self.partition_transform()?))
         } else if self.accept("DROP PARTITION FIELD") {
             Alteration::Partitioning(Some(self.partition_transform()?), None)
+        } else if self.is_spark() && self.is_at_any(&["DROP PARTITION (", "DROP IF EXISTS PARTITION ("]) {
+            self.expect("DROP")?;
+            let if_exists = self.accept("IF EXISTS");
+            let partitions = self.list(|parser| {
+                parser.expect("PARTITION")?;
+                parser.items(Self::partition_value)
+            })?;
+            self.accept("PURGE");
+            Alteration::DropPartitions { partitions, if_exists }
         } else if self.accept("REPLACE PARTITION FIELD") {
             let dropped = self.partition_transform()?;
             self.expect("WITH")?;

@@ -79,7 +79,7 @@ impl Parser<'_> {
         (self.accept("LIKE") || self.ahead(0).kind == Kind::String).then(|| self.string()).transpose()
     }
 
-    fn partition_value(&mut self) -> Result<(String, String)> {
+    pub(super) fn partition_value(&mut self) -> Result<(String, String)> {
         let column = self.identifier()?;
         self.expect("=")?;
         Ok((column, self.written_condition()?.text))

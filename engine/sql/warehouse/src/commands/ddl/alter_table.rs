@@ -39,6 +39,7 @@ use crate::commands::char_types::{check_lengths, declare_lengths};
 use crate::commands::ddl::alter_table::rewrite::rewrite_table;
 use crate::commands::ddl::views::alter_view;
 use crate::commands::dml::{check_not_temporary, table_writer};
+use crate::commands::file_tables::alter::alter_file_table;
 use crate::commands::identity::declare_identity;
 use crate::commands::show::quoted;
 use crate::commands::{done, writes};
@@ -62,6 +63,9 @@ pub(crate) async fn alter_table(
         check_not_temporary(session, name)?;
         if let Some(answer) = Box::pin(alter_view(session, name, alteration)).await? {
             return Ok(answer);
+        }
+        if Box::pin(alter_file_table(session, name, alteration, added)).await? {
+            return Ok(done("ALTER TABLE"));
         }
     }
     for attempt in 1.. {
@@ -337,6 +341,9 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
             definition.set_nullable(column, true)?;
             definition.properties.remove(&not_null_key(column));
         }
+        Alteration::DropPartitions { .. } => {
+            return Err(refused("DROP PARTITION is for tables of plain files: write DELETE FROM … WHERE"));
+        }
         Alteration::Partitioning(dropped, added) => {
             let [dropped, added] = [dropped, added].map(|transform| transform.as_ref().map(hidden_field).transpose());
             definition.change_partitioning(dropped?.as_ref(), added?.as_ref())?;
@@ -445,6 +452,7 @@ fn operation(alteration: &Alteration) -> (&'static str, Vec<(&'static str, Strin
             ("ADD CONSTRAINT", vec![("name", name.clone()), ("expr", condition.clone())])
         }
         Alteration::DropConstraint { name, .. } => ("DROP CONSTRAINT", vec![("name", name.clone())]),
+        Alteration::DropPartitions { .. } => ("DROP PARTITION", Default::default()),
         Alteration::Partitioning(dropped, added) => {
             let field = |field: &Option<_>| {
                 field

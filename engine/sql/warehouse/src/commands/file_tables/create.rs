@@ -252,7 +252,7 @@ async fn discover_columns(
     arrange(storage, &files.schema())
 }
 
-async fn catalog_edit(
+pub(super) async fn catalog_edit(
     session: &Session,
     name: &TableName,
     storage: &FileStorage,
@@ -265,7 +265,7 @@ async fn catalog_edit(
 }
 
 /// The columns with those of partitions at the end, which get their spelling.
-fn arrange(storage: &mut FileStorage, columns: &Schema) -> Result<SchemaRef> {
+pub(super) fn arrange(storage: &mut FileStorage, columns: &Schema) -> Result<SchemaRef> {
     storage.partition_by = spelled(&storage.partition_by, columns.fields());
     let mut fields: Vec<_> =
         columns.fields().iter().filter(|field| !storage.partition_by.contains(field.name())).collect();

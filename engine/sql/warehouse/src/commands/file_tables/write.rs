@@ -1,10 +1,11 @@
 //! Writes rows into a table of plain files, as `df.write` writes a folder. Edge.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use arrow::datatypes::SchemaRef;
 use datafusion::common::ScalarValue;
-use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, cast, ident, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, binary_expr, cast, ident, lit};
 use datafusion::physical_plan::{EmptyRecordBatchStream, SendableRecordBatchStream, execute_stream};
 use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_base::{EngineError, Result};
@@ -39,15 +40,19 @@ pub(crate) async fn write_files(
     let of_table = storage.options.get(OVERWRITE_MODE).map(|mode| mode.eq_ignore_ascii_case("dynamic"));
     let is_dynamic = write.is_dynamic.or(of_table).unwrap_or_else(|| session.overwrites_dynamically());
     let is_partial = found == Found::Replace && !fixed.is_empty();
-    let is_one_partition = is_partial && fixed.len() == storage.partition_by.len();
-    if write.replace_where.is_some() || (is_partial && !is_one_partition && !is_dynamic) {
+    let is_static = is_partial && (!is_dynamic || fixed.len() == storage.partition_by.len());
+    let is_fixed = |name: &String| fixed.iter().any(|(column, _)| column == name);
+    if write.replace_where.is_some() || (is_static && !storage.partition_by.iter().take(fixed.len()).all(is_fixed)) {
         return Err(refused(
-            "plain files are not replaced by a condition: give each partition column a value, or overwrite dynamically",
+            "plain files are not replaced by a condition: give the first partition columns a value, or overwrite dynamically",
         ));
     }
     let plan = conform(&planned, columns, &write.matching, &fixed)?;
     let mode = if is_dynamic || is_partial { "dynamic" } else { "static" };
-    let target = folder_target(session, storage, found, mode).await?;
+    let mut target = folder_target(session, storage, found, mode).await?;
+    if is_static {
+        target.replaced_folders = Box::pin(partition_folders(session, storage, columns, &fixed)).await?;
+    }
     let before = Box::pin(session.warehouse.tables.files_before_write(storage, columns)).await?;
     let (planned, label) = (Planned { plan, ..planned }, format!("write {}", storage.location));
     let partitioning = write.file_count.map_or(RequestedPartitioning::Any, |count| RequestedPartitioning::Hash {
@@ -62,22 +67,51 @@ pub(crate) async fn write_files(
             None => Box::pin(write_here(session, planned, &target, found, &label)).await?,
         };
     Box::pin(session.warehouse.tables.list_written_partitions(storage, columns, before)).await?;
-    if is_one_partition && count == 0 {
-        return Err(refused("a query without rows cannot replace a partition of plain files: remove its folder"));
-    }
     Ok(count)
+}
+
+/// The keys of the folders whose partitions have these values.
+pub(super) async fn partition_folders(
+    session: &Session,
+    storage: &FileStorage,
+    columns: &SchemaRef,
+    values: &[(String, Expr)],
+) -> Result<BTreeSet<String>> {
+    let files = storage.open(&session.warehouse.tables, Some(columns.clone())).await?;
+    let Some(files) = files.filter(|files| files.keys().next().is_some()) else { return Ok(BTreeSet::new()) };
+    storage.check_partitions(&files)?;
+    let is_equal =
+        |(name, value): &(String, Expr)| binary_expr(ident(name), Operator::IsNotDistinctFrom, value.clone());
+    files.partition_folders(&session.context.state(), &values.iter().map(is_equal).collect::<Vec<_>>())
+}
+
+pub(super) async fn remove_partitions(
+    session: &Session,
+    storage: &FileStorage,
+    columns: &SchemaRef,
+    folders: BTreeSet<String>,
+) -> Result<()> {
+    let tables = &session.warehouse.tables;
+    let target = folder_target(session, storage, Found::Replace, "dynamic").await?;
+    let before = Box::pin(tables.files_before_write(storage, columns)).await?;
+    Box::pin(clear(session, storage, columns, &FolderTarget { replaced_folders: folders, ..target })).await?;
+    Box::pin(tables.list_written_partitions(storage, columns, before)).await
 }
 
 pub(crate) async fn truncate_files(session: &Session, storage: &FileStorage, columns: &SchemaRef) -> Result<()> {
     if !storage.is_managed {
         return Err(refused("TRUNCATE TABLE is not allowed for plain files at a LOCATION: write INSERT OVERWRITE"));
     }
+    clear(session, storage, columns, &folder_target(session, storage, Found::Replace, "static").await?).await
+}
+
+/// Replaces the files of the target by none.
+async fn clear(session: &Session, storage: &FileStorage, columns: &SchemaRef, target: &FolderTarget) -> Result<()> {
     if let Some(metastore) = session.warehouse.tables.metastore() {
         Box::pin(metastore.check_all_listed(&session.warehouse.tables, storage, columns)).await?;
     }
-    let target = folder_target(session, storage, Found::Replace, "static").await?;
     let rows: SendableRecordBatchStream = Box::pin(EmptyRecordBatchStream::new(Arc::clone(columns)));
-    Box::pin(save(&session.warehouse.stores, &target, Found::Replace, rows)).await.map(drop)
+    Box::pin(save(&session.warehouse.stores, target, Found::Replace, rows)).await.map(drop)
 }
 
 async fn write_here(
@@ -119,7 +153,7 @@ async fn folder_target(
         )));
     }
     options.set(OVERWRITE_MODE, overwrite_mode);
-    Ok(FolderTarget { url, format, options, partition_by })
+    Ok(FolderTarget { url, format, options, partition_by, replaced_folders: BTreeSet::new() })
 }
 
 /// The rows in the columns and types of the table. `fixed` has the values of a PARTITION clause.
