@@ -43,17 +43,14 @@ pub(crate) fn of_statement(error: &Error, target: &str, purpose: Purpose) -> Eng
             let (class, code) = classify(server, purpose);
             EngineError::new(class, code, format!("{} (error {})", server.message, server.code))
         }
-        // The driver's codec reports it as an error of the socket.
-        other
-            if other.to_string().contains("max_allowed_packet")
-                || matches!(other, Error::Driver(DriverError::PacketTooLarge)) =>
-        {
-            let message =
-                format!("a row is too large for {target}: raise the server's max_allowed_packet to twice its size");
-            EngineError::new(ErrorClass::Resource, "source-resource", message)
-        }
+        Error::Driver(DriverError::PacketTooLarge) => row_too_large(target),
         other => EngineError::unavailable(ErrorCode::SourceUnavailable, format!("{target} was lost: {other}")),
     }
+}
+
+pub(crate) fn row_too_large(target: &str) -> EngineError {
+    let message = format!("a row is too large for {target}: raise the server's max_allowed_packet to twice its size");
+    EngineError::new(ErrorClass::Resource, "source-resource", message)
 }
 
 fn classify(error: &ServerError, purpose: Purpose) -> (ErrorClass, &'static str) {

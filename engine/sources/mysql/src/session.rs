@@ -42,6 +42,8 @@ pub struct Session {
     /// The connection and its server, for messages.
     target: String,
     purpose: Purpose,
+    /// The server's `max_allowed_packet`, in a session that writes.
+    max_statement_bytes: Option<usize>,
 }
 
 impl Session {
@@ -60,8 +62,12 @@ impl Session {
         let connected = timeout(CONNECT_TIMEOUT, connect(&options, tls)).await;
         let connected = connected.map_err(|_| errors::unreachable(&target, &"no answer within 10 s"))?;
         let connection = connected.map_err(|error| errors::of_connecting(&error, &target))?;
-        let mut session = Self { connection: Some(connection), options, target, purpose };
+        let mut session = Self { connection: Some(connection), options, target, purpose, max_statement_bytes: None };
         session.run(if purpose == Purpose::Read { FOR_READING } else { FOR_WRITING }).await?;
+        if purpose == Purpose::Write {
+            let limit = session.strings("SELECT @@max_allowed_packet").await?.concat().pop();
+            session.max_statement_bytes = limit.and_then(|bytes| bytes.parse().ok());
+        }
         if *typing == Typing::Job {
             // Otherwise the server takes a key of 0 for the wish to count one.
             let mode = "CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'NO_AUTO_VALUE_ON_ZERO')";
@@ -80,6 +86,10 @@ impl Session {
     /// # Errors
     /// The server's class.
     pub async fn run(&mut self, statements: &str) -> Result<()> {
+        // The driver would close the connection, over which a new table has yet to be dropped.
+        if self.max_statement_bytes.is_some_and(|limit| statements.len() >= limit) {
+            return Err(errors::row_too_large(&self.target));
+        }
         let done = self.connection()?.query_drop(statements).await;
         done.map_err(|error| self.explain(&error))
     }

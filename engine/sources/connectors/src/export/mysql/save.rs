@@ -23,14 +23,10 @@ pub async fn save_mysql_table(
     found: Found,
     rows: SendableRecordBatchStream,
 ) -> Result<()> {
-    let open = || Box::pin(Session::open(stores, &to.target.connection, Purpose::Write, typing));
-    let mut owned = open().await?;
-    let session = &mut owned;
+    let session = &mut Box::pin(Session::open(stores, &to.target.connection, Purpose::Write, typing)).await?;
     let target = Target::find(session, &to.target).await?;
     let (name, shown, definitions) = (&target.name, &target.shown, definitions(&rows.schema(), to, typing)?);
-    let Some(engine) = &target.engine else {
-        return create(owned, open(), name, &definitions, rows, typing).await.map(drop);
-    };
+    let Some(engine) = &target.engine else { return create(session, name, &definitions, rows, typing).await };
     match found {
         Found::Leave => Ok(()),
         Found::Refuse => {
@@ -46,7 +42,7 @@ pub async fn save_mysql_table(
         Found::Replace if to.replacement == Replacement::Recreate => {
             let [new, old] =
                 ["staging", "replaced"].map(|role| target.qualify(&format!("lake_{role}_{}", Uuid::new_v4().simple())));
-            let mut session = create(owned, open(), &new, &definitions, rows, typing).await?;
+            create(session, &new, &definitions, rows, typing).await?;
             let swapped = session.run(&format!("RENAME TABLE {name} TO {old}, {new} TO {name}")).await;
             swapped.and(session.run(&format!("DROP TABLE IF EXISTS {old}, {new}")).await)
         }
@@ -64,22 +60,21 @@ pub async fn save_mysql_table(
     }
 }
 
-/// A table that could not be filled is dropped over the `other` connection, because the first may be broken.
 async fn create(
-    mut session: Session,
-    other: impl Future<Output = Result<Session>>,
+    session: &mut Session,
     name: &str,
     definitions: &str,
     rows: SendableRecordBatchStream,
     typing: &Typing,
-) -> Result<Session> {
+) -> Result<()> {
     session.run(&format!("CREATE TABLE {name} ({definitions})")).await?;
-    let Err(failure) = append(&mut session, name, rows, typing).await else { return Ok(session) };
-    drop(session);
-    if let Err(error) = async { other.await?.run(&format!("DROP TABLE {name}")).await }.await {
+    let filled = append(session, name, rows, typing).await;
+    if filled.is_err()
+        && let Err(error) = session.run(&format!("ROLLBACK; DROP TABLE {name}")).await
+    {
         tracing::warn!(table = name, %error, "an empty table could not be dropped");
     }
-    Err(failure)
+    filled
 }
 
 async fn append(session: &mut Session, name: &str, rows: SendableRecordBatchStream, typing: &Typing) -> Result<()> {
