@@ -106,7 +106,7 @@ def test_a_topic_that_is_made_anew_is_noticed_although_its_end_has_passed_the_ol
     send(spark, kafka, 2, 4, 6)
     is_recreated.set()
     if fails_on_loss:
-        with pytest.raises(errors.StreamingQueryException, match="'orders' was deleted and made anew.*failOnDataLoss"):
+        with pytest.raises(errors.StreamingQueryException, match="'orders' was deleted and made anew.*new checkpoint"):
             query.processAllAvailable()
     else:
         wait_until(lambda: 6 in seen)

@@ -50,7 +50,7 @@ pub struct KafkaSource {
     topics: Option<(Vec<String>, Instant)>,
     /// Partitions that were read, and that the brokers did not have at the last poll.
     missing: BTreeSet<(String, i32)>,
-    /// Of the topics that the positions belong to. Spark's checkpoint has no place for them.
+    /// The ids of the topics that the positions belong to. Spark's checkpoint has no place for them.
     topic_ids: BTreeMap<String, String>,
     origin: Positions,
     latest: Positions,
@@ -279,8 +279,17 @@ impl KafkaSource {
             let Some(id) = id else { continue };
             let was_read = start.is_some_and(|start| start.values().any(|offset| *offset > 0));
             if was_read && self.topic_ids.get(topic).is_some_and(|known| *known != id) {
-                self.lost(&format!("topic '{topic}' was deleted and made anew"))?;
+                let problem = format!("topic '{topic}' was deleted and made anew");
+                if self.fails_on_loss {
+                    // A restarted query does not know the old id, and would skip the first records.
+                    let message = format!("{problem}: start with a new checkpoint, and startingOffsets=earliest");
+                    return Err(EngineError::not_found(ErrorCode::SourceGap, message));
+                }
+                self.lost(&problem)?;
                 ends.values_mut().for_each(|end| *end = 0);
+                if self.is_fixed {
+                    self.latest.insert(topic.clone(), ends.clone());
+                }
             } else {
                 self.topic_ids.insert(topic.clone(), id);
             }
