@@ -62,7 +62,7 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
 async fn check_on_branch(client: &Client, target: &Target) -> Result<(), Fault> {
     let names = match target {
         Target::Table(_) | Target::Discard => return Ok(()),
-        Target::Files(files, _) => vec![files.target(client).await?.url],
+        Target::Files(files, found) => vec![files.target(client, *found).await?.url],
         Target::Database(database, _) => {
             let DatabaseTarget { schema, table, .. } = &database.table.target;
             vec![schema.as_ref().map_or_else(|| table.clone(), |schema| format!("{schema}.{table}"))]
@@ -79,7 +79,7 @@ async fn write_on_workers(client: &Client, target: &Target, rows: ExportRows) ->
     let session = client.session.clone();
     match *target {
         Target::Files(ref files, found) => {
-            let target = files.target(client).await?;
+            let target = files.target(client, found).await?;
             Ok(apart(move || async move { session.export_files(rows, &target, found).await }).await?)
         }
         Target::Database(ref database, _) if !database.is_for_workers() => Ok(false),

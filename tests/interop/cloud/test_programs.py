@@ -169,7 +169,7 @@ def test_a_percent_sign_in_a_path_is_itself(project, cloud):
         spark.sql("SELECT 3 id").write.parquet(f"{lake}/days/at=10%3A00", "overwrite")
         assert spark.read.parquet(f"{lake}/days/at=11%3A00").collect() == [(2,)]
         assert sorted(spark.read.parquet(f"{lake}/days").collect()) == [(2, "11:00"), (3, "10:00")]
-        for name in ("c%20d", "c d"):
-            spark.createDataFrame([(name,)]).write.text(f"{lake}/{name}")
-        assert spark.read.text(f"{lake}/c%20d").collect() == [("c%20d",)]
+        for name in ("c d", "c%20d"):
+            spark.createDataFrame([(name,)]).write.mode("overwrite").text(f"{lake}/{name}")
+        assert [spark.read.text(f"{lake}/{name}").collect() for name in ("c d", "c%20d")] == [[("c d",)], [("c%20d",)]]
     """)

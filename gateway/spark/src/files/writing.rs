@@ -44,8 +44,12 @@ impl FileWrite {
     ///
     /// # Errors
     /// Those of the path and the options.
-    pub(crate) async fn target(&self, client: &Client) -> Result<FolderTarget, Fault> {
-        let url = Box::pin(client.files.locate_literally(self.path.trim_end_matches('/'), CALL, Right::Write)).await?;
+    pub(crate) async fn target(&self, client: &Client, found: Found) -> Result<FolderTarget, Fault> {
+        let path = self.path.trim_end_matches('/');
+        let url = match found {
+            Found::Replace => client.files.locate_escaped(path, CALL)?,
+            _ => Box::pin(client.files.locate_literally(path, CALL, Right::Write)).await?,
+        };
         self.target_at(client, url)
     }
 
@@ -79,7 +83,7 @@ impl FileWrite {
         rows: SendableRecordBatchStream,
         query: &str,
     ) -> Result<(), Fault> {
-        let target = self.target(client).await?;
+        let target = self.target(client, found).await?;
         let url = target.url.clone();
         client.warehouse.record_origin(&url, query);
         let count = Arc::new(AtomicU64::new(0));
