@@ -35,7 +35,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let texts = call.texts(0)?;
             let parse = |row: usize| match texts.get(row).map(parse_json).transpose() {
                 Err(_) if on_error == OnError::Null => Ok(None),
-                // Spark's parse_json fails for them. Ours takes the last one, as 0.2.0 did.
+                // Spark's parse_json fails for a repeated key. Ours takes the last value, for compatibility.
                 Ok(_) if on_error == OnError::Null && texts.get(row).is_some_and(text::has_duplicate_keys) => Ok(None),
                 parsed => parsed,
             };

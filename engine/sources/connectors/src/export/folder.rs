@@ -200,7 +200,8 @@ impl Destination {
             store.put(&pending, PutPayload::from(relative_lines(&there, &root))).await?;
             lake_proto::point::reached("files-replaced");
             if local.is_some() {
-                there = stop_at_links(&there, &root, files.folders.keys().map(String::as_str))?;
+                there =
+                    stop_at_links(&there, &root, files.folders.keys().chain(&replaced_folders).map(String::as_str))?;
             }
             remove_objects(store.as_ref(), there.clone()).await?;
             if local.is_some() {

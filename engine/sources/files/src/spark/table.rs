@@ -77,7 +77,7 @@ impl FileTable {
     /// # Errors
     /// `invalid-job` (code `file-partitions`) for a filter that the names of folders do not decide; those of a filter.
     pub fn partition_folders(&self, state: &dyn Session, filters: &[Expr]) -> Result<BTreeSet<String>> {
-        if !filters.iter().all(|filter| self.prunes_files(filter)) {
+        if filters.is_empty() || !filters.iter().all(|filter| self.prunes_files(filter)) {
             return Err(EngineError::invalid("file-partitions", "PARTITION takes partition columns and constants"));
         }
         let wanted = self.files.iter().zip(self.wanted_files(state, filters)?).filter(|(_, is_wanted)| *is_wanted);

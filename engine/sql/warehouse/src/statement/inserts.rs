@@ -210,12 +210,15 @@ fn constant(value: &Expr, written: &str) -> Option<Constant> {
         Literal::String(text) | Literal::Typed { value: text, .. } => Constant::Text(text.clone()),
         Literal::Boolean(flag) => Constant::Text(flag.to_string()),
         Literal::Binary(_) | Literal::Interval { .. } => return None,
-        // A number keeps its zeros, for a column of strings.
+        // In a column of strings, Spark makes '1' of 01 and keeps the zero of 1.50.
         _ => {
             let tokens =
                 ast::token_ranges(ast::Dialect::Spark, written).into_iter().filter_map(|bytes| written.get(bytes));
             let number: String = tokens.filter(|token| !["(", ")"].contains(token)).collect();
-            Constant::Text(number.trim_end_matches(char::is_alphabetic).to_owned())
+            let digits = number.trim_start_matches(['-', '+', '0']).trim_end_matches(char::is_alphabetic);
+            let sign = if number.starts_with('-') && !digits.is_empty() { "-" } else { "" };
+            let zero = if digits.starts_with(|first: char| first.is_ascii_digit()) { "" } else { "0" };
+            Constant::Text(format!("{sign}{zero}{digits}"))
         }
     })
 }

@@ -65,7 +65,7 @@ impl Parser<'_> {
             let if_exists = self.accept("IF EXISTS");
             let partitions = self.list(|parser| {
                 parser.expect("PARTITION")?;
-                parser.items(Self::partition_value)
+                parser.tuple(Self::partition_value)
             })?;
             self.accept("PURGE");
             Alteration::DropPartitions { partitions, if_exists }

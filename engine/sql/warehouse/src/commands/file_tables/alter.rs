@@ -14,7 +14,7 @@ use lake_engine_files::spark::Format;
 use lake_engine_sql::spark_sql;
 use lake_engine_tables::catalog::{CreateMode, Edit, FileStorage};
 use lake_job::TableName;
-use lake_syntax::{Alteration, ColumnDefinition, quote_string};
+use lake_syntax::{Alteration, ColumnDefinition};
 
 use super::create::{arrange, catalog_edit};
 use super::write::{partition_folders, remove_partitions};
@@ -84,6 +84,9 @@ async fn drop_partitions(
     if !storage.is_managed {
         return Err(refused("DROP PARTITION would have to leave the files at a LOCATION: remove or move the folder"));
     }
+    if session.transaction().as_ref().is_some_and(|transaction| !transaction.is_implicit) {
+        return Err(refused("ROLLBACK cannot bring back the files of DROP PARTITION: run it outside the transaction"));
+    }
     let mut folders = BTreeSet::new();
     for partition in partitions {
         let values = partition.iter().map(|(name, value)| typed_value(session, storage, columns, name, value));
@@ -109,8 +112,6 @@ fn typed_value(
         let message = format!("'{name}' is no partition column: the table has ({})", storage.partition_by.join(", "));
         return Err(EngineError::invalid("file-partitions", message));
     };
-    // A number keeps its zeros, for a column of strings.
-    let value = if value.parse::<f64>().is_ok() { quote_string(value) } else { value.to_owned() };
     let typed = format!("CAST({value} AS {})", sql_type(columns.field_with_name(column)?.data_type()));
     // Otherwise a value of another type would name the partition of NULL.
     let mut state = session.context.state();
