@@ -10,7 +10,7 @@ from pyspark.sql import DataFrame, SparkSession
 url, prefix, cases = sys.argv[1], sys.argv[2], json.loads(sys.argv[3])
 spark = SparkSession.builder.getOrCreate()
 account = {"user": "ann", "password": os.environ["MYSQL_PWD"], "driver": "com.mysql.cj.jdbc.Driver"}
-seen = {}
+seen: dict[str, Any] = {}
 
 
 def observe(name: str, action: Callable[[], Any]) -> None:

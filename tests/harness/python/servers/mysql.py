@@ -40,7 +40,7 @@ class Database(Server):
 
     def sql(self, text: str) -> list[list[str]]:
         """The rows of the statements, which root runs in `shop`."""
-        command = [self.client, "--no-defaults", "--socket=data/socket", "--user=root", "--default-character-set=utf8mb4", "--batch",
+        command = [str(self.client), "--no-defaults", "--socket=data/socket", "--user=root", "--default-character-set=utf8mb4", "--batch",
                    "--skip-column-names", "shop"]
         done = subprocess.run(command, input=text, capture_output=True, text=True, cwd=self.folder, env=self.environment)
         assert done.returncode == 0, done.stderr
