@@ -269,11 +269,6 @@ impl Client {
         zone.unwrap_or_else(|| self.host_time_zone())
     }
 
-    pub(super) fn jvm(&self) -> crate::databases::Jvm {
-        let is_spark_3 = self.settings().is_spark_3;
-        crate::databases::Jvm { time_zone: self.jvm_time_zone(), is_spark_3 }
-    }
-
     /// The time zone that the engine goes by.
     fn engine_zone(&self) -> String {
         let state = self.session.context().state_ref();

@@ -20,6 +20,7 @@ use lake_spark_proto::read::DataSource;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, percent_decode_str, utf8_percent_encode};
 
 pub(crate) use self::writing::DatabaseWrite;
+use super::client::Client;
 use super::files::Files;
 use super::options::{Direction, check};
 use super::problem::unsupported;
@@ -34,6 +35,13 @@ const NAME: &str = "jdbc";
 pub(crate) struct Jvm {
     pub(crate) time_zone: String,
     pub(crate) is_spark_3: bool,
+}
+
+impl Jvm {
+    pub(crate) fn of(client: &Client) -> Self {
+        let is_spark_3 = client.settings().is_spark_3;
+        Self { time_zone: client.jvm_time_zone(), is_spark_3 }
+    }
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -65,7 +65,7 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
     let chosen = translator.format(format);
     check_layout(write)?;
     if chosen == "jdbc" {
-        let database = DatabaseWrite::new(write, &translator.client.jvm())?;
+        let database = DatabaseWrite::new(write, &crate::databases::Jvm::of(translator.client))?;
         let target = Target::Database(Box::new(database), found(write));
         return save(translator, write.input.as_ref(), String::new(), target).await;
     }

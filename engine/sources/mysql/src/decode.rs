@@ -38,7 +38,7 @@ pub(crate) struct Calendar {
 impl Calendar {
     pub(crate) fn new(typing: &Typing, options: &Options) -> Self {
         let local_zone = if let Typing::Spark { time_zone, .. } = typing { time_zone } else { "UTC" }.to_owned();
-        Self { zero_dates: options.zero_dates, zone: options.zone(typing), local_zone }
+        Self { zero_dates: options.zero_dates, zone: typing.zone(options), local_zone }
     }
 }
 

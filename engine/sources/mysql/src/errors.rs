@@ -4,7 +4,7 @@ use lake_engine_base::{EngineError, ErrorCode};
 use lake_proto::ErrorClass;
 use mysql_async::{DriverError, Error, IoError, ServerError};
 
-use crate::session::Purpose;
+use crate::Purpose;
 
 /// `target` names the connection and its server.
 pub(crate) fn of_connecting(error: &Error, target: &str) -> EngineError {

@@ -20,8 +20,17 @@ mod types;
 pub use self::options::{Options, Place};
 pub use self::provider::MysqlProvider;
 pub use self::scan::{MysqlScan, MysqlScanExec};
-pub use self::session::{Purpose, Session};
+pub use self::session::Session;
 pub use self::types::Typing;
+
+/// What a session is opened for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    /// The server refuses changes.
+    Read,
+    /// Errors have the codes of exports.
+    Write,
+}
 
 /// `` `name` ``, with inner backticks doubled.
 pub fn identifier(name: &str) -> String {

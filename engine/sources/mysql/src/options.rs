@@ -9,8 +9,6 @@ use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
-use crate::types::Typing;
-
 const PORT: u16 = 3306;
 
 /// A connection as it is meant.
@@ -105,14 +103,6 @@ impl Options {
             options.ssl_mode = SslMode::Verified;
         }
         Ok(options)
-    }
-
-    /// The zone in which the server's dates with times are meant. The sessions of jobs are in UTC.
-    pub fn zone(&self, typing: &Typing) -> String {
-        match typing {
-            Typing::Job => "UTC".to_owned(),
-            Typing::Spark { time_zone, .. } => self.time_zone.as_ref().unwrap_or(time_zone).clone(),
-        }
     }
 
     fn set(&mut self, key: &str, value: &str) -> Result<(), &'static str> {

@@ -15,10 +15,11 @@ use lake_job::{DatabaseSource, Relation};
 use lake_macros::async_impl;
 use mysql_async::consts::ColumnFlags;
 
+use crate::Purpose;
 use crate::decode::Calendar;
 use crate::filter::Filters;
 use crate::scan::{MysqlScan, MysqlScanExec};
-use crate::session::{Purpose, Session};
+use crate::session::Session;
 use crate::types::{Column, Typing, schema};
 use crate::{identifier, ranges};
 

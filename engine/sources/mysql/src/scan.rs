@@ -8,8 +8,9 @@ use lake_engine_base::Result;
 use lake_engine_database::{DatabaseScanExec, Driver, ScanSpec, ScanTask};
 use serde::{Deserialize, Serialize};
 
+use crate::Purpose;
 use crate::decode::{Calendar, Decoder};
-use crate::session::{Purpose, Session};
+use crate::session::Session;
 use crate::types::{Column, Typing, schema};
 
 /// Reads a relation of MySQL or MariaDB.

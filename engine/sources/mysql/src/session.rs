@@ -12,9 +12,9 @@ use mysql_async::{
 };
 use tokio::time::timeout;
 
-use crate::errors;
 use crate::options::{Options, Place, SslMode};
 use crate::types::Typing;
+use crate::{Purpose, errors};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const KEEPALIVE: Duration = Duration::from_secs(30);
@@ -24,15 +24,6 @@ const FOR_READING: &str =
 /// Without a strict mode the server stores another value in the place of one that does not fit. `encode` relies on the other mode.
 const FOR_WRITING: &str = "SET NAMES utf8mb4; SET autocommit = 1, wait_timeout = 86400, lock_wait_timeout = 120, innodb_lock_wait_timeout = 120, \
                            sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES,NO_BACKSLASH_ESCAPES')";
-
-/// What a session is opened for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Purpose {
-    /// The server refuses changes.
-    Read,
-    /// Errors have the codes of exports.
-    Write,
-}
 
 /// When it is dropped, the server takes back its transaction.
 pub struct Session {

@@ -32,6 +32,16 @@ pub enum Typing {
     },
 }
 
+impl Typing {
+    /// The zone in which the server's dates with times are meant. The sessions of jobs are in UTC.
+    pub fn zone(&self, options: &Options) -> String {
+        match self {
+            Self::Job => "UTC".to_owned(),
+            Self::Spark { time_zone, .. } => options.time_zone.as_ref().unwrap_or(time_zone).clone(),
+        }
+    }
+}
+
 /// How the server's text of a value is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Kind {

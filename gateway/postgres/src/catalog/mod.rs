@@ -17,6 +17,7 @@ mod information_schema;
 mod inventory;
 mod listing;
 mod lookups;
+mod origins;
 mod pg_catalog;
 mod policies;
 mod privileges;
@@ -38,8 +39,8 @@ pub(crate) use self::backends::{Backend, Identity};
 use self::builtin::Builtin;
 pub(crate) use self::facts::Facts;
 use self::information_schema::InformationSchema;
-pub(crate) use self::listing::hashed_id;
 pub use self::listing::{Listing, Relation};
+pub(crate) use self::origins::with_origins;
 use self::pg_catalog::PgCatalog;
 
 /// What is the same for all connections.

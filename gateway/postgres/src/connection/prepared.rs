@@ -99,7 +99,7 @@ impl Query {
 
     /// Several may have one name.
     pub(crate) fn columns(&self) -> SchemaRef {
-        crate::types::rows::with_origins(self.prepared.columns(), self.prepared.origins())
+        crate::catalog::with_origins(self.prepared.columns(), self.prepared.origins())
     }
 
     /// Whether it does something instead of giving rows.

@@ -1,13 +1,10 @@
 //! Batches as rows on the wire. Pure.
 
-use std::sync::Arc;
-
 use arrow::array::{Array as _, ArrayRef, RecordBatch};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, Schema};
 use bytes::{BufMut, BytesMut};
 use lake_engine_base::EngineError;
-use lake_engine_warehouse::ColumnOrigin;
 use lake_gateway_base::problem::Problem;
 use lake_pg_values::Zone;
 use lake_pg_values::binary::NULL_LENGTH;
@@ -17,10 +14,9 @@ use pgwire::messages::data::DataRow;
 
 use super::cells::{Cells, sized};
 use super::kinds;
-use crate::catalog::hashed_id;
 
-const TABLE_ID: &str = "lake.postgres.table_id";
-const COLUMN_NUMBER: &str = "lake.postgres.column_number";
+pub(crate) const TABLE_ID: &str = "lake.postgres.table_id";
+pub(crate) const COLUMN_NUMBER: &str = "lake.postgres.column_number";
 
 /// What rows are cut off of: as large as what is sent at once.
 const BUFFER_BYTES: usize = 16 << 10;
@@ -40,18 +36,6 @@ pub(crate) fn formats(wished: &Format, columns: usize) -> Result<Vec<FieldFormat
             Err(Problem::new("08P01", format!("bind message has {} formats for {columns} values", codes.len())))
         }
     }
-}
-
-/// The columns, with what [`fields`] says about their tables.
-pub(crate) fn with_origins(columns: &SchemaRef, origins: &[Option<ColumnOrigin>]) -> SchemaRef {
-    let mut fields = columns.fields().to_vec();
-    for (field, origin) in fields.iter_mut().zip(origins) {
-        if let Some(ColumnOrigin { relation, position }) = origin {
-            let ids = [(TABLE_ID, hashed_id(relation).to_string()), (COLUMN_NUMBER, (position + 1).to_string())];
-            Arc::make_mut(field).metadata_mut().extend(ids.map(|(key, id)| (key.to_owned(), id)));
-        }
-    }
-    Arc::new(Schema::new_with_metadata(fields, columns.metadata().clone()))
 }
 
 /// The columns of an answer as clients read them.

@@ -184,7 +184,7 @@ impl Translator<'_> {
             }
             (_, [] | [_, _, ..]) if is_stream => return Err(source_refusal(&format)),
             ("kafka", _) => Lendable::Topics(topics::options(self.client, Direction::Read, &source.options)?),
-            ("jdbc", _) => Lendable::Database(Box::new(Database::of(source, &self.client.jvm())?)),
+            ("jdbc", _) => Lendable::Database(Box::new(Database::of(source, &crate::databases::Jvm::of(self.client))?)),
             (_, []) => {
                 let what = format!("spark.read.load() without a path, in the format '{format}',");
                 return Err(unsupported(&what, "name a path, or a table with spark.table(…)"));

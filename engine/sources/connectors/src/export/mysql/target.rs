@@ -159,7 +159,7 @@ pub(super) async fn insert_rows(
     typing: &Typing,
 ) -> Result<Sent> {
     let (start, zone) =
-        (format!("INSERT INTO {table} ({}) VALUES", column_list(&rows.schema())), session.options().zone(typing));
+        (format!("INSERT INTO {table} ({}) VALUES", column_list(&rows.schema())), typing.zone(session.options()));
     let (mut sent, mut statement) = (Sent::default(), String::new());
     while let Some(batch) = rows.try_next().await? {
         let values = Values::new(&batch, &zone)?;
