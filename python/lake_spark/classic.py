@@ -20,7 +20,8 @@ from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import LogicalPlan
 from pyspark.sql.connect.udf import UserDefinedFunction
 
-from lake_spark import context, ddl, frames, seeds, spark_files, streaming, values
+from lake_spark import context, ddl, early_errors, frames, seeds, spark_files, streaming, user_types, values
+from lake_spark.client import Client
 from lake_spark.jvm import JavaColumn, JavaDataFrame
 from lake_spark.py4j_names import publish
 from lake_spark.rdd import RDD, DataFrameRDD
@@ -39,6 +40,8 @@ def install() -> None:
     streaming.install()
     seeds.install()
     values.install(DataFrame, SparkSession)
+    user_types.install(lambda client: isinstance(client, Client), has_own_session)
+    early_errors.install(SparkSession)
     # PySpark asks the environment at each call, which tests often replace. Many modules have imported this very function.
     utils.is_remote.__code__ = (lambda: True).__code__
     setattr(Column, "_jc", property(JavaColumn))  # noqa: B010
@@ -57,6 +60,10 @@ def install() -> None:
     cloudpickle.register_pickle_by_value(spark_files)
     atexit.register(context.stop_at_exit)
     os.register_at_fork(after_in_child=context.release_after_fork)
+
+
+def has_own_session() -> bool:
+    return isinstance(SparkSession.getActiveSession() or SparkSession._instantiatedSession, SparkSession)
 
 
 def publish_classes() -> None:
@@ -137,7 +144,7 @@ def pickle_at_first_use(udf_class: Any) -> None:
 
     def build(udf: Any, *columns: Any, **named_columns: Any) -> Any:
         call = original(udf, *columns, **named_columns)
-        if isinstance(SparkSession.getActiveSession() or SparkSession._instantiatedSession, SparkSession):
+        if has_own_session():
             if "_pickled" not in vars(udf):
                 udf._pickled = Pickled(udf.func)
             call._function._func = udf._pickled

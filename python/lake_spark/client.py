@@ -7,7 +7,7 @@ import os
 import sys
 import urllib.parse
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NoReturn
 
 import grpc
@@ -17,7 +17,7 @@ from pyspark.errors import PySparkRuntimeError
 from pyspark.sql.connect import proto
 from pyspark.sql.connect.client import SparkConnectClient
 
-from lake_spark import wire
+from lake_spark import user_types, wire
 from lake_spark.errors import add_classic_class
 from lake_spark.failure import mark_transient
 from lake_spark.frames import site_tag
@@ -80,6 +80,15 @@ class Client(SparkConnectClient):
         request = super()._execute_plan_request_with_metadata(*arguments, **options)
         request.tags.append(site_tag())
         return request
+
+    def _execute_and_fetch_as_iterator(self, *arguments: Any, **options: Any) -> Iterator[Any]:
+        return user_types.received(super()._execute_and_fetch_as_iterator(*arguments, **options))
+
+    def _analyze(self, method: str, **options: Any) -> Any:
+        result = super()._analyze(method, **options)
+        if user_types.classes:
+            result.schema = user_types.unmarked(result.schema)
+        return result
 
     def _analyze_plan_request_with_metadata(self) -> Any:
         self._send_folders()

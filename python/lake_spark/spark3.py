@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import string
 import uuid
+import weakref
 from typing import Any
 
 import grpc
@@ -11,19 +12,21 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from pyspark.sql import Observation
 from pyspark.sql.connect import expressions, plan, proto
 from pyspark.sql.connect.catalog import Catalog
+from pyspark.sql.connect.client import SparkConnectClient
 from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 
 from lake_spark import wire
 from lake_spark.client import Client
-from lake_spark.errors import unsupported
 from lake_spark.py4j_names import publish
 from lake_spark.session import SparkSession
 
 # Fields of `Command` and `ExecutePlanResponse` in the protocol of Spark 4.
 CHECKPOINT_COMMAND, CHECKPOINT_RESULT = 14, 19
-UNFORMATTED_SQL = SparkSession.sql
+UNFORMATTED_SQL, UNNOTED_OBSERVE = SparkSession.sql, DataFrame.observe
+# Those that wait for their first action, by the names in their plans.
+observations: weakref.WeakValueDictionary[str, Any] = weakref.WeakValueDictionary()
 NUMPY_COUNT, NUMPY_CATALOG_ANSWER, LITERAL_ITEM = DataFrame.count, vars(Catalog)["_execute_and_fetch"], Column.__getitem__
 
 
@@ -32,7 +35,9 @@ def install() -> None:
         (DataFrame, "localCheckpoint", checkpoint),
         (DataFrame, "checkpoint", checkpoint),
         (SparkSession, "sql", sql),
-        (Observation, "get", property(refuse_observation)),
+        (DataFrame, "observe", observe),
+        (Observation, "get", property(observed_values)),
+        (Client, "_build_observed_metrics", note_observed),
         # Scalars of NumPy are no values for createDataFrame() or JSON.
         (DataFrame, "count", lambda frame: int(NUMPY_COUNT(frame))),
         (Catalog, "_execute_and_fetch", lambda catalog, command: NUMPY_CATALOG_ANSWER(catalog, command).astype(object)),
@@ -97,5 +102,24 @@ def parse_type(text: str) -> Any:
     return ConnectSession.active().client._analyze(method="ddl_parse", ddl_string=text).parsed
 
 
-def refuse_observation(_: Observation) -> None:
-    raise unsupported("Observation with PySpark 3", "use df.agg(), or install PySpark 4")
+def observe(frame: Any, observation: Any, *metrics: Any) -> Any:
+    observed = UNNOTED_OBSERVE(frame, observation, *metrics)
+    if isinstance(observation, Observation):
+        assert not hasattr(observation, "_keys"), "an Observation can be used with a DataFrame only once"
+        # The protocol of Spark 3 has the values without their names.
+        vars(observation).update(_keys=frame.agg(*metrics).columns, _values=[])
+        observed._plan._name = uuid.uuid4().hex
+        observations[observed._plan._name] = observation
+    return observed
+
+
+def note_observed(client: Any, metrics: Any) -> Any:
+    for one in metrics:
+        if (observation := observations.pop(one.name, None)) is not None:
+            observation._values = [expressions.LiteralExpression._to_value(value) for value in one.values]
+    return SparkConnectClient._build_observed_metrics(client, metrics)
+
+
+def observed_values(observation: Any) -> dict[str, Any]:
+    assert hasattr(observation, "_keys"), "call DataFrame.observe"
+    return dict(zip(observation._keys, observation._values))

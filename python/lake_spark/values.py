@@ -9,8 +9,9 @@ from collections.abc import Callable
 from typing import Any
 
 import pandas
+from pyspark.sql.connect.expressions import LiteralExpression
 from pyspark.sql.pandas.types import _create_converter_to_pandas
-from pyspark.sql.types import ArrayType, DataType, DecimalType, MapType, StructType
+from pyspark.sql.types import ArrayType, DataType, DecimalType, MapType, StructType, _create_row
 
 # More digits than any rounded value of a column has.
 HALF_UP = decimal.Context(80, decimal.ROUND_HALF_UP)
@@ -38,6 +39,22 @@ def install(frame_class: Any, session_class: type) -> None:
 
     frame_class.schema, frame_class.toPandas = property(get_schema), toPandas
     round_half_up()
+    read_nested_literals()
+
+
+def read_nested_literals() -> None:
+    """Older clients cannot read the maps and structs of an observation."""
+    literals: Any = LiteralExpression
+    original = literals._to_value
+
+    def to_value(literal: Any, *arguments: Any, **options: Any) -> Any:
+        if literal.HasField("map"):
+            return dict(zip(map(to_value, literal.map.keys), map(to_value, literal.map.values)))
+        if literal.HasField("struct"):
+            return _create_row([field.name for field in literal.struct.struct_type.struct.fields], list(map(to_value, literal.struct.elements)))
+        return original(literal, *arguments, **options)
+
+    literals._to_value = staticmethod(to_value)
 
 
 def round_half_up() -> None:

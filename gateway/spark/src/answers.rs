@@ -29,7 +29,7 @@ use lake_syntax::{
 use self::sending::{send, send_relation};
 use self::views::view_of_plan;
 pub(super) use self::views::{make_again, run_in_engine};
-use super::client::{Client, Lent};
+use super::client::{Client, Lent, NamedFunction};
 use super::columns::plain_columns;
 use super::describe::{self, rows, texts};
 use super::lending::{affected, collect, columns_of_query, lend};
@@ -210,7 +210,8 @@ async fn name_function(client: &Client, function: &Function) -> Result<(), Fault
         return Err(unsupported(&format!("a Python function with the name {name}, which SQL has"), "give it another"));
     }
     let lent = Box::pin(python::called(client, shadowing.as_ref().unwrap_or(&function.name), function)).await?;
-    client.named_functions().insert(name, lent);
+    let lent = (function.kind == Kind::Values).then_some(lent);
+    client.named_functions().insert(name, NamedFunction { function: function.clone(), _lent: lent });
     Ok(())
 }
 

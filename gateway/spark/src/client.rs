@@ -36,7 +36,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::cache::{CachedFrame, FrameKey, LocalCheckpoint, PersistedFrame};
-pub(super) use self::lent::Lent;
+pub(super) use self::lent::{Lent, NamedFunction};
 use self::queries::Checked;
 use self::warnings::Warnings;
 use super::files::{Files, Listings};
@@ -86,7 +86,7 @@ pub(super) struct Client {
     in_doubt: Mutex<VecDeque<String>>,
     /// Whether it has given up an operation whose client was away.
     has_abandoned: AtomicBool,
-    named_functions: Mutex<BTreeMap<String, Lent>>,
+    named_functions: Mutex<BTreeMap<String, NamedFunction>>,
     /// Those of `spark.udtf.register`, by their names in lower case.
     pub(super) table_functions: Mutex<BTreeMap<String, Function>>,
     pub(super) persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
@@ -332,7 +332,7 @@ impl Client {
     }
 
     /// The functions that the client has given names, by these.
-    pub(super) fn named_functions(&self) -> MutexGuard<'_, BTreeMap<String, Lent>> {
+    pub(super) fn named_functions(&self) -> MutexGuard<'_, BTreeMap<String, NamedFunction>> {
         self.named_functions.lock()
     }
 

@@ -5,14 +5,14 @@
 
 use arrow::array::{Array as _, ArrayRef, AsArray as _};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Float64Type, Int64Type};
+use arrow::datatypes::{DataType, Date32Type, Float32Type, Float64Type, Int8Type, Int16Type, Int32Type, Int64Type};
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_proto::Fault;
 use lake_spark_proto::ExecutePlanResponse;
 use lake_spark_proto::execute_plan_response::ObservedMetrics;
 use lake_spark_proto::expression::Literal;
-use lake_spark_proto::expression::literal::LiteralType;
+use lake_spark_proto::expression::literal::{self as kinds, LiteralType};
 use lake_syntax::Statement;
 
 use super::client::Client;
@@ -66,24 +66,53 @@ pub(super) async fn send(operation: &Operation, found: Vec<ObservedMetrics>) {
     }
 }
 
-/// The first value of a column. What is neither a number, a text nor a truth value is sent as text.
+/// The first value of a column. One that no literal can hold is sent as text.
 fn literal(column: &ArrayRef) -> Result<Bytes, EngineError> {
     let kind = plain(column.data_type());
-    if column.is_null(0) {
+    if column.logical_nulls().is_some_and(|nulls| nulls.is_null(0)) {
         return Ok(null(&kind));
     }
-    let as_kind = |kind: &DataType| cast(column, kind);
-    let value = match kind {
+    let column = cast(&column.slice(0, 1), &kind)?;
+    let text = || Ok::<_, EngineError>(cast(&column, &DataType::Utf8)?.as_string::<i32>().value(0).to_owned());
+    let number = || Ok::<_, EngineError>(cast(&column, &DataType::Int64)?.as_primitive::<Int64Type>().value(0));
+    let value = match &kind {
         DataType::Boolean => LiteralType::Boolean(column.as_boolean().value(0)),
-        DataType::Int8 | DataType::Int16 | DataType::Int32 | DataType::Int64 => {
-            LiteralType::Long(as_kind(&DataType::Int64)?.as_primitive::<Int64Type>().value(0))
+        DataType::Int8 => LiteralType::Byte(column.as_primitive::<Int8Type>().value(0).into()),
+        DataType::Int16 => LiteralType::Short(column.as_primitive::<Int16Type>().value(0).into()),
+        DataType::Int32 => LiteralType::Integer(column.as_primitive::<Int32Type>().value(0)),
+        DataType::Int64 => LiteralType::Long(number()?),
+        DataType::Float32 => LiteralType::Float(column.as_primitive::<Float32Type>().value(0)),
+        DataType::Float64 => LiteralType::Double(column.as_primitive::<Float64Type>().value(0)),
+        DataType::Decimal128(precision, scale) => {
+            let (precision, scale) = (Some((*precision).into()), Some((*scale).into()));
+            LiteralType::Decimal(kinds::Decimal { value: text()?, precision, scale })
         }
-        DataType::Float32 | DataType::Float64 => {
-            LiteralType::Double(as_kind(&DataType::Float64)?.as_primitive::<Float64Type>().value(0))
+        DataType::Binary => LiteralType::Binary(column.as_binary::<i32>().value(0).to_vec().into()),
+        DataType::Date32 => LiteralType::Date(column.as_primitive::<Date32Type>().value(0)),
+        DataType::Timestamp(_, Some(_)) => LiteralType::Timestamp(number()?),
+        DataType::Timestamp(_, None) => LiteralType::TimestampNtz(number()?),
+        DataType::Duration(_) => LiteralType::DayTimeInterval(number()?),
+        DataType::List(item) => LiteralType::Array(kinds::Array {
+            element_type: Some(of_value(item.data_type())),
+            elements: literals(&column.as_list::<i32>().value(0))?,
+        }),
+        DataType::Map(..) => {
+            let entries = column.as_map().value(0);
+            let (keys, values) = (entries.column(0), entries.column(1));
+            let (key_type, value_type) = (Some(of_value(keys.data_type())), Some(of_value(values.data_type())));
+            LiteralType::Map(kinds::Map { key_type, value_type, keys: literals(keys)?, values: literals(values)? })
         }
-        _ => LiteralType::String(as_kind(&DataType::Utf8)?.as_string::<i32>().value(0).to_owned()),
+        DataType::Struct(_) => LiteralType::Struct(kinds::Struct {
+            struct_type: Some(of_value(&kind)),
+            elements: column.as_struct().columns().iter().map(literal).collect::<Result<_, _>>()?,
+        }),
+        _ => LiteralType::String(text()?),
     };
     Ok(encode(&Literal { literal_type: Some(value), data_type: None }))
+}
+
+fn literals(values: &ArrayRef) -> Result<Vec<Bytes>, EngineError> {
+    (0..values.len()).map(|index| literal(&values.slice(index, 1))).collect()
 }
 
 fn null(kind: &DataType) -> Bytes {
@@ -102,8 +131,8 @@ mod tests {
     #[test]
     fn a_value_is_sent_as_what_python_can_read() {
         let value = |column: ArrayRef| Literal::decode(literal(&column).unwrap()).unwrap().literal_type.unwrap();
-        assert_eq!(value(Arc::new(Int32Array::from(vec![7]))), LiteralType::Long(7));
-        assert_eq!(value(Arc::new(Date32Array::from(vec![1]))), LiteralType::String("1970-01-02".to_owned()));
+        assert_eq!(value(Arc::new(Int32Array::from(vec![7]))), LiteralType::Integer(7));
+        assert_eq!(value(Arc::new(Date32Array::from(vec![1]))), LiteralType::Date(1));
         assert!(matches!(value(Arc::new(Int32Array::from(vec![None]))), LiteralType::Null(_)));
     }
 }

@@ -11,7 +11,7 @@ use lake_spark_proto::{
     Command, CreateDataFrameViewCommand, LocalRelation, PipelineCommand, Plan, Relation, Sql, SqlCommand,
     WriteOperation,
 };
-use lake_syntax::{Parser, Statement};
+use lake_syntax::{Call, Expr, Parser, Statement};
 
 use super::catalog::not_here;
 use super::client::Client;
@@ -251,7 +251,7 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
         },
         Some(RelType::Sql(query)) => {
             let statement = translator.parse(&translator.substitute(&query)?)?;
-            if !calls_python_table(client, &statement)? {
+            if !needs_linking(client, &statement)? {
                 return Box::pin(translator.lend_sources(statement)).await.map(Source::Statement);
             }
         }
@@ -301,8 +301,8 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
         }
         Some(CommandType::RegisterFunction(sent)) => {
             let function = Function::parse(&sent)?;
-            if function.kind != Kind::Values {
-                let what = format!("the Python function {} of groups or rows in SQL", function.name);
+            if !matches!(function.kind, Kind::Values | Kind::Total) {
+                let what = format!("the Python function {} of whole rows in SQL", function.name);
                 return Err(unsupported(&what, "use it in a data frame"));
             }
             Ok(Work::Function(Box::new(function)))
@@ -356,7 +356,7 @@ async fn sql(client: &Client, translator: &mut Translator<'_>, command: SqlComma
     if let Some(RelType::Sql(sent)) = opened.rel_type {
         let query = translator.substitute(&sent)?;
         let statement = translator.parse(&query)?;
-        if !calls_python_table(client, &statement)? {
+        if !needs_linking(client, &statement)? {
             let is_rewritten = query.query != sent.query;
             let rewritten = Relation { rel_type: Some(RelType::Sql(query)), common: opened.common };
             let relation = if is_rewritten { encode(&rewritten) } else { relation };
@@ -370,14 +370,17 @@ async fn sql(client: &Client, translator: &mut Translator<'_>, command: SqlComma
     Ok(Work::Query { query: translator.translate(Some(&relation)).await?, relation })
 }
 
-/// Whether a query calls a table function in Python. Only the translator knows these, and it takes no other statements.
-fn calls_python_table(client: &Client, statement: &Statement) -> Result<bool, Fault> {
-    let functions = client.table_functions.lock();
+/// Whether a query has calls of functions in Python that only the translator can make. That takes no other statements.
+fn needs_linking(client: &Client, statement: &Statement) -> Result<bool, Fault> {
     let tree = &statement.tree;
-    let has_call = tree.plan_ids().any(|id| matches!(&tree[id], lake_syntax::Plan::TableFunction(call) if call.qualifier.is_empty() && functions.contains_key(&call.name)));
+    let is_table = |call: &Call| call.qualifier.is_empty() && client.table_functions.lock().contains_key(&call.name);
+    let has_table =
+        tree.plan_ids().any(|id| matches!(&tree[id], lake_syntax::Plan::TableFunction(call) if is_table(call)));
+    let has_call = has_table
+        || tree.expr_ids().any(|id| matches!(&tree[id], Expr::Call(call) if client.function_to_link(call).is_some()));
     if has_call && !statement.is_query() {
         return Err(unsupported(
-            "a table function in Python outside a query",
+            "outside a query, a Python function of a table or a group, with named arguments or with the name of a built-in,",
             "read a view: spark.sql(query).createTempView(…)",
         ));
     }

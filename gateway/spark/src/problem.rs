@@ -54,6 +54,11 @@ pub(super) fn unsupported(what: &str, instead: &str) -> Fault {
     Fault::new(ErrorClass::InvalidJob, ErrorCode::SparkUnsupported, format!("{what} is not supported here: {instead}"))
 }
 
+/// A value for which Spark throws an `IllegalArgumentException`.
+pub(super) fn illegal_argument(message: String) -> Fault {
+    Fault::new(ErrorClass::InvalidJob, "spark-argument", message)
+}
+
 /// A mistake in a text that the gateway parses itself.
 pub(super) fn syntax_error(error: ParseError) -> Fault {
     let ParseError { message, position, condition } = error;

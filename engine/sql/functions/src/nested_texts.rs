@@ -9,6 +9,7 @@ use datafusion::error::Result;
 use lake_engine_base::ml_vector;
 
 use crate::string_casts;
+use crate::user_types::unwrap_user_type;
 use crate::variant::{Variants, variant_type};
 
 /// Whether values of this type are written here.
@@ -37,6 +38,10 @@ pub(super) fn written(values: &ArrayRef, zone: &str) -> Result<Option<StringArra
         DataType::Struct(_) if *values.data_type() == variant_type() => {
             let variants = Variants::new(values.as_ref())?;
             (0..values.len()).map(|row| variants.json(row)).collect()
+        }
+        _ if let Some(inner) = unwrap_user_type(values.as_ref()) => {
+            let texts = parts(inner)?;
+            each(values, (0..values.len()).map(|row| part(&texts, row).to_owned()))
         }
         DataType::Struct(_) => {
             let fields: Vec<StringArray> = values.as_struct().columns().iter().map(parts).collect::<Result<_>>()?;

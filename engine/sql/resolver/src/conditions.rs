@@ -41,6 +41,7 @@ pub type Thrown<'a> = (&'static str, &'a str, &'static str);
 const CONDITIONS: &[(&str, &str, Thrown<'static>)] = &[
     ("sql-syntax", "", (PARSE, "PARSE_SYNTAX_ERROR", "42601")),
     ("spark-unsupported", "", (UNSUPPORTED, "UNSUPPORTED_FEATURE", "0A000")),
+    ("spark-argument", "", (ARGUMENT, "INVALID_PARAMETER_VALUE", "22023")),
     ("stream-query", "", (ANALYSIS, "UNSUPPORTED_FEATURE", "0A000")),
     ("stream-option", "", (ARGUMENT, "INVALID_OPTIONS", "42K06")),
     ("stream-failed", "", (STREAM, "STREAM_FAILED", "XXKST")),

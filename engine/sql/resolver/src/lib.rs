@@ -25,4 +25,4 @@ pub mod spark;
 pub mod spark_sql;
 pub mod trees;
 
-pub use lake_engine_functions::{interval_units, replace_statistic, variant_type};
+pub use lake_engine_functions::{interval_units, replace_statistic, unwrap_user_type, variant_type};

@@ -6,18 +6,28 @@ use datafusion::catalog::{MemorySchemaProvider, TableProvider};
 use datafusion::common::TableReference;
 use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::EngineError;
+use lake_engine_sql::resolver::shadowing_name;
 use lake_engine_warehouse::Session;
 use lake_gateway_base::held::Held;
 use lake_gateway_base::schemas::PUBLIC;
 use lake_job::TableName;
+use lake_syntax::Call;
 use tokio_util::sync::DropGuard;
 
 use super::{CachedFrame, Client};
+use crate::python::{Function, Kind};
 
 /// Rows of a client as a table of its session, or its function as one of SQL, while this lives.
 pub(crate) struct Lent {
     session: Held<Session>,
     what: What,
+}
+
+/// What `spark.udf.register` has named.
+pub(crate) struct NamedFunction {
+    pub(crate) function: Function,
+    /// The engine knows no aggregate in Python.
+    pub(crate) _lent: Option<Lent>,
 }
 
 enum What {
@@ -53,6 +63,19 @@ impl Client {
         let name = TableReference::full("datafusion", schema, name.table.as_str());
         context.register_table(name.clone(), table)?;
         Ok(Lent { session: self.session.clone(), what: What::Table(name) })
+    }
+
+    /// The registered function of a call that the engine cannot make by its name: an aggregate, one with named arguments, or one
+    /// that hides a built-in, as it does before Spark 4.2.
+    pub(crate) fn function_to_link(&self, call: &Call) -> Option<Function> {
+        let is_before_4_2 = self.settings().is_before_4_2;
+        let functions = self.named_functions();
+        let function = &functions.get(&call.name).filter(|_| call.qualifier.is_empty())?.function;
+        let is_special = match shadowing_name(&call.name) {
+            Some(_) => is_before_4_2,
+            None => !call.named_arguments.is_empty() || function.kind == Kind::Total,
+        };
+        is_special.then(|| function.clone())
     }
 
     /// Keeps the query of a cached data frame, even after `unpersist()`, until what is returned is dropped.

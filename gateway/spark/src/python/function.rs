@@ -51,6 +51,17 @@ pub(crate) struct Function {
     pub(crate) options: Map<String, Value>,
 }
 
+/// The settings of a session by which values pass to and from its functions.
+pub(super) struct Conversions {
+    pub(super) zone: String,
+    pub(super) host_zone: String,
+    /// Whether a result of pandas that its type cannot hold is an error, and is not truncated.
+    pub(super) converts_safely: bool,
+    /// The most rows of a batch; zero is no limit.
+    pub(super) batch_rows: usize,
+    pub(super) is_before_4_1: bool,
+}
+
 impl Function {
     /// # Errors
     /// `invalid-job` (code `spark-unsupported`) for functions of a kind that is not run here.
@@ -97,16 +108,11 @@ impl Function {
     ///
     /// # Errors
     /// `internal` when the columns cannot be written.
-    pub(super) fn message(
-        &self,
-        columns: &Schema,
-        keys: usize,
-        zone: &str,
-        host_zone: &str,
-    ) -> Result<Bytes, EngineError> {
+    pub(super) fn message(&self, columns: &Schema, keys: usize, session: &Conversions) -> Result<Bytes, EngineError> {
         let about = json!({
-            "kind": self.number, "names": self.names, "keys": keys, "zone": zone, "host_zone": host_zone,
-            "options": self.options,
+            "kind": self.number, "names": self.names, "keys": keys, "options": self.options,
+            "zone": session.zone, "host_zone": session.host_zone, "converts_safely": session.converts_safely,
+            "batch_rows": session.batch_rows, "is_before_4_1": session.is_before_4_1,
         });
         let about = about.to_string();
         let columns = stream(columns, &[])?;

@@ -18,7 +18,7 @@ use lake_settings::invalid;
 use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 use tokio_util::sync::CancellationToken;
 
-use super::function::{Function, framed};
+use super::function::{Conversions, Function, framed};
 use crate::client::{Client, Lent};
 use crate::columns::{plain, plain_columns, refuse_collations, unreadable};
 use crate::problem::unsupported;
@@ -89,9 +89,20 @@ impl Mapped {
 
 /// The function, which gives rows with these columns, of groups with so many `keys`.
 fn ready(client: &Client, function: &Function, columns: SchemaRef, keys: usize, pool: Pool) -> Result<Ready, Fault> {
-    let message = function.message(&columns, keys, &client.time_zone(), &client.host_time_zone())?;
+    let message = function.message(&columns, keys, &conversions(client))?;
     let (name, version, owner) = (function.name.clone(), function.version.clone(), client.id.clone());
     Ok(Ready::new(Pickled { name, version, message, owner, environment: environment(client, &pool)? }, columns, pool))
+}
+
+fn conversions(client: &Client) -> Conversions {
+    let (zone, host_zone) = (client.time_zone(), client.host_time_zone());
+    let settings = client.settings();
+    let is_before_4_1 = settings.is_before_4_1;
+    let is_safe = settings.own().get("spark.sql.execution.pandas.convertToArrowArraySafely");
+    let converts_safely = is_safe.map_or(!is_before_4_1, |value| value.trim().eq_ignore_ascii_case("true"));
+    let batch_rows = settings.get("spark.sql.execution.arrow.maxRecordsPerBatch");
+    let batch_rows = batch_rows.and_then(|rows| rows.trim().parse().ok()).unwrap_or(0);
+    Conversions { zone, host_zone, converts_safely, batch_rows, is_before_4_1 }
 }
 
 /// What a worker needs of a program: its `spark.executorEnv`, and the files that `lake_spark` has made: the archive of its

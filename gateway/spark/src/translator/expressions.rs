@@ -1,6 +1,7 @@
 //! Expressions of data frames. Pure.
 
 use bytes::Bytes;
+use lake_engine_sql::resolver::shadowing_name;
 use lake_proto::Fault;
 use lake_spark_proto::expression::cast::{CastToType, EvalMode};
 use lake_spark_proto::expression::sort_order::{NullOrdering, SortDirection};
@@ -200,6 +201,7 @@ impl Translator<'_> {
         let plain = self.client.settings().with_plain_strings(text.into());
         let parsed = ast::parse_expression(&plain).map_err(syntax_error)?;
         let id = self.tree.graft_expr(&parsed.tree, parsed.root);
+        self.link_functions(id)?;
         self.foreign_tables.extend(self.tree.tables(id));
         self.texts.insert(id, text.to_owned());
         for node in self.tree.descendants(id) {
@@ -311,6 +313,13 @@ impl Translator<'_> {
                 let id = self.expr(Expr::Call(call));
                 self.partition_ids.push(id);
                 return Ok(id);
+            }
+            // The functions of data frames mean the built-ins by their names.
+            (name, ..)
+                if shadowing_name(name).is_none()
+                    && let Some(function) = self.client.function_to_link(&call) =>
+            {
+                return self.linked_call(function, *call);
             }
             _ => Expr::Call(call),
         };

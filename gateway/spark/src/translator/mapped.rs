@@ -1,16 +1,19 @@
 //! Functions in Python: of values and groups as functions of the session, of rows as its tables. Pure, but for names of tables.
 
+use std::mem::take;
+
 use bytes::Bytes;
 use lake_engine_base::partitioning::RequestedPartitioning;
-use lake_proto::Fault;
+use lake_engine_sql::resolver::PYTHON_AGGREGATE;
+use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::{CommonInlineUserDefinedFunction, GroupMap, MapPartitions};
-use lake_syntax::{Call, ColumnMatching, Expr, ExprId, Literal, Plan, PlanId, SetOperator, SortKey, Window};
+use lake_syntax::{Call, ColumnMatching, Expr, ExprId, Literal, NodeId, Plan, PlanId, SetOperator, SortKey, Window};
 
 use super::nodes::ascending;
 use super::{ONE_TASK, Translator};
 use crate::messages::decode;
 use crate::part::Lendable;
-use crate::problem::unsupported;
+use crate::problem::{illegal_argument, unsupported};
 use crate::python::{Function, Kind, Mapped, split_argument};
 
 /// The message of `cogroup`.
@@ -29,7 +32,6 @@ pub(super) struct CoGroupMap {
 }
 
 impl Translator<'_> {
-    /// A function of groups gets all their rows as one list.
     pub(super) fn python_call(&mut self, sent: &CommonInlineUserDefinedFunction) -> Result<ExprId, Fault> {
         let function = Function::parse(sent)?;
         let mut call = Call::default();
@@ -40,25 +42,36 @@ impl Translator<'_> {
                 (None, _) => return Err(unsupported("an argument without a name after a named one", "name it, too")),
             }
         }
+        self.linked_call(function, Call { is_distinct: sent.is_distinct, ..call })
+    }
+
+    /// Replaces the calls of registered functions that the engine cannot make by their names.
+    pub(super) fn link_functions(&mut self, root: impl Into<NodeId>) -> Result<(), Fault> {
+        for node in self.tree.descendants(root) {
+            if let NodeId::Expr(id) = node
+                && let Expr::Call(call) = &self.tree[id]
+                && let Some(function) = self.client.function_to_link(call)
+            {
+                let linked = self.linked_call(function, Call::clone(call))?;
+                self.tree[id] = self.tree[linked].clone();
+            }
+        }
+        Ok(())
+    }
+
+    /// A function of groups gets all their rows as one list, whose fields have the names of the arguments.
+    pub(super) fn linked_call(&mut self, mut function: Function, mut call: Call) -> Result<ExprId, Fault> {
+        function.names = argument_names(&call)?;
         match function.kind {
             Kind::Values => Ok(self.call_function(function, call)),
             Kind::Total => {
-                let Call { mut arguments, named_arguments, .. } = call;
-                let show = |value: &ExprId| self.describe(*value).replace('`', "");
-                let named = named_arguments.iter().map(|(key, value)| format!("{key} => {}", show(value)));
-                let shown: Vec<String> = arguments.iter().map(show).chain(named).collect();
-                arguments.extend(named_arguments.iter().map(|(_, value)| *value));
-                let name = format!("{}({})", function.name, shown.join(", "));
-                let fields = arguments
-                    .into_iter()
-                    .enumerate()
-                    .flat_map(|(index, value)| [self.string(&format!("_{index}")), value]);
-                let fields = fields.collect();
-                let row = self.call("named_struct", fields);
-                let rows = Call { is_distinct: sent.is_distinct, ..Call::new("collect_list", vec![row]) };
-                let rows = self.expr(Expr::Call(Box::new(rows)));
-                let call = self.call_function(function, Call::new("", vec![rows]));
-                Ok(self.alias(call, &name))
+                let positional = take(&mut call.arguments).into_iter().enumerate();
+                let positional = positional.map(|(index, value)| (format!("_{index}"), value));
+                let fields = positional.chain(take(&mut call.named_arguments));
+                let fields = fields.flat_map(|(name, value)| [self.string(&name), value]).collect();
+                let arguments = vec![self.call("named_struct", fields)];
+                let rows = self.expr(Expr::Call(Box::new(Call { name: "collect_list".to_owned(), arguments, ..call })));
+                Ok(self.call_function(function, Call::new("", vec![rows])))
             }
             Kind::Parts | Kind::Groups | Kind::Table => {
                 let what = format!("the Python function {} over rows in an expression", function.name);
@@ -98,7 +111,10 @@ impl Translator<'_> {
         let map: CoGroupMap = decode(bytes)?;
         let function = function_of_kind(Kind::Groups, map.function.as_ref())?;
         if map.left_keys.len() != map.right_keys.len() {
-            return Err(unsupported("cogroup() of groups with different numbers of keys", "give both sides as many"));
+            let (left, right) = (map.left_keys.len(), map.right_keys.len());
+            return Err(illegal_argument(format!(
+                "the sides of cogroup() have {left} and {right} keys: give both as many"
+            )));
         }
         let mut side = |input: PlanId, keys: &[Bytes], name: &str| {
             let (keys, row) = (self.values(keys)?, self.formula("struct(*)", &[])?);
@@ -147,12 +163,27 @@ impl Translator<'_> {
     pub(super) fn call_function(&mut self, function: Function, call: Call) -> ExprId {
         let known =
             self.lent.iter().position(|(_, lent)| matches!(lent, Lendable::Function(other) if **other == function));
-        let name = format!("{}#{}_{}", function.name, self.id, known.unwrap_or(self.lent.len()));
+        let mark = if function.kind == Kind::Total { PYTHON_AGGREGATE } else { "" };
+        let name = format!("{}#{}_{}{mark}", function.name, self.id, known.unwrap_or(self.lent.len()));
         if known.is_none() {
             self.lent.push((name.clone(), Lendable::Function(Box::new(function))));
         }
         self.expr(Expr::Call(Box::new(Call { name, ..call })))
     }
+}
+
+/// For each argument its name, if it has one.
+pub(super) fn argument_names(call: &Call) -> Result<Vec<Option<String>>, Fault> {
+    let mut names = vec![None; call.arguments.len()];
+    for (name, _) in &call.named_arguments {
+        if names.iter().flatten().any(|other| other == name) {
+            let condition = "DUPLICATE_ROUTINE_PARAMETER_ASSIGNMENT.DOUBLE_NAMED_ARGUMENT_REFERENCE";
+            let message = format!("the parameter '{name}' has two values [{condition}]");
+            return Err(Fault::new(ErrorClass::InvalidJob, "sql-plan", message));
+        }
+        names.push(Some(name.clone()));
+    }
+    Ok(names)
 }
 
 fn function_of_kind(kind: Kind, sent: Option<&CommonInlineUserDefinedFunction>) -> Result<Function, Fault> {

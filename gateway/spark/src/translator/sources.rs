@@ -49,6 +49,7 @@ impl Translator<'_> {
                 let statement = Box::pin(self.lend_sources(statement)).await?.statement;
                 let query = self.bound_query(statement).await?;
                 let plan = self.tree.graft_plan(&query.tree, query.root);
+                self.link_functions(plan)?;
                 Box::pin(self.link_table_functions(plan)).await?;
                 return Ok(Translated { plan: self.with_stream_views(plan).await?, description: text });
             }

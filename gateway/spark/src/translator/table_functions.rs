@@ -12,10 +12,11 @@ use lake_proto::Fault;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::subquery_expression::SubqueryType;
 use lake_spark_proto::{CommonInlineUserDefinedFunction, Expression};
-use lake_syntax::{Call, Expr, ExprId, Literal, NodeId, Order, Plan, PlanId, SortKey, SubqueryKind};
+use lake_syntax::{Call, Cte, Expr, ExprId, Literal, NodeId, Order, Plan, PlanId, SortKey, SubqueryKind, Window};
 use serde_json::{Value, json};
 
 use super::expressions::type_in_json;
+use super::mapped::argument_names;
 use super::nodes::ascending;
 use super::{ONE_TASK, Translated, Translator, empty_frame};
 use crate::columns::unreadable;
@@ -25,7 +26,7 @@ use crate::part::Lendable;
 use crate::problem::unsupported;
 use crate::python::{Function, Mapped, split_argument};
 
-/// `df.asTable()`
+/// `df.asTable()`, or `TABLE(…)` in SQL.
 struct TableArgument {
     /// Among the arguments.
     index: usize,
@@ -62,24 +63,66 @@ impl Translator<'_> {
 
     /// Replaces the calls of what `spark.udtf.register` has named in a query of SQL.
     pub(super) async fn link_table_functions(&mut self, root: PlanId) -> Result<(), Fault> {
-        for node in self.tree.descendants(root) {
-            let NodeId::Plan(id) = node else { continue };
-            let Plan::TableFunction(call) = &self.tree[id] else { continue };
-            let found = self.client.table_functions.lock().get(&call.name).cloned();
-            let Some(mut function) = found.filter(|_| call.qualifier.is_empty()) else { continue };
-            let (name, mut arguments) = (Some(call.name.clone()), call.arguments.clone());
-            function.names = vec![None; arguments.len()];
-            for (key, value) in &call.named_arguments {
-                function.names.push(Some(key.clone()));
-                arguments.push(*value);
+        while let Some((id, call, mut function)) = self.innermost_call(root) {
+            function.names = argument_names(&call)?;
+            let (mut arguments, mut table) = (Vec::new(), None);
+            let values = call.arguments.iter().chain(call.named_arguments.iter().map(|(_, value)| value));
+            for (index, value) in values.enumerate() {
+                let Some((plan, Window { partition_by, order_by, .. })) = self.table_in_sql(*value) else {
+                    arguments.push(*value);
+                    continue;
+                };
+                let (plan, columns) = (self.with_ctes(root, id, plan), vec![self.expr(Expr::Star(Box::default()))]);
+                if table.replace(TableArgument { index, plan, columns, partition_by, order_by }).is_some() {
+                    return Err(unsupported("a function of several tables", "join them first"));
+                }
             }
-            if arguments.iter().any(|value| matches!(&self.tree[*value], Expr::Call(call) if call.name == "table")) {
-                return Err(unsupported("TABLE(…) as an argument in SQL", "call the function with df.asTable()"));
-            }
-            let input = self.table_call(function, arguments, None).await?;
-            self.tree[id] = Plan::Alias { input, name, columns: Vec::new() };
+            let input = self.table_call(function, arguments, table).await?;
+            self.tree[id] = Plan::Alias { input, name: Some(call.name), columns: Vec::new() };
         }
         Ok(())
+    }
+
+    /// The first call of a registered function that has no other in its arguments.
+    fn innermost_call(&self, root: PlanId) -> Option<(PlanId, Call, Function)> {
+        let functions = self.client.table_functions.lock();
+        let calls = |root: PlanId| {
+            self.tree.descendants(root).into_iter().filter_map(|node| {
+                let NodeId::Plan(id) = node else { return None };
+                let Plan::TableFunction(call) = &self.tree[id] else { return None };
+                Some((id, call, functions.get(&call.name).filter(|_| call.qualifier.is_empty())?))
+            })
+        };
+        let (id, call, function) = calls(root).find(|(id, ..)| calls(*id).count() == 1)?;
+        Some((id, Call::clone(call), function.clone()))
+    }
+
+    /// The rows of `TABLE(…)`, and how they are divided. The root of any other subquery is neither a table nor an alias.
+    fn table_in_sql(&self, value: ExprId) -> Option<(PlanId, Window)> {
+        let (value, window) = match &self.tree[value] {
+            Expr::Call(call) if call.name == "table" => (*call.arguments.first()?, call.window.clone()?),
+            _ => (value, Window { partition_by: Vec::new(), order_by: Vec::new(), frame: None }),
+        };
+        let Expr::Subquery { kind: SubqueryKind::Scalar, plan } = self.tree[value] else { return None };
+        matches!(self.tree[plan], Plan::Table { .. } | Plan::Alias { .. } | Plan::TableFunction(_))
+            .then_some((plan, window))
+    }
+
+    /// `body` with the CTEs that are visible at `place`, because it becomes a query of its own.
+    fn with_ctes(&mut self, root: PlanId, place: PlanId, mut body: PlanId) -> PlanId {
+        for node in self.tree.descendants(root).into_iter().rev() {
+            let has_place = |plan: PlanId| self.tree.descendants(plan).contains(&place.into());
+            if let NodeId::Plan(id) = node
+                && let Plan::With { ctes, is_recursive, .. } = &self.tree[id]
+                && has_place(id)
+            {
+                let ctes: Vec<Cte> = ctes.iter().take_while(|cte| !has_place(cte.plan)).cloned().collect();
+                if !ctes.is_empty() {
+                    body = self.plan(Plan::With { ctes, is_recursive: *is_recursive, body });
+                }
+            }
+        }
+        body
     }
 
     /// `arguments` are those besides the table.
@@ -167,7 +210,7 @@ impl Translator<'_> {
         let plan = self.select(row, vec![call]);
         let query = self.finish(Translated { plan, description }).await?;
         let mut text = String::new();
-        for batch in Box::pin(rows_of_query(self.client, query)).await?.batches {
+        for batch in Box::pin(rows_of_query(self.client, query)).await.map_err(as_analysis_error)?.batches {
             let strings = cast(batch.column(0), &DataType::Utf8).map_err(EngineError::from)?;
             text.extend(strings.as_string::<i32>().iter().flatten());
         }
@@ -196,4 +239,13 @@ impl Translator<'_> {
         }
         Ok(())
     }
+}
+
+/// In Spark, what `analyze` raises is a mistake in the query.
+fn as_analysis_error(fault: Fault) -> Fault {
+    if fault.code != "python-exception" {
+        return fault;
+    }
+    let message = format!("{} [TABLE_VALUED_FUNCTION_FAILED_TO_ANALYZE_IN_PYTHON]", fault.message.trim_end());
+    Fault { code: "sql-plan".to_owned(), message, ..fault }
 }

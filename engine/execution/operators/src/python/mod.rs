@@ -2,7 +2,8 @@
 //! only where its operator has named a Python. Edge, but `need`.
 //!
 //! `process` is one Python, `pool` says whose function it runs, `ready` is a function, `calls` are functions of columns in SQL,
-//! `parts` those of whole rows, as tables, and `need` says where a plan with them can run. `worker.py` is what each process runs, with `task.py` and `pickled.py`.
+//! `parts` those of whole rows, as tables, and `need` says where a plan with them can run. `worker.py` is what each process runs, with the other
+//! files in Python as its modules.
 //!
 //! A process runs functions of one session only, because they can change it. Never here: the messages of Spark Connect.
 

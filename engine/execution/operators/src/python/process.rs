@@ -29,8 +29,9 @@ use tokio::time::timeout;
 use super::pool::{Host, Place};
 use super::refusal;
 
-const TASK_MODULE: &str = include_str!("task.py");
-const PICKLED_MODULE: &str = include_str!("pickled.py");
+/// `worker.py` loads them, beginning with the last one.
+const MODULES: [&str; 4] =
+    [include_str!("tables.py"), include_str!("conversions.py"), include_str!("pickled.py"), include_str!("task.py")];
 /// Python writes into it where a signal has ended it.
 const TRACEBACK_FILE: &str = ".traceback";
 const MAX_TRACEBACK_BYTES: u64 = 600;
@@ -106,7 +107,7 @@ impl Process {
             .arg(memory_bytes.to_string())
             .arg(std::process::id().to_string())
             .arg(folder.join(TRACEBACK_FILE))
-            .args([PICKLED_MODULE, TASK_MODULE])
+            .args(MODULES)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .process_group(0)

@@ -8,8 +8,8 @@ followed by rows: for a function of columns each B has its answer, else the rows
 import contextlib
 import faulthandler
 import fcntl
-import importlib.util
 import inspect
+import io
 import itertools
 import json
 import os
@@ -21,7 +21,7 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Any, NoReturn
 
@@ -48,10 +48,10 @@ PANDAS_TOTAL, ARROW_TOTAL = 202, 252
 PANDAS_GROUPS, ARROW_GROUPS, PANDAS_PARTS, ARROW_PARTS = 201, 209, 205, 207
 PANDAS_COGROUPS, ARROW_COGROUPS = 206, 210
 GROUPS = (PANDAS_GROUPS, ARROW_GROUPS, PANDAS_COGROUPS, ARROW_COGROUPS)
-TABLES, ARROW_TABLE = (300, 301, 302), 302
+TABLES, CASTING_TABLE, ARROW_TABLE = (300, 301, 302), 301, 302
 BATCH_ROWS = 8192
-VECTOR = "struct<type:tinyint,size:int,indices:array<int>,values:array<double>>"
-VARIANT = "struct<json:string,variant:void>"
+# The texts of these are the last arguments of this program.
+MODULES = ("lake_task", "lake_pickled", "lake_conversions", "lake_tables")
 
 
 def send(letter: bytes, body: bytes = b"") -> None:
@@ -71,25 +71,22 @@ def refuse(message: str) -> NoReturn:
     sys.exit()
 
 
+def load(name: str) -> Any:
+    module = sys.modules.setdefault(name, ModuleType(name))
+    exec(sys.argv.pop(), vars(module))
+    return module
+
+
 try:
     import numpy as np
     import pandas as pd
     import pyarrow as pa
-    from pyspark.sql import types
-    from pyspark.sql.pandas.types import from_arrow_schema
 
-    # Older releases have it elsewhere.
-    is_new = importlib.util.find_spec("pyspark.sql.conversion")
-    conversion: Any = importlib.import_module("pyspark.sql.conversion" if is_new else "pyspark.sql.connect.conversion")
-    task: Any = sys.modules.setdefault("lake_task", ModuleType("lake_task"))
-    exec(sys.argv.pop(), vars(task))
-    pickled: Any = ModuleType("lake_pickled")
-    exec(sys.argv.pop(), vars(pickled))
+    task, pickled, conversions, tables = map(load, MODULES)
 except Exception as error:
     refuse(f"{error}: install pyspark-client and pandas for {sys.executable}")
 
-# Spark's client leaves the values of these types to Arrow, in both directions.
-UNCONVERTED = (pa.bool_(), pa.int8(), pa.int16(), pa.int32(), pa.int64(), pa.float32(), pa.float64(), pa.date32())
+joined = conversions.joined
 
 
 def limit(memory: int) -> None:
@@ -116,14 +113,20 @@ class Function:
         self.kind: int = settings["kind"]
         self.names: list[str | None] = settings["names"]
         self.keys: int = settings["keys"]
-        self.zone: str = settings["zone"]
+        # The gateway of an earlier release sends only the zone.
+        self.pandas = conversions.Pandas(settings["zone"], settings.get("converts_safely", True))
+        self.batch_rows: int = settings.get("batch_rows") or sys.maxsize
         # POSIX has another sign for an offset.
         self.host_zone: str = settings["host_zone"]
         if self.host_zone.startswith(("+", "-")):
             self.host_zone = "HOST" + self.host_zone.translate(str.maketrans("+-", "-+"))
         self.schema = pa.ipc.open_stream(schema).schema
         self.activate()
-        self.call: Callable[..., Any] = pickle.loads(command) if self.kind in TABLES else pickle.loads(command)[0]
+        stream = io.BytesIO(command)
+        self.call: Callable[..., Any] = pickle.load(stream) if self.kind in TABLES else pickle.load(stream)[0]
+        # `lake_spark` appends them.
+        if classes := stream.read():
+            conversions.user_types.update(pickle.loads(classes))
         self.takes_parts = self.kind in (*GROUPS, PANDAS_PARTS, ARROW_PARTS)
 
     def activate(self) -> None:
@@ -135,7 +138,7 @@ class Function:
         """The results as Spark gets them for this type."""
         if self.kind not in (ROWS[0], TABLES[0]):
             return values
-        return pickled.convert_all(values, with_user_types(from_arrow_schema(pa.schema([("value", kind)]), True))[0].dataType)
+        return pickled.convert_all(values, conversions.spark_type(kind))
 
     def of_columns(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         """One value for each row."""
@@ -145,49 +148,87 @@ class Function:
         if self.kind in ROWS:
             values = self.of_rows(columns, rows)
         elif self.kind in (PANDAS_TOTAL, ARROW_TOTAL):
-            values = pa.array([self.total(row.values) if row.is_valid else None for row in columns[0]], type=kind)
+            values = concatenated([self.total(row.values, kind) if row.is_valid else pa.nulls(1, kind) for row in columns[0]], kind)
+        elif self.kind in (PANDAS_ITERATOR, ARROW_ITERATOR):
+            given = (self.vectors(part.columns) for part in self.slices(batch))
+            parts = self.call(vectors[0] if len(vectors) == 1 else tuple(vectors) for vectors in given)
+            values = concatenated([self.vector(part, kind) for part in parts], kind)
+            self.check_length(values, rows, "RESULT_LENGTH_MISMATCH_FOR_SCALAR_ITER_PANDAS_UDF")
         else:
-            is_pandas = self.kind in (PANDAS, PANDAS_ITERATOR)
-            given = [self.series(column, True) for column in columns] if is_pandas else columns
-            if self.kind in (PANDAS_ITERATOR, ARROW_ITERATOR):
-                parts = list(self.call(iter([given[0] if len(given) == 1 else tuple(given)])))
-                found = [self.array(part, kind) for part in parts]
-                values = pa.concat_arrays(found) if found else pa.array([], type=kind)
-            else:
-                values = self.array(self.called(given), kind)
-        if len(values) != rows:
-            raise ValueError(f"the function gave {len(values)} values for {rows} rows")
+            values = concatenated([self.of_vectors(part, len(columns), kind) for part in self.slices(batch)], kind)
         return pa.record_batch([values], schema=self.schema)
 
-    def called(self, values: Any) -> Any:
+    def slices(self, batch: pa.RecordBatch) -> list[pa.RecordBatch]:
+        return [batch.slice(start, min(self.batch_rows, batch.num_rows - start)) for start in range(0, batch.num_rows, self.batch_rows)]
+
+    def vectors(self, columns: list[pa.Array]) -> list[Any]:
+        is_pandas = self.kind in (PANDAS, PANDAS_ITERATOR)
+        return [self.pandas.argument(column, f"_{index}") for index, column in enumerate(columns)] if is_pandas else columns
+
+    def vector(self, result: Any, kind: pa.DataType) -> pa.Array:
+        if not hasattr(result, "__len__"):
+            expected = "pandas.Series" if self.kind in (PANDAS, PANDAS_ITERATOR) else "pyarrow.Array"
+            raise conversions.wrong_type(expected, type(result).__name__)
+        return self.pandas.array(result, kind)
+
+    def of_vectors(self, batch: pa.RecordBatch, arguments: int, kind: pa.DataType) -> pa.Array:
+        values = self.vector(self.called(self.vectors(batch.columns[:arguments])), kind)
+        self.check_length(values, batch.num_rows, "SCHEMA_MISMATCH_FOR_PANDAS_UDF")
+        return values
+
+    def check_length(self, values: pa.Array, rows: int, condition: str) -> None:
+        if len(values) != rows:
+            raise conversions.spark_error(f"{condition} RESULT_ROWS_MISMATCH", f"the function gave {len(values)} values for {rows} rows",
+                                          udf_type="pandas_udf" if self.kind == PANDAS else "arrow_udf", expected=rows,
+                                          actual=len(values), input_length=rows, output_length=len(values))
+
+    def split(self, values: Any) -> tuple[list[Any], dict[str, Any]]:
+        """The arguments without a name, and those with one."""
         named = list(zip(self.names or itertools.repeat(None), values))
-        return self.call(*(value for name, value in named if name is None), **{name: value for name, value in named if name})
+        return [value for name, value in named if name is None], {name: value for name, value in named if name}
+
+    def called(self, values: Any) -> Any:
+        positional, named = self.split(values)
+        return self.call(*positional, **named)
 
     def of_rows(self, columns: list[pa.Array], rows: int) -> pa.Array:
         """Plain Python values, as Spark's client makes them of Arrow."""
         if rows == 0:
             return pa.array([], type=self.schema.field(0).type)
-        arguments = to_python(columns, rows)
+        arguments = conversions.to_python(columns, rows)
         call, has_names = self.call, self.names not in ([], [None] * len(columns))
         values = [self.called(row) for row in arguments] if has_names else [call(*row) for row in arguments]
-        return column_from_python(self.declared(values, self.schema.field(0).type), self.schema)
+        return conversions.column_from_python(self.declared(values, self.schema.field(0).type), self.schema)
 
-    def total(self, rows: pa.StructArray) -> Any:
+    def total(self, rows: pa.StructArray, kind: pa.DataType) -> pa.Array:
         """One value for the rows of a group."""
-        columns = rows.flatten()
-        found = self.called([self.series(column, True) for column in columns] if self.kind == PANDAS_TOTAL else columns)
-        return found.as_py() if isinstance(found, pa.Scalar) else found
+        if self.kind == ARROW_TOTAL:
+            found = self.called(rows.flatten())
+            return pa.array([found.as_py() if isinstance(found, pa.Scalar) else found], type=kind)
+        found = self.called([self.pandas.series(column, f"_{index}") for index, column in enumerate(rows.flatten())])
+        return self.pandas.array(pd.Series([found]), kind)
 
     def of_parts(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         """Any rows for all rows."""
         if self.kind in GROUPS:
-            yield from self.frames(self.of_group(keys, group) for keys, group in groups(numbered(batches), self.keys))
-        elif self.kind == PANDAS_PARTS:
+            yield from self.frames((self.of_group(keys, group) for keys, group in groups(numbered(batches), self.keys)), "")
+            return
+        parts: Iterator[Any] = (part for batch in batches for part in self.slices(batch))
+        if self.kind == PANDAS_PARTS:
             # Many such functions begin with `pd.concat`, which fails without a batch.
-            if (first := list(itertools.islice(batches, 1))) or not task.is_one_of_many():
-                yield from self.frames(self.call(self.frame(pa.Table.from_batches([batch])) for batch in itertools.chain(first, batches)))
-        else:
-            yield from self.frames(self.call(batches))
+            if not (first := list(itertools.islice(batches, 1))) and task.is_one_of_many():
+                return
+            given = (part for batch in itertools.chain(first, batches) for part in self.slices(batch) or [batch])
+            parts = (self.pandas.frame(pa.Table.from_batches([part])) for part in given)
+        found = self.call(parts)
+        if not hasattr(found, "__iter__"):
+            raise conversions.wrong_type(f"iterator of {self.result_class()}", type(found).__name__)
+        yield from self.frames(found, "iterator of ")
+
+    def result_class(self) -> str:
+        if self.kind in (PANDAS_GROUPS, PANDAS_COGROUPS, PANDAS_PARTS):
+            return "pandas.DataFrame"
+        return "pyarrow.RecordBatch" if self.kind == ARROW_PARTS else "pyarrow.Table"
 
     def of_group(self, keys: pa.Table, group: pa.Table) -> Any:
         is_pandas = self.kind in (PANDAS_GROUPS, PANDAS_COGROUPS)
@@ -195,56 +236,25 @@ class Function:
         if self.kind in (PANDAS_COGROUPS, ARROW_COGROUPS):
             # Each row has a struct for its own side, and NULL for the other.
             sides = [pa.Table.from_batches([pa.RecordBatch.from_struct_array(joined(side).drop_null())]) for side in group.columns]
-        rows = [self.frame(side) if is_pandas else side for side in sides]
-        if len(inspect.signature(self.call).parameters) == len(rows):
+        rows = [self.pandas.frame(side) if is_pandas else side for side in sides]
+        # What `functools.partial` has bound by name is no place for the key.
+        parameters = inspect.signature(self.call).parameters.values()
+        if sum(own.kind not in (own.KEYWORD_ONLY, own.VAR_KEYWORD) for own in parameters) == len(rows):
             return self.call(*rows)
-        first = [self.series(joined(column), False)[0] if is_pandas else column[0] for column in keys.columns]
+        first = [self.pandas.series(joined(column[:1]), "")[0] if is_pandas else column[0] for column in keys.columns]
         return self.call(tuple(first), *rows)
 
-    def frames(self, found: Any) -> Iterator[pa.RecordBatch]:
+    def frames(self, found: Any, container: str) -> Iterator[pa.RecordBatch]:
         """What a function gives, in the columns that it was said to have."""
         for rows in found:
             if not isinstance(rows, (pd.DataFrame, pa.Table, pa.RecordBatch)):
-                raise TypeError(f"the function gave a {type(rows).__name__}, expected rows")
-            names, expected = rows.columns if isinstance(rows, pd.DataFrame) else rows.schema.names, self.schema.names
-            if not len(names):
+                raise conversions.wrong_type(container + self.result_class(), container + type(rows).__name__)
+            if not len(rows.columns):
                 continue
-            has_names = any(isinstance(name, str) for name in names)
-            if sorted(map(str, names)) != sorted(expected) if has_names else len(names) != len(expected):
-                raise ValueError(f"the function gave the columns {list(names)}, expected {expected}")
-            columns = [rows[name] for name in (expected if has_names else names)]
-            arrays = [self.array(column, field.type) for column, field in zip(columns, self.schema)]
-            yield pa.record_batch(arrays, schema=self.schema)
-
-    def frame(self, rows: pa.Table) -> pd.DataFrame:
-        columns = [self.series(joined(column), False) for column in rows.columns]
-        found = pd.concat(columns, axis=1) if columns else pd.DataFrame(index=range(rows.num_rows))
-        found.columns = rows.schema.names
-        return found
-
-    def series(self, column: pa.Array, has_fields: bool) -> Any:
-        """A column as pandas has it in Spark: times have no zone, but that of the session."""
-        if has_fields and pa.types.is_struct(column.type):
-            parts = zip(column.type, column.flatten())
-            return pd.DataFrame({field.name: self.series(part, False) for field, part in parts})
-        found = column.to_pandas(coerce_temporal_nanoseconds=True)
-        if pa.types.is_timestamp(column.type) and column.type.tz:
-            found = found.dt.tz_convert(self.zone).dt.tz_localize(None)
-        return found
-
-    def array(self, values: Any, kind: pa.DataType) -> pa.Array:
-        if isinstance(values, (pa.Array, pa.ChunkedArray)):
-            return joined(values.cast(kind))
-        if isinstance(values, pd.DataFrame) and pa.types.is_struct(kind):
-            labels = [field.name for field in kind] if any(isinstance(label, str) for label in values.columns) else values.columns
-            if len(labels) != kind.num_fields:
-                raise ValueError(f"the function gave {len(labels)} columns, expected {kind.num_fields}")
-            return pa.StructArray.from_arrays([self.array(values[label], field.type) for label, field in zip(labels, kind)], fields=list(kind))
-        if not isinstance(values, pd.Series):
-            values = pd.Series(values)
-        if pa.types.is_timestamp(kind) and kind.tz and values.dtype.kind == "M" and getattr(values.dt, "tz", None) is None:
-            values = values.dt.tz_localize(self.zone, ambiguous=False, nonexistent="shift_forward")
-        return joined(pa.Array.from_pandas(values, type=kind))
+            if self.kind == PANDAS_PARTS and isinstance(rows, pd.DataFrame) and len(rows.columns) > len(self.schema):
+                rows = rows.iloc[:, :len(self.schema)]
+            columns = conversions.columns_of(rows, self.schema.names)
+            yield pa.record_batch([self.pandas.array(column, field.type) for column, field in zip(columns, self.schema)], schema=self.schema)
 
 
 class TableFunction(Function):
@@ -257,33 +267,49 @@ class TableFunction(Function):
         super().__init__(settings, schema, command)
         self.options: dict[str, Any] = settings["options"]
         self.takes_parts = "mode" not in self.options
-        self.handler: Any = self.call
-        self.udtf: Any = importlib.import_module("pyspark.sql.udtf")
+        self.converts_by_pandas: bool = self.kind == CASTING_TABLE and settings.get("is_before_4_1", False)
 
     def of_columns(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         if self.options["mode"] == "analyze":
-            return from_python([(self.analyze(batch),)], self.schema)
+            return conversions.from_python([(self.analyze(batch),)], self.schema)
         if self.kind == ARROW_TABLE:
             raise TypeError("an arrow_udtf cannot be in a lateral join: pass the rows with asTable()")
         # A batch is a partition. What `terminate` gives belongs to its last row.
-        found: list[list[Any]] = [[] for _ in range(batch.num_rows)]
-        for index, row in self.run(to_python(batch.columns, batch.num_rows)):
-            found[index].append(checked_row(row, self.schema.field(0).type.value_type.num_fields))
-        return from_python([(rows,) for rows in self.declared(found, self.schema.field(0).type)], self.schema)
+        kind, found = self.schema.field(0).type, list(self.run(conversions.to_python(batch.columns, batch.num_rows)))
+        offsets = np.searchsorted([index for index, _, _ in found], range(batch.num_rows + 1)).astype("int32")
+        rows = pa.StructArray.from_arrays(self.rows(found, pa.schema(list(kind.value_type))).columns, fields=list(kind.value_type))
+        return pa.record_batch([pa.ListArray.from_arrays(offsets, rows).cast(kind)], schema=self.schema)
 
     def of_parts(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         partitions = itertools.groupby((call for batch in numbered(batches) for call in self.calls(batch)), lambda call: call[0])
-        found = (result for _, calls in partitions for _, result in self.run(call[1:] for call in calls))
+        found = (result for _, calls in partitions for result in self.run(call[1:] for call in calls))
         if self.kind == ARROW_TABLE:
-            yield from self.frames(found)
+            yield from self.frames((rows for _, _, rows in found), "iterator of ")
             return
-        while rows := [checked_row(row, len(self.schema)) for row in itertools.islice(found, BATCH_ROWS)]:
-            yield from_python(self.declared(rows, pa.struct(self.schema)), self.schema)
+        while results := list(itertools.islice(found, BATCH_ROWS)):
+            yield self.rows(results, self.schema)
+
+    def rows(self, results: list[tuple[int, str, Any]], schema: pa.Schema) -> pa.RecordBatch:
+        names, takes_scalars = schema.names, self.kind == CASTING_TABLE
+        if not results:
+            return pa.RecordBatch.from_pylist([], schema)
+        rows = [tables.checked_row((row,) if takes_scalars and np.isscalar(row) else row, names, method) for _, method, row in results]
+        if not self.converts_by_pandas:
+            return conversions.from_python(self.declared(rows, pa.struct(schema)), schema)
+        return pa.record_batch([self.cast(values, field) for values, field in zip(zip(*rows), schema)], schema=schema)
+
+    def cast(self, values: tuple[Any, ...], field: pa.Field) -> pa.Array:
+        series = pd.Series(values, dtype=object if any(value is None for value in values) else None)
+        try:
+            return self.pandas.cast_array(series, field.type)
+        except pa.ArrowException as error:
+            raise conversions.spark_error("UDTF_ARROW_TYPE_CAST_ERROR", f"the values of {field.name} are no {field.type}: {error}",
+                                          col_name=field.name, col_type=series.dtype, arrow_type=field.type) from None
 
     def calls(self, batch: pa.RecordBatch) -> Iterator[Any]:
         """The partition and the arguments of each call of `eval`."""
         if self.kind != ARROW_TABLE:
-            yield from to_python(batch.columns[:len(self.names) + 1], batch.num_rows)
+            yield from conversions.to_python(batch.columns[:len(self.names) + 1], batch.num_rows)
             return
         for _, rows in groups(iter([batch.select([0, *range(len(self.names) + 1)])]), 0):
             partition, *arguments = map(joined, rows.columns)
@@ -291,97 +317,20 @@ class TableFunction(Function):
                 arguments[table] = pa.RecordBatch.from_struct_array(arguments[table])
             yield partition[0], *arguments
 
-    def run(self, calls: Any) -> Iterator[tuple[int, Any]]:
-        """What one instance gives for a partition, with the numbers of the calls."""
-        takes_analysis = "analysis" in self.options and inspect.signature(self.handler).parameters
-        instance = self.handler(pickle.loads(bytes.fromhex(self.options["analysis"]))) if takes_analysis else self.handler()
-        self.call, index = instance.eval, 0
-        skip_rest: Any = getattr(self.udtf, "SkipRestOfInputTableException", ())
-        try:
-            with contextlib.suppress(skip_rest):
-                for index, arguments in enumerate(calls):
-                    yield from zip(itertools.repeat(index), self.called(arguments) or ())
-            if hasattr(instance, "terminate"):
-                yield from zip(itertools.repeat(index), instance.terminate() or ())
-        finally:
-            if hasattr(instance, "cleanup"):
-                instance.cleanup()
+    def run(self, calls: Any) -> Iterator[tuple[int, str, Any]]:
+        return tables.run(self.call, self.options.get("analysis"), map(self.split, calls))
 
     def analyze(self, batch: pa.RecordBatch) -> str:
-        self.call, table = self.handler.analyze, self.options["table"]
-        [values] = to_python(batch.columns[:len(self.names)], 1)
-        arguments = enumerate(zip(from_arrow_schema(batch.schema, True), values))
-        result = self.called([self.udtf.AnalyzeArgument(field.dataType, value, at == table, at != table) for at, (field, value) in arguments])
-        lists = {name: list(map(vars, getattr(result, name))) for name in ("partitionBy", "orderBy", "select")}
-        divides = bool(result.withSinglePartition or result.partitionBy or result.orderBy)
-        if (divides or result.select) and table is None:
-            raise ValueError("analyze() divides a table or selects from it, but no argument is a table")
-        analysis = importlib.import_module("pyspark.cloudpickle").dumps(result).hex()
-        return json.dumps({"schema": result.schema.jsonValue(), "divides": divides, "pickled": analysis, **lists})
+        table, columns = self.options["table"], batch.columns[:len(self.names)]
+        [values] = conversions.to_python(columns, 1)
+        kinds = conversions.from_arrow_schema(batch.schema, True)
+        arguments = [tables.udtf.AnalyzeArgument(field.dataType, value, at == table, at != table)
+                     for at, (field, value) in enumerate(zip(kinds, values))]
+        return tables.analyze(self.call, self.split(arguments), table is not None)
 
 
-def checked_row(row: Any, width: int) -> Any:
-    """The values of a row count by position, also those of a `Row`."""
-    if row is None:
-        return (None,) * width
-    if not isinstance(row, (tuple, list, dict)) or len(row) != width:
-        raise ValueError(f"the function gave {row!r}, expected a tuple of {width} values")
-    return dict(row) if isinstance(row, dict) else tuple(row)
-
-
-def to_python(columns: list[pa.Array], rows: int) -> Any:
-    return zip(*map(column_to_python, columns)) if columns else itertools.repeat((), rows)
-
-
-def column_to_python(column: pa.Array) -> Iterable[Any]:
-    """The values as Spark's client makes them, without its `Row` around those of each row."""
-    if column.type in UNCONVERTED or pa.types.is_string(column.type) or pa.types.is_decimal128(column.type):
-        return column.to_pylist()
-    [field] = with_user_types(from_arrow_schema(pa.schema([("value", column.type)]), True))
-    return map(conversion.ArrowTableToRowsConversion._create_converter(field.dataType), column.to_pylist())
-
-
-def from_python(rows: list[Any], schema: pa.Schema) -> pa.RecordBatch:
-    to_arrow = conversion.LocalDataToArrowConversion.convert
-    more = [False] if "use_large_var_types" in inspect.signature(to_arrow).parameters else []
-    found = to_arrow(rows, with_user_types(from_arrow_schema(schema, True)), *more)
-    return pa.record_batch([joined(column.cast(field.type)) for column, field in zip(found.columns, schema)], schema=schema)
-
-
-def column_from_python(values: list[Any], schema: pa.Schema) -> pa.Array:
-    """As `from_python` for one column, without a tuple for each value where Spark would convert none."""
-    field = schema.field(0)
-    are_strings = pa.types.is_string(field.type) and set(map(type, values)) <= {str, type(None)}
-    if field.nullable and (are_strings or field.type in UNCONVERTED):
-        return joined(pa.array(values, type=field.type))
-    return from_python([(value,) for value in values], schema).column(0)
-
-
-class VariantAsJson(types.UserDefinedType):
-    """The engine keeps a variant as its JSON."""
-
-    @classmethod
-    def sqlType(cls) -> Any:
-        return types.StructType().add("json", types.StringType()).add("variant", types.NullType())
-
-    def serialize(self, value: Any) -> Any:
-        return (value.toJson(), None) if hasattr(value, "toJson") else value
-
-    def deserialize(self, value: Any) -> Any:
-        return vars(types)["VariantVal"].parseJson(value[0]) if hasattr(types, "VariantVal") else value
-
-
-def with_user_types(kind: Any) -> Any:
-    """Changes a type of Spark so that the structs of MLlib's vectors are vectors, and those of variants are variants."""
-    if kind.simpleString() == VARIANT:
-        return VariantAsJson()
-    if kind.simpleString() == VECTOR:
-        return importlib.import_module("pyspark.ml.linalg").VectorUDT()
-    for field in getattr(kind, "fields", []):
-        field.dataType = with_user_types(field.dataType)
-    for part in {"elementType", "valueType"} & vars(kind).keys():
-        setattr(kind, part, with_user_types(getattr(kind, part)))
-    return kind
+def concatenated(parts: list[pa.Array], kind: pa.DataType) -> pa.Array:
+    return parts[0] if len(parts) == 1 else joined(pa.chunked_array(parts, kind))
 
 
 def numbered(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -419,12 +368,6 @@ def split(parts: list[pa.RecordBatch], keys: int) -> tuple[pa.Table, pa.Table]:
     return table.select(range(1, keys + 1)), table.select(range(keys + 1, table.num_columns))
 
 
-def joined(values: Any) -> pa.Array:
-    if isinstance(values, pa.ChunkedArray):
-        return pa.concat_arrays(values.chunks) if values.num_chunks else pa.array([], type=values.type)
-    return values
-
-
 def cut(body: bytes, parts: int) -> list[bytes]:
     found = []
     for _ in range(parts):
@@ -453,11 +396,11 @@ def received() -> Iterator[pa.RecordBatch]:
 def failure(error: BaseException) -> bytes:
     """The traceback without what is of this program. Its end says most."""
     place = error.__traceback__
-    while place and place.tb_frame.f_globals is globals():
+    while place and (place.tb_frame.f_globals is globals() or place.tb_frame.f_globals.get("__name__") in MODULES):
         place = place.tb_next
-    text = "".join(traceback.format_exception(type(error), error, place)).rstrip()
+    text = "".join(traceback.format_exception(type(error), error, place))
     if isinstance(error, MemoryError) and MEMORY_BYTES <= sys.maxsize:
-        text += f"\nA function may take {MEMORY_BYTES >> 20} MiB: use smaller groups, or raise --memory of workers or --python-memory of the gateway"
+        text += f"A function may take {MEMORY_BYTES >> 20} MiB: use smaller groups, or raise --memory of workers or --python-memory of the gateway"
     return (text if len(text) <= MOST_LETTERS else "…" + text[-MOST_LETTERS:]).encode(errors="replace")
 
 

@@ -7,7 +7,7 @@ use arrow::error::ArrowError;
 use arrow::util::display::{ArrayFormatter, FormatOptions};
 use lake_engine_base::ml_vector;
 use lake_engine_base::zone::Zone;
-use lake_engine_sql::variant_type;
+use lake_engine_sql::{unwrap_user_type, variant_type};
 
 const LEAST_WIDTH: usize = 3;
 const TIME: &str = "%Y-%m-%d %H:%M:%S%.f";
@@ -135,7 +135,10 @@ fn value(array: &dyn Array, row: usize, zone: &str) -> Result<String, ArrowError
             format!("[{}]", bytes.map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(" "))
         }
         DataType::List(_) => format!("[{}]", all(&array.as_list::<i32>().value(row), zone)?.join(", ")),
-        DataType::Struct(_) if *array.data_type() == variant_type() => value(array.as_struct().column(0), row, zone)?,
+        DataType::Struct(_) if *array.data_type() == variant_type() => {
+            lake_engine_base::variant::printed(&value(array.as_struct().column(0), row, zone)?).into_owned()
+        }
+        _ if let Some(inner) = unwrap_user_type(array) => value(inner, row, zone)?,
         DataType::Struct(_) => {
             let fields = array.as_struct().columns().iter().map(|column| value(column, row, zone));
             let fields = fields.collect::<Result<Vec<String>, _>>()?;

@@ -15,6 +15,7 @@ use lake_engine_base::zone::Zone;
 use crate::call::{Call, range};
 use crate::formats::call_options;
 use crate::records::{Options, TimeWriter, cast_strings};
+use crate::user_types::unwrap_user_type;
 use crate::variant::{Variants, variant_type};
 
 struct Formats {
@@ -123,6 +124,7 @@ fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
                 Ok(())
             })
         }
+        _ if let Some(inner) = unwrap_user_type(values.as_ref()) => writer_or_null(inner, formats)?,
         DataType::Struct(fields) => {
             let mut members = Vec::new();
             for (field, column) in fields.iter().zip(as_struct_array(values)?.columns()) {

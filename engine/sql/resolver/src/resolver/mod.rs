@@ -34,5 +34,6 @@ pub(crate) use self::calls::is_deterministic;
 pub use self::calls::{builtin_functions, is_internal_function, shadowing_name};
 pub use self::entry::{resolve_expression, resolve_job_query, resolve_query};
 pub use self::former_names::is_former_name;
+pub use self::output_names::PYTHON_AGGREGATE;
 pub use self::routines::{StoredNodes, Variable, Variables, evaluate_constant};
 pub use self::transforms::ALL_COLUMNS;

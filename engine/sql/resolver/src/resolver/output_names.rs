@@ -234,6 +234,9 @@ impl Printer<'_, '_> {
 
     fn call(&mut self, call: &ast::Call) -> String {
         let tree = self.resolver.tree;
+        if let Some(written) = python_aggregate(tree, call) {
+            return self.call(&written);
+        }
         // What follows the mark distinguishes Python functions of one name.
         let name = call.name.split('#').next().unwrap_or_default();
         let mut arguments: Vec<String> = match call.arguments.as_slice() {
@@ -352,4 +355,24 @@ fn operator(op: BinaryOp) -> (&'static str, &'static str, &'static str) {
         BinaryOp::ShiftRightUnsigned => " >>> ",
     };
     ("(", sign, ")")
+}
+
+/// How the name of an aggregate in Python ends. Its argument is `collect_list(named_struct(…))`.
+pub const PYTHON_AGGREGATE: &str = "#aggregate";
+
+/// The call of such an aggregate as its program has written it.
+fn python_aggregate(tree: &ast::Tree, call: &ast::Call) -> Option<ast::Call> {
+    let name = call.name.strip_suffix(PYTHON_AGGREGATE)?.to_owned();
+    let ast::Expr::Call(rows) = &tree[*call.arguments.first()?] else { return None };
+    let ast::Expr::Call(row) = &tree[*rows.arguments.first()?] else { return None };
+    let mut written = ast::Call { name, arguments: Vec::new(), ..ast::Call::clone(rows) };
+    for (index, [key, value]) in row.arguments.as_chunks::<2>().0.iter().enumerate() {
+        match &tree[*key] {
+            ast::Expr::Literal(ast::Literal::String(key)) if *key != format!("_{index}") => {
+                written.named_arguments.push((key.clone(), *value));
+            }
+            _ => written.arguments.push(*value),
+        }
+    }
+    Some(written)
 }

@@ -3,7 +3,7 @@
 use super::cursor::Parser;
 use super::operators::Precedence;
 use crate::error::{ParseError, Result};
-use crate::tree::{Call, Expr, ExprId, Literal, Position, SubqueryKind};
+use crate::tree::{Call, Expr, ExprId, Literal, Plan, Position, SubqueryKind, Window};
 
 const NULL_TREATMENTS: [(&str, bool); 2] = [("IGNORE NULLS", true), ("RESPECT NULLS", false)];
 
@@ -80,15 +80,39 @@ impl Parser<'_> {
         Ok(())
     }
 
-    /// An expression, `TABLE(name)` or `TABLE(query)`.
+    /// An expression, `TABLE(name)` or `TABLE(query)`. A table that is divided is the call `table(…) OVER (…)`.
     fn argument_value(&mut self) -> Result<ExprId> {
         let start = self.position();
         if !(self.is_at("TABLE") && self.is_operand_ahead(1)) {
             return self.expression();
         }
         self.advance();
-        let plan = self.relation_primary()?;
-        Ok(self.add_expr(start, Expr::Subquery { kind: SubqueryKind::Scalar, plan }))
+        // PARTITION and ORDER would be taken for an alias.
+        let plan = if self.is_at("(") && self.is_query_ahead(1) {
+            let input = self.parenthesized(Self::query)?;
+            self.add_plan(start, Plan::Alias { input, name: None, columns: Vec::new() })
+        } else if self.is_at("(") {
+            self.parenthesized(Self::relation)?
+        } else {
+            self.relation_primary()?
+        };
+        let rows = self.add_expr(start, Expr::Subquery { kind: SubqueryKind::Scalar, plan });
+        let partition_by = if self.accept("WITH SINGLE PARTITION") {
+            Vec::new()
+        } else if self.accept("PARTITION BY") || self.accept("DISTRIBUTE BY") {
+            self.one_or_list(Self::expression)?
+        } else {
+            return Ok(rows);
+        };
+        let is_sorted = self.accept("ORDER BY") || self.accept("SORT BY");
+        let order_by = if is_sorted { self.one_or_list(Self::sort_key)? } else { Vec::new() };
+        let window = Some(Window { partition_by, order_by, frame: None });
+        Ok(self.add_expr(start, Expr::Call(Box::new(Call { window, ..Call::new("table", vec![rows]) }))))
+    }
+
+    /// Among arguments, a list needs brackets.
+    fn one_or_list<T>(&mut self, rule: fn(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        if self.is_at("(") { self.parenthesized(|parser| parser.list(rule)) } else { Ok(vec![rule(self)?]) }
     }
 
     /// The first of three arguments of `timestampadd` and its like is a unit, and no column.

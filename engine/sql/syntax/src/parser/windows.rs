@@ -18,15 +18,17 @@ const UNITS: [(&str, FrameUnits); 3] =
 
 impl Parser<'_> {
     pub(super) fn sort_keys(&mut self) -> Result<Vec<SortKey>> {
-        self.list(|parser| {
-            let value = parser.expression()?;
-            if parser.is_postgres() {
-                return parser.postgres_sort_key(value);
-            }
-            let is_ascending = parser.choose(&[("ASC", true), ("DESC", false)]).unwrap_or(true);
-            let nulls_first = parser.choose(&[("NULLS FIRST", true), ("NULLS LAST", false)]);
-            Ok(SortKey { value, is_ascending, nulls_first })
-        })
+        self.list(Self::sort_key)
+    }
+
+    pub(super) fn sort_key(&mut self) -> Result<SortKey> {
+        let value = self.expression()?;
+        if self.is_postgres() {
+            return self.postgres_sort_key(value);
+        }
+        let is_ascending = self.choose(&[("ASC", true), ("DESC", false)]).unwrap_or(true);
+        let nulls_first = self.choose(&[("NULLS FIRST", true), ("NULLS LAST", false)]);
+        Ok(SortKey { value, is_ascending, nulls_first })
     }
 
     /// Adds a call, with the window that follows it.
