@@ -1,10 +1,7 @@
-# TO THE AUTHOR OF classic.py's `early_errors.install(SparkSession)`: the code-base helper overwrote your uncommitted file by mistake at
-# 04:03 and could not recover it. Sorry. Please write yours again over this stand-in (it lacks Column.outer()); I won't touch it again.
-"""A transformation fails at its call where the program waits for that. Edge: reads the stack and the program's source.
+"""Classic Spark finds the mistake in a transformation at its call, and Connect at the next action. Edge: reads the stack and sources.
 
-Classic PySpark analyzes each step at once. That would take a request for each, with all steps before it. So only the steps
-within `try … except AnalysisException` or `with raises(…)` are analyzed: elsewhere the error ends the program either way.
-"""
+To ask the gateway at each step would be slow, so it is asked where the program waits for the error: within a `try` that handles it,
+or within `pytest.raises` and its like."""
 from __future__ import annotations
 
 import ast
@@ -12,102 +9,97 @@ import functools
 import linecache
 import re
 import sys
+import sysconfig
 from collections.abc import Callable
 from types import FrameType
-from typing import Any, NamedTuple
+from typing import Any
 
-from pyspark.errors import AnalysisException, ParseException, PySparkException
+from pyspark.errors import AnalysisException, PySparkException
+from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.dataframe import DataFrame, DataFrameNaFunctions
 from pyspark.sql.connect.group import GroupedData
 
-from lake_spark.frames import LIBRARIES
+from lake_spark.reader import defines_pipeline
 
-TRANSFORMATIONS = {
-    DataFrame: ("agg", "dropDuplicates", "drop_duplicates", "dropna", "exceptAll", "fillna", "filter", "intersect", "intersectAll", "join",
-                "melt", "orderBy", "repartition", "replace", "select", "selectExpr", "sort", "subtract", "to", "toDF", "union", "unionAll",
-                "unionByName", "unpivot", "where", "withColumn", "withColumns"),
-    DataFrameNaFunctions: ("drop", "fill", "replace"),
-    GroupedData: ("agg",),
-}
-# A block around a whole program must not make a long chain of steps slow.
+TRANSFORMATIONS = ("agg dropDuplicates drop_duplicates dropna exceptAll fillna filter intersect intersectAll join melt orderBy repartition "
+                   "replace select selectExpr sort sortWithinPartitions subtract to toDF union unionAll unionByName unpivot where "
+                   "withColumn withColumns").split()
+# Each check resolves all steps before it, so a long chain would take quadratic time.
 MAX_STEPS = 50
-MAY_WAIT = re.compile(r"except\b|[rR]aises|suppress")
-# Other files, such as those of pytest, are not worth parsing.
-USES_SPARK = re.compile(r"spark|\.(select|withColumn)\(", re.IGNORECASE)
-NAMES_THE_ERROR = re.compile(r"\b(Analysis|Parse|PySpark|Captured)Exception\b")
-CATCHES_ALL = re.compile(r"\b(Base)?Exception\b")
-
-
-class Block(NamedTuple):
-    lines: range
-    # A handler of all errors far from the step only reports them.
-    includes_callees: bool
+ANALYSIS_ERRORS = re.compile(r"\b(AnalysisException|ParseException|PySparkException)\b")
+ANY_ERROR = re.compile(r"\b(Base)?Exception\b")
+EXPECTATION = re.compile(r"\b(raises|assertRaises\w*|suppress)\(")
+LIBRARIES = tuple(map(sysconfig.get_path, ("stdlib", "purelib", "platlib")))
+# A subquery that names columns around it cannot be resolved alone, and nothing in its plan says so.
+has_outer_columns = False
 
 
 def install(session_class: type) -> None:
-    for owner, names in TRANSFORMATIONS.items():
+    for owner, names in ((DataFrame, TRANSFORMATIONS), (GroupedData, ["agg"]), (DataFrameNaFunctions, ["drop", "fill", "replace"])):
         for name in names:
-            setattr(owner, name, analyzing(getattr(owner, name), session_class))
+            setattr(owner, name, checking(getattr(owner, name), session_class))
+    if outer := vars(Column).get("outer"):
+        setattr(Column, "outer", lambda column: note_outer(outer(column)))  # noqa: B010
 
 
-def analyzing(transformation: Callable[..., Any], session_class: type) -> Callable[..., Any]:
-    @functools.wraps(transformation)
-    def transform(owner: Any, *arguments: Any, **options: Any) -> Any:
-        frame, caller = transformation(owner, *arguments, **options), sys._getframe(1)
-        if isinstance(frame._session, session_class) and not caller.f_code.co_filename.startswith(LIBRARIES) and is_awaited(caller):
-            analyze(frame)
+def note_outer(column: Column) -> Column:
+    global has_outer_columns
+    has_outer_columns = True
+    return column
+
+
+def checking(transform: Callable[..., Any], session_class: type) -> Callable[..., Any]:
+    @functools.wraps(transform)
+    def call(*arguments: Any, **options: Any) -> Any:
+        frame, caller = transform(*arguments, **options), sys._getframe(1)
+        is_own_call = caller.f_globals.get("__name__", "").startswith(("pyspark.sql.", "lake_spark."))
+        if not (is_own_call or has_outer_columns) and isinstance(frame._session, session_class) and awaits_error(caller):
+            check(frame)
         return frame
 
-    return transform
+    return call
 
 
-def analyze(frame: Any) -> None:
-    """What Lake refuses is left to the action, so that no handler takes it for a missing column."""
-    plan, before = frame._plan, 0
-    while plan is not None and not (before := vars(plan).get("_analyzed_steps", 0)):
-        plan = plan._child
-    frame._plan._analyzed_steps = before + 1
-    if before < MAX_STEPS:
-        try:
-            _ = frame.schema
-        except (AnalysisException, ParseException) as error:
-            if not str(error).startswith("[UNSUPPORTED"):
-                raise
-        except PySparkException:
-            return
+def check(frame: Any) -> None:
+    step = frame._plan
+    for _ in range(MAX_STEPS):
+        step = step and (step._child or getattr(step, "left", None))
+    if step or defines_pipeline(frame._session._client):
+        return
+    try:
+        _ = frame.schema
+    except PySparkException as error:
+        # A handler that is meant for Spark's errors must not swallow what only Lake refuses.
+        if isinstance(error, AnalysisException) and not str(error).startswith(("[UNSUPPORTED_FEATURE]", "[UNRESOLVED_ROUTINE]")):
+            raise
 
 
-def is_awaited(caller: FrameType) -> bool:
-    frame: FrameType | None = caller
-    while frame:
-        for block in waiting_blocks(frame.f_code.co_filename):
-            if frame.f_lineno in block.lines and (block.includes_callees or frame is caller):
-                return True
-        frame = frame.f_back
+def awaits_error(caller: FrameType | None) -> bool:
+    while caller:
+        code, line = caller.f_code, caller.f_lineno or 0
+        if code.co_name.startswith("assertRaises") or any(first <= line <= last for first, last in guarded_blocks(code.co_filename)):
+            return True
+        caller = caller.f_back
     return False
 
 
 @functools.cache
-def waiting_blocks(file: str) -> list[Block]:
-    source = "".join(linecache.getlines(file))
-    if not MAY_WAIT.search(source) or not USES_SPARK.search(source):
+def guarded_blocks(file: str) -> list[tuple[int, int]]:
+    """The first and last lines of the blocks that wait for an error."""
+    source, is_library = "".join(linecache.getlines(file)), file.startswith(LIBRARIES)
+    if is_library and not ANALYSIS_ERRORS.search(source):
         return []
     try:
-        nodes = ast.walk(ast.parse(source))
-    except (SyntaxError, ValueError):
+        nodes = list(ast.walk(ast.parse(source)))
+    except (SyntaxError, ValueError, RecursionError):
         return []
-    return [block for node in nodes if (block := waiting_block(node))]
+    blocks = [node.body for node in nodes if isinstance(node, ast.Try) and any(handles(own, is_library) for own in node.handlers)]
+    blocks += [node.body for node in nodes if isinstance(node, ast.With) and any(EXPECTATION.search(ast.unparse(own)) for own in node.items)]
+    return [(block[0].lineno, block[-1].end_lineno or 0) for block in blocks]
 
 
-def waiting_block(node: ast.AST) -> Block | None:
-    if isinstance(node, ast.Try):
-        caught = " ".join(ast.unparse(handler.type) if handler.type else "Exception" for handler in node.handlers)
-        is_named = bool(NAMES_THE_ERROR.search(caught))
-    elif isinstance(node, ast.With):
-        caught = " ".join(text for item in node.items if MAY_WAIT.search(text := ast.unparse(item.context_expr)))
-        is_named = bool(NAMES_THE_ERROR.search(caught) or CATCHES_ALL.search(caught))
-    else:
-        return None
-    if not (is_named or CATCHES_ALL.search(caught)):
-        return None
-    return Block(range(node.body[0].lineno, (node.body[-1].end_lineno or 0) + 1), is_named)
+def handles(handler: ast.ExceptHandler, is_library: bool) -> bool:
+    """A handler of all errors that ends with `raise` only reports them, which it does at the action, too."""
+    caught = ast.unparse(handler.type) if handler.type else "Exception"
+    goes_on = not (isinstance(handler.body[-1], ast.Raise) and handler.body[-1].exc is None)
+    return bool(ANALYSIS_ERRORS.search(caught) or (ANY_ERROR.search(caught) and goes_on and not is_library))
