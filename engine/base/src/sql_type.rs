@@ -2,6 +2,8 @@
 
 use arrow::datatypes::{DataType, Field};
 
+use crate::variant::variant_type;
+
 /// The name of a type in job.toml, which is Spark's; nested ones as Spark shows them. What Delta has no type for has
 /// the name that SQL gives it.
 pub fn sql_type(kind: &DataType) -> String {
@@ -36,6 +38,7 @@ pub fn sql_type(kind: &DataType) -> String {
         | DataType::ListView(item)
         | DataType::LargeListView(item)
         | DataType::FixedSizeList(item, _) => return format!("array<{}>", sql_type(item.data_type())),
+        DataType::Struct(_) if *kind == variant_type() => "variant",
         DataType::Struct(fields) => return format!("struct<{}>", columns(fields.iter().map(AsRef::as_ref))),
         DataType::Map(entries, _) => return map(entries),
         other => return other.to_string().to_lowercase(),

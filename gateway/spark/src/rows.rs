@@ -1,17 +1,17 @@
 //! Rows as Spark's clients take and send them: streams of Arrow with one batch each. Pure.
 
-mod encoding;
-
 use std::io::Cursor;
-use std::sync::Arc;
 
-use arrow::array::{Array as _, ArrayRef, AsArray as _, RecordBatch, StructArray};
+use arrow::array::{Array as _, ArrayRef, RecordBatch};
+use arrow::compute::cast;
 use arrow::datatypes::{Schema, SchemaRef};
 use arrow::error::ArrowError;
 use arrow::ipc::reader::StreamReader;
 use bytes::Bytes;
-use lake_engine_base::EngineError;
 use lake_engine_base::batches::{begins_well, shaped, stream};
+use lake_engine_base::nested::replace_in_batch;
+use lake_engine_base::{EngineError, variant};
+use lake_engine_sql::interval_units::{CALENDAR, YEAR_MONTH};
 use lake_proto::Fault;
 
 use super::columns::{plain_columns, unreadable};
@@ -99,8 +99,12 @@ impl Rows {
 /// # Errors
 /// `internal` when a value does not fit into the type that Spark has for it.
 pub(super) fn messages(batch: &RecordBatch) -> Result<Vec<(usize, Bytes)>, EngineError> {
-    let rows: ArrayRef = Arc::new(StructArray::from(shaped(batch, &plain_columns(&batch.schema()))?));
-    let batch = RecordBatch::from(encoding::encode(&rows)?.as_struct());
+    let batch =
+        replace_in_batch(&shaped(batch, &plain_columns(&batch.schema()))?, &|values| match values.data_type() {
+            // PyArrow has no array of these.
+            data_type if *data_type == YEAR_MONTH => Ok(Some(cast(values, &CALENDAR)?)),
+            _ => variant::encode(values),
+        })?;
     let bytes: usize = batch.columns().iter().map(size).sum();
     let parts = bytes.div_ceil(MESSAGE_BYTES).max(1);
     let length = batch.num_rows().div_ceil(parts).max(1);
@@ -121,6 +125,8 @@ fn size(array: &ArrayRef) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use arrow::array::{Int64Array, StringArray, StringViewArray};
     use arrow::datatypes::{DataType, Field};
 

@@ -119,7 +119,7 @@ def test_what_would_not_be_followed_is_refused(spark: SparkSession) -> None:
         ("CREATE TABLE no (a INT) OPTIONS (versionAsOf 1)", "versionAsOf"),
         ("CREATE TABLE no (a INT) CLUSTER BY (b)", "no 'b'"),
         ("CREATE TABLE no (a INT, d DATE) PARTITIONED BY (days(d))", "add a column"),
-        ("CREATE TABLE no (a INT) TBLPROPERTIES (delta.enableRowTracking = true)", "not honoured"),
+        ("CREATE TABLE no (a INT) TBLPROPERTIES (delta.parquet.format.version = 2)", "not honoured"),
         ("REPLACE TABLE no (a INT)", "no table"),
         ("REFRESH TABLE no", "no table"),
         ("ALTER TABLE firm DROP COLUMN p", "partitions"),

@@ -149,6 +149,22 @@ def test_a_change_feed_begins_with_the_rows_that_are_there(spark):
     assert drain(changes) == [(1, [(1, "delete", 1), (1, "delete", 2)])]
 
 
+def test_a_change_feed_is_cut_within_a_commit_in_the_order_of_its_entry(spark):
+    spark.sql("CREATE TABLE rooms (n INT, v INT) USING DELTA PARTITIONED BY (n) TBLPROPERTIES (delta.enableChangeDataFeed = true)")
+    spark.sql("INSERT INTO rooms VALUES (1, 0), (2, 0), (3, 0)")
+    spark.sql("INSERT OVERWRITE rooms VALUES (4, 0), (5, 0)")
+    spark.sql("UPDATE rooms SET v = 1")
+    # Spark writes the new files of an overwrite before the removals.
+    entry = pathlib.Path("spark-warehouse/rooms/_delta_log", f"{2:020}.json")
+    entry.write_text("".join(sorted(entry.read_text().splitlines(keepends=True), key=lambda line: line.startswith('{"remove"'))))
+    reader = spark.readStream.options(readChangeFeed=True, startingVersion=2, maxFilesPerTrigger=3)
+    batches = drain(reader.table("rooms").select("_change_type", "n"))
+    assert flat(batches) == [["delete", "insert", "insert"], ["delete"] * 2 + ["update_postimage"] * 2 + ["update_preimage"] * 2]
+    assert sorted(n for _, found in batches for change, n in found if change == "delete") == [1, 2, 3]
+    offset = json.loads(pathlib.Path("checkpoint/offsets/0").read_text().splitlines()[-1])
+    assert (offset["reservoirVersion"], offset["index"]) == (2, 2)
+
+
 def test_new_columns_need_a_restart_and_a_new_table_a_new_checkpoint(spark):
     append(spark, 0)
     query = table(spark).writeStream.format("noop").option("checkpointLocation", "checkpoint").start()

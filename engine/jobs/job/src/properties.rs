@@ -60,8 +60,8 @@ const NOT_HONOURED: [(&str, &str); 18] = [
     ("delta.compatibility.symlinkFormatManifest.enabled", "no manifests are written"),
     ("delta.enableIcebergCompatV1", ICEBERG),
     ("delta.enableIcebergCompatV3", ICEBERG),
-    ("delta.enableInCommitTimestamps", "commits have the time of their file"),
-    ("delta.enableRowTracking", "rows get no ids"),
+    ("delta.enableInCommitTimestamps", BY_STATEMENT),
+    ("delta.enableRowTracking", BY_STATEMENT),
     ("delta.isolationLevel", "every commit is checked against those before it"),
     ("delta.minReaderVersion", PROTOCOL),
     ("delta.minWriterVersion", PROTOCOL),
@@ -72,6 +72,7 @@ const NOT_HONOURED: [(&str, &str); 18] = [
     ("delta.tuneFileSizesForRewrites", COMPACTION),
 ];
 
+const BY_STATEMENT: &str = "only CREATE TABLE and ALTER TABLE switch it on";
 const COMPACTION: &str = "files are closed at target_file_size, and merged by `lake table optimize`";
 const ICEBERG: &str =
     "'delta.universalFormat.enabledFormats' = 'iceberg' gives a table the metadata of Iceberg's version 2";

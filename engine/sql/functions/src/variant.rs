@@ -1,17 +1,18 @@
 //! Variants: JSON values that were read once, as `parse_json` gives them. Pure.
-//!
-//! No column type of a table is one. So a variant is its JSON in a struct beside a field that no table can hold: it is never
-//! taken for a string, and has to be cast before it is written.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, NullArray, StringArray, StructArray};
+use arrow::array::{Array, ArrayRef, AsArray, StringArray, StructArray};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Field, Fields};
+use arrow::datatypes::DataType;
 use datafusion::common::{exec_datafusion_err, exec_err, plan_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
+use lake_engine_base::nested::replace_values;
 use lake_engine_base::sql_type::sql_type;
+pub use lake_engine_base::variant::variant_type;
+use lake_engine_base::variant::{from_json, printed};
 use serde::de::IgnoredAny;
 
 use super::arguments::{Kind, cast_type, takes};
@@ -64,10 +65,23 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             })
         }),
         function("to_variant_object", takes_nested, gives(variant_type()), |call| {
-            let texts = write::all_of(&call.array(0)?, call)?;
+            let texts = write::all_of(&replace_values(&call.array(0)?, &with_exponents)?, call)?;
             variants(texts.iter().map(|json| json.map(parse_json).transpose()).collect::<Result<StringArray>>()?)
         }),
     ]
+}
+
+/// Floating point numbers as JSON with an exponent, without which they would become decimals.
+fn with_exponents(values: &ArrayRef) -> Result<Option<ArrayRef>> {
+    if !values.data_type().is_floating() {
+        return Ok(None);
+    }
+    let json = |digits: &str| match digits.parse::<f64>().unwrap_or(f64::NAN) {
+        number if number.is_finite() => format!("{number:E}"),
+        number => format!("\"{}\"", number.to_string().replace("inf", "Infinity")),
+    };
+    variants(cast(values, &DataType::Utf8)?.as_string::<i32>().iter().map(|digits| digits.map(json)).collect())
+        .map(Some)
 }
 
 /// The elements of an array or the values of an object, for `variant_explode`.
@@ -88,23 +102,16 @@ fn parse_json(json: &str) -> Result<String> {
     text::canonical(json).ok_or_else(|| refusal("it is nested too deeply, or a number is out of range".to_owned()))
 }
 
-/// The type of variants.
-pub fn variant_type() -> DataType {
-    DataType::Struct(fields())
-}
-
-fn fields() -> Fields {
-    Fields::from(vec![Field::new("json", DataType::Utf8, true), Field::new("variant", DataType::Null, true)])
-}
-
 fn variants(texts: StringArray) -> Result<ArrayRef> {
-    let (nulls, rows) = (texts.nulls().cloned(), texts.len());
-    let columns: Vec<ArrayRef> = vec![Arc::new(texts), Arc::new(NullArray::new(rows))];
-    Ok(Arc::new(StructArray::try_new_with_length(fields(), columns, nulls, rows)?))
+    Ok(from_json(texts)?)
 }
 
 /// An argument that has variants.
-pub(super) struct Variants(StructArray, StringArray);
+pub(super) struct Variants {
+    structs: StructArray,
+    texts: StringArray,
+    printed: OnceCell<StringArray>,
+}
 
 impl Variants {
     pub(super) fn of(call: &Call<'_>, at: usize) -> Result<Self> {
@@ -116,15 +123,21 @@ impl Variants {
             return exec_err!("{} is no variant", sql_type(values.data_type()));
         };
         let texts = cast(structs.column(0), &DataType::Utf8)?.as_string::<i32>().clone();
-        Ok(Self(structs.clone(), texts))
+        Ok(Self { structs: structs.clone(), texts, printed: OnceCell::new() })
     }
 
+    /// As Spark prints it.
     pub(super) fn json(&self, row: usize) -> Option<&str> {
-        (self.0.is_valid(row) && self.1.is_valid(row)).then(|| self.1.value(row))
+        let texts = self.printed.get_or_init(|| self.texts.iter().map(|json| json.map(printed)).collect());
+        self.is_valid(row).then(|| texts.value(row))
+    }
+
+    fn is_valid(&self, row: usize) -> bool {
+        self.structs.is_valid(row) && self.texts.is_valid(row)
     }
 
     pub(super) fn value<'t, 'a>(&'a self, row: usize, tape: &'t mut Vec<Token<'a>>) -> Result<Option<Value<'t>>> {
-        let Some(json) = self.json(row) else { return Ok(None) };
+        let Some(json) = self.is_valid(row).then(|| self.texts.value(row)) else { return Ok(None) };
         let value = JsonSyntax::WITHOUT_OPTIONS.parse(json, tape);
         value.map(Some).ok_or_else(|| exec_datafusion_err!("a variant is damaged"))
     }
@@ -216,5 +229,5 @@ fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
 }
 
 fn cast_error(json: &str, kind: &DataType) -> DataFusionError {
-    exec_datafusion_err!("{json} is no {}; try_variant_get gives NULL for it", sql_type(kind))
+    exec_datafusion_err!("{} is no {}; try_variant_get gives NULL for it", printed(json), sql_type(kind))
 }

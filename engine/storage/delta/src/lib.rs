@@ -30,7 +30,10 @@ pub use log::files::LiveFile;
 pub use log::size::Size;
 pub use operations::restore::{Back, changed_states};
 pub use operations::size_after::{Stays, size_after};
-pub use scan::{ChangesProvider, DeltaFilesScanExec, DeltaTableProvider, FILE, ROW_NUMBER, UsedFields, with_changes};
+pub use scan::{
+    ChangesProvider, DeltaFilesScanExec, DeltaTableProvider, FILE, ROW_NUMBER, UsedFields, numbered_rows_to_copy,
+    rows_to_copy, with_changes,
+};
 pub use schema::columns::Columns;
 pub use schema::metadata::Shape;
 pub use schema::new_table::NewTable;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::schema::constraints::CONSTRAINT;
 use lake_engine_delta::schema::definition::{MAPPING_MODE, is_protocol_property};
+use lake_engine_delta::schema::protocol::{COMMIT_TIMESTAMPS, TRACKS_ROWS};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_iceberg::properties::OLDEST_VERSION;
 use lake_job::{SENSITIVE, property_spelling};
@@ -15,9 +16,11 @@ use crate::maintain::AUTO_COMPACT;
 const BOOLEAN: &[&str] = &["true", "false"];
 const OFF: &[&str] = &["false"];
 
-/// What statements take besides the properties of jobs, with the values. All but the first two change no result: they say how
+/// What statements take besides the properties of jobs, with the values. All but the first four change no result: they say how
 /// files are laid out, or ask for less than every commit does.
-const CHOICES: [(&str, &[&str]); 11] = [
+const CHOICES: [(&str, &[&str]); 13] = [
+    (COMMIT_TIMESTAMPS, BOOLEAN),
+    (TRACKS_ROWS, BOOLEAN),
     (MAPPING_MODE, &["none", "name", "id"]),
     (AUTO_COMPACT, &["true", "false", "auto", "legacy"]),
     ("delta.autoOptimize", BOOLEAN),
@@ -48,13 +51,7 @@ pub fn normalize(properties: &BTreeMap<String, String>) -> Result<BTreeMap<Strin
 
 /// Whether the files or the log of a table depend on a property, so that it stays when the others are replaced or unset.
 pub fn is_structural(key: &str) -> bool {
-    let prefixes = [
-        "lake.",
-        "delta.columnMapping.",
-        "delta.rowTracking",
-        "delta.inCommitTimestamp",
-        "delta.enableInCommitTimestamps",
-    ];
+    let prefixes = ["lake.", "delta.columnMapping.", "delta.rowTracking", "delta.inCommitTimestamp", COMMIT_TIMESTAMPS];
     prefixes.iter().any(|prefix| key.starts_with(prefix))
 }
 

@@ -121,7 +121,7 @@ async fn limited(table: &Table, work: &str, doing: impl Future<Output = Result<(
 /// Merges small files, or clusters new ones.
 async fn rearrange(run: &Run, table: &Table, location: &Url) -> Result<()> {
     let Some(found) = DeltaTable::open(&run.stores, location).await? else { return Ok(()) };
-    if found.is_arranged() || has_other_writers(&found).await? {
+    if has_other_writers(&found).await? {
         return Ok(());
     }
     let session = session::session(run.runner.session_config(), run.runtime.clone(), run.stores.clone());

@@ -117,11 +117,6 @@ impl DeltaSource {
         if offset.reservoir_id != self.first.id() {
             return Err(self.replaced());
         }
-        if self.settings.on_change == OnChange::Feed && offset.index >= 0 && !offset.is_starting_version {
-            let problem =
-                "ends within a commit of the change feed (Spark can finish that with trigger(availableNow=True))";
-            return Err(mismatch(problem));
-        }
         Ok(offset)
     }
 
@@ -216,15 +211,23 @@ impl DeltaSource {
         Ok(commits)
     }
 
-    /// The changes of these versions.
-    async fn changes(&mut self, table: &Snapshot, versions: RangeInclusive<i64>) -> Result<Feed> {
-        // A feed is read in ranges without a change of columns, because it refuses one that an option may allow.
-        let mut ranges: Vec<(i64, i64)> = Vec::new();
-        for commit in self.commits_to_read(table, versions).await? {
-            let Some(Appended { version, files, removes_rows, has_metadata }) = commit else {
+    /// The changes between two offsets.
+    async fn changes(&mut self, table: &Snapshot, start: &Offset, end: &Offset) -> Result<Feed> {
+        // A feed is read in ranges without a change of columns, because it refuses one that an option may allow. A part of a
+        // commit is a range of its own, with the files that are read.
+        let mut ranges: Vec<(i64, i64, Option<Vec<LiveFile>>)> = Vec::new();
+        for commit in self.commits_to_read(table, start.reservoir_version..=end.last_version()).await? {
+            let Some(Appended { version, files, removes_rows, has_metadata, feed_files }) = commit else {
                 self.is_checked = false;
                 continue;
             };
+            let is_cut = [start, end].iter().any(|offset| offset.reservoir_version == version && offset.index >= 0);
+            if is_cut && feed_files.is_empty() {
+                return Err(mismatch(&format!(
+                    "ends within version {version} of the change feed, which is only read at once"
+                )));
+            }
+            let part = is_cut.then(|| start.files_until(end, version, &feed_files));
             if has_metadata && removes_rows {
                 // The rows that it removes have the columns of the version before it.
                 self.check_columns(version - 1).await?;
@@ -234,13 +237,18 @@ impl DeltaSource {
                 self.check_columns(version).await?;
             }
             match ranges.last_mut() {
-                Some((_, last)) if *last + 1 == version && !has_metadata => *last = version,
-                _ => ranges.push((version, version)),
+                Some((_, last, None)) if *last + 1 == version && !has_metadata && !is_cut => *last = version,
+                _ => ranges.push((version, version, part)),
             }
         }
         let mut feed = Feed::default();
-        for (first, last) in ranges {
-            feed.extend(Box::pin(Feed::between(table, Wanted::Version(first), Some(Wanted::Version(last)))).await?.1);
+        for (first, last, part) in ranges {
+            let (_, mut changes) =
+                Box::pin(Feed::between(table, Wanted::Version(first), Some(Wanted::Version(last)))).await?;
+            if let Some(files) = part {
+                changes.retain(&files);
+            }
+            feed.extend(changes);
         }
         Ok(feed)
     }
@@ -248,6 +256,7 @@ impl DeltaSource {
     /// The files of a commit that the stream reads.
     fn files(&self, commit: Appended) -> Result<Vec<LiveFile>> {
         match self.settings.on_change {
+            OnChange::Feed if !commit.feed_files.is_empty() => return Ok(commit.feed_files),
             OnChange::Skip if commit.removes_rows => return Ok(Vec::new()),
             OnChange::IgnoreDeletes if commit.files.is_empty() => {}
             OnChange::Fail | OnChange::IgnoreDeletes if commit.removes_rows => {
@@ -330,7 +339,8 @@ impl Source for DeltaSource {
                     (end, has_rows) = (end.after(0, 0), true);
                     continue;
                 };
-                has_rows |= self.settings.on_change == OnChange::Feed && commit.removes_rows;
+                let is_whole = self.settings.on_change == OnChange::Feed && commit.feed_files.is_empty();
+                has_rows |= is_whole && commit.removes_rows;
                 let files = match self.files(commit) {
                     // The rows before it are delivered first.
                     Err(_) if has_rows => break 'commits,
@@ -338,8 +348,7 @@ impl Source for DeltaSource {
                 };
                 let count = budget.take(&files, end.files_read());
                 has_rows |= count > end.files_read();
-                end =
-                    end.after(if self.settings.on_change == OnChange::Feed { files.len() } else { count }, files.len());
+                end = end.after(if is_whole { files.len() } else { count }, files.len());
                 if budget.is_used_up() {
                     break 'commits;
                 }
@@ -353,10 +362,7 @@ impl Source for DeltaSource {
 
     async fn read(&mut self, from: Option<&Value>, to: &Value) -> Result<Input> {
         let (table, mut at, end) = (self.table().await?, self.offset(from)?, self.offset(Some(to))?);
-        let between = |files: &[LiveFile], at: &Offset| {
-            let until = if at.reservoir_version == end.reservoir_version { end.files_read() } else { usize::MAX };
-            files.iter().take(until).skip(at.files_read()).cloned().collect::<Vec<_>>()
-        };
+        let between = |files: &[LiveFile], at: &Offset| at.files_until(&end, at.reservoir_version, files);
         let (mut files, mut feed) = (Vec::new(), Feed::default());
         if at.is_starting_version {
             let (then, all) = self.snapshot(&table, at.reservoir_version).await?;
@@ -369,12 +375,11 @@ impl Source for DeltaSource {
         } else {
             self.snapshot = None;
         }
-        let last = end.reservoir_version - i64::from(end.index < 0);
         if self.settings.on_change == OnChange::Feed {
-            feed.extend(Box::pin(self.changes(&table, at.reservoir_version..=last)).await?);
+            feed.extend(Box::pin(self.changes(&table, &at, &end)).await?);
             return Ok(Input::Table(Arc::new(ChangesProvider::with_commit_columns(&table, feed)?), None));
         }
-        for commit in self.commits_to_read(&table, at.reservoir_version..=last).await? {
+        for commit in self.commits_to_read(&table, at.reservoir_version..=end.last_version()).await? {
             let Some(commit) = commit else {
                 (self.is_checked, at) = (false, at.after(0, 0));
                 continue;

@@ -79,7 +79,7 @@ impl AuditTable {
         let expired: Vec<LiveFile> = table.live_files().await?.iter().filter(is_expired).cloned().collect();
         if !expired.is_empty() {
             let change = Change::merge(Removes::Files(expired), Reads::Nothing, &[]);
-            let change = Change { operation: "DELETE", parameters: Vec::new(), is_copying: false, ..change };
+            let change = Change { operation: "DELETE", parameters: Vec::new(), ..change };
             self.commit(&table, request(change, ("lake/audit/expiry".to_owned(), table.version()))).await?;
         }
         let warehouse = maintain::Warehouse::over(self.tables.clone());

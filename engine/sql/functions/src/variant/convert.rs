@@ -3,6 +3,7 @@
 use arrow::datatypes::DataType;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use lake_engine_base::variant::printed;
 
 use super::variant_type;
 use crate::csv::double;
@@ -14,7 +15,8 @@ pub(super) fn to(value: Value<'_>, kind: &DataType) -> Option<String> {
     let text = value.text();
     match (kind, value.token.kind) {
         (_, Kind::Null) | (DataType::Boolean, Kind::Boolean) => Some(text.to_owned()),
-        (DataType::Utf8, _) | (DataType::Date32 | DataType::Timestamp(..), Kind::String) => Some(quoted(text)),
+        (DataType::Utf8 | DataType::Date32 | DataType::Timestamp(..), Kind::String) => Some(quoted(text)),
+        (DataType::Utf8, _) => Some(quoted(&printed(text))),
         (DataType::Boolean, Kind::String) => match text.trim().to_ascii_lowercase().as_str() {
             "true" | "t" | "yes" | "y" | "1" => Some(true.to_string()),
             "false" | "f" | "no" | "n" | "0" => Some(false.to_string()),

@@ -81,9 +81,19 @@ impl Display for Schema {
             Self::Text => formatter.write_str("STRING"),
             Self::Array(item) => write!(formatter, "ARRAY<{item}>"),
             Self::Object(fields) => {
-                let fields: Vec<String> = fields.iter().map(|(name, schema)| format!("{name}: {schema}")).collect();
+                let fields: Vec<String> =
+                    fields.iter().map(|(name, schema)| format!("{}: {schema}", quote_if_needed(name))).collect();
                 write!(formatter, "OBJECT<{}>", fields.join(", "))
             }
         }
+    }
+}
+
+fn quote_if_needed(name: &str) -> String {
+    let is_word = name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
+    if is_word && name.starts_with(|first: char| !first.is_ascii_digit()) {
+        name.to_owned()
+    } else {
+        format!("`{}`", name.replace('`', "``"))
     }
 }

@@ -43,12 +43,16 @@ pub(crate) const STAGED_AT: &str = "lakeStagedAt";
 /// The domain in which the log keeps the highest number of a row, and its name there.
 pub(crate) const ROW_TRACKING: &str = "delta.rowTracking";
 const ROW_ID_MARK: &str = "rowIdHighWaterMark";
+/// The domain with the columns of liquid clustering.
+pub(crate) const CLUSTERING_DOMAIN: &str = "delta.clustering";
 
 /// One commit, as far as others care.
 #[derive(Debug, Default)]
 pub(crate) struct Entry {
     pub(crate) adds: Vec<Add>,
     pub(crate) removes: Vec<Remove>,
+    /// For each of `removes`, how many of `adds` stand before it.
+    pub(crate) adds_before: Vec<usize>,
     /// Files of the change data feed: where there are some, they say what became of each row.
     pub(crate) changes: Vec<AddCDCFile>,
     pub(crate) txns: Vec<Transaction>,
@@ -162,7 +166,10 @@ impl Entry {
     fn take(&mut self, key: &str, value: Value) -> Result<(), serde_json::Error> {
         match key {
             "add" => self.adds.push(serde_json::from_value(value)?),
-            "remove" => self.removes.push(serde_json::from_value(value)?),
+            "remove" => {
+                self.removes.push(serde_json::from_value(value)?);
+                self.adds_before.push(self.adds.len());
+            }
             "cdc" => self.changes.push(serde_json::from_value(value)?),
             "txn" => self.txns.push(serde_json::from_value(value)?),
             "metaData" => self.metadata = Some(value),
@@ -243,6 +250,10 @@ pub(crate) struct Draft {
     pub(crate) txns: Vec<Transaction>,
     /// The highest number of a row, when the entry gives out some.
     pub(crate) highest_row_id: Option<i64>,
+    /// The configuration of [`CLUSTERING_DOMAIN`].
+    pub(crate) clustering: Option<Value>,
+    /// Whether it is the first with an in-commit timestamp after some without.
+    pub(crate) enables_timestamps: bool,
     pub(crate) removes: Vec<Removal>,
     pub(crate) adds: Vec<Add>,
     /// Removed files that stay with other deletion vectors.
@@ -255,15 +266,16 @@ impl Draft {
     /// One JSON object per line.
     pub(crate) fn encode(&self) -> Result<Bytes> {
         let mut body = Vec::new();
-        let domain = self.highest_row_id.map(|highest| {
-            let configuration = json!({ ROW_ID_MARK: highest }).to_string();
-            json!({ "domain": ROW_TRACKING, "configuration": configuration, "removed": false })
+        let row_ids = self.highest_row_id.map(|highest| json!({ ROW_ID_MARK: highest }));
+        let domains = [(ROW_TRACKING, &row_ids), (CLUSTERING_DOMAIN, &self.clustering)];
+        let domains = domains.into_iter().filter_map(|(domain, configuration)| {
+            Some(json!({ "domain": domain, "configuration": configuration.as_ref()?.to_string(), "removed": false }))
         });
         lines(&mut body, "commitInfo", [&self.info])?;
         lines(&mut body, "protocol", &self.protocol)?;
         lines(&mut body, "metaData", self.metadata.as_ref().map(crate::schema::metadata::logged).transpose()?)?;
         lines(&mut body, "txn", &self.txns)?;
-        lines(&mut body, "domainMetadata", &domain)?;
+        lines(&mut body, "domainMetadata", domains)?;
         lines(&mut body, "remove", &self.removes)?;
         lines(&mut body, "add", &self.adds)?;
         lines(&mut body, "add", &self.returns)?;

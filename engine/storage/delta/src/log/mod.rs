@@ -2,6 +2,7 @@
 //!
 //! Never here: a table at a version. These functions take a store or values.
 
+pub(crate) mod clustering;
 pub(crate) mod damage;
 pub(crate) mod deletion_vectors;
 pub(crate) mod entry;

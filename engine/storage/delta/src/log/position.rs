@@ -5,6 +5,8 @@ use lake_engine_base::{EngineError, Result};
 
 use super::entry::{Draft, Entry};
 use super::stats;
+use crate::schema::metadata::with_properties;
+use crate::schema::protocol::TIMESTAMPS_SINCE;
 
 /// How far the log is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -29,6 +31,12 @@ impl Position {
     pub(crate) fn next(&self, draft: &Draft, version: i64, now_ms: i64) -> Result<Draft> {
         let mut entry = draft.clone();
         entry.info.in_commit_timestamp = self.timestamp_ms.map(|last| now_ms.max(last.saturating_add(1)));
+        if let (true, Some(metadata)) = (draft.enables_timestamps, &draft.metadata) {
+            let [since_version, since_ms] = TIMESTAMPS_SINCE;
+            let timestamp = entry.info.in_commit_timestamp.map(|ms| ms.to_string());
+            let since = [(since_version, Some(version.to_string())), (since_ms, timestamp)];
+            entry.metadata = Some(with_properties(metadata, since)?);
+        }
         let Some(last) = self.row_id else { return Ok(entry) };
         let mut highest = last;
         // A file that RESTORE brings back keeps its numbers.

@@ -17,7 +17,7 @@ use url::Url;
 use crate::log::entry::RESTORE;
 use crate::log::file_objects::objects;
 use crate::log::files::LiveFile;
-use crate::schema::protocol::is_true;
+use crate::schema::protocol::{COMMIT_TIMESTAMPS, TIMESTAMPS_SINCE, TRACKS_ROWS, is_true};
 use crate::snapshot::difference::{difference, is_cursor, written_since};
 use crate::snapshot::ledger::add_again;
 use crate::snapshot::state::folder_of;
@@ -31,11 +31,12 @@ const NOTHING: i64 = -1;
 /// Files that a message names.
 const NAMED_AT_MOST: usize = 5;
 /// Properties that decide how files and entries of the log are written: older ones do not go with newer files.
-const FIXED: [&str; 4] = [
+const FIXED: [&str; 5] = [
     "delta.columnMapping.mode",
     "delta.columnMapping.maxColumnId",
-    "delta.enableInCommitTimestamps",
-    "delta.enableRowTracking",
+    COMMIT_TIMESTAMPS,
+    TIMESTAMPS_SINCE[0],
+    TRACKS_ROWS,
 ];
 
 /// Where a table goes back to.
@@ -100,7 +101,7 @@ impl Back {
             removes: Removes::Files(removes),
             // Whatever is added meanwhile would stay.
             reads: Reads::Everything,
-            is_copying: true,
+            renumbers_rows: true,
             operation: RESTORE,
             parameters: vec![("version", before.version().to_string())],
             ..Change::append()

@@ -1,6 +1,7 @@
 //! What became of the rows of a table, as DataFusion sees it: the table's columns, and those of [`lake_job::change`]. Edge: as
 //! the scans below it.
 
+use std::collections::HashSet;
 use std::slice::from_ref;
 use std::sync::Arc;
 
@@ -136,28 +137,37 @@ impl TableProvider for ChangesProvider {
         _limit: Option<usize>,
     ) -> Result<Arc<dyn ExecutionPlan>> {
         let columns: Vec<(&FieldRef, &Expr)> = self.schema.fields().iter().zip(&self.columns).collect();
-        let wanted: Vec<(&FieldRef, &Expr)> = match projection {
-            Some(projection) => projection.iter().filter_map(|index| columns.get(*index).copied()).collect(),
-            None => columns,
-        };
         let mut plans: Vec<Arc<dyn ExecutionPlan>> = Vec::with_capacity(self.parts.len());
         for part in &self.parts {
-            let is_needed = |name: &str| {
-                wanted.iter().any(|(_, made_of)| made_of.column_refs().iter().any(|column| column.name == name))
-            };
-            let fields = part.schema();
-            let needed = fields.fields().iter().enumerate().filter(|(_, field)| is_needed(field.name()));
-            let needed: Vec<usize> = needed.map(|(index, _)| index).collect();
-            let rows = part.scan(session, Some(&needed), &[], None).await?;
-            let given = DFSchema::try_from(rows.schema().as_ref().clone())?;
-            let made = |(field, made_of): &(&FieldRef, &Expr)| {
-                let value = session.create_physical_expr((*made_of).clone(), &given)?;
-                // A cast within the expression would be one of the session's SQL, where numbers are seconds.
-                Ok((cast(value, given.as_arrow(), field.data_type().clone())?, field.name().clone()))
-            };
-            let made = wanted.iter().map(made).collect::<Result<Vec<(Arc<dyn PhysicalExpr>, String)>>>()?;
-            plans.push(Arc::new(ProjectionExec::try_new(made, rows)?));
+            plans.push(scan_computed(part, session, &columns, projection).await?);
         }
         UnionExec::try_new(plans)
     }
+}
+
+/// A scan of `source` that gives the projected ones of `columns`, each with what it is made of.
+pub(super) async fn scan_computed(
+    source: &DeltaTableProvider,
+    session: &dyn Session,
+    columns: &[(&FieldRef, &Expr)],
+    projection: Option<&Vec<usize>>,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    let wanted: Vec<(&FieldRef, &Expr)> = match projection {
+        Some(projection) => projection.iter().filter_map(|index| columns.get(*index).copied()).collect(),
+        None => columns.to_vec(),
+    };
+    let used: HashSet<&String> =
+        wanted.iter().flat_map(|(_, made_of)| made_of.column_refs()).map(|column| &column.name).collect();
+    let fields = source.schema();
+    let needed = fields.fields().iter().enumerate().filter(|(_, field)| used.contains(field.name()));
+    let needed: Vec<usize> = needed.map(|(index, _)| index).collect();
+    let rows = source.scan(session, Some(&needed), &[], None).await?;
+    let given = DFSchema::try_from(rows.schema().as_ref().clone())?;
+    let made = |(field, made_of): &(&FieldRef, &Expr)| {
+        let value = session.create_physical_expr((*made_of).clone(), &given)?;
+        // A cast within the expression would be one of the session's SQL, where numbers are seconds.
+        Ok((cast(value, given.as_arrow(), field.data_type().clone())?, field.name().clone()))
+    };
+    let made = wanted.iter().map(made).collect::<Result<Vec<(Arc<dyn PhysicalExpr>, String)>>>()?;
+    Ok(Arc::new(ProjectionExec::try_new(made, rows)?))
 }

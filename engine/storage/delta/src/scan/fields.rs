@@ -218,7 +218,8 @@ impl PhysicalExpr for Fitted {
     fn evaluate(&self, batch: &RecordBatch) -> Result<ColumnarValue> {
         let column = self.column.evaluate(batch)?.into_array(batch.num_rows())?;
         let column = retype(&column, &self.names)?;
-        Ok(ColumnarValue::Array(fit(&column, &self.kind, &self.column.to_string())?))
+        let name = self.column.downcast_ref::<Column>().map_or("", Column::name);
+        Ok(ColumnarValue::Array(fit(&column, &self.kind, name)?))
     }
 
     fn children(&self) -> Vec<&Arc<dyn PhysicalExpr>> {

@@ -3,7 +3,7 @@
 //! `layout` is what all pieces of a scan share and how SQL's columns become a file's; `pieces` is which files are read
 //! and how they are cut; `reader` opens pieces in the task that got them, through `readers`, which keep the class of
 //! what went wrong; `fields` finds a table's columns, and the fields inside them, in its files; `changes` plans what
-//! became of rows. `plain` says in which portions files are read, `row_filter` for which rows columns are decoded, and
+//! became of rows, and `row_ids` those that are copied. `plain` says in which portions files are read, `row_filter` for which rows columns are decoded, and
 //! `used_fields` which fields of structs. `cached` reads row groups from the cache of columns, for which `known` has what footers
 //! say, and `decoding` from files without nested columns. Both give `blocks`, in which `conditions` choose rows, also in place of
 //! an `exact_filter` above the scan.
@@ -27,10 +27,12 @@ mod provider;
 mod reader;
 mod readers;
 mod row_filter;
+mod row_ids;
 mod used_fields;
 pub(crate) mod wire;
 
 pub use changes::{ChangesProvider, with_changes};
 pub use exec::DeltaFilesScanExec;
 pub use provider::{DeltaTableProvider, FILE, ROW_NUMBER};
+pub use row_ids::{numbered_rows_to_copy, rows_to_copy};
 pub use used_fields::UsedFields;

@@ -25,6 +25,7 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use datafusion::physical_plan::sorts::sort_preserving_merge::SortPreservingMergeExec;
 use datafusion::physical_plan::tree_node::PlanContext;
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
+use lake_engine_base::variant::variant_type;
 use lake_engine_optimizer::workarounds::struct_fields;
 
 use super::exec::DeltaFilesScanExec;
@@ -184,7 +185,7 @@ fn narrowed(field: &FieldRef, in_table: &DataType, paths: &[&[String]]) -> Field
         return field.clone();
     };
     let leads_inside = |path: &&[String]| path.first().is_some_and(|name| named.find(name).is_some());
-    if paths.is_empty() || !paths.iter().all(leads_inside) {
+    if paths.is_empty() || *in_table == variant_type() || !paths.iter().all(leads_inside) {
         return field.clone();
     }
     let mut kept: Vec<FieldRef> = Vec::new();

@@ -1,16 +1,16 @@
 //! A table as CREATE TABLE and ALTER TABLE describe it: columns as the log writes them, partitions, properties and comment. Pure,
 //! but for random names.
 //!
-//! `columns` changes single columns, and `iceberg` has what that format asks of them. Source: "Change Metadata" and "Column Mapping" in the Delta protocol.
+//! `columns` changes single columns, `widen` their types, and `iceberg` has what that format asks of them. Source: "Change Metadata" and "Column Mapping" in the Delta protocol.
 
 mod columns;
 mod iceberg;
+mod widen;
 
 use std::collections::BTreeMap;
 
 use arrow::datatypes::Schema;
 use delta_kernel::actions::Metadata;
-use delta_kernel::engine::arrow_conversion::{TryFromKernel, TryIntoKernel};
 use delta_kernel::schema::StructType;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_iceberg::field_ids::FieldIds;
@@ -21,8 +21,11 @@ use super::columns::{COLUMN_ID, Mapping, PHYSICAL_NAME};
 use super::constraints::{DEFAULT, GENERATED};
 use super::metadata::{LAST_ID, annotate, damaged, fields_of, greatest_id, set};
 use super::new_table::NewTable;
-use super::protocol::{ICEBERG_COMPAT, Protocol, ProtocolChange, is_true};
+use super::protocol::{
+    CLUSTERING, COMMIT_TIMESTAMPS, ICEBERG_COMPAT, MATERIALIZED_COLUMNS, Protocol, ProtocolChange, TRACKS_ROWS, is_true,
+};
 use super::types::table_schema;
+use super::variants::{arrow_schema, log_field};
 
 /// The comment among the metadata of a column.
 pub const COMMENT: &str = "comment";
@@ -69,8 +72,9 @@ impl TableDefinition {
     /// # Errors
     /// As [`table_schema`].
     pub fn new(columns: &Schema) -> Result<Self> {
-        let kernel: StructType = table_schema(columns)?.as_ref().try_into_kernel()?;
-        let mut schema = serde_json::to_value(&kernel).map_err(damaged)?;
+        let fields =
+            table_schema(columns)?.fields().iter().map(|field| log_field(field)).collect::<Result<Vec<_>>>()?;
+        let mut schema = json!({ "fields": fields });
         annotate(&mut schema, columns);
         let fields = fields_of(&schema);
         Ok(Self {
@@ -113,7 +117,7 @@ impl TableDefinition {
     /// `internal` when they are not what the protocol says.
     pub fn schema(&self) -> Result<Schema> {
         let kernel: StructType = serde_json::from_str(&self.schema_json().to_string()).map_err(damaged)?;
-        Ok(Schema::try_from_kernel(&kernel)?)
+        arrow_schema(&kernel)
     }
 
     /// How its columns are found in files.
@@ -129,6 +133,7 @@ impl TableDefinition {
 
     /// Under column mapping, gives a number and a physical name to each column without them. When the mapping was `None` before,
     /// files have the names of the columns. Later names are random, so that no new column finds the values of a dropped one.
+    /// Under row tracking, it also names the columns for the ids of rows.
     pub(crate) fn assign_ids(&mut self, before: Mapping) -> Result<()> {
         let before = if self.is_newly_mapped { Mapping::Name } else { before };
         if self.mapping()? != Mapping::None {
@@ -139,7 +144,26 @@ impl TableDefinition {
             self.fields = fields_of(&schema);
             self.properties.insert(LAST_ID.to_owned(), last_id.to_string());
         }
+        if is_true(&self.properties, TRACKS_ROWS) {
+            for (key, prefix) in MATERIALIZED_COLUMNS.into_iter().zip(["_row-id", "_row-commit-version"]) {
+                self.properties
+                    .entry(key.to_owned())
+                    .or_insert_with(|| format!("{prefix}-col-{}", uuid::Uuid::new_v4()));
+            }
+        }
         self.assign_field_ids(before)
+    }
+
+    /// Clusters the table by these columns, or by none. Without partitions that is liquid clustering.
+    pub fn set_clustering(&mut self, columns: &[String]) {
+        self.properties.remove(CLUSTER_BY);
+        if columns.is_empty() {
+            return;
+        }
+        self.properties.insert(CLUSTER_BY.to_owned(), columns.join(","));
+        if self.partition_by.is_empty() {
+            self.properties.insert(format!("{FEATURE}{CLUSTERING}"), "supported".to_owned());
+        }
     }
 
     /// The action that gives it to the table whose id and format are in `known`.
@@ -175,6 +199,8 @@ impl TableDefinition {
             ("generatedColumns", is_used(GENERATED), (1, 4)),
             ("identityColumns", is_used(super::identity::START), (1, 6)),
             ("allowColumnDefaults", is_used(DEFAULT), (1, 1)),
+            ("rowTracking", is_true(&self.properties, TRACKS_ROWS), (1, 1)),
+            ("inCommitTimestamp", is_true(&self.properties, COMMIT_TIMESTAMPS), (1, 1)),
         ];
         for (feature, _, versions) in needed.into_iter().filter(|(_, is_needed, _)| *is_needed) {
             features.push(feature.to_owned());

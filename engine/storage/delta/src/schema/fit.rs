@@ -8,6 +8,7 @@ use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::util::display::{FormatOptions, array_value_to_string};
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::variant::{self, variant_type};
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 use lake_proto::quantity::counted;
@@ -25,6 +26,7 @@ pub(crate) fn fit(array: &ArrayRef, to: &DataType, path: &str) -> Result<ArrayRe
         return Ok(array.clone());
     }
     match (array.data_type(), to) {
+        (DataType::Struct(_), _) if *to == variant_type() => variant::decode(array.as_struct(), path),
         (DataType::Struct(_), DataType::Struct(fields)) => fit_struct(array.as_struct(), fields, path),
         (DataType::List(_), DataType::List(item)) => {
             let list = array.as_list::<i32>();

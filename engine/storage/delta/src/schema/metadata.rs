@@ -7,16 +7,15 @@ use std::collections::{BTreeMap, HashMap};
 
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use delta_kernel::actions::{Metadata, Protocol};
-use delta_kernel::engine::arrow_conversion::TryIntoKernel;
-use delta_kernel::schema::DataType as KernelType;
-use delta_kernel::schema::StructField;
+use lake_engine_base::variant::variant_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_iceberg::properties;
 use lake_job::{STATS_COLUMNS, column_names};
 use serde_json::{Map, Value, json};
 
 use super::columns::{COLUMN_ID, Columns, Mapping, PHYSICAL_NAME, physical_path};
-use super::widening::{self, CHANGES, is_widening};
+use super::variants::log_field;
+use super::widening::{self, is_widening, record_change};
 use lake_engine_base::dialect::COLUMN_METADATA;
 
 /// The property of tables with column mapping that has the highest number of a column so far.
@@ -88,6 +87,21 @@ pub(crate) fn properties_of(metadata: &Metadata) -> BTreeMap<String, String> {
     properties::from_log(metadata.configuration().clone().into_iter().collect())
 }
 
+/// The metadata with these values of properties, and without those that have none.
+pub(crate) fn with_properties<const N: usize>(
+    metadata: &Metadata,
+    changes: [(&str, Option<String>); N],
+) -> Result<Metadata> {
+    let mut configuration = metadata.configuration().clone();
+    for (key, value) in changes {
+        configuration.remove(key);
+        configuration.extend(value.map(|value| (key.to_owned(), value)));
+    }
+    let mut action = serde_json::to_value(metadata).map_err(damaged)?;
+    set(&mut action, "configuration", json!(configuration))?;
+    serde_json::from_value(action).map_err(damaged)
+}
+
 /// The action as the log has it.
 pub(crate) fn logged(metadata: &Metadata) -> Result<Value> {
     let mut action = serde_json::to_value(metadata).map_err(damaged)?;
@@ -95,19 +109,8 @@ pub(crate) fn logged(metadata: &Metadata) -> Result<Value> {
     Ok(action)
 }
 
-/// The kernel would give such a value as a struct of its encoded parts.
-pub(crate) fn has_variant(data_type: &KernelType) -> bool {
-    match data_type {
-        KernelType::Variant(_) => true,
-        KernelType::Primitive(_) => false,
-        KernelType::Array(array) => has_variant(array.element_type()),
-        KernelType::Map(map) => has_variant(map.key_type()) || has_variant(map.value_type()),
-        KernelType::Struct(inner) => inner.fields().any(|field| has_variant(field.data_type())),
-    }
-}
-
 /// Whether columns of a table with these properties may get wider types while files keep the older ones.
-pub(crate) fn may_widen(properties: &HashMap<String, String>, shape: &Shape) -> bool {
+fn may_widen(properties: &HashMap<String, String>, shape: &Shape) -> bool {
     let is_on = |key: &str, value: &str| key == widening::ENABLED && value.eq_ignore_ascii_case("true");
     properties.iter().any(|(key, value)| is_on(key, value))
         || shape.properties.iter().any(|(key, value)| is_on(key, value))
@@ -188,6 +191,7 @@ impl Maker {
         let Some(written) = written else { return Ok(false) };
         match (kind, wanted) {
             (kind, wanted) if kind == wanted => {}
+            _ if [kind, wanted].contains(&&variant_type()) => return Ok(false),
             (DataType::Struct(types), DataType::Struct(inside)) => {
                 let fields = self.fields(&fields_of(written), types, inside)?;
                 set(written, "fields", Value::Array(fields))?;
@@ -217,8 +221,7 @@ impl Maker {
     }
 
     fn new_field(&mut self, field: &Field) -> Result<Value> {
-        let field: StructField = field.try_into_kernel()?;
-        let mut written = serde_json::to_value(&field).map_err(damaged)?;
+        let mut written = log_field(field)?;
         self.number(&mut written);
         Ok(written)
     }
@@ -251,19 +254,10 @@ impl Maker {
 
 /// The field with the wider type of `wanted`. The log says which one it had, and files may still have.
 fn widened(written: &Value, wanted: &Field) -> Result<Value> {
-    let wanted: StructField = wanted.try_into_kernel()?;
-    let kind = serde_json::to_value(&wanted).map_err(damaged)?.get("type").cloned().unwrap_or_default();
-    let change = json!({ "fromType": written.get("type"), "toType": kind });
+    let kind = log_field(wanted)?.get("type").cloned().unwrap_or_default();
     let mut changed = written.clone();
+    record_change(&mut changed, written.get("type").unwrap_or(&Value::Null), &kind, "");
     set(&mut changed, "type", kind)?;
-    if changed.get("metadata").is_none() {
-        set(&mut changed, "metadata", json!({}))?;
-    }
-    let metadata = changed.get_mut("metadata").and_then(Value::as_object_mut);
-    let changes = metadata.map(|metadata| metadata.entry(CHANGES).or_insert_with(|| json!([])));
-    if let Some(changes) = changes.and_then(Value::as_array_mut) {
-        changes.push(change);
-    }
     Ok(changed)
 }
 

@@ -13,4 +13,5 @@ pub mod new_table;
 pub mod protocol;
 pub(crate) mod rename;
 pub(crate) mod types;
+pub(crate) mod variants;
 pub mod widening;

@@ -13,8 +13,6 @@ use super::types::table_schema;
 
 /// The columns that readers of a change data feed add to those of the table.
 const FEED_COLUMNS: [&str; 3] = ["_change_type", "_commit_version", "_commit_timestamp"];
-/// Properties whose features need work at creation that we do not do.
-const REFUSED: [&str; 2] = ["delta.enableInCommitTimestamps", "delta.enableRowTracking"];
 
 /// What a new table is made of.
 #[derive(Debug, Clone)]
@@ -102,10 +100,5 @@ pub(crate) fn check_layout(schema: &SchemaRef, table: &NewTable) -> Result<()> {
         );
         return Err(EngineError::invalid("delta-property", message));
     }
-    match REFUSED.iter().find(|key| table.properties.contains_key(**key)) {
-        Some(key) => {
-            refused(format!("table '{}' cannot be created with property '{key}': it is not supported", table.name))
-        }
-        None => Ok(()),
-    }
+    Ok(())
 }

@@ -7,8 +7,10 @@ mod change;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arrow::datatypes::{DataType, Field, FieldRef, Fields, SchemaRef};
+use arrow::datatypes::{DataType, Field, FieldRef, SchemaRef};
 use delta_kernel::actions::Protocol as Action;
+use lake_engine_base::nested::contains_type;
+use lake_engine_base::variant::variant_type;
 use lake_engine_base::{EngineError, Result};
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +35,7 @@ pub struct Protocol {
     pub writer_features: Option<BTreeSet<String>>,
 }
 
-/// A table that has a column of variants is refused when its schema is read.
+/// Features that bind readers, and that we read and write.
 const READ: [&str; 9] = [
     "variantType",
     "variantType-preview",
@@ -69,7 +71,17 @@ pub(crate) const ICEBERG_COMPAT: &str = "icebergCompatV2";
 /// A feature of tables that need the entries before some version.
 const PROTECTION: &str = "checkpointProtection";
 /// A feature of tables whose files are sorted later, by columns that must have statistics.
-const CLUSTERING: &str = "clustering";
+pub(crate) const CLUSTERING: &str = "clustering";
+/// The property of tables whose rows keep their ids.
+pub const TRACKS_ROWS: &str = "delta.enableRowTracking";
+/// The property of tables whose entries say when they were made.
+pub const COMMIT_TIMESTAMPS: &str = "delta.enableInCommitTimestamps";
+/// The properties that name the columns of data files with the ids and the commit versions of copied rows.
+pub(crate) const MATERIALIZED_COLUMNS: [&str; 2] =
+    ["delta.rowTracking.materializedRowIdColumnName", "delta.rowTracking.materializedRowCommitVersionColumnName"];
+/// The properties that say since which version and timestamp a table has [`COMMIT_TIMESTAMPS`].
+pub(crate) const TIMESTAMPS_SINCE: [&str; 2] =
+    ["delta.inCommitTimestampEnablementVersion", "delta.inCommitTimestampEnablementTimestamp"];
 /// The feature of tables with wall-clock times.
 const TIMESTAMP_NTZ: &str = "timestampNtz";
 /// The feature of tables whose columns may get wider types.
@@ -105,6 +117,7 @@ impl Protocol {
         };
         let of_both = [
             (TIMESTAMP_NTZ, has_wall_clock_times(schema)),
+            ("variantType", contains_type(&DataType::Struct(schema.fields().clone()), &|kind| *kind == variant_type())),
             (TYPE_WIDENING, is_true(properties, widening::ENABLED)),
             ("deletionVectors", is_true(properties, "delta.enableDeletionVectors")),
             (V2_CHECKPOINT, properties.get("delta.checkpointPolicy").is_some_and(|policy| policy == "v2")),
@@ -226,7 +239,7 @@ pub(crate) fn is_computed(field: &Field) -> bool {
 }
 
 fn has_wall_clock_times(schema: &SchemaRef) -> bool {
-    contains(schema.fields(), &|kind| matches!(kind, DataType::Timestamp(_, None)))
+    contains_type(&DataType::Struct(schema.fields().clone()), &|kind| matches!(kind, DataType::Timestamp(_, None)))
 }
 
 fn has_constraints(properties: &BTreeMap<String, String>) -> bool {
@@ -235,17 +248,6 @@ fn has_constraints(properties: &BTreeMap<String, String>) -> bool {
 
 pub fn is_true(properties: &BTreeMap<String, String>, key: &str) -> bool {
     properties.get(key).is_some_and(|value| value.eq_ignore_ascii_case("true"))
-}
-
-fn contains(fields: &Fields, wanted: &dyn Fn(&DataType) -> bool) -> bool {
-    let in_field = |field: &Field| match field.data_type() {
-        DataType::Struct(children) => contains(children, wanted),
-        DataType::List(child) | DataType::LargeList(child) | DataType::Map(child, _) => {
-            contains(&Fields::from(vec![child.clone()]), wanted)
-        }
-        kind => wanted(kind),
-    };
-    fields.iter().any(|field| in_field(field))
 }
 
 fn refused(table: &str, verb: &str, what: &str) -> EngineError {

@@ -7,6 +7,7 @@ use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, Tim
 use lake_engine_base::batches::plain_value;
 use lake_engine_base::dialect::COLLATION;
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::variant::variant_type;
 use lake_engine_base::{EngineError, Result};
 
 /// The columns a new table gets for rows of `schema`: text as `Utf8`, instants in microseconds, unsigned numbers in
@@ -55,6 +56,7 @@ fn table_type(kind: &DataType, path: &str) -> Result<DataType> {
     Ok(match kind {
         _ if is_stored_as_it_is(&plain) => plain,
         DataType::UInt64 => plain,
+        _ if *kind == variant_type() => plain,
         DataType::Timestamp(_, None) => DataType::Timestamp(TimeUnit::Microsecond, None),
         DataType::Timestamp(_, Some(_)) => DataType::Timestamp(TimeUnit::Microsecond, Some("UTC".into())),
         DataType::Decimal32(precision, scale)

@@ -1,6 +1,7 @@
 //! Which types a column may get in place of its own while files keep the older values: the protocol's "Type Widening". Pure.
 
 use arrow::datatypes::{DataType, TimeUnit};
+use serde_json::{Value, json};
 
 /// The property of tables whose columns may get wider types.
 pub const ENABLED: &str = "delta.enableTypeWidening";
@@ -27,6 +28,20 @@ pub fn is_widening(from: &DataType, to: &DataType) -> bool {
             (digits, places) != (precision, scale) && has_room((*digits, *places), (*precision, *scale))
         }
         _ => false,
+    }
+}
+
+/// Notes in a field of the log which type files may still have. `element` leads into its arrays and maps, as in `value.element`.
+pub(crate) fn record_change(field: &mut Value, from: &Value, to: &Value, element: &str) {
+    let change = match element {
+        "" => json!({ "fromType": from, "toType": to }),
+        _ => json!({ "fromType": from, "toType": to, "fieldPath": element }),
+    };
+    let metadata = field.as_object_mut().map(|field| field.entry("metadata").or_insert_with(|| json!({})));
+    let changes =
+        metadata.and_then(Value::as_object_mut).map(|known| known.entry(CHANGES).or_insert_with(|| json!([])));
+    if let Some(changes) = changes.and_then(Value::as_array_mut) {
+        changes.push(change);
     }
 }
 

@@ -9,8 +9,7 @@ mod schemas;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arrow::datatypes::{FieldRef, Schema};
-use delta_kernel::engine::arrow_conversion::TryFromKernel;
+use arrow::datatypes::FieldRef;
 use delta_kernel::schema::StructType;
 use deltalake_core::kernel::{AddCDCFile, Remove};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -29,6 +28,7 @@ use crate::log::paths::encoded;
 use crate::log::stats::times;
 use crate::schema::columns::Columns;
 use crate::schema::protocol::is_true;
+use crate::schema::variants::arrow_schema;
 use crate::schema::widening::is_read_as;
 
 /// The column of a change data feed that has what became of a row.
@@ -245,7 +245,7 @@ fn columns(table: &Snapshot, metadata: &Value) -> Result<Columns> {
         || EngineError::internal(format!("the log of table '{}' has columns that do not parse", table.location()));
     let schema = metadata.get("schemaString").and_then(Value::as_str).ok_or_else(damaged)?;
     let schema = serde_json::from_str::<StructType>(schema).map_err(|_| damaged())?;
-    Columns::new(&Schema::try_from_kernel(&schema)?, &[], table.columns().mapping)
+    Columns::new(&arrow_schema(&schema)?, &[], table.columns().mapping)
 }
 
 /// What is in the way when the files of `version` had these columns.

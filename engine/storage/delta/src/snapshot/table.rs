@@ -5,9 +5,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
-use arrow::error::ArrowError;
 use delta_kernel::Engine;
-use delta_kernel::engine::arrow_conversion::TryIntoArrow;
+use delta_kernel::actions::Metadata;
 use delta_kernel::snapshot::Snapshot as KernelSnapshot;
 use deltalake_core::DeltaTableError;
 use deltalake_core::kernel::Snapshot as LogSnapshot;
@@ -26,16 +25,16 @@ pub(crate) use self::replaying::kernel_permit;
 use self::segment::Outline;
 use self::transactions::TransactionCache;
 use crate::log::files::LiveFile;
-use crate::log::position::Position;
 use crate::log::stats::KnownStatistics;
 use crate::log::{damage, entry};
 use crate::schema::columns::{Columns, Mapping};
 use crate::schema::constraints;
-use crate::schema::metadata::Reshaping;
-use crate::schema::metadata::{has_variant, properties_of};
-use crate::schema::protocol::{Protocol, is_computed, is_true};
+use crate::schema::metadata::{Reshaping, properties_of};
+use crate::schema::protocol::{Protocol, is_computed};
+use crate::schema::variants::arrow_schema;
 
 mod annotations;
+mod domains;
 mod fallback;
 mod features;
 mod live;
@@ -61,6 +60,8 @@ struct Inner {
     location: Url,
     log: LogStoreRef,
     kernel: LogSnapshot,
+    /// The kernel's metadata with the columns of liquid clustering, in a table that has this feature.
+    clustered_metadata: Option<Arc<Metadata>>,
     /// Damaged files of checkpoints, which the kernel is not shown.
     cut: Vec<Path>,
     outline: Outline,
@@ -103,7 +104,7 @@ impl DeltaTable {
             Err(DeltaTableError::NotATable(_)) => return Ok(None),
             Err(error) => return Err(open_error(root.as_ref(), error, &location).await),
         };
-        Snapshot::new(stores.clone(), location, log, opened).map(Some)
+        Snapshot::new(stores.clone(), location, log, opened)?.with_clustering().await.map(Some)
     }
 
     /// Whether there is a Delta log at `location`, as far as the store tells.
@@ -172,15 +173,7 @@ impl Snapshot {
         let protocol = serde_json::to_value(kernel.protocol()).and_then(serde_json::from_value::<Protocol>);
         let protocol = protocol.map_err(|error| damaged("protocol", &error))?;
         protocol.check_read(location.as_str())?;
-        if let Some(column) = kernel.schema().fields().find(|field| has_variant(field.data_type())) {
-            let message = format!(
-                "table '{location}' cannot be read: column '{}' needs Delta feature 'variantType', which this version does not support",
-                column.name()
-            );
-            return Err(EngineError::invalid("delta-protocol", message));
-        }
-        let logical: Schema = kernel.schema().as_ref().try_into_arrow().map_err(|error: ArrowError| {
-            let said = words::of_arrow(&error);
+        let logical = arrow_schema(kernel.schema().as_ref()).map_err(|said| {
             let message = format!("table '{location}' cannot be read: a column has a type that is not known: {said}");
             EngineError::invalid("delta-protocol", message)
         })?;
@@ -196,6 +189,7 @@ impl Snapshot {
             log,
             outline: Outline::new(&kernel),
             kernel,
+            clustered_metadata: None,
             cut,
             version,
             columns,
@@ -340,38 +334,12 @@ impl Snapshot {
         self.inner.protocol.check_write(self.inner.location.as_str(), &self.inner.schema)
     }
 
-    /// Where the next entry of its log goes on.
-    ///
-    /// # Errors
-    /// The store's class; `internal` when the log does not say what it has to.
-    pub(crate) async fn position(&self) -> Result<Position> {
-        let numbers_rows = self.numbers_rows();
-        if !numbers_rows && !is_true(self.properties(), "delta.enableInCommitTimestamps") {
-            return Ok(Position::default());
-        }
-        let (timestamp_ms, mark) = self
-            .ask(move |kernel, engine| {
-                let mark = numbers_rows.then(|| kernel.get_domain_metadata_internal(entry::ROW_TRACKING, engine));
-                Ok((kernel.get_in_commit_timestamp(engine)?, mark.transpose()?))
-            })
-            .await?;
-        let damaged =
-            || EngineError::internal(format!("the log of table '{}' has lost count of rows", self.location()));
-        let row_id = match mark {
-            Some(Some(mark)) => Some(entry::highest_row_id(&mark).ok_or_else(damaged)?),
-            // No row has a number yet.
-            Some(None) => Some(-1),
-            None => None,
-        };
-        Ok(Position { timestamp_ms, row_id })
-    }
-
-    /// Whether its files are clustered.
+    /// Whether it has liquid clustering.
     pub(crate) fn is_clustered(&self) -> bool {
         self.inner.protocol.is_clustered()
     }
 
-    /// Whether each row has a number that stays with it.
+    /// Whether new rows get ids. They keep them only if it [tracks rows](Self::tracks_rows).
     pub(crate) fn numbers_rows(&self) -> bool {
         self.inner.protocol.numbers_rows(self.properties())
     }

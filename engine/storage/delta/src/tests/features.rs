@@ -293,7 +293,7 @@ async fn not_null_and_declared_constraints_are_known_and_enforced() {
 }
 
 #[tokio::test]
-async fn the_feature_of_variants_is_refused_only_with_such_a_column() {
+async fn a_table_opens_with_variants_at_any_depth() {
     let lake = lake(1);
     let nested = json!({"type": "array", "elementType": "variant", "containsNull": true});
     let list = json!({"name": "v", "type": nested, "nullable": true, "metadata": {}});
@@ -304,8 +304,10 @@ async fn the_feature_of_variants_is_refused_only_with_such_a_column() {
         );
     }
     assert_eq!(lake.open("plain").await.version(), 0);
-    let error = DeltaTable::open(&lake.stores, &lake.location("used")).await.err().unwrap();
-    assert!(error.code() == "delta-protocol" && error.to_string().contains("column 'v'"), "{error}");
+    assert_eq!(
+        lake_engine_base::sql_type::sql_type(lake.open("used").await.schema().field(0).data_type()),
+        "array<variant>"
+    );
 }
 
 #[tokio::test]

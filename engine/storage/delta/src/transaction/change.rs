@@ -25,8 +25,8 @@ pub struct Change {
     /// Application ids of transactions that name what else they were made from: a commit in between that has one of them
     /// conflicts.
     pub states: Vec<String>,
-    /// Some of the new files hold rows of removed ones.
-    pub is_copying: bool,
+    /// Some of the new files hold rows of removed ones without their row ids.
+    pub renumbers_rows: bool,
     /// `operation` in the table's history.
     pub operation: &'static str,
     /// `operationParameters` there, but for the partition columns.
@@ -71,7 +71,7 @@ impl Change {
 
     fn new(removes: Removes, reads: Reads, operation: &'static str, parameters: Vec<(&'static str, String)>) -> Self {
         let (returns, feed, states) = (Vec::new(), Vec::new(), Vec::new());
-        Self { removes, returns, feed, reads, states, is_copying: false, operation, parameters }
+        Self { removes, returns, feed, reads, states, renumbers_rows: false, operation, parameters }
     }
 
     /// All rows of the snapshot are replaced.
@@ -83,24 +83,22 @@ impl Change {
     /// The rows that match are replaced. The caller has written the survivors of [`Replacement::rewrite`] again.
     pub fn replace_where(replacement: Replacement) -> Self {
         let Replacement { text, remove, rewrite, matcher, .. } = replacement;
-        let is_copying = !rewrite.is_empty();
         let removes = Removes::Files(remove.into_iter().chain(rewrite).collect());
         let parameters = vec![("mode", "Overwrite".to_owned()), ("predicate", text)];
-        Self { is_copying, ..Self::new(removes, Reads::Matching(matcher), "WRITE", parameters) }
+        Self::new(removes, Reads::Matching(matcher), "WRITE", parameters)
     }
 
     /// Rows were compared with those that have their `keys`, which `reads` are among. The caller has written all rows of the
     /// removed files again that stay, unless their file does.
     pub fn merge(removes: Removes, reads: Reads, keys: &[String]) -> Self {
-        let is_copying = matches!(&removes, Removes::Files(files) if !files.is_empty());
         let parameters = vec![("keys", keys.join(", "))];
-        Self { is_copying, ..Self::new(removes, reads, "MERGE", parameters) }
+        Self::new(removes, reads, "MERGE", parameters)
     }
 
     /// The rows of these files have gone to another table. The caller has written those again that have not.
     pub fn replay(files: Vec<LiveFile>) -> Self {
         let parameters = vec![("mode", "Replay".to_owned())];
-        Self { is_copying: true, ..Self::new(Removes::Files(files), Reads::Nothing, "WRITE", parameters) }
+        Self { renumbers_rows: true, ..Self::new(Removes::Files(files), Reads::Nothing, "WRITE", parameters) }
     }
 
     /// Nothing changes, and there are no new rows: only the transaction is taken, so that no commit with it can follow.

@@ -23,8 +23,9 @@ use super::publication::{self, Lock};
 use super::{iceberg, receipts, run};
 use crate::log::entry::{COMMIT_ID, Draft, ENGINE, Entry, Put, RESTORE, put_or_stage, read};
 use crate::log::files::{LiveFile, Removal, Return};
-use crate::log::{partition_zone, short_lived};
+use crate::log::{clustering, partition_zone, short_lived, stats};
 use crate::schema::columns::Mapping;
+use crate::schema::protocol::{COMMIT_TIMESTAMPS, TRACKS_ROWS};
 use crate::snapshot::branching::{self, BranchWrite};
 use crate::snapshot::table::Snapshot;
 
@@ -132,7 +133,7 @@ struct Attempt<'a> {
 }
 
 impl<'a> Attempt<'a> {
-    async fn new(snapshot: &'a Snapshot, request: CommitRequest) -> Result<Self> {
+    async fn new(snapshot: &'a Snapshot, mut request: CommitRequest) -> Result<Self> {
         let removed = match &request.change.removes {
             Removes::Nothing => Vec::new(),
             Removes::Everything => snapshot.live_files().await?.to_vec(),
@@ -148,9 +149,16 @@ impl<'a> Attempt<'a> {
         if snapshot.reshaping().is_some() && snapshot.columns().mapping == Mapping::None {
             warn_of_names(snapshot.schema(), snapshot.location().as_str());
         }
+        run::check_enabled_directly(snapshot.stores(), |key| snapshot.enables(key))?;
+        let mut backfilled = Vec::new();
+        if snapshot.enables(TRACKS_ROWS) {
+            backfilled = files_without_row_ids(snapshot, &removed).await?;
+            // A file that comes in between would have no ids.
+            request.change.reads = Reads::Everything;
+        }
         let named = std::iter::once(&request.txn).chain(&request.states).map(|(id, _)| id);
         let intent = Intent {
-            removes: removed.iter().map(LiveFile::key).collect(),
+            removes: removed.iter().chain(&backfilled).map(LiveFile::key).collect(),
             is_blind: request.change.is_blind(),
             app_ids: named.chain(&request.change.states).cloned().collect(),
         };
@@ -159,6 +167,8 @@ impl<'a> Attempt<'a> {
         let has_new_rows = request.change.operation != RESTORE && request.change.operation != COMPACTION;
         let marked = if has_new_rows { snapshot.with_high_water_marks(&request.adds)? } else { None };
         let mut draft = draft(marked.as_ref().unwrap_or(snapshot), &request, &removed, &id)?;
+        draft.returns.extend(backfilled.iter().map(|file| Return { data_change: false, ..file.back() }));
+        clustering::move_to_domain(&mut draft, snapshot.next_protocol())?;
         run::check_publishable(snapshot.stores(), snapshot.location(), |key| {
             snapshot.properties().get(key).map(String::as_str)
         })?;
@@ -315,8 +325,8 @@ fn draft(snapshot: &Snapshot, request: &CommitRequest, removed: &[LiveFile], id:
         ..CommitInfo::default()
     };
     if snapshot.numbers_rows() {
-        // Rows that are written again get new numbers.
-        info.info.insert("tags".to_owned(), json!({ "delta.rowTracking.preserved": (!change.is_copying).to_string() }));
+        let is_preserved = !change.renumbers_rows && (removed.is_empty() || snapshot.tracks_rows());
+        info.info.insert("tags".to_owned(), json!({ "delta.rowTracking.preserved": is_preserved.to_string() }));
     }
     let reshaping = snapshot.reshaping();
     let removal = |file: &LiveFile| Removal {
@@ -329,6 +339,8 @@ fn draft(snapshot: &Snapshot, request: &CommitRequest, removed: &[LiveFile], id:
         protocol: reshaping.and_then(|reshaping| reshaping.protocol.clone()),
         metadata: reshaping.map(|reshaping| reshaping.metadata.clone()),
         highest_row_id: None,
+        clustering: None,
+        enables_timestamps: snapshot.enables(COMMIT_TIMESTAMPS),
         txns: transactions(request, now_ms),
         removes: removed.iter().map(removal).collect(),
         adds: request.adds.clone(),
@@ -339,6 +351,19 @@ fn draft(snapshot: &Snapshot, request: &CommitRequest, removed: &[LiveFile], id:
             .collect(),
         feed: change.feed.clone(),
     })
+}
+
+/// The files that stay in a table which gets row tracking. The commit adds them again, with ids.
+async fn files_without_row_ids(snapshot: &Snapshot, removed: &[LiveFile]) -> Result<Vec<LiveFile>> {
+    let removed: BTreeSet<_> = removed.iter().map(LiveFile::key).collect();
+    let mut files = snapshot.live_files().await?.to_vec();
+    files.retain(|file| file.base_row_id.is_none() && !removed.contains(&file.key()));
+    if let Some(file) = files.iter().find(|file| stats::rows(file.stats.as_deref()).is_none()) {
+        let message =
+            format!("'{TRACKS_ROWS}' needs the row count of data file '{}': write the table anew first", file.path);
+        return Err(EngineError::invalid("delta-property", message));
+    }
+    Ok(files)
 }
 
 pub(crate) fn transactions(request: &CommitRequest, now_ms: i64) -> Vec<Transaction> {

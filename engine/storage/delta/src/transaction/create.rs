@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arrow::datatypes::Schema;
-use deltalake_core::kernel::CommitInfo;
+use deltalake_core::kernel::{Add, CommitInfo};
 use lake_engine_base::{EngineError, ErrorCode, Result, sql_type};
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
@@ -14,10 +14,12 @@ use url::Url;
 
 use super::commit::{CommitRequest, metrics, transactions, warn_of_names};
 use super::iceberg;
+use crate::log::clustering;
 use crate::log::entry::{Draft, Put, put_or_stage};
+use crate::log::position::Position;
 use crate::schema::definition::{MAPPING_MODE, TableDefinition};
 use crate::schema::new_table::{NewTable, planned_schema};
-use crate::schema::protocol::Protocol;
+use crate::schema::protocol::{COMMIT_TIMESTAMPS, Protocol, is_true};
 use crate::snapshot::branching;
 use crate::snapshot::table::{DeltaTable, Snapshot, normal};
 
@@ -32,7 +34,7 @@ pub(crate) async fn create(stores: &Arc<Stores>, location: &Url, table: &NewTabl
     let id = uuid::Uuid::new_v4().to_string();
     warn_of_names(&schema, &table.name);
     Box::pin(iceberg::check_folder(stores, location, &table.properties)).await?;
-    let created = Box::pin(put_first(stores, location, draft(&id, table, None)?)).await?;
+    let created = Box::pin(put_first(stores, location, draft(stores, &id, table, None, Vec::new())?)).await?;
     // Others may have been first, or have committed since.
     let is_our_entry = created.version() == 0 && created.id() == id.as_str();
     agreeing(if is_our_entry { created.blank() } else { created }, &schema, table)
@@ -47,14 +49,13 @@ pub(crate) async fn create_with_rows(
 ) -> Result<Snapshot> {
     let schema = planned_schema(table)?;
     let id = uuid::Uuid::new_v4().to_string();
-    let mut draft = draft(&id, table, declared)?;
+    let mut draft = draft(stores, &id, table, declared, request.adds.clone())?;
     let parameters = request.change.parameters.iter().map(|(name, value)| ((*name).to_owned(), json!(value)));
     draft.info.operation_parameters.get_or_insert_default().extend(parameters);
     draft.info.operation = Some(request.change.operation.to_owned());
     draft.info.user_metadata.clone_from(&request.user_metadata);
     draft.info.info.insert("operationMetrics".to_owned(), metrics(request, &[]));
     draft.txns = transactions(request, chrono::Utc::now().timestamp_millis());
-    draft.adds.clone_from(&request.adds);
     // An old table may have no version 0 any more.
     if DeltaTable::open(stores, location).await?.is_none() {
         if !table.properties.contains_key(MAPPING_MODE) {
@@ -96,7 +97,14 @@ async fn put_first(stores: &Arc<Stores>, location: &Url, mut draft: Draft) -> Re
     Err(EngineError::internal(format!("table '{location}' was created and is not there")))
 }
 
-fn draft(id: &str, table: &NewTable, declared: Option<&TableDefinition>) -> Result<Draft> {
+fn draft(
+    stores: &Stores,
+    id: &str,
+    table: &NewTable,
+    declared: Option<&TableDefinition>,
+    adds: Vec<Add>,
+) -> Result<Draft> {
+    super::run::check_enabled_directly(stores, |key| is_true(&table.properties, key))?;
     let definition = TableDefinition::from_new(table, declared)?;
     let protocol = definition.protocol(&Protocol::for_new(&Arc::new(Schema::empty()), &BTreeMap::new()))?;
     let wrong = |error: serde_json::Error| EngineError::internal(error.to_string());
@@ -120,7 +128,14 @@ fn draft(id: &str, table: &NewTable, declared: Option<&TableDefinition>) -> Resu
         user_name: lake_engine_base::author::current(),
         ..CommitInfo::default()
     };
-    Ok(Draft { info, protocol: Some(protocol.action()?), metadata: Some(metadata), ..Draft::default() })
+    let mut draft =
+        Draft { info, protocol: Some(protocol.action()?), metadata: Some(metadata), adds, ..Draft::default() };
+    clustering::move_to_domain(&mut draft, &protocol)?;
+    let start = Position {
+        timestamp_ms: is_true(&table.properties, COMMIT_TIMESTAMPS).then_some(0),
+        row_id: protocol.numbers_rows(&table.properties).then_some(-1),
+    };
+    start.next(&draft, 0, chrono::Utc::now().timestamp_millis())
 }
 
 fn agreeing(existing: Snapshot, schema: &Schema, table: &NewTable) -> Result<Snapshot> {

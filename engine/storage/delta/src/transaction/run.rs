@@ -7,11 +7,12 @@ use serde_json::json;
 use url::Url;
 
 use crate::log::entry::Draft;
+use crate::schema::protocol::{COMMIT_TIMESTAMPS, TRACKS_ROWS};
 
 /// The key in `commitInfo`. `userMetadata` is the program's own.
 const RUN_LABEL: &str = "lakeProgram";
 /// Their entries are numbered or timed when they are written, so a branch cannot publish them.
-const POSITIONED: [&str; 2] = ["delta.enableRowTracking", "delta.enableInCommitTimestamps"];
+const POSITIONED: [&str; 2] = [TRACKS_ROWS, COMMIT_TIMESTAMPS];
 
 /// Names the run in an entry, if these are the stores of one.
 ///
@@ -40,4 +41,16 @@ pub(crate) fn check_publishable<'a>(
         "table '{location}' has {key}, so it cannot be published with the run: unset that, or publish each write"
     );
     Err(EngineError::invalid("branch-refused", message))
+}
+
+/// Refuses a commit that `enables` such a property and may get another version when it is published.
+///
+/// # Errors
+/// `invalid-job` (code `delta-property`).
+pub(crate) fn check_enabled_directly(stores: &Stores, enables: impl Fn(&str) -> bool) -> Result<()> {
+    let is_deferred = stores.staged().is_some() || stores.branch().is_some();
+    let Some(key) = POSITIONED.into_iter().find(|key| is_deferred && enables(key)) else { return Ok(()) };
+    let message =
+        format!("'{key}' cannot be switched on in a transaction or on a branch: set it in a statement of its own");
+    Err(EngineError::invalid("delta-property", message))
 }

@@ -7,6 +7,7 @@ use arrow::compute::kernels::cmp::eq;
 use arrow::compute::nullif;
 use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef};
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::variant::variant_type;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 
 use super::Target;
@@ -209,6 +210,7 @@ fn can_store(from: &DataType, to: &DataType, path: &str) -> Result<()> {
         (T::Timestamp(_, zone), T::Timestamp(_, wanted)) => {
             return if zone.is_some() == wanted.is_some() { Ok(()) } else { Err(no_zone(zone.is_some(), path)) };
         }
+        (T::Struct(_), T::Struct(_)) if [from, to].contains(&&variant_type()) => from == to,
         (T::Struct(from), T::Struct(to)) => return can_store_struct(from, to, path),
         (
             T::List(from) | T::LargeList(from) | T::FixedSizeList(from, _) | T::ListView(from) | T::LargeListView(from),

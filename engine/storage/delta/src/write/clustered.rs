@@ -5,7 +5,6 @@ use lake_engine_base::curve::MOST_COLUMNS;
 use lake_engine_base::{EngineError, Result};
 
 use super::WriteSpec;
-use crate::snapshot::table::Snapshot;
 
 /// The positions of these columns in `schema`, which is that of a table with the partition columns `partition_by`. Names
 /// compare without case.
@@ -40,24 +39,6 @@ pub fn positions(names: &[String], schema: &Schema, partition_by: &[String]) -> 
         return refused(format!("a table is clustered by {most} columns at most, and these are {found}: name fewer"));
     }
     Ok(positions)
-}
-
-impl Snapshot {
-    /// Refuses a table that other engines cluster in their own way.
-    ///
-    /// # Errors
-    /// `invalid-job` (code `delta-protocol`) for a table with liquid clustering.
-    pub fn check_unclustered(&self) -> Result<()> {
-        if !self.is_clustered() {
-            return Ok(());
-        }
-        let message = format!(
-            "table '{}' has liquid clustering (feature 'clustering'), which Lake does not do: run OPTIMIZE in Spark, or leave \
-             cluster_by out",
-            self.location()
-        );
-        Err(EngineError::invalid("delta-protocol", message))
-    }
 }
 
 impl WriteSpec {

@@ -11,7 +11,9 @@ use delta_kernel::expressions::Scalar;
 use delta_kernel::table_properties::DataSkippingNumIndexedCols;
 use deltalake_core::datafile::writer::{PartitionWriter, PartitionWriterConfig};
 use deltalake_core::kernel::scalars::ScalarExt;
+use lake_engine_base::nested::{contains_type, replace_types, replace_values};
 use lake_engine_base::parquet_file::mark_gregorian;
+use lake_engine_base::variant::{self, encoded_type, variant_type};
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_iceberg::partition::PARTITION_TAG;
 use lake_kernels::java_numbers::{scientific_decimal, write_number};
@@ -71,7 +73,13 @@ impl Layout {
         file_columns.extend(partition_columns.iter().filter(|_| target.stores_partition_columns));
         let hidden = HiddenPartitions::new(&target)?;
         let is_whole = partition_columns.is_empty() && target.hidden_partitioning.is_empty();
-        let file = Arc::new(target.physical.project(&file_columns)?);
+        let encoded = |field: &FieldRef| {
+            let stored = replace_types(field.data_type(), &|kind| (*kind == variant_type()).then(encoded_type));
+            field.as_ref().clone().with_data_type(stored)
+        };
+        let file = Arc::new(Schema::new(
+            target.physical.project(&file_columns)?.fields().iter().map(encoded).collect::<Vec<_>>(),
+        ));
         let most = if is_whole { ROW_GROUP_BYTES } else { PARTITIONED_ROW_GROUP_BYTES };
         let row_group_bytes = row_group_bytes(pool).min(most);
         let properties = mark_gregorian(WriterProperties::builder())
@@ -88,8 +96,14 @@ impl Layout {
         let given = self.file_columns.iter().map(|index| Some(batch.schema_ref().field(*index).data_type()));
         let schema = with_views(&self.file, given);
         let columns = self.file_columns.iter().zip(schema.fields());
-        let columns = columns.map(|(index, field)| retype(batch.column(*index), field.data_type()));
-        Ok(RecordBatch::try_new(schema.clone(), columns.collect::<Result<Vec<_>, _>>()?)?)
+        let columns = columns.map(|(index, field)| {
+            let mut values = batch.column(*index).clone();
+            if contains_type(values.data_type(), &|kind| *kind == variant_type()) {
+                values = replace_values(&values, &variant::encode)?;
+            }
+            Ok(retype(&values, field.data_type())?)
+        });
+        Ok(RecordBatch::try_new(schema.clone(), columns.collect::<Result<Vec<_>>>()?)?)
     }
 
     /// The partition columns of `batch`, and then the hidden ones; none for a table without partitions.

@@ -303,6 +303,18 @@ impl WriteSpec {
         self
     }
 
+    /// For rows that are updated or copied in `table`. With row tracking, they have their ids and commit versions behind the
+    /// table's columns.
+    #[must_use]
+    pub fn keeping_row_ids(mut self, table: &Snapshot) -> Self {
+        let Some(names) = table.row_id_columns() else { return self };
+        for schema in [&mut self.target.schema, &mut self.target.physical] {
+            let further = names.map(|name| Arc::new(Field::new(name, DataType::Int64, true)));
+            *schema = Arc::new(Schema::new(schema.fields().iter().cloned().chain(further).collect::<Vec<_>>()));
+        }
+        self
+    }
+
     /// For rows of the table's change data feed: its columns and [`CHANGE_TYPE`], in files below [`CHANGES`].
     ///
     /// # Errors

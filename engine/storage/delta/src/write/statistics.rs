@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Fields, Schema};
 use lake_engine_base::parquet_file::has_nan;
+use lake_engine_base::variant::encoded_type;
 use lake_engine_base::{EngineError, Result};
 use serde_json::value::{RawValue, to_raw_value};
 
@@ -77,7 +78,9 @@ impl Keep<'_> {
         for field in fields {
             let Some(value) = values.get_mut(field.name()) else { continue };
             path.push(field.name().clone());
-            let stays = if let DataType::Struct(children) = field.data_type() {
+            let stays = if *field.data_type() == encoded_type() {
+                false
+            } else if let DataType::Struct(children) = field.data_type() {
                 let mut inner: Object = serde_json::from_str(value.get())?;
                 self.fields(&mut inner, children, path)?;
                 *value = to_raw_value(&inner)?;

@@ -15,7 +15,7 @@ use lake_engine_base::{EngineError, Result, places};
 use lake_engine_delta::transaction::replace::{gives_other_answers, parse_predicate};
 use lake_engine_delta::{
     Change, Check, CheckKind, DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Removes, Replacement, Snapshot,
-    WriteSpec, split_replace,
+    WriteSpec, rows_to_copy, split_replace,
 };
 use lake_engine_session::planning::physical_plan;
 use lake_engine_session::session;
@@ -160,8 +160,8 @@ pub(crate) async fn write_survivors(
     if files.is_empty() {
         return Ok(Vec::new());
     }
-    let files = DeltaTableProvider::over(table.clone(), files);
-    let frame = writer.session.read_table(Arc::new(files))?.filter(replacement.survivors())?;
+    let frame = writer.session.read_table(rows_to_copy(table, files)?)?.filter(replacement.survivors())?;
     let plan = physical_plan(writer.session, frame.logical_plan()).await?;
-    Ok(writer.write(Rows { query: frame.logical_plan(), plan, checks: Vec::new() }).await?.adds)
+    let spec = writer.spec.clone().keeping_row_ids(table);
+    Ok(writer.write_as(&spec, Rows { query: frame.logical_plan(), plan, checks: Vec::new() }).await?.adds)
 }

@@ -74,9 +74,6 @@ pub fn plan(
     };
     let (spec, constraints) = match &target {
         Target::Exists(snapshot) => {
-            if !table.cluster_by.is_empty() {
-                snapshot.check_unclustered()?;
-            }
             let spec = WriteSpec::new(snapshot, table.target_file_size_bytes)?;
             (spec.without(missing), snapshot.constraints())
         }

@@ -36,7 +36,7 @@ pub(super) fn planned(
     query: &Schema,
 ) -> Result<Option<Snapshot>> {
     // Readers that are behind could follow neither a column with another id, nor a feed with two types.
-    let is_possible = target.columns().mapping == Mapping::None && !target.has_change_feed() && !target.is_arranged();
+    let is_possible = target.columns().mapping == Mapping::None && !target.has_change_feed() && !target.tracks_rows();
     let is_free = table.evolve == Evolution::AddColumns && table.contract.is_empty() && table.quarantine.is_none();
     if !is_free || table.streams.reads.is_empty() || !is_possible {
         return Ok(None);

@@ -20,6 +20,17 @@ impl Offset {
         usize::try_from(self.index.saturating_add(1)).unwrap_or(0)
     }
 
+    /// The newest version of which something was read.
+    pub(super) fn last_version(&self) -> i64 {
+        self.reservoir_version - i64::from(self.index < 0)
+    }
+
+    /// Those `files` of `version` that come after this offset and not after `end`.
+    pub(super) fn files_until(&self, end: &Self, version: i64, files: &[LiveFile]) -> Vec<LiveFile> {
+        let read = |offset: &Self| (offset.reservoir_version == version).then(|| offset.files_read());
+        files.iter().take(read(end).unwrap_or(usize::MAX)).skip(read(self).unwrap_or(0)).cloned().collect()
+    }
+
     /// Behind so many of the `total` files of its version.
     pub(super) fn after(&self, count: usize, total: usize) -> Self {
         if count >= total {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use arrow::datatypes::DECIMAL128_MAX_PRECISION;
-use lake_kernels::java_numbers::write_number;
+use lake_engine_base::variant::write_double;
 
 use super::tape::{JsonSyntax, Kind, Value};
 
@@ -46,7 +46,7 @@ fn write(value: Value<'_>, text: &mut String) -> Option<()> {
                     text.extend([".", if fraction.is_empty() { "0" } else { fraction }]);
                 }
             }
-            None => write_number(value.text().parse::<f64>().ok().filter(|number| number.is_finite())?, text).ok()?,
+            None => write_double(value.text().parse::<f64>().ok().filter(|number| number.is_finite())?, text),
         },
         Kind::Array => {
             text.push('[');

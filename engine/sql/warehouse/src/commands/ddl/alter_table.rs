@@ -16,7 +16,7 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::schema::char_type::CHAR_TYPE;
 use lake_engine_delta::schema::columns::Mapping;
 use lake_engine_delta::schema::constraints::{self, CONSTRAINT, DEFAULT};
-use lake_engine_delta::schema::definition::{CLUSTER_BY, COMMENT, ColumnPosition, MAPPING_MODE, TableDefinition};
+use lake_engine_delta::schema::definition::{COMMENT, ColumnPosition, MAPPING_MODE, TableDefinition};
 use lake_engine_delta::write::clustered;
 use lake_engine_delta::{Change, Reads, Snapshot, Written, table_schema};
 use lake_engine_sql::spark_sql;
@@ -292,9 +292,9 @@ pub(crate) fn describe_column(column: &ColumnDefinition, definition: &mut TableD
 
 /// Notes the columns by which OPTIMIZE clusters the files of a table.
 pub(crate) fn set_clustering(definition: &mut TableDefinition, columns: &[String]) -> Result<()> {
-    clustered::positions(columns, &definition.schema()?, &definition.partition_by)?;
-    definition.properties.remove(CLUSTER_BY);
-    definition.properties.extend((!columns.is_empty()).then(|| (CLUSTER_BY.to_owned(), columns.join(","))));
+    let schema = definition.schema()?;
+    clustered::positions(columns, &schema, &definition.partition_by)?;
+    definition.set_clustering(&writes::spelled(columns, schema.fields()));
     Ok(())
 }
 
@@ -375,18 +375,25 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
     Ok(())
 }
 
-/// Files keep their values, so of its type only the length of a string can change.
+/// Files keep their values, so its type can only become a wider one, or a string of another length.
 fn change_column(column: &ColumnDefinition, definition: &mut TableDefinition, typed: &Schema) -> Result<()> {
-    let path = column.path();
+    let (path, wanted) = (column.path(), table_schema(typed)?);
+    if let Some(field) = find(wanted.fields(), &path.join("."))
+        && definition.widen_column(&path, field.data_type())?
+        && !definition.has_column(&path)
+    {
+        // An element of an array or a map has nothing but its type.
+        return Ok(());
+    }
     definition.set_column_metadata(&path, CHAR_TYPE, None)?;
     let row = DataType::Struct(definition.schema()?.fields);
     let stored = path.iter().try_fold(&row, |parent, name| match parent {
         DataType::Struct(fields) => find(fields, name).map(|field| field.data_type()),
         _ => None,
     });
-    let wanted = table_schema(typed)?;
     if stored.map(sql_type) != find(wanted.fields(), &path.join(".")).map(|field| sql_type(field.data_type())) {
-        let remedy = "CREATE OR REPLACE TABLE … AS SELECT gives a column another type";
+        let remedy =
+            "CREATE OR REPLACE TABLE … AS SELECT gives a column another type, and delta.enableTypeWidening a wider one";
         return Err(refused(&format!("the files have column '{}' in its present type: {remedy}", path.join("."))));
     }
     let collation = |schema: &Schema| find(schema.fields(), &path.join("."))?.metadata().get(COLLATION).cloned();

@@ -7,7 +7,7 @@ use datafusion::common::DFSchema;
 use datafusion::prelude::SessionContext;
 use lake_engine_base::sql_type::{self, sql_type};
 use lake_engine_base::{EngineError, ErrorCode, Result};
-use lake_engine_delta::schema::definition::{CLUSTER_BY, TableDefinition, is_protocol_property};
+use lake_engine_delta::schema::definition::{TableDefinition, is_protocol_property};
 use lake_engine_delta::{Snapshot, table_schema};
 use lake_engine_iceberg::partition::HIDDEN_PARTITIONING;
 use lake_engine_iceberg::properties::UNIVERSAL_FORMAT;
@@ -303,13 +303,15 @@ fn defined_like(model: &Snapshot, clauses: &TableClauses) -> Result<TableDefinit
     let mut definition = model.definition()?;
     // What a statement cannot set belongs to the files or the jobs of that table.
     definition.properties.retain(|key, value| {
-        [CLUSTER_BY, SENSITIVE, HIDDEN_PARTITIONING].contains(&key.as_str())
+        [SENSITIVE, HIDDEN_PARTITIONING].contains(&key.as_str())
             || (!key.starts_with("lake.") || value.is_empty())
                 && properties::normalize(&[(key.clone(), value.clone())].into()).is_ok()
     });
     if !clauses.partition_by.is_empty() || !clauses.cluster_by.is_empty() {
         definition.partition_by = writes::spelled(&clauses.partition_by, model.schema().fields());
         set_clustering(&mut definition, &clauses.cluster_by)?;
+    } else {
+        definition.set_clustering(&model.cluster_columns().into_iter().map(str::to_owned).collect::<Vec<_>>());
     }
     definition.description = clauses.comment.clone().or(definition.description);
     set_properties(&mut definition, &clauses.properties)?;

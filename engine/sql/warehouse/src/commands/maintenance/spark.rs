@@ -10,6 +10,7 @@ use lake_engine_delta::Snapshot;
 use lake_engine_iceberg::properties::has_metadata;
 use lake_engine_tables::catalog::Right;
 use lake_engine_tables::maintain::{self, OptimizeOptions, VacuumOptions, commit_operation};
+use lake_engine_tables::schema_merge::find;
 use lake_job::{AsOf, TableName};
 use lake_proto::quantity::period;
 
@@ -72,7 +73,9 @@ async fn optimize_table(
     let options = OptimizeOptions {
         condition,
         cluster_by: if z_order.is_empty() {
-            table.cluster_columns().into_iter().map(str::to_owned).collect()
+            // Spark also clusters by fields of structs, which the curve does not take.
+            let is_column = |name: &&str| find(table.schema().fields(), name).is_some();
+            table.cluster_columns().into_iter().filter(is_column).map(str::to_owned).collect()
         } else {
             z_order.to_vec()
         },

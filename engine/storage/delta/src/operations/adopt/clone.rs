@@ -16,11 +16,12 @@ use tokio::io::AsyncWriteExt;
 use url::Url;
 
 use super::{commit_info, put_first, unwritable};
+use crate::log::clustering;
 use crate::log::deletion_vectors::relative_path;
 use crate::log::entry::Draft;
 use crate::log::files::LiveFile;
 use crate::log::paths::{hadoop_url, locate};
-use crate::schema::protocol::{Protocol, is_true};
+use crate::schema::protocol::{COMMIT_TIMESTAMPS, Protocol, TRACKS_ROWS, is_true};
 use crate::snapshot::ledger::add_again;
 use crate::snapshot::table::Snapshot;
 use crate::transaction::change::{Change, Removes};
@@ -29,16 +30,15 @@ use crate::transaction::commit::commit;
 /// Files that are copied at once.
 const COPIES_AT_ONCE: usize = 4;
 /// Features that rest on the log of the source.
-const SOURCE_FEATURES: [&str; 4] = ["checkpointProtection", "clustering", "inCommitTimestamp", "rowTracking"];
+const SOURCE_FEATURES: [&str; 3] = ["checkpointProtection", "inCommitTimestamp", "rowTracking"];
 /// How the properties of these features begin.
 const SOURCE_PROPERTIES: [&str; 5] = [
-    COMMIT_TIMES,
+    COMMIT_TIMESTAMPS,
     "delta.inCommitTimestamp",
-    "delta.enableRowTracking",
+    TRACKS_ROWS,
     "delta.rowTracking",
     "delta.requireCheckpointProtection",
 ];
-const COMMIT_TIMES: &str = "delta.enableInCommitTimestamps";
 
 /// Whose files a clone has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,13 +103,14 @@ impl TableClone {
             return Err(EngineError::invalid(ErrorCode::DeltaCreate, message));
         }
         let (files, metrics) = Box::pin(self.files(location)).await?;
-        let draft = Draft {
+        let mut draft = Draft {
             info: commit_info("CLONE", &self.parameters(), &metrics.in_history()),
             protocol: Some(protocol.action()?),
             metadata: Some(self.metadata(&uuid::Uuid::new_v4().to_string())?),
             adds: files.iter().map(add_again).collect(),
             ..Draft::default()
         };
+        clustering::move_to_domain(&mut draft, &protocol)?;
         Box::pin(put_first(stores, location, draft)).await?;
         Ok(metrics)
     }
@@ -121,11 +122,10 @@ impl TableClone {
     /// [`commit()`].
     pub async fn replace(&self, target: &Snapshot, txn: (String, i64)) -> Result<CloneMetrics> {
         target.check_writable()?;
-        let has_own_history =
-            target.numbers_rows() || target.is_clustered() || is_true(target.properties(), COMMIT_TIMES);
+        let has_own_history = target.numbers_rows() || is_true(target.properties(), COMMIT_TIMESTAMPS);
         if has_own_history || target.columns().mapping != self.source.columns().mapping {
             let message = format!(
-                "table '{}' has row tracking, clustering, in-commit timestamps or another column mapping than the source: drop it \
+                "table '{}' has row tracking, in-commit timestamps or another column mapping than the source: drop it \
                  before the clone is made",
                 target.location()
             );
@@ -169,6 +169,12 @@ impl TableClone {
     /// The protocol of a target that has these features already.
     fn protocol(&self, mut features: BTreeSet<String>) -> Result<Protocol> {
         self.source.check_writable()?;
+        if let Some(key) = [COMMIT_TIMESTAMPS, TRACKS_ROWS].into_iter().find(|key| self.source.enables(key)) {
+            return Err(EngineError::invalid(
+                "delta-property",
+                format!("CLONE does not take '{key}': set it with ALTER TABLE"),
+            ));
+        }
         let inherited = self.source.next_protocol().all_features().into_iter();
         features.extend(inherited.filter(|name| !SOURCE_FEATURES.contains(&name.as_str())));
         Ok(Protocol::from_features(features))

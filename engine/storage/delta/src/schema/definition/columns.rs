@@ -141,6 +141,11 @@ impl TableDefinition {
             let remedy = format!("first run ALTER TABLE … SET TBLPROPERTIES ('{MAPPING_MODE}' = 'name')");
             return Err(invalid(format!("{operation} is not supported for a table without column mapping: {remedy}")));
         }
+        self.check_unreferenced(path)
+    }
+
+    /// Refuses to change a column that a constraint or a generated column reads.
+    pub(super) fn check_unreferenced(&self, path: &[String]) -> Result<()> {
         let own_formula = format!("generated column {}", path.join("."));
         let checks =
             constraints::of_properties(&self.properties).map(|(name, sql)| (format!("constraint {name}"), sql));

@@ -139,15 +139,22 @@ async fn an_overwritten_table_gets_other_columns_and_partitions() {
 }
 
 #[tokio::test]
-async fn columns_of_a_clustered_table_are_added_and_never_replaced() {
+async fn a_clustered_table_keeps_the_clustering_columns_that_stay() {
     let lake = lake(1);
-    made(&lake, &["clustering", "domainMetadata"], json!({}), json!([field("n", json!("long"), json!({}))]));
+    let fields = json!([field("n", json!("long"), json!({})), field("m", json!("long"), json!({}))]);
+    made(&lake, &["clustering", "domainMetadata"], json!({}), fields);
     let table = lake.open("t").await;
-    table.reshaped(&with(&table, &[("word", DataType::Utf8)])).unwrap();
-    let columns = Arc::new(Schema::new(vec![Field::new("n", DataType::Utf8, true)]));
-    let error = table.reshaped(&Shape { schema: columns, ..with(&table, &[]) }).unwrap_err();
-    assert_eq!((error.class(), error.code()), (ErrorClass::InvalidJob, "delta-protocol"));
-    assert!(error.to_string().contains("clustered"), "{error}");
+    let mut definition = table.definition().unwrap();
+    definition.set_clustering(&["n".to_owned(), "m".to_owned()]);
+    commit(&lake.stores, &table.redefined(definition).unwrap(), request(Change::append(), Vec::new(), 1))
+        .await
+        .unwrap();
+    let table = lake.open("t").await;
+    assert_eq!(table.cluster_columns(), ["n", "m"]);
+    let columns = Arc::new(Schema::new(vec![Field::new("m", DataType::Utf8, true)]));
+    let replaced = table.reshaped(&Shape { schema: columns, ..with(&table, &[]) }).unwrap();
+    commit(&lake.stores, &replaced, request(Change::overwrite(), Vec::new(), 2)).await.unwrap();
+    assert_eq!(lake.open("t").await.cluster_columns(), ["m"]);
 }
 
 #[tokio::test]

@@ -96,6 +96,12 @@ impl Feed {
         self.until_ms = later.until_ms;
     }
 
+    /// Keeps only the changes of these among the [`crate::Appended::feed_files`] of its only commit.
+    pub fn retain(&mut self, files: &[LiveFile]) {
+        let paths: BTreeSet<&String> = files.iter().map(|file| &file.path).collect();
+        self.alike.retain(|file| paths.contains(&file.path));
+    }
+
     /// The files that are read for it.
     pub fn files(&self) -> impl Iterator<Item = &LiveFile> {
         self.alike.iter().chain(&self.listed)

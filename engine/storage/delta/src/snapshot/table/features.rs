@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Snapshot;
 use crate::schema::definition::CLUSTER_BY;
-use crate::schema::protocol::is_true;
+use crate::schema::protocol::{MATERIALIZED_COLUMNS, TRACKS_ROWS, is_true};
 
 /// The feature of tables whose files may have deletion vectors.
 const DELETION_VECTORS: &str = "deletionVectors";
@@ -64,6 +64,17 @@ impl Snapshot {
         let mut features = [&protocol.reader_features, &protocol.writer_features].into_iter();
         let is_allowed = features.all(|names| names.iter().flatten().any(|name| name == DELETION_VECTORS));
         is_allowed && is_true(self.properties(), "delta.enableDeletionVectors")
+    }
+
+    /// Whether rows keep their ids when they are updated or copied.
+    pub fn tracks_rows(&self) -> bool {
+        self.row_id_columns().is_some()
+    }
+
+    /// The columns of data files that have the id and the commit version of such rows.
+    pub fn row_id_columns(&self) -> Option<[&str; 2]> {
+        let [id, version] = MATERIALIZED_COLUMNS.map(|key| self.properties().get(key));
+        (self.numbers_rows() && is_true(self.properties(), TRACKS_ROWS)).then_some([id?.as_str(), version?.as_str()])
     }
 
     /// Whether a commit that changes rows has to say what it does to each of them.

@@ -13,8 +13,7 @@ use serde_json::Value;
 use super::{Inner, Snapshot};
 use crate::log::replay::{self, Removed};
 use crate::schema::identity::{HIGH_WATER_MARK, START};
-use crate::schema::metadata::{Reshaping, damaged, set};
-use crate::schema::protocol::is_true;
+use crate::schema::metadata::{Reshaping, damaged, with_properties};
 
 /// As jobs have it.
 const TARGET_BYTES: u64 = 128 << 20;
@@ -34,6 +33,7 @@ impl Snapshot {
         match Box::pin(super::fallback::open(&known.log, root.as_ref(), Some(wanted))).await {
             Ok(opened) => {
                 let older = Self::new(known.stores.clone(), known.location.clone(), known.log.clone(), opened)?;
+                let older = older.with_clustering().await?;
                 Ok(Self { inner: Arc::new(Inner { is_time_travel: true, ..Arc::unwrap_or_clone(older.inner) }) })
             }
             Err(error) => Err(self.read_error(error).await),
@@ -56,16 +56,15 @@ impl Snapshot {
     /// This version with the columns, partitions and properties that the table had `then`, which the next commit on top of it
     /// gives back.
     pub(crate) fn shaped_as(&self, then: &Self) -> Result<Self> {
+        let mut metadata =
+            with_identity_marks(then.committed_metadata(), self.committed_metadata()).map_err(damaged)?;
         let (now, then) = (&self.inner, &then.inner);
-        let mut metadata = with_identity_marks(then.kernel.metadata(), now.kernel.metadata()).map_err(damaged)?;
         let mut properties = then.properties.clone();
         if let Some(ids) = FieldIds::restored(&properties, &now.properties) {
-            properties.insert(FIELD_IDS.to_owned(), ids);
-            let mut action = serde_json::to_value(&metadata).map_err(damaged)?;
-            set(&mut action, "configuration", serde_json::json!(properties))?;
-            metadata = serde_json::from_value(action).map_err(damaged)?;
+            properties.insert(FIELD_IDS.to_owned(), ids.clone());
+            metadata = with_properties(&metadata, [(FIELD_IDS, Some(ids))])?;
         }
-        if *now.kernel.metadata() == metadata {
+        if *self.committed_metadata() == metadata {
             return Ok(self.clone());
         }
         let inner = Inner {
@@ -102,11 +101,6 @@ impl Snapshot {
             Ok(Ok(made))
         })
         .await?
-    }
-
-    /// Whether another engine sorts its files, or follows its rows by their numbers. Both suffer when files are merged.
-    pub fn is_arranged(&self) -> bool {
-        self.is_clustered() || is_true(self.properties(), "delta.enableRowTracking")
     }
 
     /// The size that the table wants its files to have.

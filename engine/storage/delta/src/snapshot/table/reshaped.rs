@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, FieldRef};
 use lake_engine_base::{EngineError, Result};
 
 use super::{Inner, Snapshot};
@@ -14,7 +13,7 @@ use crate::schema::columns::{Columns, Mapping};
 use crate::schema::definition::{MAPPING_MODE, TableDefinition};
 use crate::schema::metadata::{self, Reshaping, Shape, reshaped};
 use crate::schema::new_table::{NewTable, check_layout, feed_collisions, reserved_by_feed};
-use crate::schema::widening::is_read_as;
+use crate::schema::protocol::is_true;
 
 impl Snapshot {
     /// The table in another shape, which the next commit on top of this snapshot gives it. Rows that are there have NULL in
@@ -22,23 +21,9 @@ impl Snapshot {
     ///
     /// # Errors
     /// `invalid-job`: code `delta-create` when it cannot be partitioned so, code `delta-property` for a property that does not go
-    /// with its columns, code `delta-protocol` when its files are clustered and a column of them would go.
+    /// with its columns.
     pub fn reshaped(&self, shape: &Shape) -> Result<Self> {
         let known = &self.inner;
-        let may_widen = metadata::may_widen(self.next_metadata().configuration(), shape);
-        let is_kept = |field: &FieldRef| {
-            let stays =
-                |kept: &DataType| kept == field.data_type() || (may_widen && is_read_as(field.data_type(), kept));
-            shape.schema.field_with_name(field.name()).is_ok_and(|kept| stays(kept.data_type()))
-        };
-        if self.is_clustered() && (!shape.partition_by.is_empty() || !self.schema().fields().iter().all(is_kept)) {
-            let message = format!(
-                "table '{}' is clustered by some of its columns, so they cannot be replaced: use evolve = \"add_columns\", or \
-                 remove the clustering with ALTER TABLE … CLUSTER BY NONE in Spark",
-                self.location()
-            );
-            return Err(EngineError::invalid("delta-protocol", message));
-        }
         self.redefined(TableDefinition::from_metadata(&reshaped(self.next_metadata(), &known.columns, shape)?)?)
     }
 
@@ -52,7 +37,12 @@ impl Snapshot {
 
     /// Those that the log has. [`Self::properties`] are those that the next commit leaves.
     pub(crate) fn committed_properties(&self) -> BTreeMap<String, String> {
-        metadata::properties_of(self.inner.kernel.metadata())
+        metadata::properties_of(self.committed_metadata())
+    }
+
+    /// Whether the next commit switches this property on.
+    pub(crate) fn enables(&self, property: &str) -> bool {
+        self.is_reshaped() && is_true(self.properties(), property) && !is_true(&self.committed_properties(), property)
     }
 
     /// Its `metaData`, as the log writes it.
@@ -88,16 +78,6 @@ impl Snapshot {
             return Err(reserved_by_feed(self.location().as_str(), column));
         }
         let columns = Columns::new(&schema, &definition.partition_by, mapping)?;
-        let stays = |name: &str| columns.list.iter().any(|column| column.physical == name);
-        if self.is_clustered()
-            && (!definition.partition_by.is_empty() || !known.columns.list.iter().all(|old| stays(&old.physical)))
-        {
-            let message = format!(
-                "table '{}' is clustered, and keeps its columns: run ALTER TABLE … CLUSTER BY NONE in Spark",
-                self.location()
-            );
-            return Err(EngineError::invalid("delta-protocol", message));
-        }
         let metadata = definition.to_metadata(self.metadata_action()?)?;
         let properties = metadata::properties_of(&metadata);
         let protocol = definition.protocol(&known.protocol)?;

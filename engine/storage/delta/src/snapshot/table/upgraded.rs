@@ -30,7 +30,7 @@ impl Snapshot {
 
     /// The metadata that the table has after the next commit.
     pub(crate) fn next_metadata(&self) -> &Metadata {
-        self.reshaping().map_or_else(|| self.inner.kernel.metadata(), |reshaping| &reshaping.metadata)
+        self.reshaping().map_or_else(|| self.committed_metadata(), |reshaping| &reshaping.metadata)
     }
 
     /// The base of a commit that writes these two actions. Its columns stay the older ones, so no rows are written with it.

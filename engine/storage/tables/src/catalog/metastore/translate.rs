@@ -96,7 +96,10 @@ fn readable(name: &TableName, table: &Table, resolver: Option<&Resolver>) -> Res
         return Ok(Entry::Delta { url: location(table)?.into(), is_managed: is_managed(table) });
     }
     // Iceberg and Hudi have older files beside the current ones.
-    let is_plain = !is_set("table_type") && !is_set("transactional") && !table.storage.input_format.contains("hudi");
+    let is_plain = !is_set("table_type")
+        && !is_set("transactional")
+        && !table.storage.input_format.contains("hudi")
+        && format != "orc";
     let Some(format) =
         Format::parse(&format).filter(|format| is_plain && (resolver.is_some() || *format == Format::Parquet))
     else {

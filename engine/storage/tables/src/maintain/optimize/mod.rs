@@ -18,7 +18,6 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use chrono::Utc;
-use datafusion::catalog::TableProvider;
 use datafusion::common::DFSchema;
 use datafusion::execution::runtime_env::RuntimeEnv;
 use datafusion::physical_expr::PhysicalExpr;
@@ -35,8 +34,8 @@ use lake_engine_delta::transaction::commit::MayWrite;
 use lake_engine_delta::transaction::replace::parse_predicate;
 use lake_engine_delta::write::clustered::positions;
 use lake_engine_delta::{
-    Change, CommitOutcome, CommitRequest, DeltaTable, DeltaTableProvider, LiveFile, Removes, Size, Snapshot, WriteSpec,
-    Written, checkpoint_if_due, commit_while, plan_write,
+    Change, CommitOutcome, CommitRequest, DeltaTable, LiveFile, Removes, Size, Snapshot, WriteSpec, Written,
+    checkpoint_if_due, commit_while, plan_write, rows_to_copy,
 };
 use lake_engine_session::planning::estimated_scan_bytes;
 use lake_engine_session::runner::local::LocalRunner;
@@ -288,7 +287,6 @@ fn cluster_by(table: &Snapshot, names: &[String]) -> Result<Option<ClusterBy>> {
     if names.is_empty() {
         return Ok(None);
     }
-    table.check_unclustered()?;
     let schema = &table.columns().scan;
     let positions = positions(names, schema, table.partition_columns())?;
     let names = positions.iter().map(|position| schema.field(*position).name().clone()).collect();
@@ -351,7 +349,7 @@ pub(super) async fn write(
     place: &Place<'_>,
 ) -> Result<Written> {
     let names = by.map(|by| by.names.as_slice()).unwrap_or_default();
-    let spec = WriteSpec::new(table, target_bytes)?.clustered_by(names)?;
+    let spec = WriteSpec::new(table, target_bytes)?.clustered_by(names)?.keeping_row_ids(table);
     let (mut answers, mut local_values) = (Vec::new(), BTreeMap::new());
     let (cores, all_bytes) = (place.runner.cores().max(1), group.iter().map(|bin| size(bin)).sum::<u64>());
     let has_ranges = by.is_some() && session::is_for_cluster(&place.session.copied_config());
@@ -423,8 +421,7 @@ async fn plan(
     }
     let mut scans = Vec::with_capacity(bins.len());
     for files in bins {
-        let provider = DeltaTableProvider::over(table.clone(), files.clone());
-        scans.push(provider.scan(&state, None, &[], None).await?);
+        scans.push(rows_to_copy(table, files.clone())?.scan(&state, None, &[], None).await?);
     }
     Ok(UnionExec::try_new(scans)?)
 }
@@ -440,7 +437,6 @@ pub(super) async fn replace(
     let request = CommitRequest {
         change: Change {
             removes: Removes::Files(group.concat()),
-            is_copying: true,
             operation: COMPACTION,
             parameters,
             ..Change::append()

@@ -14,7 +14,7 @@ use futures::TryStreamExt;
 use lake_engine_base::curve::{Sample, places};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::log::stats;
-use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot};
+use lake_engine_delta::{DeltaTableProvider, LiveFile, Snapshot, rows_to_copy};
 
 /// Files that a sample is of. Only the columns that the curve goes through are read.
 const SAMPLED_FILES: usize = 32;
@@ -35,7 +35,7 @@ pub(super) async fn scan(
     state: Arc<SessionState>,
 ) -> Result<Arc<dyn ExecutionPlan>> {
     let sample = sample(&table, &files, &positions, &state).await?;
-    let rows = DeltaTableProvider::over(table, files).scan(state.as_ref(), None, &[], None).await?;
+    let rows = rows_to_copy(&table, files)?.scan(state.as_ref(), None, &[], None).await?;
     let places = places(sample, &positions, &rows.schema(), state.config_options().clone())?;
     let Some(place) = places else { return Ok(rows) };
     let order = LexOrdering::new([PhysicalSortExpr::new_default(place)]);

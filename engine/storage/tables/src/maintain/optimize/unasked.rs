@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 /// Whether the table is looked at after the commit of `version`.
 pub fn wants_merge(table: &Snapshot, version: i64) -> bool {
     let is_off = table.properties().get(AUTO_COMPACT).is_some_and(|value| value.eq_ignore_ascii_case("false"));
-    version % LOOK_EVERY == 0 && !is_off && !table.is_arranged()
+    version % LOOK_EVERY == 0 && !is_off
 }
 
 /// Merges the small files that the table has now; their number. Nothing is committed while others read `holds`, and they wait

@@ -17,7 +17,6 @@ use lake_engine_delta::{
 };
 use lake_engine_keyed::decision::{self, ABSENT, IS_DELETE, LEFT_OUT, ORIGIN, Origin, Outcome, Plan};
 use lake_engine_keyed::exec::DecideExec;
-use lake_engine_session::planning::physical_plan;
 use lake_engine_session::session;
 use lake_engine_sql::spark_sql;
 use lake_job::change;
@@ -25,7 +24,8 @@ use lake_proto::ErrorClass;
 use lake_proto::v1::RowChanges;
 
 use super::deleted::{self, Deletions};
-use super::queries::{KeyEquality, NEW, became, joined, planned};
+use super::new_rows::write_new;
+use super::queries::{KeyEquality, became, joined, planned};
 use super::tally::{Tally, tally};
 use super::touched::{Reworked, Touched};
 use super::{ByKeys, Rule, named};
@@ -146,7 +146,9 @@ impl<R: Rule> Applying<'_, R> {
         };
         let (mut written, mut reworked) = (Written::default(), Reworked::default());
         if tally.changes_rows() {
-            written = write_new(self.writer, &decided, constraints).await?;
+            written =
+                Box::pin(write_new(self.writer, &decided, self.table.map(|table| (table, files)), &tally, constraints))
+                    .await?;
         }
         if let Some(table) = self.table.filter(|_| !tally.files.is_empty()) {
             let further = R::IDENTITY.iter().map(|name| named(self.writer.spec.schema(), name));
@@ -220,7 +222,7 @@ impl<R: Rule> Applying<'_, R> {
             let is_all_read = self.mode.is_whole() || is_much(input_rows, files);
             let there = if is_all_read { there } else { self.with_keys_of_input(there, keys)? };
             // Only what is done with them justifies their way through the shuffle.
-            let is_row_known = table.takes_deletion_vectors() || table.has_change_feed();
+            let is_row_known = table.takes_deletion_vectors() || table.has_change_feed() || table.tracks_rows();
             let [_, no_row] = nowhere();
             let place = [ident(FILE), if is_row_known { ident(ROW_NUMBER) } else { no_row }];
             rows = self.marked(there, Origin::Table, lit(false), place)?.union(rows)?;
@@ -343,15 +345,6 @@ impl<R: Rule> Applying<'_, R> {
     fn names(&self, names: &[String]) -> Vec<String> {
         names.iter().map(|name| named(self.writer.spec.schema(), name)).collect()
     }
-}
-
-/// Writes the rows that the table gets. Those that stay of its files are another query, because a union would put the join
-/// below it into a stage of its own, and every row that stays into a shuffle.
-pub(super) async fn write_new(writer: &Writer<'_>, decided: &Staged, constraints: Vec<Check>) -> Result<Written> {
-    let names: Vec<String> = writer.spec.schema().fields().iter().map(|field| field.name().clone()).collect();
-    let new = decided.read(writer.session)?.filter(became(NEW))?.select(names.into_iter().map(ident))?;
-    let plan = physical_plan(writer.session, new.logical_plan()).await?;
-    writer.write(Rows { query: new.logical_plan(), plan, checks: constraints }).await
 }
 
 /// The place of a row that is in no file of the table.

@@ -5,12 +5,13 @@
 //! What it answers is staged too, because it says which files are written again (`applying`). Only the new rows of a table
 //! that has none go straight into it.
 //!
-//! Rooms: `tally` (what the node has decided, counted), `queries` (over its decisions), `touched` (files with rows that change),
-//! `deleted` (keys that are gone and remembered), `placed` (rows that a statement has found by a condition). Never here: what
+//! Rooms: `tally` (what the node has decided, counted), `queries` (over its decisions), `new_rows` (what the table gets),
+//! `touched` (files with rows that change), `deleted` (keys that are gone and remembered), `placed` (rows that a statement has found by a condition). Never here: what
 //! becomes of the rows of a key. Each mode has a folder for that.
 
 mod applying;
 mod deleted;
+mod new_rows;
 pub(super) mod placed;
 mod present;
 mod queries;

@@ -12,7 +12,7 @@ use lake_engine_delta::{Change, Check, FILE, LiveFile, ROW_NUMBER, Reads, Remove
 use lake_engine_session::planning::physical_plan;
 use lake_proto::ErrorClass;
 
-use super::applying::write_new;
+use super::new_rows::write_new;
 use super::tally::{Tally, tally};
 use super::touched::{Reworked, Touched};
 use crate::write::staged::Staged;
@@ -64,7 +64,7 @@ impl Placed<'_> {
         let scan_ms = elapsed_ms();
         let written = match tally.changes.inserted + tally.changes.updated {
             0 => Written::default(),
-            _ => write_new(writer, &decided, checks).await?,
+            _ => Box::pin(write_new(writer, &decided, Some((table, files)), &tally, checks)).await?,
         };
         let reworked = if tally.files.is_empty() {
             Reworked::default()

@@ -9,7 +9,7 @@ use datafusion::prelude::{DataFrame, JoinType, SessionContext};
 use deltalake_core::kernel::AddCDCFile;
 use lake_engine_base::Result;
 use lake_engine_base::switches::Switches;
-use lake_engine_delta::{DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written};
+use lake_engine_delta::{DeltaTableProvider, FILE, LiveFile, ROW_NUMBER, Snapshot, Written, numbered_rows_to_copy};
 use lake_engine_keyed::decision::{OUTCOME, Outcome};
 use lake_engine_session::planning::physical_plan;
 use lake_job::NullKeys;
@@ -90,17 +90,13 @@ impl<'a> Touched<'a> {
         if files.is_empty() {
             return Ok(Written::default());
         }
-        let columns = self.writer.spec.schema().fields().iter().map(|field| ident(field.name().clone()));
-        let rows = joined(self.rows(&files)?, self.gone()?, JoinType::LeftAnti, &self.identity, &self.equality)?;
-        let rows = rows.select(columns.collect::<Vec<_>>())?;
+        let spec = self.writer.spec.clone().keeping_row_ids(self.table);
+        let rows = self.writer.session.read_table(numbered_rows_to_copy(self.table, files.iter().copied())?)?;
+        let rows = joined(rows, self.gone()?, JoinType::LeftAnti, &self.identity, &self.equality)?;
+        let rows = rows.select(spec.schema().fields().iter().map(|field| ident(field.name())).collect::<Vec<_>>())?;
         let plan = planned(self.writer.session, rows.logical_plan(), bytes(&files), self.decided).await?;
         let session = without_column_cache(self.writer.session);
-        let writer = Writer {
-            table: self.writer.table.clone(),
-            spec: self.writer.spec.clone(),
-            session: &session,
-            ..*self.writer
-        };
+        let writer = Writer { table: self.writer.table.clone(), spec, session: &session, ..*self.writer };
         writer.write(Rows { query: rows.logical_plan(), plan, checks: Vec::new() }).await
     }
 

@@ -30,8 +30,6 @@ pub(super) fn detail(
     let version = |version: i32| -> ArrayRef { Arc::new(Int32Array::from(vec![version])) };
     let ((reader, writer), features) = (table.protocol_versions(), table.features());
     let partitions: Vec<&str> = table.partition_columns().iter().map(String::as_str).collect();
-    // The columns of liquid clustering are not read, so they are unknown where a table has some.
-    let clustering = (!features.contains(&"clustering")).then(|| table.cluster_columns());
     let text = |text: &str| texts([Some(text.to_owned())].into_iter());
     let number = |number: u64| -> ArrayRef { Arc::new(Int64Array::from(vec![i64::try_from(number).ok()])) };
     batch([
@@ -42,21 +40,20 @@ pub(super) fn detail(
         ("location", text(table.location().as_str())),
         ("createdAt", time(table.created_at_ms())),
         ("lastModified", time(modified_ms)),
-        ("partitionColumns", list(Some(partitions))),
-        ("clusteringColumns", list(clustering)),
+        ("partitionColumns", list(partitions)),
+        ("clusteringColumns", list(table.cluster_columns())),
         ("numFiles", number(u64::try_from(files).unwrap_or(u64::MAX))),
         ("sizeInBytes", number(bytes)),
         ("properties", properties),
         ("minReaderVersion", version(reader)),
         ("minWriterVersion", version(writer)),
-        ("tableFeatures", list(Some(features))),
+        ("tableFeatures", list(features)),
     ])
 }
 
-/// One row with a list of names, or with NULL.
-fn list(names: Option<Vec<&str>>) -> ArrayRef {
+/// One row with a list of names.
+fn list(names: Vec<&str>) -> ArrayRef {
     let mut list = ListBuilder::new(StringBuilder::new());
-    names.iter().flatten().for_each(|name| list.values().append_value(name));
-    list.append(names.is_some());
+    list.append_value(names.into_iter().map(Some));
     Arc::new(list.finish())
 }

@@ -1,0 +1,58 @@
+//! The columns of liquid clustering. Pure.
+//!
+//! The log has their physical names in a domain. A snapshot shows them as the property [`CLUSTER_BY`], which tables with partitions
+//! store as it is. Source: "Clustered Table" in the Delta protocol.
+
+use arrow::datatypes::{DataType, Fields};
+use lake_engine_base::Result;
+use serde_json::{Value, json};
+
+use super::entry::{CLUSTERING_DOMAIN, Draft};
+use crate::schema::columns::{Columns, physical_path};
+use crate::schema::definition::{CLUSTER_BY, TableDefinition};
+use crate::schema::metadata::with_properties;
+use crate::schema::protocol::{CLUSTERING, Protocol};
+
+const COLUMNS: &str = "clusteringColumns";
+
+/// The value of [`CLUSTER_BY`] for the configuration of the domain; `None` when it names no column.
+pub(crate) fn column_list(configuration: &str, columns: &Columns) -> Option<String> {
+    let paths = serde_json::from_str::<Value>(configuration).ok()?.get_mut(COLUMNS)?.take();
+    let paths: Vec<Vec<String>> = serde_json::from_value(paths).ok()?;
+    let name = |path: &Vec<String>| logical_name(columns.table.fields(), columns.physical.fields(), path);
+    let names: Vec<String> = paths.iter().filter_map(name).collect();
+    (!names.is_empty()).then(|| names.join(","))
+}
+
+/// Moves [`CLUSTER_BY`] from the metadata of an entry into the domain, if the table's `protocol` has clustering. A table that gets
+/// partitions loses the feature instead, because it may not have both.
+pub(crate) fn move_to_domain(draft: &mut Draft, protocol: &Protocol) -> Result<()> {
+    let Some(metadata) = draft.metadata.as_ref().filter(|_| protocol.is_clustered()) else { return Ok(()) };
+    let definition = TableDefinition::from_metadata(metadata)?;
+    if !definition.partition_by.is_empty() {
+        let mut features = protocol.all_features();
+        features.remove(CLUSTERING);
+        draft.protocol = Some(Protocol::from_features(features).action()?);
+        return Ok(());
+    }
+    let columns = Columns::new(&definition.schema()?, &[], definition.mapping()?)?;
+    let names = definition.properties.get(CLUSTER_BY).into_iter().flat_map(|list| list.split(','));
+    let path = |name: &str| physical_path(columns.table.fields(), columns.physical.fields(), name);
+    let paths: Vec<Vec<String>> = names.filter_map(path).collect();
+    draft.metadata = Some(with_properties(metadata, [(CLUSTER_BY, None)])?);
+    draft.clustering = Some(json!({ COLUMNS: paths, "domainName": CLUSTERING_DOMAIN }));
+    Ok(())
+}
+
+fn logical_name(fields: &Fields, physical: &Fields, path: &[String]) -> Option<String> {
+    let (first, rest) = path.split_first()?;
+    let (index, stored) = physical.find(first)?;
+    let field = fields.get(index)?;
+    match (field.data_type(), stored.data_type()) {
+        _ if rest.is_empty() => Some(field.name().clone()),
+        (DataType::Struct(fields), DataType::Struct(physical)) => {
+            Some(format!("{}.{}", field.name(), logical_name(fields, physical, rest)?))
+        }
+        _ => None,
+    }
+}
