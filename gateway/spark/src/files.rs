@@ -276,6 +276,7 @@ mod tests {
             let rows = Box::pin(MemoryStream::try_new(vec![batch], columns, None).unwrap());
             let url = format!("file://{root}/{folder}").trim_end_matches('/').to_owned();
             let target = FolderTarget {
+                declared: None,
                 url,
                 format: Format::Json,
                 options: Options::default(),

@@ -13,7 +13,7 @@ pub use self::table::OPTIONS;
 use crate::problem::unsupported;
 
 /// The formats of plain files.
-pub const FILE_FORMATS: &[&str] = &["csv", "json", "parquet", "text", "avro", "xml", "binaryfile"];
+pub const FILE_FORMATS: &[&str] = &["csv", "json", "parquet", "text", "avro", "orc", "xml", "binaryfile"];
 
 /// Whether an option is given to a reader or to a writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

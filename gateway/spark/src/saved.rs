@@ -350,7 +350,7 @@ mod tests {
         assert!(matches!(rows.tree[rows.root], lake_syntax::Plan::Sort { .. }));
         let Target::Files(target, Found::Keep) = target else { panic!("{target:?}") };
         assert_eq!((target.path.as_str(), target.partition_by.as_slice()), ("/out/t", &["a".to_owned()][..]));
-        assert!(path(Some("orc")).await.unwrap_err().message.contains("'orc'"));
+        assert!(path(Some("hudi")).await.unwrap_err().message.contains("'hudi'"));
     }
 
     /// `df.writeTo("t").tableProperty("team", "sales")` and its end

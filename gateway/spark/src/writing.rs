@@ -24,11 +24,14 @@ const DEFAULT_FORMAT: &str = "spark.sql.sources.default";
 /// # Errors
 /// What is wrong with the rows or the table; those of the store.
 pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
-    let Save { query, table, target, buckets, for_workers } = save;
+    let Save { query, table, mut target, buckets, for_workers } = save;
     if client.warehouse.branch().is_some() {
         check_on_branch(client, &target).await?;
     }
     let _lent = lend(client, &query.lent).await?;
+    if let Target::Files(files, _) = &mut target {
+        files.declare(client, &query).await?;
+    }
     if let Some(rows) = for_workers.filter(|_| client.session.has_own_workers())
         && Box::pin(write_on_workers(client, &target, *rows)).await?
     {

@@ -20,7 +20,7 @@ ROOT = "hdfs://cluster"
 spark.read.csv(f"{ROOT}/{day}", header=True)  # HDFS
 reader = spark.read.option("skipRows", 2)  # set comment
 reader.option("locale", chosen).csv("s3a://bucket/in")
-df.write.orc("out")  # 'orc'
+df.write.format("hudi").save("out")  # 'hudi'
 df.write.format(chosen).option("anything", 1).save(path)
 df.write.bucketBy(4, "id").saveAsTable("t")
 spark.read.jdbc("jdbc:sqlserver://host/db", "t")  # SQL Server
@@ -34,7 +34,7 @@ spark.conf.set("spark.sql.legacy.negativeIndexInArrayInsert", True)
 pairs = df.select(size("items")).rdd.map(tuple).cache()
 pairs.saveAsTextFile("out")  # df.write.text()
 pairs.toDF().sample(0.5)
-spark.sparkContext.statusTracker()  # uiWebUrl
+spark.sparkContext.cancelJobGroup("a")  # interruptTag
 spark._jvm.java.sql.DriverManager.getConnection(url)  # psycopg
 spark._jvm.org.apache.log4j.LogManager.getLogger("a").info("b")
 spark._jvm.org.apache.log4j.Level.toLevel("info")

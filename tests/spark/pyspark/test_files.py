@@ -107,7 +107,7 @@ def test_what_is_not_served_is_refused_by_name(spark):
         "Oracle": lambda: spark.read.jdbc("jdbc:oracle:thin:@127.0.0.1:1/d", "t").collect(),
         "SQL Server": lambda: spark.range(1).write.jdbc("jdbc:sqlserver://127.0.0.1;databaseName=d", "t"),
         "badRecordsPath": lambda: spark.read.option("badRecordsPath", "bad").csv("."),
-        "'orc'": lambda: spark.range(1).write.orc("out"),
+        "'hudi'": lambda: spark.range(1).write.format("hudi").save("out"),
     }.items():
         with pytest.raises(Exception, match=f"{named}.*not supported"):
             call()

@@ -28,6 +28,7 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use lake_engine_base::error::{damage, find_classed, words};
+use lake_engine_base::parquet_file::SPARK_SCHEMA;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
 use lake_engine_optimizer::workarounds::old_dates::OldDates;
@@ -40,6 +41,7 @@ use parquet::arrow::async_reader::AsyncFileReader;
 use parquet::arrow::parquet_to_arrow_schema;
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
+use serde_json::Value;
 use tokio::sync::OnceCell;
 
 use super::input::OpenFile;
@@ -61,6 +63,8 @@ pub(super) struct Footer {
     pub rows: u64,
     /// Estimates for each of its columns; empty when its source has too many files.
     pub columns: Vec<ColumnStatistics>,
+    /// The names of columns that Spark has given metadata, with that as JSON.
+    pub column_metadata: Vec<(String, String)>,
 }
 
 /// The footer of a file.
@@ -76,10 +80,22 @@ pub(super) async fn footer(file: OpenFile, files_of_source: usize) -> Result<Foo
     let columns = if files_of_source <= bounds::MOST_FILES { bounds::of_file(&schema, &metadata) } else { Vec::new() };
     Ok(Footer {
         columns,
+        column_metadata: column_metadata(&metadata).unwrap_or_default(),
         schema,
         row_groups: metadata.row_groups().iter().map(bytes).collect(),
         rows: u64::try_from(metadata.file_metadata().num_rows()).unwrap_or(0),
     })
+}
+
+fn column_metadata(footer: &ParquetMetaData) -> Option<Vec<(String, String)>> {
+    let pair = footer.file_metadata().key_value_metadata()?.iter().find(|pair| pair.key == SPARK_SCHEMA)?;
+    let schema: Value = serde_json::from_str(pair.value.as_deref()?).ok()?;
+    let described = |field: &Value| {
+        let metadata =
+            field.get("metadata").filter(|metadata| metadata.as_object().is_some_and(|keys| !keys.is_empty()))?;
+        Some((field.get("name")?.as_str()?.to_owned(), metadata.to_string()))
+    };
+    Some(schema.get("fields")?.as_array()?.iter().filter_map(described).collect())
 }
 
 /// The footer that was asked for last: a task's pieces come file by file. Pieces that are read ahead wait for one request.

@@ -1,8 +1,8 @@
 //! Files as `spark.read` reads them. A job finds out how its files are written; here nothing is guessed, and each option, default
 //! and malformed record has the outcome that it has in Spark. Edge.
 //!
-//! `listing`, `pending`, `file_log` and `partitions` find the files, `open` and `inference` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
-//! `json`, `xml`, `binary` and `text`. `rows` applies the mode. Records are parsed by `lake_engine_functions::records`. Bytes, pieces,
+//! `listing`, `pending`, `file_log` and `partitions` find the files, `open`, `inference` and `stored_schema` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
+//! `json`, `orc`, `xml`, `binary` and `text`. `rows` applies the mode. Records are parsed by `lake_engine_functions::records`. Bytes, pieces,
 //! Parquet, Avro and the plan node are those of jobs.
 
 mod binary;
@@ -13,10 +13,12 @@ mod inference;
 mod json;
 mod listing;
 mod open;
+mod orc;
 mod partitions;
 mod pending;
 mod rows;
 mod scan;
+mod stored_schema;
 mod table;
 mod text;
 mod types;
@@ -24,7 +26,7 @@ mod xml;
 
 pub use lake_engine_functions::records::{Options, Strictness};
 
-pub use self::format::{Format, declared_encoding};
+pub use self::format::{Format, declared_encoding, jvm_zone};
 pub use self::inference::{InferredTypes, SchemaInference};
 pub use self::open::{Listing, Location, ReadRequest, open, open_listed, open_with};
 pub use self::pending::PENDING_MARKER;

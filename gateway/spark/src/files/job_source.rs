@@ -95,7 +95,7 @@ fn job_format(format: Format) -> Result<FileFormat, Fault> {
         Format::Csv => Ok(FileFormat::Csv),
         Format::Json => Ok(FileFormat::Json),
         Format::Parquet => Ok(FileFormat::Parquet),
-        Format::Text | Format::Avro | Format::BinaryFile | Format::Xml => {
+        Format::Text | Format::Avro | Format::Orc | Format::BinaryFile | Format::Xml => {
             Err(unsupported(&format!("the format '{}' in a stream or pipeline", format.name()), INSTEAD))
         }
     }

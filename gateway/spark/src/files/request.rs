@@ -19,20 +19,25 @@ use crate::problem::unsupported;
 use crate::settings::{EXACT_JSON_STRINGS, OVERWRITE};
 
 /// Options, and the settings of the session that give their defaults.
-const DEFAULTS: [(&str, &str); 13] = [
+const DEFAULTS: [(&str, &str); 18] = [
     ("columnNameOfCorruptRecord", "spark.sql.columnNameOfCorruptRecord"),
     ("columnPruning", "spark.sql.csv.parser.columnPruning.enabled"),
     ("exactStringParsing", EXACT_JSON_STRINGS),
     ("ignoreCorruptFiles", "spark.sql.files.ignoreCorruptFiles"),
     ("ignoreMissingFiles", "spark.sql.files.ignoreMissingFiles"),
     ("ignoreNullFields", "spark.sql.jsonGenerator.ignoreNullFields"),
+    ("inferTimestampNTZ", "spark.sql.parquet.inferTimestampNTZ.enabled"),
+    ("jvmTimeZone", "spark.lake.jvmTimeZone"),
+    ("jvmTimeZone", "spark.lake.hostTimeZone"),
     ("maxRecordsPerFile", "spark.sql.files.maxRecordsPerFile"),
-    ("mergeSchema", "spark.sql.parquet.mergeSchema"),
+    ("orc.compress", "spark.sql.orc.compression.codec"),
+    ("outputTimestampType", "spark.sql.parquet.outputTimestampType"),
     ("parquet.compression", "spark.sql.parquet.compression.codec"),
     ("partitionColumnTypeInference", "spark.sql.sources.partitionColumnTypeInference.enabled"),
     ("partitionOverwriteMode", OVERWRITE),
     (SUCCESS_OPTION, SUCCESS_OPTION),
     (SUCCESS_OPTION, "spark.hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs"),
+    ("writeLegacyFormat", "spark.sql.parquet.writeLegacyFormat"),
 ];
 
 /// The format of a reader or writer that names none, in lower case.
@@ -50,7 +55,7 @@ pub(crate) fn path_option<'a>(options: impl IntoIterator<Item = (&'a String, &'a
 /// `invalid-job` (code `spark-unsupported`) for another format.
 pub(crate) fn file_format(name: &str, call: &str) -> Result<Format, Fault> {
     let own = name.trim_start_matches("com.databricks.spark.").trim_start_matches("org.apache.spark.sql.");
-    let remedy = "use delta, parquet, csv, json, text, avro, xml, binaryFile, kafka, or jdbc with PostgreSQL or MySQL; a job also reads Excel";
+    let remedy = "use delta, parquet, csv, json, text, avro, orc, xml, binaryFile, kafka, or jdbc with PostgreSQL or MySQL; a job also reads Excel";
     Format::parse(own).ok_or_else(|| unsupported(&format!("{call} in the format '{name}'"), remedy))
 }
 
@@ -73,7 +78,7 @@ pub(super) fn engine_options(
         options.set_default(name, value);
     }
     options.set_default("timeZone", &client.time_zone());
-    add_defaults(&mut options, &client.settings().for_engine());
+    add_defaults(&mut options, format, &client.settings().for_engine());
     Ok(options)
 }
 
@@ -105,12 +110,13 @@ pub(crate) fn table_options(
     // Each write asks its own session for this one.
     let mut settings = settings.clone();
     settings.remove(OVERWRITE);
-    add_defaults(&mut options, &settings);
+    add_defaults(&mut options, format, &settings);
     Ok((options, warnings))
 }
 
-fn add_defaults(options: &mut Options, settings: &BTreeMap<String, String>) {
-    for (name, key) in DEFAULTS {
+fn add_defaults(options: &mut Options, format: Format, settings: &BTreeMap<String, String>) {
+    let merges = if format == Format::Orc { "spark.sql.orc.mergeSchema" } else { "spark.sql.parquet.mergeSchema" };
+    for (name, key) in DEFAULTS.into_iter().chain([("mergeSchema", merges)]) {
         if let Some(value) = settings.get(key) {
             options.set_default(name, value);
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::TryStreamExt as _;
@@ -16,6 +17,7 @@ use lake_spark_proto::WriteOperation;
 use super::request::{engine_options, file_format};
 use crate::client::Client;
 use crate::options::Direction;
+use crate::part::Query;
 
 const CALL: &str = "df.write";
 
@@ -26,6 +28,7 @@ pub(crate) struct FileWrite {
     pub(crate) path: String,
     options: BTreeMap<String, String>,
     pub(crate) partition_by: Vec<String>,
+    declared: Option<SchemaRef>,
 }
 
 impl FileWrite {
@@ -37,7 +40,19 @@ impl FileWrite {
             path: path.to_owned(),
             options: asked.options.clone().into_iter().collect(),
             partition_by: asked.partitioning_columns.clone(),
+            declared: None,
         })
+    }
+
+    /// Finds the metadata and the nullability of the columns of `query`, if the format stores them.
+    ///
+    /// # Errors
+    /// What is wrong with the query.
+    pub(crate) async fn declare(&mut self, client: &Client, query: &Query) -> Result<(), Fault> {
+        if self.format == Format::Parquet {
+            self.declared = Some(Box::pin(client.check_query(query)).await?.reported);
+        }
+        Ok(())
     }
 
     /// The same for the engine.
@@ -69,6 +84,7 @@ impl FileWrite {
             options,
             partition_by: self.partition_by.clone(),
             replaced_folders: BTreeSet::new(),
+            declared: self.declared.clone(),
         })
     }
 

@@ -13,6 +13,7 @@ const CSV_JSON: &[&str] = &["csv", "json"];
 const TEXT: &[&str] = &["text"];
 const PARQUET: &[&str] = &["parquet"];
 const AVRO: &[&str] = &["avro"];
+const ORC: &[&str] = &["orc"];
 const XML: &[&str] = &["xml"];
 const JDBC: &[&str] = &["jdbc"];
 pub(super) const KAFKA: &[&str] = &["kafka"];
@@ -85,7 +86,12 @@ pub const OPTIONS: &[OptionRow] = &[
     row(PARQUET, BOTH, "datetimeRebaseMode int96RebaseMode", Only("CORRECTED", LEAVE_OUT)),
     row(PARQUET, WRITE, "parquet.compression", Honoured),
     row(PARQUET, WRITE, "parquet.block.size parquet.page.* parquet.enable.dictionary parquet.bloom.*", NoEffect),
-    // Avro and XML.
+    // ORC, Avro and XML.
+    row(ORC, READ, "mergeSchema", Honoured),
+    row(ORC, READ, "orc.force.positional.evolution", Only("false", "rename the columns with toDF()")),
+    row(ORC, WRITE, "orc.compress", Honoured),
+    row(ORC, WRITE, "orc.bloom.* orc.dictionary.* orc.column.encoding.* orc.stripe.* orc.row.index.*", NoEffect),
+    row(ORC, BOTH, "orc.encrypt orc.mask orc.key.provider", Refused("encrypt the columns with aes_encrypt()")),
     row(AVRO, BOTH, "avroSchema avroSchemaUrl", Refused("declare a schema, or cast the columns")),
     row(AVRO, BOTH, "recordName recordNamespace recursiveFieldMaxDepth", Refused(LEAVE_OUT)),
     row(AVRO, BOTH, "positionalFieldMatching enableStableIdentifiersForUnionType", Only("false", LEAVE_OUT)),

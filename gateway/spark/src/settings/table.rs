@@ -4,7 +4,7 @@ use super::verdict::Verdict::{Catalog, DefaultOnly, FailsInstead, Honoured, NoEf
 use super::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, SettingRow};
 
 const UNSET: &str = "unset it";
-const FILE_READS: &str = "read:csv read:json read:parquet read:text read:avro read:xml";
+const FILE_READS: &str = "read:csv read:json read:parquet read:text read:avro read:orc read:xml";
 const WRITES: &str = "table insert update delete merge vacuum restore write:delta";
 
 /// A key has the row that names it, or else the one with its longest prefix.
@@ -37,20 +37,15 @@ pub const SETTINGS: &[SettingRow] = &[
     // Defaults for the options of readers and writers.
     SettingRow {
         prefix: "spark.sql.",
-        keys: "parquet.mergeSchema=false parquet.compression.codec=snappy columnNameOfCorruptRecord=_corrupt_record \
+        keys: "parquet.inferTimestampNTZ.enabled=true parquet.outputTimestampType=INT96 parquet.writeLegacyFormat=false \
+               orc.mergeSchema=false orc.compression.codec=snappy \
+               parquet.mergeSchema=false parquet.compression.codec=snappy columnNameOfCorruptRecord=_corrupt_record \
                csv.parser.columnPruning.enabled=true sources.partitionColumnTypeInference.enabled=true \
                json.enableExactStringParsing=true files.ignoreCorruptFiles=false \
                files.ignoreMissingFiles=false files.maxRecordsPerFile=0",
         verdict: Honoured,
     },
-    SettingRow {
-        prefix: "spark.sql.",
-        keys: "jsonGenerator.ignoreNullFields=true",
-        verdict: DefaultOnly {
-            triggers: "to_json",
-            remedy: "pass the option ignoreNullFields to to_json, and unset it",
-        },
-    },
+    SettingRow { prefix: "spark.sql.", keys: "jsonGenerator.ignoreNullFields=true", verdict: Honoured },
     // What clients go by. Unlike in Spark, plans are not compressed, and rows up to 16 MiB come with the query.
     SettingRow {
         prefix: "spark.",
@@ -99,7 +94,7 @@ pub const SETTINGS: &[SettingRow] = &[
                objectHashAggregate.* optimize* orc.* orderingAwareLimitOffset parquet.aggregatePushdown \
                parquet.columnarReaderBatchSize parquet.enable* parquet.fieldId.write.* parquet.filterPushdown.* \
                parquet.output.* parquet.pushdown.* parquet.recordLevelFilter.* parquet.respectSummaryFiles \
-               parquet.writeLegacyFormat parser.eager* parser.manageParserCaches parser.parserDfa* pipelines.* \
+               parser.eager* parser.manageParserCaches parser.parserDfa* pipelines.* \
                planChange* planner.* protobuf.* pyspark.* python.* queryExecutionListeners redaction.* \
                requireAllClusterKeys* resultQueryStage.* session.localRelation* sessionWindow.* shuffle* sort* \
                sources.* stackTracesInDataFrameContext statistics.* streaming.* subexpressionElimination.* subquery.* \
@@ -220,16 +215,8 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow {
         prefix: "spark.sql.",
-        keys: "parquet.outputTimestampType=INT96|TIMESTAMP_MICROS",
-        verdict: DefaultOnly {
-            triggers: "write:parquet",
-            remedy: "unset it, and cut timestamps with date_trunc('millisecond', …)",
-        },
-    },
-    SettingRow {
-        prefix: "spark.sql.",
         keys: "parquet.binaryAsString=false parquet.fieldId.read.enabled=false \
-               parquet.fieldId.read.ignoreMissing=false parquet.inferTimestampNTZ.enabled=true \
+               parquet.fieldId.read.ignoreMissing=false \
                parquet.int96AsTimestamp=true parquet.int96TimestampConversion=false legacy.parquet.nanosAsLong=false",
         verdict: DefaultOnly { triggers: "read:parquet", remedy: "unset it, and cast the columns" },
     },

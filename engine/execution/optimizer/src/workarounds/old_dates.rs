@@ -66,7 +66,11 @@ impl Julian {
         }
     }
 
-    fn converted(self, values: ArrayRef) -> Result<ArrayRef> {
+    /// The values as today's calendar counts them.
+    ///
+    /// # Errors
+    /// Never for valid arrays.
+    pub fn converted(self, values: ArrayRef) -> Result<ArrayRef> {
         if !self.changes(values.data_type()) {
             return Ok(values);
         }

@@ -2,6 +2,8 @@
 
 mod avro;
 mod encoder;
+mod orc;
+mod parquet;
 mod parts;
 pub(super) mod tasks;
 
@@ -11,6 +13,7 @@ use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, RecordBatch};
 use arrow::compute::partition;
+use arrow::datatypes::SchemaRef;
 use datafusion::physical_plan::SendableRecordBatchStream;
 use futures::TryStreamExt;
 use lake_engine_base::batches::{plain_columns, shaped};
@@ -53,6 +56,9 @@ pub struct FolderTarget {
     /// The keys of partitions that a dynamic overwrite replaces even if they get no rows.
     #[serde(default)]
     pub replaced_folders: BTreeSet<String>,
+    /// The columns with the metadata and the nullability that the program sees, for formats that store these.
+    #[serde(default)]
+    pub declared: Option<SchemaRef>,
 }
 
 impl FolderTarget {
@@ -431,6 +437,7 @@ mod tests {
         let stores = Arc::new(Stores::default());
         let place = folder.path().join("out");
         let to = |partition_by: &[&str]| FolderTarget {
+            declared: None,
             replaced_folders: BTreeSet::new(),
             url: format!("file://{}", place.display()),
             format: Format::Json,

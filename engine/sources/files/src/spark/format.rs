@@ -3,6 +3,7 @@
 use arrow::datatypes::{DataType, Schema};
 use encoding_rs::Encoding;
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use serde::{Deserialize, Serialize};
 
@@ -25,12 +26,14 @@ pub enum Format {
     BinaryFile,
     /// The elements of one name as rows.
     Xml,
+    /// Apache ORC.
+    Orc,
 }
 
 impl Format {
     /// The format with this name, in any case of letters.
     pub fn parse(name: &str) -> Option<Self> {
-        [Self::Csv, Self::Json, Self::Parquet, Self::Text, Self::Avro, Self::BinaryFile, Self::Xml]
+        [Self::Csv, Self::Json, Self::Parquet, Self::Text, Self::Avro, Self::BinaryFile, Self::Xml, Self::Orc]
             .into_iter()
             .find(|format| name.eq_ignore_ascii_case(format.name()))
     }
@@ -45,6 +48,7 @@ impl Format {
             Self::Avro => "avro",
             Self::BinaryFile => "binaryfile",
             Self::Xml => "xml",
+            Self::Orc => "orc",
         }
     }
 
@@ -56,7 +60,7 @@ impl Format {
         let fits = |at: usize, kind: &DataType| match self {
             Self::Csv => !kind.is_nested(),
             Self::Text => at == 0 && matches!(kind, DataType::Utf8 | DataType::Utf8View),
-            Self::Json | Self::Parquet | Self::Avro | Self::BinaryFile | Self::Xml => true,
+            Self::Json | Self::Parquet | Self::Avro | Self::BinaryFile | Self::Xml | Self::Orc => true,
         };
         let misfit = columns.fields().iter().enumerate().find(|(at, field)| !fits(*at, field.data_type()));
         let Some((_, field)) = misfit else { return Ok(()) };
@@ -73,4 +77,12 @@ impl Format {
 /// `invalid-job` for an unknown one.
 pub fn declared_encoding(options: &Options) -> Result<Option<&'static Encoding>> {
     options.get("encoding").or(options.get("charset")).map(crate::encoding::named).transpose()
+}
+
+/// The time zone of the program's host. ORC stores what its clocks show.
+///
+/// # Errors
+/// `invalid-job` for an unknown one.
+pub fn jvm_zone(options: &Options) -> Result<Zone> {
+    options.get("jvmTimeZone").and_then(Zone::find).map_or_else(|| options.zone(), Ok)
 }

@@ -14,13 +14,13 @@ use super::inference::{MAX_CONCURRENT_READS, in_own_task};
 use super::listing::{self, ListedFile};
 use super::rows::{RowPlan, mode};
 use super::scan::{ColumnSource, IGNORE_CORRUPT, SparkScan, file_url, is_ignored};
-use super::{FileTable, Format, Options, Strictness, binary, csv, json, partitions, types, xml};
+use super::{FileTable, Format, Options, Strictness, binary, csv, json, partitions, stored_schema, types, xml};
 use crate::exec::ScanSpec;
 use crate::listing::SourceFile;
 use crate::parquet::{self, Footer};
 use crate::schema::{check_names, column_of};
 use crate::spark::declared_encoding;
-use crate::{avro, bounds, discover, union};
+use crate::{bounds, discover};
 
 /// A path of a read.
 #[derive(Debug, Clone)]
@@ -146,8 +146,9 @@ pub async fn open_with(
         (None, Format::Csv) => Box::pin(csv::infer::schema(&files, &request.options, offload)).await?,
         (None, Format::Json) => Box::pin(json_schema(&files, &mut request.options, offload, &mut warnings)).await?,
         (None, Format::Xml) => Box::pin(xml::schema(&files, &request.options)).await?,
-        (None, Format::Avro) => avro_schema(&files, &request.options).await?,
-        (None, Format::Parquet) => parquet_schema(&files, &footers, &request.options, &mut warnings)?,
+        (None, Format::Avro) => stored_schema::avro(&files, &request.options).await?,
+        (None, Format::Orc) => Box::pin(stored_schema::orc(&files, &request.options)).await?,
+        (None, Format::Parquet) => stored_schema::parquet(&files, &footers, &request.options, &mut warnings)?,
     };
     // Only files tell which of the declared columns are those of folders.
     let has_unknown_partitions = request.format == Format::Text && !has_files && data.fields().len() > 1;
@@ -198,19 +199,6 @@ async fn footers(files: &mut Vec<ListedFile>, options: &Options, warnings: &mut 
     Ok(footers)
 }
 
-/// As in Spark, one file gives the columns.
-async fn avro_schema(files: &[ListedFile], options: &Options) -> Result<Schema> {
-    let mut by_name: Vec<&ListedFile> = files.iter().collect();
-    by_name.sort_by(|one, other| one.open.name.cmp(&other.open.name));
-    for file in by_name {
-        match avro::columns(file.open.clone()).await {
-            Err(error) if is_ignored(&error, options) => {}
-            columns => return columns,
-        }
-    }
-    Ok(Schema::empty())
-}
-
 async fn json_schema(
     files: &[ListedFile],
     options: &mut Options,
@@ -227,27 +215,6 @@ async fn json_schema(
     json::infer::schema(files, options, offload).await
 }
 
-/// The columns of the first file by name, or with `mergeSchema` those of all.
-fn parquet_schema(
-    files: &[ListedFile],
-    footers: &[Footer],
-    options: &Options,
-    warnings: &mut Vec<String>,
-) -> Result<Schema> {
-    let mut schemas: Vec<(&str, &Schema)> =
-        files.iter().zip(footers).map(|(file, footer)| (file.open.name.as_str(), &footer.schema)).collect();
-    schemas.sort_by_key(|(name, _)| *name);
-    let first = union::union(schemas.iter().copied().take(1))?;
-    if !options.flag("mergeSchema", options.is_lenient())? {
-        return Ok(first);
-    }
-    let merged = union::union(schemas.into_iter())?;
-    if merged != first && options.get("mergeSchema").is_none() {
-        warnings.push("Spark unites the columns of Parquet files only with mergeSchema: set that option".to_owned());
-    }
-    Ok(merged)
-}
-
 /// Finds at the read what would fail each task.
 fn check(data: &Schema, request: &ReadRequest) -> Result<()> {
     let options = &request.options;
@@ -260,7 +227,7 @@ fn check(data: &Schema, request: &ReadRequest) -> Result<()> {
         Format::Json => json::JsonRowDecoder::new(RowPlan::new(data, &[], options)?, options).map(|_| ()),
         Format::BinaryFile => binary::check_columns(data),
         Format::Xml => xml::check(data, options),
-        Format::Avro | Format::Parquet | Format::Text => Ok(()),
+        Format::Avro | Format::Orc | Format::Parquet | Format::Text => Ok(()),
     }
 }
 
@@ -304,7 +271,7 @@ fn with_partitions(data: &Schema, partitions: &Schema, declared: Option<&Schema>
 fn scan_spec(format: Format, files: &[ListedFile], footers: &[Footer], data: &Schema) -> Result<ScanSpec> {
     let shown = match format {
         Format::Csv | Format::Text | Format::BinaryFile | Format::Xml => FileFormat::Csv,
-        Format::Avro => FileFormat::Avro,
+        Format::Avro | Format::Orc => FileFormat::Avro,
         Format::Json => FileFormat::Json,
         Format::Parquet => FileFormat::Parquet,
     };

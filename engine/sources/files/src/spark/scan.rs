@@ -24,7 +24,7 @@ use super::json::records::read_records;
 use super::listing::split_name;
 use super::rows::{self, RowPlan};
 use super::text::{self, BATCH_ROWS, Batches};
-use super::{Format, Options, binary, xml};
+use super::{Format, Options, binary, jvm_zone, orc, xml};
 use crate::exec::Reader;
 use crate::input::{OpenFile, is_damage};
 use crate::listing::display_name;
@@ -144,6 +144,7 @@ impl SparkScan {
         match (self.format, part) {
             (Format::Text, _) => text::read_lines(file, part, options).await,
             (Format::Avro, _) => Ok(avro::read(file, Arc::new(data.project(projection)?), BATCH_ROWS)),
+            (Format::Orc, _) => Ok(orc::read(file, part.clone(), &data, projection, jvm_zone(options)?)),
             (Format::Xml, _) => xml::read(file, Arc::new(data.project(projection)?), options).await,
             (Format::BinaryFile, _) => {
                 Ok(stream::iter([binary::read(&file, &Arc::new(data.project(projection)?)).await]).boxed())

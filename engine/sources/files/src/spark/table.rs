@@ -167,6 +167,7 @@ impl FileTable {
                 None if matches!(self.scan.format, Format::Avro | Format::BinaryFile | Format::Xml) => {
                     pieces::of_whole(&[file])
                 }
+                None if self.scan.format == Format::Orc => pieces::of_text(&[file], shares, true),
                 None => pieces::of_text(&[file], shares, can_split),
             };
             for piece in own {

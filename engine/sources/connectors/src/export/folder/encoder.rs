@@ -3,19 +3,18 @@
 use std::mem;
 
 use arrow::array::{Array, AsArray, RecordBatch};
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{Schema, SchemaRef};
 use bytes::Bytes;
 use datafusion::datasource::file_format::file_compression_type::FileCompressionType;
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_engine_base::parquet_file::ParquetWriter;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_files::spark::{Format, Options, declared_encoding};
 use lake_engine_functions::json_lines;
 use lake_engine_functions::records::{CsvWriter, csv_strings};
-use parquet::basic::{Compression, GzipLevel, ZstdLevel};
-use parquet::file::properties::WriterProperties;
 
 use super::avro::AvroEncoder;
+use super::orc::OrcEncoder;
+use super::parquet::ParquetEncoder;
 
 /// Text is compressed in members of about this size, which readers take for one stream.
 const MEMBER_BYTES: usize = 8 << 20;
@@ -35,16 +34,22 @@ enum Body {
     Csv(CsvWriter),
     Json,
     Text,
-    Parquet(Box<ParquetWriter<Vec<u8>>>),
+    Parquet(Box<ParquetEncoder>),
+    Orc(Box<OrcEncoder>),
     Avro(Box<AvroEncoder>),
 }
 
 impl Encoder {
-    /// For rows whose columns have Spark's plain types.
+    /// For rows whose columns have Spark's plain types. `declared` has them as the program sees them.
     ///
     /// # Errors
     /// `invalid-job` for options and columns that the format does not have.
-    pub(super) fn new(format: Format, options: &Options, columns: &SchemaRef) -> Result<Self> {
+    pub(super) fn new(
+        format: Format,
+        options: &Options,
+        columns: &SchemaRef,
+        declared: Option<&Schema>,
+    ) -> Result<Self> {
         format.check_columns(columns)?;
         if declared_encoding(options)?.is_some_and(|encoding| encoding.output_encoding() != encoding) {
             return Err(options.invalid_value("encoding", "UTF-8, or another one that extends ASCII"));
@@ -65,9 +70,14 @@ impl Encoder {
                 (Body::Csv(writer), extension)
             }
             Format::Parquet => {
-                let (codec, extension) = parquet_codec(options)?;
-                let properties = WriterProperties::builder().set_compression(codec);
-                (Body::Parquet(Box::new(ParquetWriter::try_new(Vec::new(), columns.clone(), properties)?)), extension)
+                let encoder = ParquetEncoder::new(columns, declared, options)?;
+                let extension = encoder.extension;
+                (Body::Parquet(Box::new(encoder)), extension)
+            }
+            Format::Orc => {
+                let encoder = OrcEncoder::new(columns, options)?;
+                let extension = encoder.extension;
+                (Body::Orc(Box::new(encoder)), extension)
             }
             Format::Avro => (Body::Avro(Box::new(AvroEncoder::new(columns, options)?)), "avro"),
             Format::BinaryFile | Format::Xml => {
@@ -76,7 +86,7 @@ impl Encoder {
                 return Err(EngineError::invalid(ErrorCode::FileType, message));
             }
         };
-        let (compression, suffix) = if matches!(format, Format::Avro | Format::Parquet) {
+        let (compression, suffix) = if matches!(format, Format::Avro | Format::Orc | Format::Parquet) {
             (FileCompressionType::UNCOMPRESSED, "")
         } else {
             text_codec(options)?
@@ -86,24 +96,22 @@ impl Encoder {
 
     /// Appends what the rows give by now to `out`.
     pub(super) async fn write(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
-        self.add(rows, out)?;
+        self.add(rows, out).await?;
         if self.text.len() >= MEMBER_BYTES { self.flush_text(out).await } else { Ok(()) }
     }
 
     /// Appends the end of the file.
     pub(super) async fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
         match &mut self.body {
-            Body::Parquet(writer) => {
-                writer.finish()?;
-                out.append(writer.inner_mut());
-            }
+            Body::Parquet(encoder) => encoder.finish(out)?,
+            Body::Orc(encoder) => encoder.finish(out).await?,
             Body::Avro(encoder) => encoder.drain(out),
             Body::Csv(_) | Body::Json | Body::Text => self.flush_text(out).await?,
         }
         Ok(())
     }
 
-    fn add(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
+    async fn add(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
         let line_end = self.options.line_separator()?.unwrap_or("\n");
         match &mut self.body {
             Body::Csv(writer) => {
@@ -130,10 +138,8 @@ impl Encoder {
                     self.text.push_str(line_end);
                 }
             }
-            Body::Parquet(writer) => {
-                writer.write(rows)?;
-                out.append(writer.inner_mut());
-            }
+            Body::Parquet(encoder) => encoder.write(rows, out)?,
+            Body::Orc(encoder) => encoder.write(rows, out).await?,
         }
         Ok(())
     }
@@ -168,18 +174,5 @@ fn text_codec(options: &Options) -> Result<(FileCompressionType, &'static str)> 
         "bzip2" => Ok((FileCompressionType::BZIP2, ".bz2")),
         "zstd" | "zstandard" => Ok((FileCompressionType::ZSTD, ".zst")),
         _ => Err(options.invalid_value("compression", "none, gzip, bzip2 or zstd")),
-    }
-}
-
-fn parquet_codec(options: &Options) -> Result<(Compression, &'static str)> {
-    let name = if options.get("compression").is_some() { "compression" } else { "parquet.compression" };
-    match options.get(name).unwrap_or("snappy").to_lowercase().as_str() {
-        "none" | "uncompressed" => Ok((Compression::UNCOMPRESSED, "parquet")),
-        "snappy" => Ok((Compression::SNAPPY, "snappy.parquet")),
-        "gzip" => Ok((Compression::GZIP(GzipLevel::default()), "gz.parquet")),
-        "zstd" => Ok((Compression::ZSTD(ZstdLevel::default()), "zstd.parquet")),
-        "lz4" => Ok((Compression::LZ4, "lz4hadoop.parquet")),
-        "lz4_raw" => Ok((Compression::LZ4_RAW, "lz4raw.parquet")),
-        _ => Err(options.invalid_value(name, "none, snappy, gzip, zstd, lz4 or lz4_raw")),
     }
 }

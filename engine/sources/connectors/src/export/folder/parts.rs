@@ -161,7 +161,7 @@ impl<'a> PartFiles<'a> {
     }
 
     async fn begin(&mut self, folder: &str, rows: &RecordBatch) -> Result<()> {
-        let encoder = Encoder::new(self.to.format, &self.to.options, &rows.schema())?;
+        let encoder = Encoder::new(self.to.format, &self.to.options, &rows.schema(), self.to.declared.as_deref())?;
         let count = self.folders.entry(folder.to_owned()).or_default();
         let (id, mark) = (self.id, if self.to.partition_by.is_empty() { '-' } else { '.' });
         let mut path = object_path(&format!("{folder}/part-00000-{id}{mark}c{count:03}.{}", encoder.extension))?;

@@ -88,8 +88,9 @@ pub(crate) async fn save_file_table(
         }
         let is_taken =
             sight.objects.views.contains_key(name) || sight.open(&session.warehouse.tables, name).await?.is_some();
-        // A table of Avro without a location takes UPDATE and DELETE, so it has to be a Delta table.
-        let is_plain = Format::parse(format).is_some_and(|format| format != Format::Avro || write.location.is_some());
+        // A table of Avro or ORC without a location takes UPDATE and DELETE, so it has to be a Delta table.
+        let is_plain = Format::parse(format)
+            .is_some_and(|format| !matches!(format, Format::Avro | Format::Orc) || write.location.is_some());
         let can_create = !is_taken && session.resolve_options.get().is_some() && is_plain;
         if !can_create && write.location.is_none() {
             warn_of_delta(session, name, format);
@@ -199,7 +200,7 @@ fn file_storage(
     let Some((format, resolve)) = Format::parse(format).zip(session.resolve_options.get()) else {
         return Err(refused(&format!(
             "a table over {format} files at a LOCATION is not supported here: write USING delta, or use csv, json, parquet, \
-             avro or text in a program that spark-submit runs"
+             avro, orc or text in a program that spark-submit runs"
         )));
     };
     let (mut options, warnings) = resolve(format, given, &session.spark_settings_below("").into_iter().collect())?;

@@ -153,7 +153,7 @@ async fn folder_target(
         )));
     }
     options.set(OVERWRITE_MODE, overwrite_mode);
-    Ok(FolderTarget { url, format, options, partition_by, replaced_folders: BTreeSet::new() })
+    Ok(FolderTarget { url, format, options, partition_by, declared: None, replaced_folders: BTreeSet::new() })
 }
 
 /// The rows in the columns and types of the table. `fixed` has the values of a PARTITION clause.
