@@ -47,9 +47,6 @@ def install() -> None:
     setattr(Column, "_jc", property(JavaColumn))  # noqa: B010
     if hasattr(types.StructType, "toDDL"):
         setattr(types.StructType, "toDDL", ddl.to_ddl)  # noqa: B010
-        from_ddl = types.DataType.fromDDL
-        # The comment asks the gateway to keep CHAR(n) and VARCHAR(n).
-        setattr(types.DataType, "fromDDL", staticmethod(lambda ddl: from_ddl(f"/* lengths */ {ddl}")))  # noqa: B010
     check_column_names(DataFrame)
     copy_arguments(LogicalPlan)
     frames.send_call_sites(LogicalPlan)
@@ -57,6 +54,9 @@ def install() -> None:
     if pyspark.__version__.startswith("3."):
         from lake_spark import spark3
         spark3.install()
+    parse_type = types._parse_datatype_string
+    # The comment asks the gateway to keep CHAR(n) and VARCHAR(n). Connect has imported the original, because it cannot send them.
+    publish("pyspark.sql.types", _parse_datatype_string=lambda s: parse_type(f"/* lengths */ {s}"))
     cloudpickle.register_pickle_by_value(spark_files)
     atexit.register(context.stop_at_exit)
     os.register_at_fork(after_in_child=context.release_after_fork)

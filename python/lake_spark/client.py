@@ -23,6 +23,7 @@ from lake_spark.failure import mark_transient
 from lake_spark.frames import site_tag
 from lake_spark.gateway import Gateway
 from lake_spark.settings import is_for_store
+from lake_spark.status import StatusTracker
 
 CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0)]
 
@@ -30,13 +31,13 @@ CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0)]
 class Client(SparkConnectClient):
     """A connection on loopback breaks only when the gateway has ended, so calls are neither repeated nor reattached."""
 
-    def __init__(self, gateway: Gateway, context_settings: dict[str, str]) -> None:
+    def __init__(self, gateway: Gateway, context_settings: dict[str, str], tracker: StatusTracker) -> None:
         # The parameter `token` would turn TLS on. One that PySpark does not know becomes a header.
         url = f"sc://127.0.0.1:{gateway.port}/;authorization={urllib.parse.quote(f'Bearer {gateway.token}', safe='')}"
         super().__init__(url, channel_options=CHANNEL_OPTIONS, retry_policy={"max_retries": 0}, use_reattachable_execute=False)
         if hasattr(self, "set_retry_policies"):
             self.set_retry_policies([])
-        self._gateway, self._context_settings = gateway, context_settings
+        self._gateway, self._context_settings, self._tracker = gateway, context_settings, tracker
         self._process_id = os.getpid()
         # What the program has set, without the defaults of the gateway.
         self.chosen: dict[str, str | None] = {}
@@ -82,7 +83,7 @@ class Client(SparkConnectClient):
         return request
 
     def _execute_and_fetch_as_iterator(self, *arguments: Any, **options: Any) -> Iterator[Any]:
-        return user_types.received(super()._execute_and_fetch_as_iterator(*arguments, **options))
+        return user_types.received(self._tracker._track(super()._execute_and_fetch_as_iterator(*arguments, **options)))
 
     def _analyze(self, method: str, **options: Any) -> Any:
         result = super()._analyze(method, **options)

@@ -25,6 +25,7 @@ from lake_spark.gateway import Gateway, exit_code_for
 from lake_spark.rdd import RDD, split_evenly
 from lake_spark.rdd_stage import cluster_above_bytes, warn_of_one_host
 from lake_spark.spark_files import SparkFiles
+from lake_spark.status import StatusTracker
 from lake_spark.variables import Accumulator, AccumulatorUpdates, Broadcast
 
 
@@ -33,7 +34,6 @@ class SparkContext(Substitute):
 
     _remedy = "use the SparkSession and data frames"
     _alternatives = {
-        "statusTracker": "see the application's pages at uiWebUrl",
         "cancelJobGroup": "use spark.addTag() and spark.interruptTag()",
         **dict.fromkeys(("hadoopFile", "newAPIHadoopFile", "sequenceFile", "pickleFile", "binaryRecords"), "use spark.read"),
     }
@@ -62,6 +62,7 @@ class SparkContext(Substitute):
         self._clients: list[Client] = []
         self._cached_frames: weakref.WeakSet[Any] = weakref.WeakSet()
         self._thread = threading.local()
+        self._tracker = StatusTracker(self._thread)
         self._checkpoint_folder: str | None = None
         self._hadoop = hadoop.SessionConfiguration(self._settings, self._clients)
         self._jsc: jvm.JavaSparkContext | None = jvm.JavaSparkContext(self)
@@ -137,7 +138,7 @@ class SparkContext(Substitute):
             ConnectSession._active_session.session = None
 
     def _connect(self) -> Client:
-        client = Client(self._private_gateway, self._settings)
+        client = Client(self._private_gateway, self._settings, self._tracker)
         self._clients.append(client)
         client.set_all(self._settings)
         return client
@@ -169,6 +170,9 @@ class SparkContext(Substitute):
     def setJobGroup(self, groupId: str | None, description: str | None, interruptOnCancel: bool = False) -> None:
         self.setLocalProperty("spark.jobGroup.id", groupId)
         self.setJobDescription(description)
+
+    def statusTracker(self) -> StatusTracker:
+        return self._tracker
 
     def cancelAllJobs(self) -> None:
         for client in self._clients:

@@ -196,8 +196,9 @@ class SparkSession(ConnectSession):
             schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
         if isinstance(schema, DataType):
             schema = without_lengths(schema)
-        if isinstance(schema, (ArrayType, MapType)) and isinstance(data, list):
-            data, schema = [(value,) for value in data], StructType().add("value", schema)
+        if isinstance(schema, (ArrayType, MapType)) and isinstance(data, (list, RDD)):
+            data = data.map(lambda value: (value,)) if isinstance(data, RDD) else [(value,) for value in data]
+            schema = StructType().add("value", schema)
         if isinstance(data, RDD):
             if isinstance(schema, StructType):
                 if stage := (data.mapPartitions(functools.partial(verify_rows, schema)) if verifySchema else data)._stage():

@@ -12,6 +12,7 @@ import numpy
 import pyarrow
 from pyspark import cloudpickle
 from pyspark.sql.connect import expressions, functions, plan
+from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.types import ArrayType, DataType, MapType, NullType, StructField, StructType, UserDefinedType
 
 from lake_spark.errors import unsupported
@@ -46,6 +47,15 @@ def install(is_own_client: Callable[[Any], bool], has_own_session: Callable[[], 
         return unwrap(col)
 
     vars(functions)["unwrap_udt"] = unwrap_udt
+    write = vars(DataFrame)["write"]
+
+    def writer(frame: Any) -> Any:
+        """Other engines would read the struct."""
+        if classes and is_own_client(frame._session.client) and marked(frame.schema) != frame.schema:
+            raise unsupported("writing a user-defined type", "take the value apart in a UDF")
+        return write.__get__(frame)
+
+    setattr(DataFrame, "write", property(writer))  # noqa: B010
 
 
 def remember_described_classes() -> None:

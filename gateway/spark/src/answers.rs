@@ -234,8 +234,13 @@ async fn find(client: &Client, frame: Frame) -> Result<Found, Fault> {
     };
     match frame.print {
         Some(print) => {
-            let zone = client.time_zone();
-            Ok(printed(found, print, &zone).await?.into())
+            let (zone, is_spark_3) = (client.time_zone(), client.settings().is_spark_3);
+            let (column, mut text) = printed(found, print, &zone).await?;
+            // Since Spark 4 no line break follows "only showing top 1 row".
+            if !is_spark_3 && print.form != Form::Html && (text.ends_with(" row\n") || text.ends_with(" rows\n")) {
+                text.pop();
+            }
+            Ok(rows([(column, texts([Some(text)].into_iter()))])?.into())
         }
         None => Ok(found),
     }
@@ -260,7 +265,8 @@ async fn last(mut found: Found, most: usize) -> Result<Rows, Fault> {
     Ok(Rows { columns: found.columns, batches: kept.into() })
 }
 
-async fn printed(mut found: Found, print: Print, zone: &str) -> Result<Rows, Fault> {
+/// The name of the answer's column, and its text.
+async fn printed(mut found: Found, print: Print, zone: &str) -> Result<(&'static str, String), Fault> {
     let Print { form, rows: most, truncate } = print;
     let (mut batches, mut count) = (Vec::new(), 0);
     // One row more shows whether there are more.
@@ -277,12 +283,11 @@ async fn printed(mut found: Found, print: Print, zone: &str) -> Result<Rows, Fau
     let Rows { columns, batches } = Rows { columns, batches }.with_columns(plain)?;
     let names = columns.fields().iter().map(|field| field.name().clone()).collect();
     let printed = Printed::of(names, &batches, most, truncate, zone).map_err(EngineError::from)?;
-    let (column, text) = match form {
+    Ok(match form {
         Form::Table => ("show_string", printed.table()),
         Form::Records => ("show_string", printed.records()),
         Form::Html => ("html_string", printed.html()),
-    };
-    rows([(column, texts([Some(text)].into_iter()))])
+    })
 }
 
 async fn found_by(client: &Client, query: Query) -> Result<Found, Fault> {

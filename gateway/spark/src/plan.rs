@@ -257,7 +257,7 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
         }
         _ => {}
     }
-    translator.translate(Some(bytes)).await.map(Source::Query)
+    translator.translate_for_client(bytes).await.map(Source::Query)
 }
 
 async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {

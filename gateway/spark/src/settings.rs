@@ -161,7 +161,12 @@ impl Settings {
             }
             OpType::GetOption(get) => Ok(get.keys.into_iter().map(|key| self.pair(key, None)).collect()),
             OpType::GetWithDefault(get) => {
-                Ok(get.pairs.into_iter().map(|pair| self.pair(pair.key, pair.value)).collect())
+                // By `get(key, None)` programs ask whether a setting was set.
+                let answer = |KeyValue { key, value }| match value {
+                    None => KeyValue { value: self.own.get(&key).cloned(), key },
+                    default => self.pair(key, default),
+                };
+                Ok(get.pairs.into_iter().map(answer).collect())
             }
             OpType::GetAll(all) => {
                 let prefix = all.prefix.unwrap_or_default();
@@ -171,7 +176,8 @@ impl Settings {
                 Ok(found.collect())
             }
             OpType::IsModifiable(asked) => {
-                Ok(asked.keys.into_iter().map(|key| KeyValue { key, value: Some("true".to_owned()) }).collect())
+                let answer = |key: String| KeyValue { value: Some(is_modifiable(&key).to_string()), key };
+                Ok(asked.keys.into_iter().map(answer).collect())
             }
         }
     }
@@ -181,6 +187,15 @@ impl Settings {
         let value = self.get(&key).map(str::to_owned);
         let is_in_force = self.own.contains_key(&key) || Setting::find(&key).verdict == Verdict::Honoured;
         KeyValue { value: if is_in_force { value.or(default) } else { default.or(value) }, key }
+    }
+}
+
+/// As in Spark, only settings of SQL are, unless a session takes them at its start.
+fn is_modifiable(key: &str) -> bool {
+    const STATIC: [&str; 4] = ["catalogImplementation", "extensions", "globalTempDatabase", "warehouse.dir"];
+    match key.strip_prefix("spark.sql.") {
+        Some(name) => !STATIC.contains(&name),
+        None => key.starts_with("spark.databricks.delta.") || key.starts_with("spark.lake."),
     }
 }
 

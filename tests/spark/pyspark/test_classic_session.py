@@ -137,3 +137,18 @@ def test_a_delta_table_is_not_read_as_parquet(spark):
 def test_an_error_is_caught_by_the_class_that_classic_tracebacks_name(spark):
     with pytest.raises(captured.AnalysisException):
         spark.table("missing")
+
+
+def test_the_status_tracker_has_the_jobs_of_a_group(spark):
+    spark.sparkContext.setJobGroup("load", "")
+    spark.range(1).collect()
+    tracker = spark.sparkContext.statusTracker()
+    assert [tracker.getJobInfo(job).status for job in tracker.getJobIdsForGroup("load")] == ["SUCCEEDED"]
+    assert tracker.getActiveJobsIds() == tracker.getJobIdsForGroup("other") == []
+
+
+def test_a_user_defined_type_is_not_written(spark):
+    from test_classic_functions import Point
+
+    with pytest.raises(NotImplementedError, match="user-defined type"):
+        spark.createDataFrame([(Point(1, 2),)]).write.parquet("points")

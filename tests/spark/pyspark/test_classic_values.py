@@ -130,3 +130,28 @@ def test_bucketizer_puts_numbers_into_bands(spark):
     assert bands.setHandleInvalid("skip").transform(beds).count() == 3
     with pytest.raises(Exception, match="bounds|FAILED_EXECUTE_UDF"):
         bands.transform(spark.createDataFrame([(51.0,)], "beds double")).collect()
+
+
+def test_fields_of_one_name_keep_their_values(spark):
+    frame = spark.sql("SELECT named_struct('x', 1, 'y', 2, 'x', 'a') AS s, array(named_struct('y', 3, 'y', 4)) AS a")
+    assert frame.collect() == [((1, 2, "a"), [(3, 4)])]
+
+
+def test_ranges_are_collected_in_their_order(spark):
+    assert spark.createDataFrame([(5,), (1,), (9,)], "v int").repartitionByRange(3, F.desc("v")).take(2) == [(9,), (5,)]
+
+
+def test_small_calls_answer_as_in_classic_spark(spark):
+    from pyspark.errors import IllegalArgumentException
+    from pyspark.sql.types import VarcharType, _parse_datatype_string
+
+    assert spark.conf.get("spark.sql.sources.partitionOverwriteMode", None) is None
+    assert [spark.conf.isModifiable(key) for key in ("spark.sql.shuffle.partitions", "spark.sql.warehouse.dir", "my.key")] == [True, False, False]
+    assert _parse_datatype_string("a varchar(2)")["a"].dataType == VarcharType(2)
+    assert spark.createDataFrame(spark.sparkContext.parallelize([[1, 2]]), "array<int>").collect() == [([1, 2],)]
+    assert spark.range(2)._jdf.showString(1, 20, False).endswith("top 1 row" if pyspark.__version__ >= "4" else "top 1 row\n")
+    with pytest.raises(IllegalArgumentException):
+        spark.range(1).sample(2.0).count()
+    if pyspark.__version__ >= "4":
+        transposed = spark.createDataFrame([("z",), ("y",)], "a string").transpose()
+        assert (transposed.columns, transposed.collect()) == (["key", "y", "z"], [])

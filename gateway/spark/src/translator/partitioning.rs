@@ -9,12 +9,13 @@ use lake_job_sql::MAKE_ROWS;
 use lake_proto::Fault;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::{Expression, RepartitionByExpression};
-use lake_syntax::{Call, Expr, ExprId, Literal, NodeId, Plan, PlanId, SortKey, Transform, Window};
+use lake_syntax::{Call, Expr, ExprId, Literal, NodeId, Order, Plan, PlanId, SortKey, Transform, Window};
 
-use super::Translator;
 use super::nodes::ascending;
 use super::seeds::is_by_partition;
+use super::{Streams, Translator};
 use crate::messages::decode;
+use crate::part::Query;
 use crate::settings::{READS_PARTITION_ID, REPARTITION};
 
 /// Larger numbers tune Spark's tasks, and are left to the engine.
@@ -73,6 +74,22 @@ impl Translator<'_> {
         self.has_partitions |= count != Some(1);
         self.schemes.extend(count.filter(|count| *count > 0).map(|count| (plan, (scheme, count))));
         plan
+    }
+
+    /// The query of rows that go to the client. Those of `repartitionByRange` come in the order of their ranges.
+    pub(crate) async fn translate_for_client(&mut self, relation: &Bytes) -> Result<Query, Fault> {
+        let frame = self.relation(Some(relation)).await?;
+        let mut plan = frame.plan;
+        while let Plan::Frame { input, .. } | Plan::Limit { input, .. } = self.tree[plan] {
+            plan = input;
+        }
+        if self.streams == Streams::Refused
+            && let Some(Partitioning { plan, scheme: Scheme::Ranges(keys), count: 2.., .. }) = self.partitioning(plan)
+        {
+            let input = self.plan(self.tree[plan].clone());
+            self.tree[plan] = Plan::Sort { input, order: Order { keys, is_global: true } };
+        }
+        self.finish(frame).await
     }
 
     /// Gives the calls of `spark_partition_id()` in the step above `input` their values.

@@ -9,7 +9,7 @@ use lake_spark_proto::join::JoinType;
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::set_operation::SetOpType;
 use lake_spark_proto::{
-    Aggregate, CollectMetrics, DataType, Expression, Relation, SetOperation, ToSchema, Unpivot, WithRelations,
+    Aggregate, CollectMetrics, DataType, Expression, Relation, Sample, SetOperation, ToSchema, Unpivot, WithRelations,
 };
 use lake_syntax::{
     self as ast, ColumnMatching, Cte, Expr, ExprId, Grouping, GroupingElement, Join, JoinConstraint, JoinKind, Literal,
@@ -24,7 +24,7 @@ use super::refused::refusal;
 use super::{INSTEAD, Translated, Translator, empty_frame};
 use crate::messages::decode;
 use crate::part::{Asked, Lendable, Observed};
-use crate::problem::{syntax_error, unsupported};
+use crate::problem::{illegal_argument, syntax_error, unsupported};
 use crate::settings::SPELLING;
 use crate::types::type_name;
 
@@ -137,6 +137,12 @@ impl Translator<'_> {
                 return Ok(self.repartition(input, Scheme::RoundRobin, Some(step.num_partitions)));
             }
             RelType::RepartitionByExpression(step) => return self.repartition_by(step, input),
+            RelType::Sample(step) if !is_fraction(step) => {
+                let fraction = step.upper_bound - step.lower_bound;
+                return Err(illegal_argument(format!(
+                    "the fraction of a sample must be from 0 to 1, found {fraction}"
+                )));
+            }
             RelType::Sample(step) if self.is_unseeded(step, input) => return self.unseeded_sample(step, input),
             RelType::Sample(step) if self.samples_partitions(step, input) => {
                 let share = self.double(step.upper_bound);
@@ -379,6 +385,13 @@ impl Translator<'_> {
         }
         Ok(())
     }
+}
+
+/// With replacement a row may be drawn more than once. The bounds of `randomSplit` are sums, which are rounded.
+fn is_fraction(step: &Sample) -> bool {
+    const ROUNDING: f64 = 1e-6;
+    let fraction = step.upper_bound - step.lower_bound;
+    fraction >= -ROUNDING && (step.with_replacement() || fraction <= 1.0 + ROUNDING)
 }
 
 fn root_of(query: &WithRelations) -> Option<RelType> {

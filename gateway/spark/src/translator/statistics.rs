@@ -221,10 +221,15 @@ impl Translator<'_> {
             }
             rows.push(row);
         }
+        let names: Vec<String> = std::iter::once("key".to_owned()).chain(values).collect();
         if rows.is_empty() {
-            return Err(unsupported("transpose() of one column", INSTEAD));
+            let (key, cell) = (self.string(""), self.formula("CAST(NULL AS STRING)", &[])?);
+            let cells = std::iter::once(key).chain(std::iter::repeat(cell));
+            let items = cells.zip(&names).map(|(cell, name)| self.alias(cell, name)).collect();
+            let (input, limit) = (self.select(frame.plan, items), Some(self.constant(Literal::Int(0))));
+            return Ok(self.plan(Plan::Limit { input, offset: None, limit }));
         }
-        Ok(self.stack(numbered, rows, std::iter::once("key".to_owned()).chain(values).collect()))
+        Ok(self.stack(numbered, rows, names))
     }
 
     /// Rows of aggregates, from one pass over the input.

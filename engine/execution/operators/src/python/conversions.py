@@ -67,8 +67,11 @@ def column_from_python(values: list[Any], schema: pa.Schema) -> pa.Array:
         return from_python([(value,) for value in values], schema).column(0)
     try:
         return joined(pa.array(values, type=field.type))
-    except pa.ArrowInvalid:
-        return joined(pa.array(values).cast(field.type))
+    except pa.ArrowInvalid as error:
+        try:
+            return joined(pa.array(values).cast(field.type))
+        except pa.ArrowException:
+            raise error from None
 
 
 class Pandas:

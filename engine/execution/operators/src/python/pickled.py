@@ -27,7 +27,7 @@ def convert_all(values: list[Any], data_type: Any) -> list[Any]:
 def converter(data_type: Any) -> Converter:
     by_type = converters(data_type)
     if by_type is None:
-        return lambda value: value
+        return lambda value: checked(value, data_type)
     is_struct = data_type.typeName() == "struct"
 
     def convert(value: Any) -> Any:
@@ -35,9 +35,17 @@ def converter(data_type: Any) -> Converter:
         kind = next((base for base in (tuple, list, dict) if isinstance(value, base)), type(value))
         if kind in by_type:
             return by_type[kind](value)
-        return None if kind in BUILT_IN and not is_struct else value
+        return checked(value, data_type) if is_struct else None if kind in BUILT_IN else value
 
     return convert
+
+
+def checked(value: Any, data_type: Any) -> Any:
+    """Raises PySpark's error for a value that is no time or struct. Arrow takes a number for a date."""
+    is_number = type(value) is int and data_type.typeName() == "date"
+    if type(value) in BUILT_IN and not is_number and data_type.typeName() in ("date", "timestamp", "struct"):
+        data_type.toInternal(value)
+    return value
 
 
 def converters(data_type: Any) -> dict[type, Converter] | None:
