@@ -1,15 +1,18 @@
 //! The tables of a warehouse by its folders: `gold.sales` is at `gold/sales`, unless a job has it elsewhere or it was renamed.
 //! Each is opened once, and looked at again before it is used. Edge.
 
+mod access;
+mod listing;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use futures::future::join_all;
-use lake_engine_base::{EngineError, Result};
+use lake_engine_base::Result;
 use lake_engine_delta::transaction::newest::{is_newest, mark};
-use lake_engine_delta::{DeltaTable, Mark, Snapshot, elsewhere};
+use lake_engine_delta::{DeltaTable, Mark, Snapshot};
 use lake_engine_stores::{Stores, parse_url};
 use lake_job::{Pipeline, TableName};
 use lake_proto::ErrorClass;
@@ -17,7 +20,7 @@ use lake_proto::places::Right as Use;
 use parking_lot::Mutex;
 use url::Url;
 
-use super::grants::{Grants, Right, Scope, User};
+pub use self::listing::Found;
 use super::metastore::Metastore;
 use super::objects::{Objects, Place, folder_path};
 use super::outside::Outside;
@@ -55,13 +58,6 @@ impl fmt::Debug for Tables {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Tables({})", self.root)
     }
-}
-
-/// What was found where a table may be.
-pub struct Found {
-    pub name: TableName,
-    /// An error for a table that cannot be opened.
-    pub table: Result<Snapshot>,
 }
 
 impl Tables {
@@ -182,23 +178,6 @@ impl Tables {
         }
     }
 
-    /// Refuses a `LOCATION` that this process may not use. Outside the warehouse it must be writable, so that no way to write a
-    /// table by its name needs a check of its own.
-    ///
-    /// # Errors
-    /// `denied` (code `local-denied`).
-    pub fn check_location(&self, url: &Url) -> Result<()> {
-        let Some(path) = self.path_below_root(url) else { return self.check_outside(url, Use::Write) };
-        let is_plain =
-            |part: &str| part.starts_with(|first: char| first.is_ascii_alphanumeric()) && !part.contains('%');
-        if self.allows_all_locations() || path.split('/').all(is_plain) {
-            return Ok(());
-        }
-        let message =
-            format!("'{url}' is no folder for a table of the warehouse: expected one such as {}/gold/sales", self.root);
-        Err(EngineError::new(ErrorClass::Denied, "local-denied", message))
-    }
-
     /// The path of a URL inside the warehouse.
     pub fn path_below_root<'a>(&self, url: &'a Url) -> Option<&'a str> {
         url.as_str().strip_prefix(self.root.as_str().trim_end_matches('/'))?.strip_prefix('/')
@@ -236,53 +215,6 @@ impl Tables {
     /// Whether a job or the name itself says where the table is.
     pub fn is_elsewhere(&self, name: &TableName) -> bool {
         self.of_job.contains_key(name) || Outside::location(name).is_some()
-    }
-
-    /// Refuses what a user may not do with a table. Outside the warehouse its folder decides, for all users alike.
-    ///
-    /// # Errors
-    /// `denied` (code `no-right` or `local-denied`).
-    pub fn check_right(&self, grants: &Grants, user: &User, right: Right, name: &TableName) -> Result<()> {
-        match Outside::location(name) {
-            Some(location) if right == Right::Select => self.check_outside(&location, Use::Read),
-            Some(location) => self.check_outside(&location, Use::Write),
-            None => grants.check(user, right, &Scope::Table(name.clone())),
-        }
-    }
-
-    /// Refuses a table outside the warehouse with files that may not be read. Others write its log, which could name the files of
-    /// any table.
-    ///
-    /// # Errors
-    /// `denied` (code `local-denied`); those of the store.
-    pub async fn check_files(&self, name: &TableName, table: &Snapshot) -> Result<()> {
-        let is_inside = Outside::location(name).is_none() && self.path_below_root(table.location()).is_some();
-        if is_inside || self.allows_all_locations() {
-            return Ok(());
-        }
-        let files = Box::pin(table.live_files()).await?;
-        for file in files.iter() {
-            for url in elsewhere(table.location(), file)? {
-                let checked = self.check_outside(&url, Use::Read);
-                checked.map_err(|error| error.within(format!("a file of the table '{}'", table.location())))?;
-            }
-        }
-        Ok(())
-    }
-
-    fn check_outside(&self, url: &Url, right: Use) -> Result<()> {
-        if self.allows_all_locations() {
-            return Ok(());
-        }
-        // Links can lead out of a folder, and scans of tables open their files without a guard.
-        if url.scheme() == "file" {
-            let message = format!(
-                "'{url}' is on the host of a shared gateway, whose tables are in its warehouse or in an object store: use one of these, or run \
-                 the program with spark-submit"
-            );
-            return Err(EngineError::new(ErrorClass::Denied, "local-denied", message));
-        }
-        self.outside.get().unwrap_or(&Outside::default()).check(url.as_str(), right)
     }
 
     /// The place at a path below the root.
@@ -381,123 +313,6 @@ impl Tables {
         }
         drop(known);
         Ok(opened)
-    }
-
-    /// Every table as it is now, in order of their names, and the names of schemas: folders that are no table.
-    ///
-    /// # Errors
-    /// That of the store when folders cannot be listed.
-    pub async fn list(&self) -> Result<(Vec<Found>, Vec<String>)> {
-        let (places, schemas) = self.unlocated_places().await?;
-        // A location that cannot be reached is an error of its table alone.
-        let mut names: Vec<TableName> = places.into_keys().chain(self.located_names()).collect();
-        names.sort_unstable();
-        names.dedup();
-        let mut found = Vec::with_capacity(names.len());
-        for some in names.chunks(AT_ONCE) {
-            let mut opening = Vec::with_capacity(some.len());
-            for name in some {
-                opening.push(self.open(name));
-            }
-            for (name, opened) in some.iter().zip(join_all(opening).await) {
-                // It may have been removed meanwhile.
-                found.extend(opened.transpose().map(|table| Found { name: name.clone(), table }));
-            }
-        }
-        Ok((found, schemas))
-    }
-
-    /// Where all tables are, by their names, and the names of schemas. A folder that is a table is not searched for others.
-    ///
-    /// # Errors
-    /// As [`Self::list`].
-    pub(crate) async fn places(&self) -> Result<(BTreeMap<TableName, Url>, Vec<String>)> {
-        let (mut places, schemas) = self.unlocated_places().await?;
-        for (name, place) in self.look(self.located_names()).await? {
-            places.extend(place.map(|location| (name, location)));
-        }
-        Ok((places, schemas))
-    }
-
-    fn located_names(&self) -> Vec<TableName> {
-        let objects = self.objects();
-        objects.places.keys().filter(|name| objects.location(name).is_some()).cloned().collect()
-    }
-
-    /// As [`Self::places`], without a search for tables that have a `LOCATION`.
-    async fn unlocated_places(&self) -> Result<(BTreeMap<TableName, Url>, Vec<String>)> {
-        let (mut places, mut schemas) = (BTreeMap::new(), Vec::new());
-        let objects = self.objects();
-        let is_gone = |name: &TableName| objects.places.get(name) == Some(&Place::Gone);
-        let names = self.folders(&self.root).await?;
-        let names = names.into_iter().map(|table| TableName { schema: String::new(), table }).collect();
-        let mut folders = Vec::new();
-        for (name, place) in self.look(names).await? {
-            match place {
-                Some(location) => _ = places.insert(name, location),
-                None => folders.push(name),
-            }
-        }
-        for folder in folders {
-            let Some(below) = self.folder(&folder) else { continue };
-            let names = self.folders(&below).await?;
-            let names = names.into_iter().map(|table| TableName { schema: folder.table.clone(), table }).collect();
-            let before = places.len();
-            for (name, place) in self.look(names).await? {
-                places.extend(place.map(|location| (name, location)));
-            }
-            // What dropped tables have left is a schema once there are tables inside, or when it is kept as one.
-            let has_left = |name: &TableName| name.schema == folder.table && is_gone(name);
-            let is_left = is_gone(&folder) || objects.places.keys().any(has_left);
-            if !is_left || places.len() > before {
-                schemas.push(folder.table);
-            }
-        }
-        let elsewhere = self.of_job.keys().chain(objects.places.keys().filter(|name| objects.location(name).is_none()));
-        let elsewhere = elsewhere.filter(|name| !places.contains_key(*name) && !is_gone(name)).cloned().collect();
-        for (name, place) in self.look(elsewhere).await? {
-            let Some(location) = place else { continue };
-            if !name.schema.is_empty() {
-                schemas.push(name.schema.clone());
-            }
-            places.insert(name, location);
-        }
-        schemas.sort_unstable();
-        schemas.dedup();
-        Ok((places, schemas))
-    }
-
-    /// These names, each with the place of its table if there is one.
-    async fn look(&self, names: Vec<TableName>) -> Result<Vec<(TableName, Option<Url>)>> {
-        let mut all = Vec::with_capacity(names.len());
-        for some in names.chunks(AT_ONCE) {
-            let mut looking = Vec::with_capacity(some.len());
-            for name in some {
-                looking.push(self.place(name));
-            }
-            for (name, place) in some.iter().zip(join_all(looking).await) {
-                // A table that is passed over would lose files that it has still to read.
-                all.push((name.clone(), place?));
-            }
-        }
-        Ok(all)
-    }
-
-    async fn place(&self, name: &TableName) -> Result<Option<Url>> {
-        let Some(location) = self.location(name) else { return Ok(None) };
-        // Opening it again shows whether it is still there.
-        let is_known = self.known.lock().contains_key(&location);
-        Ok((is_known || DeltaTable::is_at(&self.stores, &location).await?).then_some(location))
-    }
-
-    /// Names of the folders right below another one that a schema or table can have. Partitions have none.
-    pub(super) async fn folders(&self, above: &Url) -> Result<Vec<String>> {
-        let (store, path) = (self.stores.store(above)?, Stores::path(above)?);
-        let listed = store.list_with_delimiter(Some(&path)).await;
-        let listed =
-            listed.map_err(|error| EngineError::from(error).within(format!("cannot list the folders in '{above}'")))?;
-        let names = listed.common_prefixes.iter().filter_map(|path| path.filename());
-        Ok(names.filter(|name| !name.contains(['.', '='])).map(str::to_owned).collect())
     }
 }
 
