@@ -93,3 +93,14 @@ def test_times_without_a_zone_are_instants_when_ntz_is_not_inferred(spark):
     spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
     spark.conf.set("spark.sql.parquet.inferTimestampNTZ.enabled", False)
     assert spark.read.parquet("a.parquet").selectExpr("typeof(t)", "hour(t)", "hour(l[0])").first() == ("timestamp", 21, 21)
+
+
+def test_variants_come_back_from_parquet_unless_they_are_shredded(spark):
+    spark.sql("""SELECT 1 AS id, parse_json('{"a": 1}') AS v, array(parse_json('true'), NULL) AS l""").write.parquet("out")
+    assert parquet.read_table(only_file("out"))["l"].to_pylist() == [[{"value": b"\x04", "metadata": b"\x01\x00\x00"}, None]]
+    frame = spark.read.parquet("out")
+    assert frame.schema.simpleString() == "struct<id:int,v:variant,l:array<variant>>"
+    assert frame.where("v IS NOT NULL").selectExpr("v:a::int", "to_json(l)").collect() == [(1, "[true,null]")]
+    parquet.write_table(pyarrow.table({"v": [{"metadata": b"\x01\x00\x00", "value": b"\x00", "typed_value": 7}]}), "out/shredded.parquet")
+    with pytest.raises(PySparkException, match="shredded"):
+        spark.read.parquet("out").collect()

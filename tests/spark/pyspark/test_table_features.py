@@ -50,6 +50,9 @@ def test_cluster_by_is_liquid_clustering(spark):
     spark.sql("ALTER TABLE t RENAME COLUMN id TO key")
     assert (clustering(), spark.sql("DESCRIBE DETAIL t").first().clusteringColumns) == ([["id"], ["v"]], ["key", "v"])
     assert spark.sql("OPTIMIZE t").first().metrics.numFilesAdded == 1
+    spark.sql("ALTER TABLE t CLUSTER BY (v)")
+    spark.sql("INSERT INTO t VALUES (5, 6)")
+    assert spark.sql("OPTIMIZE t FULL").first().metrics.numFilesRemoved == 2
     spark.sql("ALTER TABLE t CLUSTER BY NONE")
     assert clustering() == []
     spark.sql("RESTORE t TO VERSION AS OF 1")

@@ -63,8 +63,8 @@ pub(super) struct Footer {
     pub rows: u64,
     /// Estimates for each of its columns; empty when its source has too many files.
     pub columns: Vec<ColumnStatistics>,
-    /// The names of columns that Spark has given metadata, with that as JSON.
-    pub column_metadata: Vec<(String, String)>,
+    /// Those of its columns in Spark's JSON that say more than the file: they have metadata or variants.
+    pub spark_fields: Vec<Value>,
 }
 
 /// The footer of a file.
@@ -80,22 +80,31 @@ pub(super) async fn footer(file: OpenFile, files_of_source: usize) -> Result<Foo
     let columns = if files_of_source <= bounds::MOST_FILES { bounds::of_file(&schema, &metadata) } else { Vec::new() };
     Ok(Footer {
         columns,
-        column_metadata: column_metadata(&metadata).unwrap_or_default(),
+        spark_fields: spark_fields(&metadata).unwrap_or_default(),
         schema,
         row_groups: metadata.row_groups().iter().map(bytes).collect(),
         rows: u64::try_from(metadata.file_metadata().num_rows()).unwrap_or(0),
     })
 }
 
-fn column_metadata(footer: &ParquetMetaData) -> Option<Vec<(String, String)>> {
+fn spark_fields(footer: &ParquetMetaData) -> Option<Vec<Value>> {
     let pair = footer.file_metadata().key_value_metadata()?.iter().find(|pair| pair.key == SPARK_SCHEMA)?;
-    let schema: Value = serde_json::from_str(pair.value.as_deref()?).ok()?;
-    let described = |field: &Value| {
-        let metadata =
-            field.get("metadata").filter(|metadata| metadata.as_object().is_some_and(|keys| !keys.is_empty()))?;
-        Some((field.get("name")?.as_str()?.to_owned(), metadata.to_string()))
-    };
-    Some(schema.get("fields")?.as_array()?.iter().filter_map(described).collect())
+    let mut schema: Value = serde_json::from_str(pair.value.as_deref()?).ok()?;
+    let mut fields = std::mem::take(schema.get_mut("fields")?.as_array_mut()?);
+    fields.retain(|field| spark_metadata(field).is_some() || has_variant(field));
+    Some(fields)
+}
+
+/// That of a field in Spark's JSON, unless it is empty.
+pub(super) fn spark_metadata(field: &Value) -> Option<&Value> {
+    field.get("metadata").filter(|metadata| metadata.as_object().is_some_and(|keys| !keys.is_empty()))
+}
+
+/// Whether a field or a type in Spark's JSON has variants at any depth.
+pub(super) fn has_variant(node: &Value) -> bool {
+    let types = ["type", "elementType", "valueType"].into_iter().filter_map(|key| node.get(key));
+    node == "variant"
+        || types.chain(node.get("fields").and_then(Value::as_array).into_iter().flatten()).any(has_variant)
 }
 
 /// The footer that was asked for last: a task's pieces come file by file. Pieces that are read ahead wait for one request.

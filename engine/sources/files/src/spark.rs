@@ -22,6 +22,7 @@ mod stored_schema;
 mod table;
 mod text;
 mod types;
+mod variants;
 mod xml;
 
 pub use lake_engine_functions::records::{Options, Strictness};

@@ -14,7 +14,9 @@ use super::inference::{MAX_CONCURRENT_READS, in_own_task};
 use super::listing::{self, ListedFile};
 use super::rows::{RowPlan, mode};
 use super::scan::{ColumnSource, IGNORE_CORRUPT, SparkScan, file_url, is_ignored};
-use super::{FileTable, Format, Options, Strictness, binary, csv, json, partitions, stored_schema, types, xml};
+use super::{
+    FileTable, Format, Options, Strictness, binary, csv, json, partitions, stored_schema, types, variants, xml,
+};
 use crate::exec::ScanSpec;
 use crate::listing::SourceFile;
 use crate::parquet::{self, Footer};
@@ -150,6 +152,9 @@ pub async fn open_with(
         (None, Format::Orc) => Box::pin(stored_schema::orc(&files, &request.options)).await?,
         (None, Format::Parquet) => stored_schema::parquet(&files, &footers, &request.options, &mut warnings)?,
     };
+    for (file, footer) in files.iter().zip(&footers) {
+        variants::check_unshredded(&data, &footer.schema, &file.open.name)?;
+    }
     // Only files tell which of the declared columns are those of folders.
     let has_unknown_partitions = request.format == Format::Text && !has_files && data.fields().len() > 1;
     check(&if has_unknown_partitions { data.project(&[0])? } else { data.clone() }, &request)?;

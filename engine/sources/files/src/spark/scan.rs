@@ -24,7 +24,7 @@ use super::json::records::read_records;
 use super::listing::split_name;
 use super::rows::{self, RowPlan};
 use super::text::{self, BATCH_ROWS, Batches};
-use super::{Format, Options, binary, jvm_zone, orc, xml};
+use super::{Format, Options, binary, jvm_zone, orc, variants, xml};
 use crate::exec::Reader;
 use crate::input::{OpenFile, is_damage};
 use crate::listing::display_name;
@@ -160,14 +160,15 @@ impl SparkScan {
                 Ok(lines.map(move |batch| decoder.decode(text::lines_in(&batch?)?, &name)).boxed())
             }
             (Format::Parquet, Part::RowGroups { groups, of, .. }) => {
+                let stored = variants::stored_columns(&data);
                 let read = parquet::Read {
                     file: &file,
                     groups: (groups, *of),
-                    table: &data,
+                    table: stored.as_ref().unwrap_or(&data),
                     projection,
                     footer: &reader.footer,
                     requests: reader.stores.requests(&piece.base),
-                    predicate: reader.scan.predicate.as_ref(),
+                    predicate: reader.scan.predicate.as_ref().filter(|_| stored.is_none()),
                     has_other_case: reader.scan.spec.has_other_case,
                     type_origin: Some(if reader.scan.spec.is_declared {
                         TypeOrigin::Declared
@@ -175,7 +176,13 @@ impl SparkScan {
                         TypeOrigin::OtherFiles
                     }),
                 };
-                parquet::read(&read, &reader.context).await
+                let (batches, output) =
+                    (parquet::read(&read, &reader.context).await?, Arc::new(data.project(projection)?));
+                Ok(if stored.is_some() {
+                    batches.map(move |batch| variants::decoded(&batch?, &output)).boxed()
+                } else {
+                    batches
+                })
             }
             (Format::Parquet, _) => Err(EngineError::internal(format!("{part:?} is no piece of a Parquet file"))),
         }

@@ -5,13 +5,14 @@ use futures::{StreamExt, stream};
 use lake_engine_base::Result;
 use lake_engine_base::dialect::COLUMN_METADATA;
 use lake_engine_base::nested::replace_types;
+use lake_engine_base::variant::variant_type;
 use lake_engine_functions::timestamp;
 
 use super::inference::MAX_CONCURRENT_READS;
 use super::listing::ListedFile;
 use super::scan::is_ignored;
-use super::{Options, orc};
-use crate::parquet::Footer;
+use super::{Options, orc, variants};
+use crate::parquet::{Footer, has_variant, spark_metadata};
 use crate::{avro, union};
 
 pub(super) async fn avro(files: &[ListedFile], options: &Options) -> Result<Schema> {
@@ -60,13 +61,18 @@ pub(super) fn parquet(
         warnings.push("Spark unites the columns of Parquet files only with mergeSchema: set that option".to_owned());
     }
     let infers_ntz = options.flag("inferTimestampNTZ", true)?;
-    let as_instant = |kind: &DataType| (!infers_ntz && matches!(kind, DataType::Timestamp(_, None))).then(timestamp);
     let column = |field: &FieldRef| {
-        let mut stored = footers.iter().flat_map(|(_, footer)| &footer.column_metadata);
-        let metadata =
-            stored.find(|(name, _)| name == field.name()).map(|(_, json)| (COLUMN_METADATA.to_owned(), json.clone()));
-        Field::new(field.name(), replace_types(field.data_type(), &as_instant), true)
-            .with_metadata(metadata.into_iter().collect())
+        let mut described = footers.iter().flat_map(|(_, footer)| &footer.spark_fields);
+        let described = described.find(|described| described.get("name").is_some_and(|name| name == field.name()));
+        let data_type = replace_types(field.data_type(), &|kind| match kind {
+            DataType::Timestamp(_, None) if !infers_ntz => Some(timestamp()),
+            DataType::Struct(parts) if described.is_some_and(has_variant) && variants::is_encoded(parts) => {
+                Some(variant_type())
+            }
+            _ => None,
+        });
+        let metadata = described.and_then(spark_metadata).map(|json| (COLUMN_METADATA.to_owned(), json.to_string()));
+        Field::new(field.name(), data_type, true).with_metadata(metadata.into_iter().collect())
     };
     Ok(Schema::new(merged.fields().iter().map(column).collect::<Vec<_>>()))
 }

@@ -9,9 +9,10 @@ use arrow::datatypes::{
 use lake_engine_base::Result;
 use lake_engine_base::batches::{plain, shaped};
 use lake_engine_base::dialect::COLUMN_METADATA;
-use lake_engine_base::nested::replace_in_batch;
+use lake_engine_base::nested::{contains_type, replace_in_batch};
 use lake_engine_base::parquet_file::{ParquetWriter, SPARK_SCHEMA, mark_gregorian};
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::variant::{self, variant_type};
 use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_files::spark::Options;
 use parquet::arrow::{ArrowSchemaConverter, add_encoded_arrow_schema_to_metadata};
@@ -61,7 +62,8 @@ impl ParquetEncoder {
         let annotated = Schema::new(columns.fields().iter().map(column).collect::<Vec<_>>());
         let bare = annotated.fields().iter().map(|field| field.as_ref().clone().with_metadata(Default::default()));
         let columns = Arc::new(Schema::new(bare.collect::<Vec<_>>()));
-        let rows = timestamps.convert(&RecordBatch::new_empty(columns.clone()))?.schema();
+        let empty = replace_in_batch(&RecordBatch::new_empty(columns.clone()), &variant::encode)?;
+        let rows = timestamps.convert(&empty)?.schema();
 
         let (codec, extension) = codec(options)?;
         let builder = mark_gregorian(WriterProperties::builder().set_compression(codec));
@@ -69,7 +71,7 @@ impl ParquetEncoder {
         pairs.extend(spark_schema(&annotated).map(|json| KeyValue::new(SPARK_SCHEMA.to_owned(), json)));
         let mut properties = builder.set_key_value_metadata(Some(pairs)).build();
         add_encoded_arrow_schema_to_metadata(
-            if timestamps == TimestampType::Int96 { &columns } else { &rows },
+            if timestamps == TimestampType::Int96 { empty.schema_ref() } else { &rows },
             &mut properties,
         );
 
@@ -84,7 +86,8 @@ impl ParquetEncoder {
     }
 
     pub(super) fn write(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
-        self.writer.write(&self.timestamps.convert(&shaped(rows, &self.columns)?)?)?;
+        let rows = replace_in_batch(&shaped(rows, &self.columns)?, &variant::encode)?;
+        self.writer.write(&self.timestamps.convert(&rows)?)?;
         out.append(self.writer.inner_mut());
         Ok(())
     }
@@ -137,10 +140,13 @@ fn int96(micros: i64) -> [u8; 12] {
     bytes
 }
 
-/// Spark takes the types from it too, so it is left out unless it is needed and has just the types of the file.
+/// Only for columns with metadata, and for variants, which the file would show as structs.
 fn spark_schema(columns: &Schema) -> Option<String> {
-    let has_metadata = |field: &FieldRef| field.metadata().get(COLUMN_METADATA).is_some_and(|json| json != "{}");
-    let definition = columns.fields().iter().any(has_metadata).then(|| TableDefinition::new(columns).ok())??;
+    let is_needed = |field: &FieldRef| {
+        field.metadata().get(COLUMN_METADATA).is_some_and(|json| json != "{}")
+            || contains_type(field.data_type(), &|kind| *kind == variant_type())
+    };
+    let definition = columns.fields().iter().any(is_needed).then(|| TableDefinition::new(columns).ok())??;
     Some(definition.schema_json().to_string())
 }
 

@@ -11,6 +11,8 @@ impl Parser<'_> {
         self.with_usage("OPTIMIZE takes a table, WHERE and a condition, and ZORDER BY and columns", |parser| {
             parser.accept("TABLE");
             let table = parser.table_or_path()?;
+            // Files that are clustered by other columns are always clustered anew.
+            parser.accept("FULL");
             let condition = parser.clause("WHERE", Self::file_condition)?;
             let z_order = parser.clause("ZORDER BY", |parser| parser.items(Self::token_value))?.unwrap_or_default();
             Ok(StatementKind::Maintenance(table, Maintenance::Optimize { condition, z_order }))
