@@ -38,6 +38,9 @@ pub(crate) async fn make_again(client: &Client, view: &View) -> Result<(), Fault
 /// Has the engine run a statement, and notes the temporary view or table that it has made or dropped. A view keeps what is `lent`.
 pub(crate) async fn run_in_engine(client: &Client, mut statement: Statement, lent: Vec<Lent>) -> Result<Rows, Fault> {
     if let StatementKind::Drop(drop) = &mut statement.kind {
+        if Box::pin(drops_nothing(client, drop)).await? {
+            return Ok(Rows::none());
+        }
         find_dropped_view(client, drop)?;
     }
     let kind = statement.kind.clone();
@@ -68,20 +71,35 @@ pub(crate) async fn run_in_engine(client: &Client, mut statement: Statement, len
     Ok(rows)
 }
 
+/// Whether it is `DROP VIEW IF EXISTS schema.v`, and only a temporary view has that name.
+async fn drops_nothing(client: &Client, drop: &DropRelations) -> Result<bool, Fault> {
+    let Some((schema, view)) = hidden_view(client, drop).filter(|_| drop.if_exists) else { return Ok(false) };
+    let catalog = client.warehouse.catalog().await?;
+    let is_same = |left: &str, right: &str| left.to_lowercase() == right.to_lowercase();
+    let is_in_schema = |stored: &str| is_same(if stored.is_empty() { "default" } else { stored }, schema);
+    Ok(!catalog.views.keys().any(|name| is_in_schema(&name.schema) && is_same(&name.table, view)))
+}
+
 /// As in Spark, DROP TABLE drops a temporary view, and a table of the same name stays.
 fn find_dropped_view(client: &Client, drop: &mut DropRelations) -> Result<(), Fault> {
-    let [name] = drop.names.as_slice() else { return Ok(()) };
-    if existing_view(client, name).is_some() {
-        drop.kind = RelationKind::View;
-    } else if let ([.., schema, view], RelationKind::View) = (name.as_slice(), drop.kind)
-        && client.has_view(view)
-        && schema.eq_ignore_ascii_case(&client.schema())
-    {
-        // The engine would take it for the temporary one.
+    if let Some((schema, view)) = hidden_view(client, drop) {
         let what = format!("DROP VIEW {schema}.{view} beside the temporary view {view}");
         client.tolerate(unsupported(&what, "drop the temporary one first"))?;
+    } else if matches!(drop.names.as_slice(), [name] if existing_view(client, name).is_some()) {
+        drop.kind = RelationKind::View;
     }
     Ok(())
+}
+
+/// The schema and name after DROP VIEW, where the engine would take them for a temporary view.
+fn hidden_view<'d>(client: &Client, drop: &'d DropRelations) -> Option<(&'d str, &'d str)> {
+    let [name] = drop.names.as_slice() else { return None };
+    let [.., schema, view] = name.as_slice() else { return None };
+    let is_hidden = drop.kind == RelationKind::View
+        && existing_view(client, name).is_none()
+        && client.has_view(view)
+        && schema.eq_ignore_ascii_case(&client.schema());
+    is_hidden.then_some((schema, view))
 }
 
 fn note_view(client: &Client, view: &CreateView, text: &str, lent: Vec<Lent>) {

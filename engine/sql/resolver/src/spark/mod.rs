@@ -52,6 +52,14 @@ impl RetainFractionDigits {
     pub const SETTING: &str = "spark.sql.legacy.decimal.retainFractionDigitsOnTruncate";
 }
 
+/// Whether [`Self::SETTING`] is false, as an extension of a session's configuration.
+#[derive(Debug)]
+pub struct KeepJsonNulls(pub bool);
+
+impl KeepJsonNulls {
+    pub const SETTING: &str = "spark.sql.jsonGenerator.ignoreNullFields";
+}
+
 /// The session that `builder` begins with this configuration, but its SQL is Spark's, and times without a zone are in `time_zone`.
 /// It has the [`EvalMode`] of the configuration.
 ///

@@ -9,7 +9,7 @@ use lake_engine_base::statement_settings::StatementSettings;
 use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::partition_settings::PartitionSettings;
-use lake_engine_sql::spark::RetainFractionDigits;
+use lake_engine_sql::spark::{KeepJsonNulls, RetainFractionDigits};
 use lake_job::{Language, TableName};
 
 use super::Session;
@@ -20,8 +20,9 @@ impl Session {
     /// Replaces the settings of Spark that statements go by.
     pub fn set_spark_settings(&self, settings: BTreeMap<String, String>) {
         self.context.state_ref().write().config_mut().set_extension(Arc::new(PartitionSettings::new(&settings)));
-        let retains =
-            settings.get(RetainFractionDigits::SETTING).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+        let is = |key: &str, word: &str| settings.get(key).is_some_and(|value| value.trim().eq_ignore_ascii_case(word));
+        let (retains, keeps_nulls) = (is(RetainFractionDigits::SETTING, "true"), is(KeepJsonNulls::SETTING, "false"));
+        self.context.state_ref().write().config_mut().set_extension(Arc::new(KeepJsonNulls(keeps_nulls)));
         self.context.state_ref().write().config_mut().set_extension(Arc::new(RetainFractionDigits(retains)));
         *self.spark_settings.lock() = settings;
     }

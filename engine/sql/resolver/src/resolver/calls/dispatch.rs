@@ -108,10 +108,22 @@ impl Resolver<'_> {
             let result = self.function(node, name, arguments)?;
             return self.cast(node, result, &stored);
         }
+        let arguments = self.with_default_options(node, name, arguments)?;
         match self.operator_call(node, name, &arguments)? {
             Some(result) => Ok(result),
             None => self.function(node, name, arguments),
         }
+    }
+
+    /// Adds the options that the session's settings stand for.
+    fn with_default_options(&mut self, at: NodeId, name: &str, mut arguments: Vec<Expr>) -> Result<Vec<Expr>> {
+        if name == "to_json" && self.dialect.keeps_json_nulls && matches!(arguments.len(), 1 | 2) {
+            // A map has no key twice. Of two spellings the first counts, which is the call's own.
+            let default = self.function(at, "map", vec![lit("IGNORENULLFIELDS"), lit("false")])?;
+            let own = arguments.split_off(1);
+            arguments.push(self.function(at, "map_concat", own.into_iter().chain([default]).collect())?);
+        }
+        Ok(arguments)
     }
 
     /// The call of a scalar function or an aggregate by its name in SQL.
