@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import atexit
 import functools
+import importlib
 import os
 import pickle
 import sys
@@ -16,11 +17,15 @@ from pyspark.serializers import CloudPickleSerializer
 from pyspark.sql import types, utils
 from pyspark.sql.connect import functions
 from pyspark.sql.connect.column import Column
+from pyspark.sql.connect.conf import RuntimeConf
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import LogicalPlan
-from pyspark.sql.connect.udf import UserDefinedFunction
+from pyspark.sql.connect.streaming.query import StreamingQuery
+from pyspark.sql.connect.streaming.readwriter import DataStreamReader
+from pyspark.sql.connect.udf import UDFRegistration, UserDefinedFunction
 
-from lake_spark import context, ddl, early_errors, frames, seeds, spark_files, streaming, user_types, values
+from lake_spark import arguments, context, ddl, early_errors, frames, literals, seeds, spark_files, streaming, user_types, values
+from lake_spark.catalog import Catalog
 from lake_spark.client import Client
 from lake_spark.jvm import JavaColumn, JavaDataFrame
 from lake_spark.py4j_names import publish
@@ -39,6 +44,8 @@ def install() -> None:
     extend_data_frames()
     streaming.install()
     seeds.install()
+    arguments.install()
+    literals.install()
     values.install(DataFrame, SparkSession)
     user_types.install(lambda client: isinstance(client, Client), has_own_session)
     early_errors.install(SparkSession)
@@ -82,6 +89,15 @@ def publish_classes() -> None:
         publish(module, UserDefinedFunction=UserDefinedFunction)
     # Tracebacks of classic PySpark name this module, so programs import from it what they catch.
     publish(captured.__name__, **{name: getattr(base, name) for name in vars(captured) if name.endswith("Exception") and hasattr(base, name)})
+    # Tests patch their methods by these names.
+    for kind, name, modules in [(Catalog, "Catalog", ("", ".catalog")), (RuntimeConf, "RuntimeConfig", (".conf",)),
+                                (UDFRegistration, "UDFRegistration", ("", ".udf")),
+                                (DataStreamReader, "DataStreamReader", (".streaming", ".streaming.readwriter")),
+                                (streaming.DataStreamWriter, "DataStreamWriter", (".streaming", ".streaming.readwriter")),
+                                (StreamingQuery, "StreamingQuery", (".streaming", ".streaming.query"))]:
+        for module in modules:
+            importlib.import_module(f"pyspark.sql{module}")
+            publish(f"pyspark.sql{module}", **{name: kind})
     for module, names in CONNECT_CLASSES.items():
         connect = __import__(f"pyspark.sql.connect.{module}", fromlist=names)
         for name in names:
@@ -105,8 +121,7 @@ def extend_data_frames() -> None:
     add_attribute("createOrReplaceGlobalTempView", lambda frame: lambda name: frame._session._names.create_global_view(frame._plan, name, True))
     for name in ("__getattr__", "__getitem__"):
         setattr(DataFrame, name, frames.with_sources(getattr(DataFrame, name)))
-    for method in (frames.drop, frames.fillna):
-        setattr(DataFrame, method.__name__, functools.partialmethod(method, getattr(DataFrame, method.__name__)))
+    setattr(DataFrame, "drop", functools.partialmethod(frames.drop, DataFrame.drop))  # noqa: B010
     persist = DataFrame.persist
     add_attribute("persist", lambda frame: functools.partial(frame._session._views.persist, frame, persist))
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))
@@ -127,6 +142,10 @@ def check_column_names(frame_class: Any) -> None:
     original = frame_class.__getitem__
 
     def get_item(frame: Any, item: Any) -> Any:
+        if isinstance(item, int) and isinstance(frame._session, SparkSession):
+            # Connect would give the column of this name in any data frame.
+            name = frame.columns[item]
+            return frame[name if name.isidentifier() else "`" + name.replace("`", "``") + "`"]
         if isinstance(item, str) and isinstance(frame._session, SparkSession):
             # PySpark 3 would ask the gateway for the columns each time.
             if "_column_names" not in vars(frame):

@@ -59,14 +59,6 @@ def site_tag() -> str:
     return f"lake.site={os.sep.join(site.split(os.sep)[-1 if is_beside_program else -2:])}\n{shown}"
 
 
-def fillna(frame: Any, original: Callable[..., Any], value: Any, subset: Any = None) -> Any:
-    """The values of a dict are cast to their columns. Connect sends a single one as `fillna(value, [name])`, which is not."""
-    filled = original(frame, value, subset)
-    if isinstance(value, dict) and len(value) == 1:
-        filled._plan.cols, filled._plan.values = filled._plan.cols * 2, filled._plan.values * 2
-    return filled
-
-
 def drop(frame: Any, original: Callable[..., Any], *columns: Any) -> Any:
     """A column of an unrelated data frame drops nothing. The gateway would find it by its name."""
     def is_unrelated(column: Any) -> bool:

@@ -5,7 +5,10 @@ import contextlib
 import io
 from typing import TYPE_CHECKING, Any, NoReturn
 
+import pyspark
+
 from lake_spark import ddl, hadoop, hadoop_path, log4j
+from lake_spark.column_text import Printer
 from lake_spark.errors import Substitute, unsupported
 
 if TYPE_CHECKING:
@@ -151,16 +154,24 @@ class JavaDataFrame(Substitute):
 
 
 class JavaColumn(Substitute):
+    """Also stands for its `expr()`."""
+
     _remedy = "keep the name of the column in a variable"
 
     def __init__(self, column: Any) -> None:
         self._expression = column._expr
 
+    def expr(self) -> JavaColumn:
+        return self
+
+    def sql(self) -> str:
+        return Printer(is_sql=True).text(self._expression)
+
     def toString(self) -> str:
-        """Only of names and their aliases, because Connect prints other expressions otherwise than Spark."""
+        """Spark 4 prints all but names and their aliases otherwise."""
         inner = self._expression
         if type(inner).__name__ == "ColumnAlias":
             inner = vars(inner).get("_child", vars(inner).get("_parent"))
-        if type(inner).__name__ != "ColumnReference":
+        if type(inner).__name__ != "ColumnReference" and not pyspark.__version__.startswith("3."):
             raise unsupported("_jc.toString() of a computed column", self._remedy)
-        return repr(self._expression)
+        return Printer().text(self._expression)

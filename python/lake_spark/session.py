@@ -4,7 +4,7 @@ from __future__ import annotations
 import functools
 import inspect
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Set, ValuesView
 from typing import Any
 
 import pandas
@@ -193,9 +193,13 @@ class SparkSession(ConnectSession):
     def createDataFrame(self, data: Any, schema: Any = None, samplingRatio: float | None = None, verifySchema: bool | None = True) -> Any:
         """Also takes an RDD. Types are inferred from all rows, whatever `samplingRatio` says."""
         if isinstance(schema, str):
-            schema = self._client._analyze(method="ddl_parse", ddl_string=schema).parsed
+            schema = self._client._analyze(method="ddl_parse", ddl_string=schema.strip()).parsed
         if isinstance(schema, DataType):
             schema = without_lengths(schema)
+        if isinstance(data, (Iterator, tuple, Set, ValuesView, range)):
+            data = list(data)
+        if isinstance(data, list) and not data and isinstance(schema, DataType) and not isinstance(schema, StructType):
+            schema = StructType().add("value", schema)
         if isinstance(schema, (ArrayType, MapType)) and isinstance(data, (list, RDD)):
             data = data.map(lambda value: (value,)) if isinstance(data, RDD) else [(value,) for value in data]
             schema = StructType().add("value", schema)
@@ -209,8 +213,6 @@ class SparkSession(ConnectSession):
                     return frame
                 warn_of_one_host("the types of an RDD are not known: give createDataFrame() a StructType")
             data = data.collect()
-        elif isinstance(data, (Iterator, tuple)):
-            data = list(data)
         if isinstance(data, pandas.DataFrame) and not has_user_type(data) and self._uses_arrow_for_pandas():
             try:
                 return super().createDataFrame(data, schema)
@@ -222,6 +224,9 @@ class SparkSession(ConnectSession):
             data = self._pandas_rows(data, schema)
         if verifySchema and isinstance(data, list) and isinstance(schema, StructType):
             data = list(verify_rows(schema, data))
+        if isinstance(data, list) and data and not schema and all(isinstance(row, (tuple, list, dict)) and not row for row in data):
+            # PySpark 3 would lose the rows of a data frame without columns.
+            return self.range(len(data)).select()
         return super().createDataFrame(data, schema)
 
     def _frame_on_workers(self, rdd: RDD[Any], schema: Any) -> Any:

@@ -1,9 +1,12 @@
 """Calls that classic PySpark 3.5 has, and that its Connect client lacks or answers otherwise."""
 from __future__ import annotations
 
+import contextlib
+import functools
 import string
 import uuid
 import weakref
+from collections.abc import Callable
 from typing import Any
 
 import grpc
@@ -19,8 +22,10 @@ from pyspark.sql.connect.session import SparkSession as ConnectSession
 
 from lake_spark import wire
 from lake_spark.client import Client
+from lake_spark.column_text import Printer
+from lake_spark.jvm import JavaColumn, JavaDataFrame
 from lake_spark.py4j_names import publish
-from lake_spark.session import SparkSession
+from lake_spark.session import ARROW_SETTINGS, SparkSession
 
 # Fields of `Command` and `ExecutePlanResponse` in the protocol of Spark 4.
 CHECKPOINT_COMMAND, CHECKPOINT_RESULT = 14, 19
@@ -28,6 +33,9 @@ UNFORMATTED_SQL, UNNOTED_OBSERVE = SparkSession.sql, DataFrame.observe
 # Those that wait for their first action, by the names in their plans.
 observations: weakref.WeakValueDictionary[str, Any] = weakref.WeakValueDictionary()
 NUMPY_COUNT, NUMPY_CATALOG_ANSWER, LITERAL_ITEM = DataFrame.count, vars(Catalog)["_execute_and_fetch"], Column.__getitem__
+INITIALIZE_COLUMN = Column.__init__
+INITIALIZE_FRAME: Any = DataFrame.__init__
+MICROSECOND_PANDAS: Any = SparkConnectClient.to_pandas
 
 
 def install() -> None:
@@ -40,10 +48,18 @@ def install() -> None:
         (Client, "_build_observed_metrics", note_observed),
         # Scalars of NumPy are no values for createDataFrame() or JSON.
         (DataFrame, "count", lambda frame: int(NUMPY_COUNT(frame))),
+        (DataFrame, "cov", with_floats(DataFrame.cov)),
+        (DataFrame, "corr", with_floats(DataFrame.corr)),
+        (DataFrame, "approxQuantile", with_floats(DataFrame.approxQuantile)),
+        (Client, "to_pandas", to_pandas),
         (Catalog, "_execute_and_fetch", lambda catalog, command: NUMPY_CATALOG_ANSWER(catalog, command).astype(object)),
         (Column, "__getitem__", get_item),
-        (expressions.SQLExpression, "__repr__", lambda expression: expression._expr),
-        (expressions.CastExpression, "__repr__", print_cast),
+        (Column, "__repr__", lambda column: f"Column<'{Printer().text(column._expr)}'>"),
+        *((kind, "__repr__", lambda node: Printer().text(node))
+          for kind in (expressions.SQLExpression, expressions.CastExpression, expressions.LambdaFunction)),
+        (Column, "__init__", initialize_column),
+        (DataFrame, "__init__", initialize_frame),
+        (DataFrame, "__getitem__", with_own_star(DataFrame.__getitem__)),
         # The client prints each plan for a log that is off, with a call for each step.
         (Client, "_proto_to_string", lambda *_: ""),
     ]
@@ -56,9 +72,60 @@ def get_item(column: Any, key: Any) -> Any:
     return Column(expressions.UnresolvedExtractValue(column._expr, key._expr)) if isinstance(key, Column) else LITERAL_ITEM(column, key)
 
 
-def print_cast(cast: Any) -> str:
-    name = cast._data_type if isinstance(cast._data_type, str) else cast._data_type.simpleString()
-    return f"CAST({cast._expr!r} AS {name.upper()})"
+def initialize_column(column: Any, expr: Any) -> None:
+    """Subclasses are made of another column's `_jc`."""
+    INITIALIZE_COLUMN(column, expr._expression if isinstance(expr, JavaColumn) else expr)
+
+
+def initialize_frame(frame: Any, session: Any, schema: Any = None) -> None:
+    """Also takes `DataFrame(other._jdf, spark)`."""
+    if isinstance(session, JavaDataFrame):
+        INITIALIZE_FRAME(frame, session._frame._session)
+        frame._plan = session._frame._plan
+    else:
+        INITIALIZE_FRAME(frame, session, schema)
+
+
+def with_own_star(get_column: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
+    def get(frame: Any, item: Any) -> Any:
+        is_star = isinstance(item, str) and item == "*" and isinstance(frame._session, SparkSession)
+        return Column(StarOfFrame(frame._plan._plan_id)) if is_star else get_column(frame, item)
+
+    return get
+
+
+class StarOfFrame(expressions.UnresolvedStar):
+    """`df["*"]`, which Connect would take for all columns of a join."""
+
+    def __init__(self, plan_id: int) -> None:
+        super().__init__(None)
+        self._frame = plan_id
+
+    def to_plan(self, session: Any) -> Any:
+        star = super().to_plan(session)
+        # Field 2 is `plan_id` in the protocol of Spark 4.
+        star.unresolved_star.MergeFromString(wire.encode({2: self._frame}))
+        return star
+
+
+def with_floats(statistic: Callable[..., Any]) -> Callable[..., Any]:
+    def plain(value: Any) -> Any:
+        return [plain(item) for item in value] if isinstance(value, list) else float(value)
+
+    return functools.wraps(statistic)(lambda *arguments, **options: plain(statistic(*arguments, **options)))
+
+
+def to_pandas(client: Any, query: Any) -> Any:
+    """Without Arrow, times have nanoseconds, which `astype("int64")` shows."""
+    frame = MICROSECOND_PANDAS(client, query)
+    if any((client.chosen.get(key) or "").lower() == "true" for key in ARROW_SETTINGS):
+        return frame
+    for at, kind in enumerate(frame.dtypes):
+        if str(kind) in ("datetime64[us]", "timedelta64[us]"):
+            # Years that do not fit stay as they are.
+            with contextlib.suppress(ValueError):
+                frame.isetitem(at, frame.iloc[:, at].dt.as_unit("ns"))
+    return frame
 
 
 def checkpoint(frame: Any, eager: bool = True) -> Any:
@@ -103,7 +170,7 @@ def parse_type(text: str) -> Any:
 
 
 def observe(frame: Any, observation: Any, *metrics: Any) -> Any:
-    observed = UNNOTED_OBSERVE(frame, observation, *metrics)
+    observed: Any = UNNOTED_OBSERVE(frame, observation, *metrics)
     if isinstance(observation, Observation):
         assert not hasattr(observation, "_keys"), "an Observation can be used with a DataFrame only once"
         # The protocol of Spark 3 has the values without their names.
@@ -117,7 +184,7 @@ def note_observed(client: Any, metrics: Any) -> Any:
     for one in metrics:
         if (observation := observations.pop(one.name, None)) is not None:
             observation._values = [expressions.LiteralExpression._to_value(value) for value in one.values]
-    return SparkConnectClient._build_observed_metrics(client, metrics)
+    return vars(SparkConnectClient)["_build_observed_metrics"](client, metrics)
 
 
 def observed_values(observation: Any) -> dict[str, Any]:

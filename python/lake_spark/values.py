@@ -2,19 +2,15 @@
 from __future__ import annotations
 
 import copy
-import decimal
-import importlib.util
 import sys
 from collections.abc import Callable
 from typing import Any
 
 import pandas
+import pyspark
 from pyspark.sql.connect.expressions import LiteralExpression
 from pyspark.sql.pandas.types import _create_converter_to_pandas
-from pyspark.sql.types import ArrayType, DataType, DecimalType, MapType, StructType, _create_row
-
-# More digits than any rounded value of a column has.
-HALF_UP = decimal.Context(80, decimal.ROUND_HALF_UP)
+from pyspark.sql.types import ArrayType, MapType, StructType, _create_row
 
 
 def install(frame_class: Any, session_class: type) -> None:
@@ -29,16 +25,23 @@ def install(frame_class: Any, session_class: type) -> None:
     def get_schema(frame: Any) -> Any:
         """Programs change `df.schema` in place, and pass it on."""
         if not is_for_program(frame):
-            return copied_schema.__get__(frame)
+            return schema_copy(frame)
         if "_own_schema" not in vars(frame):
-            frame._own_schema = copy.deepcopy(copied_schema.__get__(frame))
+            frame._own_schema = copy.deepcopy(schema_copy(frame))
         return frame._own_schema
+
+    def schema_copy(frame: Any) -> Any:
+        """PySpark 3 would send the whole plan for each `df.columns`."""
+        if not (pyspark.__version__.startswith("3.") and isinstance(frame._session, session_class)):
+            return copied_schema.__get__(frame)
+        if vars(frame).get("_analyzed", [None])[0] is not frame._plan:
+            frame._analyzed = (frame._plan, copied_schema.__get__(frame))
+        return copy.deepcopy(frame._analyzed[1])
 
     def toPandas(frame: Any) -> Any:
         return to_pandas(frame, by_arrow) if is_for_program(frame) else by_arrow(frame)
 
     frame_class.schema, frame_class.toPandas = property(get_schema), toPandas
-    round_half_up()
     read_nested_literals()
 
 
@@ -55,23 +58,6 @@ def read_nested_literals() -> None:
         return original(literal, *arguments, **options)
 
     literals._to_value = staticmethod(to_value)
-
-
-def round_half_up() -> None:
-    # Older releases have it elsewhere.
-    module = "pyspark.sql.conversion" if importlib.util.find_spec("pyspark.sql.conversion") else "pyspark.sql.connect.conversion"
-    conversion = importlib.import_module(module).LocalDataToArrowConversion
-    create = conversion._create_converter
-
-    def create_converter(kind: DataType, *arguments: Any, **options: Any) -> Any:
-        """Connect rounds half to even, and with PySpark 3 it fails."""
-        convert = create(kind, *arguments, **options)
-        if not isinstance(kind, DecimalType):
-            return convert
-        unit = decimal.Decimal(1).scaleb(-kind.scale)
-        return lambda value: convert(HALF_UP.quantize(value, unit) if isinstance(value, decimal.Decimal) else value)
-
-    conversion._create_converter = staticmethod(create_converter)
 
 
 def to_pandas(frame: Any, by_arrow: Callable[..., Any]) -> Any:
