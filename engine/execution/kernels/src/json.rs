@@ -7,11 +7,12 @@
 
 mod columns;
 mod cursor;
+mod nested_paths;
 mod paths;
 mod scanner;
 mod selection;
 
 pub use self::columns::{Spelling, booleans, integers, texts, write_compact};
-pub use self::paths::{Step, append_paths};
+pub use self::paths::append_paths;
 pub use self::scanner::{SelectedValues, scan};
-pub use self::selection::{Duplicates, Part, Selection};
+pub use self::selection::{Duplicates, Part, Selection, Step};

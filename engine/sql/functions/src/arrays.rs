@@ -17,6 +17,7 @@ use datafusion_spark::function::array;
 
 use super::arguments::{Kind, cast_type, takes, takes_many};
 use super::call::{Call, OnError, range};
+use super::comparison_keys::normalize;
 use super::conditions::{common_type, takes_alike};
 use super::function::{argument_type, function, gives, gives_type_of};
 use super::items::{comparable, lists, values};
@@ -200,7 +201,10 @@ fn item(call: &Call<'_>, first: First, missing: OnError) -> Result<ArrayRef> {
         match place.filter(|place| *place < range.len()) {
             Some(place) => Ok(Some(range.start + place)),
             None if missing == OnError::Null => Ok(None),
-            None => exec_err!("an array of {} items has no item {number}; try_element_at gives NULL", range.len()),
+            None => {
+                let lenient = if first == First::One { "try_element_at" } else { "get" };
+                exec_err!("an array of {} items has no item {number}; {lenient} gives NULL", range.len())
+            }
         }
     })
 }
@@ -218,7 +222,8 @@ fn takes_item(types: &[DataType]) -> Result<Vec<DataType>> {
 fn sorted(call: &Call<'_>, nulls_first: bool, is_ascending: impl Fn(usize) -> Option<bool>) -> Result<ArrayRef> {
     let arrays = call.lists(0)?;
     // Inside an item, NULL is always the least.
-    let by_value = make_comparator(arrays.items(), arrays.items(), SortOptions::default())?;
+    let keys = normalize(arrays.items())?;
+    let by_value = make_comparator(&keys, &keys, SortOptions::default())?;
     let is_last = |place: usize| !nulls_first && arrays.items().is_null(place);
     let compare = |left, right| is_last(left).cmp(&is_last(right)).then_with(|| by_value(left, right));
     lists(call, arrays.items(), |row, places| {

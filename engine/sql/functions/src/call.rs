@@ -217,6 +217,18 @@ impl<'a> Call<'a> {
         Ok(Column { values, is_constant })
     }
 
+    /// The same, but a text says what it shows whatever zone it names, as in a cast to `timestamp_ntz`.
+    ///
+    /// # Errors
+    /// For a text that is no time.
+    pub(super) fn wall_clocks(&self, at: usize) -> Result<Column<TimestampMicrosecondArray>> {
+        if !self.is_text(at)? {
+            return self.locals(at);
+        }
+        let (values, is_constant) = self.values(at)?;
+        Ok(Column { values: read(&values, "timestamp", |text| Some(written::local(text)?.0))?, is_constant })
+    }
+
     /// Whether these are moments, or what clocks show.
     fn times(&self, values: &ArrayRef, zone: &Zone) -> Result<(TimestampMicrosecondArray, bool)> {
         match values.data_type() {

@@ -16,6 +16,7 @@ use datafusion::logical_expr::{Case, Expr, Operator, ScalarUDF, binary_expr, cas
 use lake_engine_base::sql_type::sql_type;
 
 use super::arguments::{Kind, cast_type, takes};
+use super::comparison_keys::normalize;
 use super::converted::convert;
 use super::function::{function, gives, gives_type_of, rewritten};
 use super::interval_units::Units;
@@ -80,7 +81,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         }),
         function("nullifzero", takes(1, &[Kind::Number]), gives_type_of(0), |call| {
             let (numbers, zeros) = (call.array(0)?, ScalarValue::new_zero(call.gives())?.to_array_of_size(call.rows)?);
-            Ok(nullif(&numbers, &eq(&numbers, &zeros)?)?)
+            Ok(nullif(&numbers, &eq(&normalize(&numbers)?, &zeros)?)?)
         }),
         function("typeof", takes(1, &[Kind::Any]), gives(DataType::Utf8), |call| {
             let kind = type_name(call.array(0)?.data_type());

@@ -100,7 +100,9 @@ pub(super) fn convert_without_ansi(call: &Call<'_>) -> Result<ArrayRef> {
 /// Whether the cast is one of these.
 pub fn is_converted(from: &DataType, to: &DataType) -> bool {
     let is_inside = |from: &DataType, to: &DataType| {
-        is_converted(from, to) || to.is_string() && (from.is_floating() || from.is_temporal() || from.is_nested())
+        is_converted(from, to)
+            || from.is_decimal() && *to == DataType::Boolean
+            || to.is_string() && (from.is_floating() || from.is_temporal() || from.is_nested())
     };
     match (from, to) {
         (DataType::List(from), DataType::List(to)) | (DataType::Map(from, _), DataType::Map(to, _)) => {
@@ -160,6 +162,7 @@ impl Conversion {
                 intervals::convert(values, to, None, self.on_error)?
             }
             (from, DataType::Boolean) if from.is_string() => Arc::new(self.read::<_, BooleanArray>(values, to, flag)?),
+            (from, DataType::Boolean) if from.is_decimal() => cast(values, &DataType::Float64)?,
             (from, DataType::Date32) if from.is_string() => {
                 Arc::new(self.read::<_, Date32Array>(values, to, written::date)?)
             }

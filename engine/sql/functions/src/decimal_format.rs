@@ -57,7 +57,11 @@ impl DecimalFormat {
         let (prefix, suffix) = if plain.starts_with('-') { &self.negative } else { &self.positive };
         let digits: String = plain.chars().filter(char::is_ascii_digit).collect();
         if digits.is_empty() {
-            return result.push_str(&plain.replace("inf", "∞"));
+            return result.extend(if plain.ends_with("inf") {
+                [prefix.as_str(), "∞", suffix]
+            } else {
+                ["", plain, ""]
+            });
         }
         let (integer, fraction) = digits.split_at(digits.len().saturating_sub(self.max_scale));
         let fraction = format!("{:0<1$}", fraction.trim_end_matches('0'), self.min_scale);

@@ -186,7 +186,7 @@ fn add(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 /// Months and days count on the clocks of the zone, and the rest is elapsed time.
-fn add_in_zone(mut instant: i64, interval: IntervalMonthDayNano, zone: &Zone) -> Option<i64> {
+pub(crate) fn add_in_zone(mut instant: i64, interval: IntervalMonthDayNano, zone: &Zone) -> Option<i64> {
     if interval.months != 0 || interval.days != 0 {
         let (start, months) = (zone.local(instant), Months::new(interval.months.unsigned_abs()));
         let time = DateTime::from_timestamp_micros(start)?;

@@ -21,7 +21,7 @@ use crate::call::{Call, OnError};
 use crate::function::{function, gives, gives_type_of};
 pub use crate::legacy_casts::cast_depends_on_mode;
 use crate::renamed::renamed_with;
-use crate::{converted, dates, numbers, written};
+use crate::{converted, dates, numbers, times, written};
 
 mod arithmetic;
 
@@ -51,6 +51,9 @@ pub fn all() -> Vec<Arc<ScalarUDF>> {
         numbers::conv("legacy_conv", Some(u64::MAX)),
         function("legacy_next_day", takes(2, &[Kind::Date, Kind::Text]), gives(DataType::Date32), |call| {
             dates::next_day(call, OnError::Null)
+        }),
+        function("legacy_to_timestamp_ntz", takes(2, &[Kind::Text, Kind::Text]), gives(times::wall_clock()), |call| {
+            times::read_wall_clocks(call, OnError::Null)
         }),
         // For `hour('08:30:00')`, where any date will do.
         function("legacy_with_date", takes(1, &[Kind::Text]), gives(DataType::Utf8), |call| {

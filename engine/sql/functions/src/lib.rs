@@ -92,6 +92,7 @@ mod xml;
 mod xor_shift;
 mod xpath;
 mod zone_names;
+mod zoned_steps;
 
 pub use self::aggregates::{checked_sum, is_wide_decimal, replace_statistic, rounded_average, try_average, try_sum};
 pub use self::arrays::sides as map_sides;
@@ -144,6 +145,8 @@ pub fn all() -> Functions {
         made::all(),
         day_times::all(),
         units::all(),
+        urls::all(),
+        zoned_steps::all(),
         time_windows::all(),
         texts::all(),
         padding::all(),

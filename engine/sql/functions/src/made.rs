@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use arrow::array::ArrayRef;
 use arrow::datatypes::{
-    DataType, Date32Type, Decimal128Type, DurationMicrosecondType, Float64Type, Int32Type, IntervalUnit,
-    IntervalYearMonthType, TimeUnit, TimestampMicrosecondType,
+    DataType, Date32Type, Decimal128Type, DurationMicrosecondType, Float64Type, Int32Type, IntervalMonthDayNano,
+    IntervalMonthDayNanoType, IntervalUnit, IntervalYearMonthType, TimeUnit, TimestampMicrosecondType,
 };
 use chrono::NaiveDate;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
-use datafusion_spark::function::datetime;
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone};
 
 use super::arguments::{Kind, takes};
@@ -42,11 +41,9 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     let interval = || gives(DataType::Interval(IntervalUnit::MonthDayNano));
     vec![
         function("make_interval", takes(0, &INTERVAL_PARTS), interval(), |call| {
-            call.fail_at_new_nulls(call.passed_to(&datetime::make_interval())?, OVERFLOW)
+            call.fail_at_new_nulls(calendar_intervals(call)?, OVERFLOW)
         }),
-        function("try_make_interval", takes(0, &INTERVAL_PARTS), interval(), |call| {
-            call.passed_to(&datetime::make_interval())
-        }),
+        function("try_make_interval", takes(0, &INTERVAL_PARTS), interval(), calendar_intervals),
         function("make_dt_interval", takes_day_time, gives(DataType::Duration(TimeUnit::Microsecond)), day_time),
         moment("make_timestamp make_timestamp_ltz", OnError::Fail),
         moment("try_make_timestamp try_make_timestamp_ltz", OnError::Null),
@@ -60,6 +57,20 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             months,
         ),
     ]
+}
+
+/// What is out of range is NULL.
+fn calendar_intervals(call: &Call<'_>) -> Result<ArrayRef> {
+    let part = |at| call.numbers_or::<Int32Type>(at, 0);
+    let (years, months, weeks, days, hours, minutes) = (part(0)?, part(1)?, part(2)?, part(3)?, part(4)?, part(5)?);
+    let seconds = call.numbers_or::<Float64Type>(6, 0.0)?;
+    Ok(call.find::<IntervalMonthDayNanoType>(|row| {
+        let months = years.get(row)?.checked_mul(12)?.checked_add(months.get(row)?)?;
+        let days = weeks.get(row)?.checked_mul(7)?.checked_add(days.get(row)?)?;
+        let minutes = i64::from(hours.get(row)?) * 60 + i64::from(minutes.get(row)?);
+        let micros = minutes.checked_mul(60 * MICROS_PER_SECOND)?.checked_add(micros(seconds.get(row)?)?)?;
+        Some(IntervalMonthDayNano::new(months, days, micros.checked_mul(1000)?))
+    }))
 }
 
 /// Days, hours, minutes, and seconds that stay exact.
@@ -130,7 +141,7 @@ fn local_time([year, month, day, hour, minute]: [i32; 5], second: f64) -> Option
 
 /// What clocks of one zone show when those of another one show this.
 fn convert(call: &Call<'_>) -> Result<ArrayRef> {
-    let (mut from, mut to, times) = (call.zones(0)?, call.zones(1)?, call.locals(2)?);
+    let (mut from, mut to, times) = (call.zones(0)?, call.zones(1)?, call.wall_clocks(2)?);
     call.compute::<TimestampMicrosecondType>(|row| {
         let Some(time) = times.get(row) else { return Ok(None) };
         Ok(from(row)?.zip(to(row)?).map(|(from, to)| to.local(from.instant(time))))

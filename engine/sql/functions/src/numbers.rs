@@ -38,6 +38,11 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let (bases, exponents) = (call.numbers::<Float64Type>(0)?, call.numbers::<Float64Type>(1)?);
             Ok(call.find::<Float64Type>(|row| Some(power(bases.get(row)?, exponents.get(row)?))))
         }),
+        // Adding 0.0 takes the sign from -0.0, as Spark does.
+        function("atan2", doubles(), gives(DataType::Float64), |call| {
+            let (rises, runs) = (call.numbers::<Float64Type>(0)?, call.numbers::<Float64Type>(1)?);
+            Ok(call.find::<Float64Type>(|row| Some((rises.get(row)? + 0.0).atan2(runs.get(row)? + 0.0))))
+        }),
         renamed_with("hypot", doubles(), &math::hypot()),
         renamed_with("rint", double(), &math::rint()),
         renamed_with("expm1", double(), &math::expm1()),
@@ -73,6 +78,7 @@ fn takes_hex(types: &[DataType]) -> Result<Vec<DataType>> {
         [DataType::BinaryView] => DataType::Binary,
         [own] if own.is_string() || own.is_binary() => own.clone(),
         [own] if own.is_numeric() || own.is_null() => DataType::Int64,
+        [own] if !own.is_nested() => DataType::Utf8,
         _ => return plan_err!("expected one number, string or binary value"),
     }])
 }

@@ -13,7 +13,7 @@ use datafusion::logical_expr::ScalarUDF;
 use datafusion_spark::function::string::format_string::{
     ConversionSpecifier, ConversionType, FormatElement, Formatter, NumericParam,
 };
-use lake_kernels::java_numbers::write_number;
+use lake_kernels::java_numbers::{scientific_decimal, write_number};
 
 use super::arguments::{Kind, takes_many};
 use super::call::Call;
@@ -22,6 +22,8 @@ use super::rounding::{Middle, digits, round_double};
 
 /// Places of a number whose format names none.
 const DEFAULT_PLACES: i32 = 6;
+/// So many digits of a double are the same in its shortest form and in its binary value.
+const EXACT_DIGITS: i32 = 15;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     vec![function("format_string printf", takes_many(&[Kind::Text], Kind::Any), gives(DataType::Utf8), print)]
@@ -70,7 +72,8 @@ fn write(how: ConversionSpecifier, value: &ScalarValue, text: &mut String) -> Re
         ScalarValue::Float32(Some(number)) => return write_rounded(how, f64::from(*number), text),
         ScalarValue::Float64(Some(number)) => return write_rounded(how, *number, text),
         ScalarValue::Decimal128(Some(digits), precision, scale) if is_text => {
-            written = Decimal128Type::format_decimal(*digits, *precision, *scale);
+            let scientific = u8::try_from(*scale).ok().and_then(|scale| scientific_decimal(*digits, scale));
+            written = scientific.unwrap_or_else(|| Decimal128Type::format_decimal(*digits, *precision, *scale));
         }
         _ => return how.format(text, value),
     }
@@ -100,6 +103,12 @@ fn write_rounded(mut how: ConversionSpecifier, number: f64, text: &mut String) -
         }
         _ => number,
     };
+    let precision = if let NumericParam::Literal(precision) = how.precision { precision } else { DEFAULT_PLACES };
+    if let Some((shortest, _)) = digits(number.abs()).filter(|_| number.is_normal())
+        && significant_digits(how.conversion_type, precision, number) > EXACT_DIGITS
+    {
+        return write_padded(how, number, &shortest.to_string(), text);
+    }
     if number != 0.0 || !matches!(how.conversion_type, ConversionType::SciFloatLower | ConversionType::SciFloatUpper) {
         return how.format(text, &ScalarValue::from(number));
     }
@@ -107,6 +116,30 @@ fn write_rounded(mut how: ConversionSpecifier, number: f64, text: &mut String) -
     let mut one = String::new();
     how.format(&mut one, &ScalarValue::from(1_f64.copysign(number)))?;
     text.push_str(&one.replace('1', "0"));
+    Ok(())
+}
+
+fn significant_digits(conversion: ConversionType, precision: i32, number: f64) -> i32 {
+    match conversion {
+        ConversionType::DecFloatLower => precision.saturating_add(magnitude(number) + 1),
+        ConversionType::SciFloatLower | ConversionType::SciFloatUpper => precision.saturating_add(1),
+        _ => 0,
+    }
+}
+
+/// Java has zeros behind the `shortest` digits of a number, where the formatter goes on with those of its binary value.
+fn write_padded(how: ConversionSpecifier, number: f64, shortest: &str, text: &mut String) -> Result<()> {
+    // The binary value of a power of ten may be less than it, and have a digit fewer.
+    let laid_out = if shortest == "1" { number.abs().next_up().copysign(number) } else { number };
+    let mut layout = String::new();
+    how.format(&mut layout, &ScalarValue::from(laid_out))?;
+    let start = layout.find(|digit| matches!(digit, '1'..='9')).unwrap_or_default();
+    let significant = start..layout.find(['e', 'E']).unwrap_or(layout.len());
+    let mut digits = shortest.chars();
+    for (offset, character) in layout.char_indices() {
+        let is_replaced = significant.contains(&offset) && character.is_ascii_digit();
+        text.push(if is_replaced { digits.next().unwrap_or('0') } else { character });
+    }
     Ok(())
 }
 

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, Int64Array, NullBufferBuilder};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
-use chrono::{DateTime, Months};
+use arrow::datatypes::{DataType, IntervalMonthDayNano, IntervalUnit, TimeUnit};
 use datafusion::common::cast::{as_int64_array, as_interval_mdn_array};
 use datafusion::common::{exec_err, internal_err, plan_err};
 use datafusion::error::Result;
@@ -16,6 +15,7 @@ use super::arguments::{Kind, cast_type};
 use super::call::Call;
 use super::conditions::common_type;
 use super::function::{argument_type, function};
+use super::intervals::add_in_zone;
 use super::items::list_of;
 
 /// How many items the rows of a batch may have together.
@@ -130,15 +130,8 @@ impl Step {
 
     /// So many steps after a start. Months count from there, so that the 31st comes back after a shorter month.
     fn after(&self, start: i64, count: i64, zone: &Zone) -> Option<i64> {
-        let mut moved = start;
-        if self.months != 0 || self.days != 0 {
-            let months = self.months.checked_mul(count)?;
-            let by = Months::new(u32::try_from(months.unsigned_abs()).ok()?);
-            let time = DateTime::from_timestamp_micros(zone.local(start))?;
-            let time = if months < 0 { time.checked_sub_months(by)? } else { time.checked_add_months(by)? };
-            let days = self.days.checked_mul(count)?.checked_mul(MICROS_PER_DAY)?;
-            moved = zone.instant(time.timestamp_micros().checked_add(days)?);
-        }
-        moved.checked_add(self.rest.checked_mul(count)?)
+        let times = |step: i64| i32::try_from(step.checked_mul(count)?).ok();
+        let days = IntervalMonthDayNano::new(times(self.months)?, times(self.days)?, 0);
+        add_in_zone(start, days, zone)?.checked_add(self.rest.checked_mul(count)?)
     }
 }

@@ -25,7 +25,11 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         renamed_with("substring substr", takes(2, &[Kind::Bytes, Kind::Long, Kind::Long]), &spark::substring()),
         renamed_with("length char_length character_length len", takes(1, &[Kind::Bytes]), &spark::length()),
         renamed_with("ascii", takes(1, &[Kind::Text]), &spark::ascii()),
-        renamed_with("char chr", takes(1, &[Kind::Long]), &spark::char()),
+        function("char chr", takes(1, &[Kind::Long]), text(), |call| {
+            let codes = call.numbers::<Int64Type>(0)?;
+            let character = |code: i64| u8::try_from(code % 256).ok().filter(|_| code >= 0).map(char::from);
+            call.write_texts(|row, text| Ok(codes.get(row).map(|code| text.extend(character(code)))))
+        }),
         renamed_with("space", takes(1, &[Kind::Int]), &spark::space()),
         renamed_with("soundex", takes(1, &[Kind::Text]), &spark::soundex()),
         renamed_with("luhn_check", takes(1, &[Kind::Text]), &spark::luhn_check()),
@@ -43,8 +47,6 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             let values = values.as_binary_view();
             call.write_texts(|row, text| Ok(values.is_valid(row).then(|| write_base64(values.value(row), text))))
         }),
-        renamed("parse_url", &url::parse_url()),
-        renamed("try_parse_url", &url::try_parse_url()),
         renamed("url_decode", &url::url_decode()),
         renamed("try_url_decode", &url::try_url_decode()),
         renamed("url_encode", &url::url_encode()),
@@ -228,16 +230,26 @@ fn sentences(string: &str) -> Vec<Vec<&str>> {
 
 /// Words begin after a blank, and only there.
 fn write_titles(from: &str, text: &mut String) {
-    let mut is_start = true;
-    for character in from.chars() {
-        if is_start {
-            let mut upper = character.to_uppercase();
-            text.extend(upper.next());
-            text.extend(upper.flat_map(char::to_lowercase));
-        } else {
-            text.extend(character.to_lowercase());
+    for word in from.split_inclusive(' ') {
+        let Some(first) = word.chars().next() else { continue };
+        match first {
+            // These pairs of letters have a form with one capital.
+            'Ǆ'..='ǆ' => text.push('ǅ'),
+            'Ǉ'..='ǉ' => text.push('ǈ'),
+            'Ǌ'..='ǌ' => text.push('ǋ'),
+            'Ǳ'..='ǳ' => text.push('ǲ'),
+            _ => {
+                let mut upper = first.to_uppercase();
+                text.extend(upper.next());
+                text.extend(upper.flat_map(char::to_lowercase));
+            }
         }
-        is_start = character == ' ';
+        // A sigma has another form at the end of a word.
+        if word.contains('Σ') {
+            text.extend(word.to_lowercase().chars().skip(first.to_lowercase().len()));
+        } else {
+            text.extend(word.chars().skip(1).flat_map(char::to_lowercase));
+        }
     }
 }
 

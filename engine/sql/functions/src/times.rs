@@ -18,7 +18,7 @@ use super::call::{Call, Column, OnError};
 use super::dates::first_day;
 use super::function::{function, gives};
 use super::last::Last;
-use super::pattern::Pattern;
+use super::pattern::{Pattern, legacy};
 use super::units::{Unit, find_unit};
 use super::written;
 
@@ -49,15 +49,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             call.compute::<Int64Type>(|row| Ok(times(row)?.map(|time| time / MICROS_PER_SECOND)))
         }),
         function("to_timestamp_ntz", takes(1, &[Kind::Time, Kind::Text]), gives(wall_clock()), |call| {
-            if call.len() > 1 && !call.is_text(0)? {
-                return Ok(Arc::new(call.each(unconverted(call)?).with_timezone_opt(None::<&str>)));
-            }
-            if call.len() > 1 {
-                let (times, zone) = (instants(call, OnError::Fail)?, call.zone()?);
-                let local = |row| Ok(times(row)?.map(|time| zone.local(time)));
-                return call.compute::<TimestampMicrosecondType>(local);
-            }
-            Ok(Arc::new(call.each(call.locals(0)?)))
+            read_wall_clocks(call, OnError::Fail)
         }),
         function("date_trunc", takes(2, &[Kind::Text, Kind::Time]), time(), date_trunc),
         function("from_utc_timestamp", takes(2, &[Kind::Time, Kind::Text]), time(), |call| in_zone(call, Zone::local)),
@@ -135,6 +127,18 @@ fn read_times(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     moments(call, times)
 }
 
+/// A zone in a text is left out, and that of the session does not count.
+pub(super) fn read_wall_clocks(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
+    if call.len() < 2 {
+        return Ok(Arc::new(call.each(call.wall_clocks(0)?)));
+    }
+    if !call.is_text(0)? {
+        return Ok(Arc::new(call.each(unconverted(call)?).with_timezone_opt(None::<&str>)));
+    }
+    let parse = parser(call, on_error)?;
+    call.compute::<TimestampMicrosecondType>(|row| Ok(parse(row)?.map(|(local, _)| local)))
+}
+
 /// Beside a pattern, Spark takes the microseconds of a timestamp with or without a zone for those of either type.
 fn unconverted(call: &Call<'_>) -> Result<Column<TimestampMicrosecondArray>> {
     if *call.array(0)?.data_type() == wall_clock() { call.locals(0) } else { call.instants(0) }
@@ -142,19 +146,29 @@ fn unconverted(call: &Call<'_>) -> Result<Column<TimestampMicrosecondArray>> {
 
 /// The moments that the first argument says: times as they are, texts by the pattern that may be the second argument.
 fn instants(call: &Call<'_>, on_error: OnError) -> Result<impl Fn(usize) -> Result<Option<i64>>> {
-    let texts = if call.is_text(0)? { Some(call.texts(0)?) } else { None };
-    let times = if texts.is_some() { None } else { Some(call.instants(0)?) };
-    let (patterns, zone) = (call.texts_or(1, DEFAULT_PATTERN)?, call.zone()?);
-    let last = RefCell::new(Last::new());
+    let parse = if call.is_text(0)? { Some(parser(call, on_error)?) } else { None };
+    let (times, zone) = (if parse.is_some() { None } else { Some(call.instants(0)?) }, call.zone()?);
     Ok(move |row: usize| -> Result<Option<i64>> {
-        let Some(texts) = &texts else { return Ok(times.as_ref().and_then(|times| times.get(row))) };
+        let Some(parse) = &parse else { return Ok(times.as_ref().and_then(|times| times.get(row))) };
+        Ok(parse(row)?.map(|(local, own)| own.unwrap_or(zone).instant(local)))
+    })
+}
+
+/// What a clock shows, and the zone that the text names.
+type ParsedTime = (i64, Option<Zone>);
+
+fn parser(call: &Call<'_>, on_error: OnError) -> Result<impl Fn(usize) -> Result<Option<ParsedTime>>> {
+    let (texts, patterns, last) = (call.texts(0)?, call.texts_or(1, DEFAULT_PATTERN)?, RefCell::new(Last::new()));
+    Ok(move |row: usize| -> Result<Option<ParsedTime>> {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        let read = last.borrow_mut().get(pattern, Pattern::new)?.parse(text)?;
-        match read.map(|(local, own)| own.unwrap_or(zone).instant(local)) {
+        match last.borrow_mut().get(pattern, Pattern::new)?.parse(text)? {
             None if on_error == OnError::Fail => {
-                exec_err!("cannot read '{text}' as a timestamp; try_to_timestamp gives NULL for it")
+                exec_err!(
+                    "cannot read '{text}' by the pattern {}; try_to_timestamp gives NULL for it",
+                    legacy::split(pattern).1
+                )
             }
-            read => Ok(read),
+            parsed => Ok(parsed),
         }
     })
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::datatypes::{DataType, Date32Type, Int64Type, TimestampMicrosecondType};
+use arrow::datatypes::{DataType, Date32Type, Int64Type, IntervalMonthDayNano, TimestampMicrosecondType};
 use chrono::{Datelike, NaiveDate};
 use datafusion::common::exec_datafusion_err;
 use datafusion::error::Result;
@@ -10,8 +10,8 @@ use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, time_of};
 
 use super::arguments::{Kind, takes};
-use super::dates::add_months;
 use super::function::{argument_type, function, gives};
+use super::intervals::add_in_zone;
 use super::times::{timestamp, wall_clock};
 
 /// How long a unit is.
@@ -63,19 +63,14 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 let (Some(name), Some(count), Some(time)) = (units.get(row), counts.get(row), times.get(row)) else {
                     return Ok(None);
                 };
-                let local = zone.local(time);
+                let add = |months: i64, days: i64| {
+                    let interval = IntervalMonthDayNano::new(months.try_into().ok()?, days.try_into().ok()?, 0);
+                    add_in_zone(time, interval, &zone)
+                };
                 let moved = match unit(name)? {
                     Unit::Micros(length) => count.checked_mul(length).and_then(|more| time.checked_add(more)),
-                    Unit::Days(length) => {
-                        let more = count.checked_mul(length * MICROS_PER_DAY);
-                        more.and_then(|more| local.checked_add(more)).map(|local| zone.instant(local))
-                    }
-                    Unit::Months(length) => {
-                        let count = count.checked_mul(length).and_then(|count| i32::try_from(count).ok());
-                        let day = count.map(|count| add_months(date(local)?, count)).transpose()?;
-                        let midnight = |day| i64::from(Date32Type::from_naive_date(day)) * MICROS_PER_DAY;
-                        day.map(|day| zone.instant(midnight(day) + time_of(local)))
-                    }
+                    Unit::Days(length) => count.checked_mul(length).and_then(|days| add(0, days)),
+                    Unit::Months(length) => count.checked_mul(length).and_then(|months| add(months, 0)),
                 };
                 moved.map(Some).ok_or_else(|| exec_datafusion_err!("a timestamp is out of range"))
             })?;

@@ -10,6 +10,7 @@
 //! Never here: what functions compute, stores, where a plan runs.
 
 mod balance;
+pub mod cast_nullability;
 pub mod collapse;
 pub mod conditions;
 pub mod join_hints;

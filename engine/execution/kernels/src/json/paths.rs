@@ -3,21 +3,12 @@
 use arrow::array::StringBuilder;
 
 use super::columns::{Spelling, append_text};
+use super::nested_paths::NestedRoute;
 use super::scanner::{SelectedValues, scan_unpadded};
-use super::selection::{Duplicates, Part, Selection};
+use super::selection::{Duplicates, Part, Selection, Step};
 
 /// Rows whose values are written before the next ones are read: their texts stay in the cache.
 const GROUP_ROWS: usize = 256;
-
-/// A step of a path.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
-    /// The first member with this key.
-    Key(String),
-    /// Counted from 0.
-    Item(usize),
-    AllItems,
-}
 
 /// Appends a value for each text to the column of each path: NULL where the path finds nothing or a member that is `null`, or is
 /// `None`. `repair` may give another text for a row that is no JSON.
@@ -31,17 +22,30 @@ pub fn append_paths<'a>(
     columns: &mut [StringBuilder],
 ) {
     let mut selection = Selection::new(Duplicates::First);
-    let routes: Vec<Option<Route<'_>>> =
-        paths.iter().map(|steps| steps.as_deref().map(|steps| Route::new(steps, &mut selection))).collect();
+    let routes: Vec<AnyRoute<'_>> = paths
+        .iter()
+        .map(|steps| match steps {
+            Some(steps) if NestedRoute::is_needed(steps) => AnyRoute::Nested(NestedRoute::new(steps, &mut selection)),
+            Some(steps) => AnyRoute::Flat(Route::new(steps, &mut selection)),
+            None => AnyRoute::Invalid,
+        })
+        .collect();
     for (index, group) in texts.chunks(GROUP_ROWS).enumerate() {
         let found = scan_unpadded(group, &selection, &|row| repair(index * GROUP_ROWS + row));
         for (route, column) in routes.iter().zip(columns.iter_mut()) {
             match route {
-                Some(route) => route.append(&found, group.len(), spell, column),
-                None => column.append_nulls(group.len()),
+                AnyRoute::Flat(route) => route.append(&found, group.len(), spell, column),
+                AnyRoute::Nested(route) => route.append(&found, group.len(), spell, column),
+                AnyRoute::Invalid => column.append_nulls(group.len()),
             }
         }
     }
+}
+
+enum AnyRoute<'a> {
+    Flat(Route<'a>),
+    Nested(NestedRoute),
+    Invalid,
 }
 
 /// A path with the part that each step leads to.

@@ -85,3 +85,13 @@ impl Selection {
         Part(self.nodes.len() - 1)
     }
 }
+
+/// A step of a path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// The first member with this key.
+    Key(String),
+    /// Counted from 0.
+    Item(usize),
+    AllItems,
+}

@@ -21,6 +21,9 @@ pub(super) fn float<T: FromStr>(string: &str) -> Option<T> {
 
 /// The unscaled value, with halves rounded away from zero. ANSI mode reads the same.
 pub(crate) fn decimal(string: &str, precision: u8, scale: i8) -> Option<i128> {
+    if let Some(ascii) = with_ascii_digits(string) {
+        return decimal(&ascii, precision, scale);
+    }
     let string = trim(string);
     let (mantissa, exponent) = match string.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, exponent.parse::<i32>().ok()?),
@@ -46,6 +49,21 @@ pub(crate) fn decimal(string: &str, precision: u8, scale: i8) -> Option<i128> {
     }
     let fits = value < 10_i128.checked_pow(u32::from(precision))?;
     fits.then_some(if mantissa.starts_with('-') { -value } else { value })
+}
+
+/// Java reads the digits of other scripts in integers and decimals, such as `１２`. `None` for a string that is none of these.
+pub(crate) fn with_ascii_digits(string: &str) -> Option<String> {
+    const ZEROS: [u32; 36] = [
+        0x660, 0x6F0, 0x7C0, 0x966, 0x9E6, 0xA66, 0xAE6, 0xB66, 0xBE6, 0xC66, 0xCE6, 0xD66, 0xDE6, 0xE50, 0xED0, 0xF20,
+        0x1040, 0x1090, 0x17E0, 0x1810, 0x1946, 0x19D0, 0x1A80, 0x1A90, 0x1B50, 0x1BB0, 0x1C40, 0x1C50, 0xA620, 0xA8D0,
+        0xA900, 0xA9D0, 0xA9F0, 0xAA50, 0xABF0, 0xFF10,
+    ];
+    if string.is_ascii() {
+        return None;
+    }
+    let digit =
+        |character: char| ZEROS.iter().find_map(|zero| char::from_digit(u32::from(character).checked_sub(*zero)?, 10));
+    string.chars().map(|character| if character.is_ascii() { Some(character) } else { digit(character) }).collect()
 }
 
 fn trim(string: &str) -> &str {

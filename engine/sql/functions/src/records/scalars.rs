@@ -17,6 +17,7 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_kernels::numerals::rounded_decimal;
 
 use super::{Options, TimeParser, types};
+use crate::legacy_casts::numerals::with_ascii_digits;
 use crate::times::timestamp;
 use crate::written;
 
@@ -65,15 +66,15 @@ impl ScalarParser {
                 parse_each(cells, failed, |text| boolean(&text), |value| builder.append_option(value));
                 Arc::new(builder.finish())
             }
-            DataType::Int8 => primitives::<Int8Type, _>(kind, cells, failed, |text| text.parse().ok()),
-            DataType::Int16 => primitives::<Int16Type, _>(kind, cells, failed, |text| text.parse().ok()),
-            DataType::Int32 => primitives::<Int32Type, _>(kind, cells, failed, |text| text.parse().ok()),
-            DataType::Int64 => primitives::<Int64Type, _>(kind, cells, failed, |text| text.parse().ok()),
+            DataType::Int8 => primitives::<Int8Type, _>(kind, cells, failed, |text| integer(&text)),
+            DataType::Int16 => primitives::<Int16Type, _>(kind, cells, failed, |text| integer(&text)),
+            DataType::Int32 => primitives::<Int32Type, _>(kind, cells, failed, |text| integer(&text)),
+            DataType::Int64 => primitives::<Int64Type, _>(kind, cells, failed, |text| integer(&text)),
             DataType::Float32 => primitives::<Float32Type, _>(kind, cells, failed, |text| self.floating(&text)),
             DataType::Float64 => primitives::<Float64Type, _>(kind, cells, failed, |text| self.floating(&text)),
             DataType::Decimal128(precision, scale) => primitives::<Decimal128Type, _>(kind, cells, failed, |text| {
                 let parse = |digits: &str| rounded_decimal(digits, *precision, *scale);
-                parse(&text).or_else(|| parse(&text.replace(',', "")))
+                parse(&text).or_else(|| parse(&with_ascii_digits(&text).as_deref().unwrap_or(&text).replace(',', "")))
             }),
             DataType::Date32 => primitives::<Date32Type, _>(kind, cells, failed, |text| {
                 self.times.date(&text).ok_or_else(|| note_invalid(&text)).ok()
@@ -101,7 +102,7 @@ impl ScalarParser {
 
     /// The type that Spark infers for a field of CSV.
     pub fn infer(&self, value: &str, prefers_date: bool) -> DataType {
-        match types::whole_number(value) {
+        match types::whole_number(with_ascii_digits(value).as_deref().unwrap_or(value)) {
             Some(kind) => kind,
             None if self.floating::<f64>(value).is_some() => DataType::Float64,
             None if prefers_date && self.is_date(value) => DataType::Date32,
@@ -135,6 +136,10 @@ pub fn java_number<F: FromStr>(text: &str) -> Option<F> {
         }
         _ => None,
     }
+}
+
+fn integer<I: FromStr>(text: &str) -> Option<I> {
+    text.parse().ok().or_else(|| with_ascii_digits(text)?.parse().ok())
 }
 
 fn boolean(text: &str) -> Option<bool> {

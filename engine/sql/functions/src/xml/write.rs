@@ -90,22 +90,34 @@ impl Column {
             }
             Self::Lists(lists, items) if lists.is_valid(row) => {
                 for item in range(lists.value_offsets(), row).unwrap_or_default() {
-                    items.write(name, item, depth, text);
+                    items.write_item(name, item, depth, text);
                 }
             }
             Self::Maps(entries) if entries.0.is_valid(row) => {
                 let (maps, keys, values) = &**entries;
                 begin(name, depth, text);
                 text.push('>');
+                let start = text.len();
                 for entry in range(maps.value_offsets(), row).unwrap_or_default() {
                     values.write(keys.value(entry), entry, Depth { level: depth.level + 1, ..depth }, text);
                 }
-                indent(depth, text);
-                end(name, text);
+                close(name, text.len() > start, depth, text);
             }
             Self::Structs(structs, fields) if structs.is_valid(row) => write_struct(fields, name, row, depth, text),
             Self::Lists(..) | Self::Maps(..) | Self::Structs(..) => {}
         }
+    }
+
+    /// An array within an array is one element, with an `item` for each of its values.
+    fn write_item(&self, name: &str, row: usize, depth: Depth<'_>, text: &mut String) {
+        if !matches!(self, Self::Lists(lists, _) if lists.is_valid(row)) {
+            return self.write(name, row, depth, text);
+        }
+        begin(name, depth, text);
+        text.push('>');
+        let start = text.len();
+        self.write("item", row, Depth { level: depth.level + 1, ..depth }, text);
+        close(name, text.len() > start, depth, text);
     }
 
     /// The text of a row that may be an attribute.
@@ -130,9 +142,10 @@ fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: Dept
         }
     }
     text.push('>');
-    let mut has_children = false;
+    let (mut has_children, mut has_text) = (false, false);
     for (field, column) in fields.iter().filter(|(field, _)| !is_attribute(field)) {
         if field == TEXT {
+            has_text |= column.text(row).is_some();
             write_content(column.text(row).unwrap_or_default(), text);
         } else {
             let start = text.len();
@@ -140,10 +153,17 @@ fn write_struct(fields: &[(String, Column)], name: &str, row: usize, depth: Dept
             has_children |= text.len() > start;
         }
     }
+    if has_text && !has_children { end(name, text) } else { close(name, has_children, depth, text) }
+}
+
+/// Ends an element that has other elements, or is empty.
+fn close(name: &str, has_children: bool, depth: Depth<'_>, text: &mut String) {
     if has_children {
         indent(depth, text);
+        end(name, text);
+    } else {
+        text.insert(text.len().saturating_sub(1), '/');
     }
-    end(name, text);
 }
 
 /// Each element but the first one stands on a line of its own.

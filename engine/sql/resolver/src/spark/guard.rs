@@ -13,7 +13,9 @@ use datafusion::error::Result;
 use datafusion::logical_expr::expr::{AggregateFunctionParams, ScalarFunction};
 use datafusion::logical_expr::expr_rewriter::FunctionRewrite;
 use datafusion::logical_expr::utils::{conjunction, find_valid_equijoin_key_pair, split_conjunction};
-use datafusion::logical_expr::{BinaryExpr, Case, Cast, Expr, ExprSchemable, Filter, LogicalPlan, Operator, lit};
+use datafusion::logical_expr::{
+    BinaryExpr, Case, Cast, Expr, ExprSchemable, Filter, LogicalPlan, Operator, TryCast, lit,
+};
 use datafusion::optimizer::push_down_filter::PushDownFilter;
 use datafusion::optimizer::{ApplyOrder, Optimizer, OptimizerConfig, OptimizerRule};
 use lake_engine_base::plan_limits::count_expressions;
@@ -259,7 +261,9 @@ fn is_other_than_zero(value: &Expr) -> bool {
 fn constant(value: &Expr) -> Option<ScalarValue> {
     match value {
         Expr::Literal(value, _) => Some(value.clone()),
-        Expr::Cast(Cast { expr, field }) => constant(expr)?.cast_to(field.data_type()).ok(),
+        Expr::Cast(Cast { expr, field }) | Expr::TryCast(TryCast { expr, field }) => {
+            constant(expr)?.cast_to(field.data_type()).ok()
+        }
         _ => None,
     }
 }

@@ -10,6 +10,8 @@ type Labels = [(String, bool)];
 
 /// What follows BEGIN in a transaction.
 const TRANSACTION_WORDS: [&str; 6] = ["", ";", "ISOLATION", "READ", "TRANSACTION", "WORK"];
+/// Spark's conditions whose errors have a more general one here, each with its SQLSTATE. Their handlers would never run.
+const MERGED_CONDITIONS: [(&str, &str); 2] = [("BINARY_ARITHMETIC_OVERFLOW", "22003"), ("REMAINDER_BY_ZERO", "22012")];
 const BODY_ENDS: [&str; 6] = ["", "ELSE", "ELSEIF", "END", "UNTIL", "WHEN"];
 
 impl<'t> Parser<'t> {
@@ -162,6 +164,9 @@ impl<'t> Parser<'t> {
                 HandlerCondition::NotFound
             } else if parser.accept("SQLSTATE") {
                 HandlerCondition::SqlState(parser.sql_state()?)
+            } else if let Some((name, state)) = MERGED_CONDITIONS.iter().find(|(name, _)| parser.is_at(name)) {
+                let message = format!("no error has the condition {name} here: write SQLSTATE '{state}'");
+                return Err(ParseError::new(parser.position(), "UNSUPPORTED_FEATURE", message));
             } else {
                 HandlerCondition::Name(parser.name()?.join(".").to_uppercase())
             })

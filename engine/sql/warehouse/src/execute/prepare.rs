@@ -116,7 +116,7 @@ impl Session {
         let is_checked = matches!(*statement, BoundStatement::Query(_));
         let fingerprint = planned.as_ref().filter(|_| is_checked).map(fingerprint);
         let for_spark = planned.as_ref().filter(|_| is_checked && self.answers_as_delta());
-        let spark_columns = for_spark.map(|planned| with_spark_nullability(&columns, &planned.plan));
+        let spark_columns = for_spark.map(|planned| with_spark_nullability(&columns, &planned.plan, self.eval_mode()));
         let for_postgres = planned.as_ref().filter(|_| is_checked && self.language == Language::Postgres);
         let origins = for_postgres.map(crate::planner::origins::origins).unwrap_or_default().into();
         Ok(Prepared {

@@ -2,6 +2,7 @@
 //!
 //! Programs compare schemas, so this follows Spark's rules and not DataFusion's. It is only reported: no plan relies on it.
 
+mod calls;
 mod expressions;
 
 use std::collections::HashMap;
@@ -12,7 +13,8 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion, TreeNodeVisitor
 use datafusion::common::{Column, DFSchema, JoinType};
 use datafusion::datasource::source_as_provider;
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, LogicalPlan, TableScan};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, TableScan};
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::ml_vector::is_vector;
 use lake_engine_sql::variant_type;
 
@@ -20,8 +22,8 @@ use self::expressions::infer;
 use super::view::view_plan;
 
 /// The `columns` of `plan` with Spark's nullability.
-pub(crate) fn with_spark_nullability(columns: &SchemaRef, plan: &LogicalPlan) -> SchemaRef {
-    let found = output(plan);
+pub(crate) fn with_spark_nullability(columns: &SchemaRef, plan: &LogicalPlan, mode: EvalMode) -> SchemaRef {
+    let found = output(plan, mode);
     if found.len() != columns.fields().len() {
         return columns.clone();
     }
@@ -34,6 +36,7 @@ pub(crate) fn with_spark_nullability(columns: &SchemaRef, plan: &LogicalPlan) ->
 struct Nullability {
     is_required: bool,
     /// The fields of a struct, the element of an array, or the key and the value of a map. Missing ones are the default.
+    /// An array that a generator makes of a map has a second one: the element as the generator reports it.
     parts: Vec<Self>,
     /// It is the constant NULL, which has no parts that could be NULL.
     is_null: bool,
@@ -42,6 +45,10 @@ struct Nullability {
 impl Nullability {
     const fn new(is_required: bool, parts: Vec<Self>) -> Self {
         Self { is_required, parts, is_null: false }
+    }
+
+    const fn scalar(is_required: bool) -> Self {
+        Self::new(is_required, Vec::new())
     }
 
     fn from_field(field: &Field) -> Self {
@@ -92,17 +99,18 @@ impl Nullability {
 struct Input<'a> {
     schema: &'a DFSchema,
     columns: &'a [Nullability],
+    mode: EvalMode,
     /// The names that the resolver gives are unique, and a search in the schema is linear.
     positions: HashMap<&'a str, Option<usize>>,
 }
 
 impl<'a> Input<'a> {
-    fn new(schema: &'a DFSchema, columns: &'a [Nullability]) -> Self {
+    fn new(schema: &'a DFSchema, columns: &'a [Nullability], mode: EvalMode) -> Self {
         let mut positions = HashMap::new();
         for (index, field) in schema.fields().iter().enumerate() {
             positions.entry(field.name().as_str()).and_modify(|known| *known = None).or_insert(Some(index));
         }
-        Self { schema, columns, positions }
+        Self { schema, columns, mode, positions }
     }
 
     fn column(&self, column: &Column) -> Nullability {
@@ -111,18 +119,22 @@ impl<'a> Input<'a> {
         position.and_then(|position| self.columns.get(position)).cloned().unwrap_or_default()
     }
 
+    fn data_type(&self, expression: &Expr) -> Option<DataType> {
+        expression.get_type(self.schema).ok()
+    }
+
     fn each(&self, expressions: &[Expr]) -> Vec<Nullability> {
         expressions.iter().map(|expression| infer(expression, self)).collect()
     }
 }
 
-fn output(plan: &LogicalPlan) -> Vec<Nullability> {
-    let mut outputs = Outputs(Vec::new());
+fn output(plan: &LogicalPlan, mode: EvalMode) -> Vec<Nullability> {
+    let mut outputs = Outputs(Vec::new(), mode);
     plan.visit(&mut outputs).ok().and_then(|_| outputs.0.pop()).unwrap_or_default()
 }
 
 /// The columns of the nodes whose parent has not been visited yet. DataFusion's walk has room for deep plans.
-struct Outputs(Vec<Vec<Nullability>>);
+struct Outputs(Vec<Vec<Nullability>>, EvalMode);
 
 impl TreeNodeVisitor<'_> for Outputs {
     type Node = LogicalPlan;
@@ -130,19 +142,19 @@ impl TreeNodeVisitor<'_> for Outputs {
     fn f_up(&mut self, node: &LogicalPlan) -> Result<TreeNodeRecursion> {
         let inputs = self.0.split_off(self.0.len().saturating_sub(node.inputs().len()));
         let fields = node.schema().fields();
-        let columns = node_output(node, inputs).filter(|columns| columns.len() == fields.len());
+        let columns = node_output(node, inputs, self.1).filter(|columns| columns.len() == fields.len());
         self.0.push(columns.unwrap_or_else(|| fields.iter().map(|field| Nullability::from_field(field)).collect()));
         Ok(TreeNodeRecursion::Continue)
     }
 }
 
 /// `None` where the node's own schema decides.
-fn node_output(node: &LogicalPlan, mut inputs: Vec<Vec<Nullability>>) -> Option<Vec<Nullability>> {
+fn node_output(node: &LogicalPlan, mut inputs: Vec<Vec<Nullability>>, mode: EvalMode) -> Option<Vec<Nullability>> {
     Some(match node {
-        LogicalPlan::TableScan(scan) => return view_output(scan),
+        LogicalPlan::TableScan(scan) => return view_output(scan, mode),
         LogicalPlan::Values(values) => {
             let none = DFSchema::empty();
-            let input = Input::new(&none, &[]);
+            let input = Input::new(&none, &[], mode);
             values.values.iter().map(|row| input.each(row)).reduce(union)?
         }
         LogicalPlan::Union(_) => inputs.into_iter().reduce(union)?,
@@ -158,22 +170,26 @@ fn node_output(node: &LogicalPlan, mut inputs: Vec<Vec<Nullability>>) -> Option<
                 JoinType::LeftMark | JoinType::RightMark => return None,
             }
         }
-        LogicalPlan::Projection(own) => Input::new(own.input.schema(), inputs.first()?).each(&own.expr),
+        LogicalPlan::Projection(own) => Input::new(own.input.schema(), inputs.first()?, mode).each(&own.expr),
         LogicalPlan::Aggregate(own) if !matches!(own.group_expr.first(), Some(Expr::GroupingSet(_))) => {
-            let input = Input::new(own.input.schema(), inputs.first()?);
+            let input = Input::new(own.input.schema(), inputs.first()?, mode);
             [input.each(&own.group_expr), input.each(&own.aggr_expr)].concat()
         }
         LogicalPlan::Window(own) => {
-            let added = Input::new(own.input.schema(), inputs.first()?).each(&own.window_expr);
+            let added = Input::new(own.input.schema(), inputs.first()?, mode).each(&own.window_expr);
             [inputs.pop()?, added].concat()
         }
         LogicalPlan::Unnest(own) if own.struct_type_columns.is_empty() => {
             let mut columns = inputs.pop()?;
-            // Shorter arrays are filled with NULL.
-            let has_no_filler = !own.options.preserve_nulls() && own.list_type_columns.len() == 1;
             for (index, _) in &own.list_type_columns {
-                let element = columns.get(*index)?.part(0);
-                *columns.get_mut(*index)? = if has_no_filler { element } else { element.required_if(false) };
+                let array = columns.get_mut(*index)?;
+                // Other arrays that stand side by side are filled with NULL.
+                let element = match array.parts.get(1) {
+                    _ if own.list_type_columns.len() == 1 => array.part(0),
+                    Some(generated) => generated.clone(),
+                    None => array.part(0).required_if(false),
+                };
+                *array = if own.options.preserve_nulls() { element.required_if(false) } else { element };
             }
             columns
         }
@@ -188,9 +204,9 @@ fn node_output(node: &LogicalPlan, mut inputs: Vec<Vec<Nullability>>) -> Option<
     })
 }
 
-fn view_output(scan: &TableScan) -> Option<Vec<Nullability>> {
+fn view_output(scan: &TableScan, mode: EvalMode) -> Option<Vec<Nullability>> {
     let provider = source_as_provider(&scan.source).ok().filter(|_| scan.projection.is_none())?;
-    view_plan(provider.as_ref()).map(output)
+    view_plan(provider.as_ref()).map(|plan| output(plan, mode))
 }
 
 fn union(one: Vec<Nullability>, other: Vec<Nullability>) -> Vec<Nullability> {
@@ -199,4 +215,8 @@ fn union(one: Vec<Nullability>, other: Vec<Nullability>) -> Vec<Nullability> {
 
 fn optional(columns: Vec<Nullability>) -> Vec<Nullability> {
     columns.into_iter().map(|column| column.required_if(false)).collect()
+}
+
+fn are_required(values: &[Nullability]) -> bool {
+    values.iter().all(|value| value.is_required)
 }

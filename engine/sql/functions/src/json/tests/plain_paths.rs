@@ -28,45 +28,69 @@ pub(super) fn member(json: &str, key: &str) -> Option<String> {
 
 /// Writes what is at the end of a path: a string without its quotes, all that a `[*]` finds as an array.
 pub(super) fn write_found(json: &str, steps: &[Step], text: &mut String) -> Option<()> {
-    let (json, mut found) = (standard(json)?, Vec::new());
-    find(serde_json::from_str(&json).ok()?, steps, &mut found);
-    found.retain(|value| *value != "null" || !matches!(steps.last(), Some(Step::Key(_))));
-    let is_any = steps.iter().any(|step| matches!(step, Step::AllItems));
-    match found.as_slice() {
-        [] => None,
-        [one] if !is_any => {
-            if let Ok(string) = serde_json::from_str::<String>(one) {
-                text.push_str(&string);
-            } else {
-                write_compact(one, text);
+    let json = standard(json)?;
+    let found = find(serde_json::from_str(&json).ok()?, steps, Style::Raw);
+    found.is_any.then(|| text.push_str(&found.values.join(",")))
+}
+
+/// How Spark writes values at a place of the path.
+#[derive(Clone, Copy, PartialEq)]
+enum Style {
+    Raw,
+    Quoted,
+    Flattened,
+}
+
+#[derive(Default)]
+struct Found {
+    values: Vec<String>,
+    /// Arrays without a value in them do not count.
+    is_any: bool,
+}
+
+fn find(json: &RawValue, steps: &[Step], style: Style) -> Found {
+    let is_array = json.get().starts_with('[');
+    let each = |step: &Step, rest: &[Step], style: Style| {
+        let is_wanted = |part: &&RawValue| !matches!(step, Step::Key(_)) || part.get() != "null";
+        let found: Vec<Found> =
+            parts(json, step).into_iter().filter(is_wanted).map(|part| find(part, rest, style)).collect();
+        let count = found.iter().filter(|found| found.is_any).count();
+        (Found { values: found.into_iter().flat_map(|found| found.values).collect(), is_any: count > 0 }, count)
+    };
+    let wrapped = |found: Found| Found { values: vec![format!("[{}]", found.values.join(","))], ..found };
+    match steps {
+        [] if is_array && style == Style::Flattened => each(&Step::AllItems, &[], style).0,
+        [] => {
+            let mut text = String::new();
+            match serde_json::from_str::<String>(json.get()) {
+                Ok(string) if style == Style::Raw => text = string,
+                _ => write_compact(json.get(), &mut text),
             }
-            Some(())
+            Found { values: vec![text], is_any: true }
         }
-        [one] => {
-            write_compact(one, text);
-            Some(())
-        }
-        all => {
-            for (at, one) in all.iter().enumerate() {
-                text.push(if at == 0 { '[' } else { ',' });
-                write_compact(one, text);
+        [Step::AllItems, ..] if !is_array => Found::default(),
+        [step @ Step::AllItems, Step::AllItems, rest @ ..] => wrapped(each(step, rest, Style::Flattened).0),
+        [step @ Step::AllItems, rest @ ..] if style == Style::Quoted => wrapped(each(step, rest, style).0),
+        [step @ Step::AllItems, rest @ ..] => {
+            match each(step, rest, if style == Style::Raw { Style::Quoted } else { style }) {
+                (_, 0) => Found::default(),
+                (found, 1) => found,
+                (found, _) => wrapped(found),
             }
-            text.push(']');
-            Some(())
         }
+        [step @ Step::Item(_), rest @ ..] if rest.first() == Some(&Step::AllItems) => each(step, rest, Style::Quoted).0,
+        [step, rest @ ..] => each(step, rest, style).0,
     }
 }
 
-fn find<'a>(json: &'a RawValue, steps: &[Step], found: &mut Vec<&'a str>) {
-    let Some((step, rest)) = steps.split_first() else {
-        return found.push(json.get());
-    };
+/// What is no object or array has no parts.
+fn parts<'a>(json: &'a RawValue, step: &Step) -> Vec<&'a RawValue> {
     let mut parts = Vec::new();
     let mut reader = serde_json::Deserializer::from_str(json.get());
-    // What is no object or array has no parts.
-    if (&mut reader).deserialize_any(Parts { step, parts: &mut parts }).is_ok() {
-        parts.into_iter().for_each(|part| find(part, rest, found));
+    if (&mut reader).deserialize_any(Parts { step, parts: &mut parts }).is_err() {
+        parts.clear();
     }
+    parts
 }
 
 /// Takes the parts that a step goes to.

@@ -53,11 +53,28 @@ impl Resolver<'_> {
                 "timestamp_seconds_exact"
             }
             ("curdate", []) => "current_date",
+            ("time_bucket", [size, time, origin @ ..])
+                if &*self.dialect.time_zone != "UTC" && origin.len() < 2 && self.data_type(time)? == timestamp() =>
+            {
+                let size = self.cast(at, size.clone(), &DataType::Interval(IntervalUnit::MonthDayNano))?;
+                let origin = origin.first().cloned().unwrap_or(lit(ScalarValue::Date32(Some(0))));
+                return self.scalar_call(at, "zoned_bucket", vec![size, time.clone(), origin]).map(Some);
+            }
             ("time_bucket" | "date_bin", [size, others @ ..]) => {
                 let size = self.cast(at, size.clone(), &DataType::Interval(IntervalUnit::MonthDayNano))?;
                 return self
                     .scalar_call(at, "date_bin", std::iter::once(size).chain(others.iter().cloned()).collect())
                     .map(Some);
+            }
+            ("to_timestamp" | "to_timestamp_ltz", [value])
+                if !self.dialect.is_lenient && self.data_type(value)?.is_numeric() =>
+            {
+                return self.cast_function(at, value.clone(), &timestamp()).map(Some);
+            }
+            // Beside a pattern, Spark takes a time without a zone for one in UTC.
+            ("to_date", [time, _]) if !self.dialect.is_lenient && self.data_type(time)? == wall_clock() => {
+                leading.push(self.scalar_call(at, "to_timestamp", arguments.to_vec())?);
+                return self.scalar_call(at, "to_date", leading).map(Some);
             }
             ("to_timestamp" | "to_timestamp_ltz" | "try_to_timestamp", [value])
                 if self.data_type(value)?.is_numeric() =>
@@ -108,6 +125,10 @@ impl Resolver<'_> {
             }
         };
         match function {
+            "yearofweek" if self.data_type(&value)?.is_string() => {
+                let date = self.cast(at, value, &DataType::Date32)?;
+                self.scalar_function(at, "date_part", vec![lit(function), date])
+            }
             // Seconds have their fraction, which `second(time)` leaves out.
             "second" | "yearofweek" => self.scalar_function(at, "date_part", vec![lit(function), value]),
             // Monday is the first day, and the function counts from 0.

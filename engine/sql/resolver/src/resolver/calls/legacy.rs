@@ -44,7 +44,8 @@ impl Resolver<'_> {
                 let size = call("array_size", arguments)?;
                 call("nvl", &[size, lit(-1_i32)])
             }
-            ("unix_timestamp", _) | ("to_timestamp_ntz", [_, _]) if first_type.is_string() => {
+            ("to_timestamp_ntz", [_, _]) if first_type.is_string() => call("legacy_to_timestamp_ntz", arguments),
+            ("unix_timestamp", _) if first_type.is_string() => {
                 let pattern = arguments.get(1).cloned().unwrap_or_else(|| lit(DEFAULT_PATTERN));
                 let parsed = call("try_to_timestamp", &[first.clone(), pattern])?;
                 call(function, &[parsed])

@@ -34,12 +34,12 @@ const INTERNAL: &str = "add_interval array_sort_by arrays_zip_named cast_interva
     explicit_collation fields_by_name fields_by_position file_row_index filter_numbered fit_blanks floor_to \
     from_ticks get_fields get_item get_json_objects implicit_collation in_days input_file_metadata interval_part \
     items_by_keys lake_ml_aggregate lake_ml_array lake_ml_number lake_ml_vector lake_row_id like_pattern mode_from_above \
-    multiply_interval pandas_kurt pandas_skew \
+    multiply_interval monotonic_local_time pandas_kurt pandas_skew parse_url_leniently \
     percentile_cont_from_above percentile_disc_from_above poisson_by_seed rand_by_seed \
     randn_by_seed randstr_by_seed shuffle_by_seed split_entries time_floor timestamp_at timestamp_ntz_at \
     timestamp_seconds_exact to_ticks transform_numbered try_add_interval try_cast_interval try_converted \
     try_divide_interval try_from_ticks try_multiply_interval union_extract union_tag uuid_by_seed variant_values \
-    with_field";
+    with_field zoned_bucket";
 
 /// Names that people know from elsewhere, or that mean nothing here, each with what to write.
 const INSTEAD: [(&str, &str); 17] = [

@@ -15,10 +15,11 @@ use crate::resolver::collations::Strength;
 use crate::resolver::state::{Naming, Resolver};
 
 impl Resolver<'_> {
-    /// Whether both are exact numbers, and one is a decimal.
-    fn is_decimal_pair(&self, left: &Expr, right: &Expr) -> Result<bool> {
+    /// Whether both are numbers that may be computed again, and one is no integer.
+    fn is_fractional_pair(&self, left: &Expr, right: &Expr) -> Result<bool> {
         let types = [self.data_type(left)?, self.data_type(right)?];
-        Ok(types.iter().any(DataType::is_decimal) && types.iter().all(|own| own.is_decimal() || own.is_integer()))
+        let is_random = types.iter().any(DataType::is_floating) && (left.is_volatile() || right.is_volatile());
+        Ok(types.iter().all(DataType::is_numeric) && !types.iter().all(DataType::is_integer) && !is_random)
     }
 
     /// Operators may call functions of these names in turn, so only calls that a user wrote come here.
@@ -41,8 +42,10 @@ impl Resolver<'_> {
                 self.function(at, "get", vec![sorted, lit(0_i32)])
             }
             ("mod", [left, right]) => self.binary(at, left.clone(), BinaryOp::Modulo, right.clone()),
-            // A common type may not have room for all digits of both.
-            ("pmod", [left, right]) if self.dialect.naming != Naming::Job && self.is_decimal_pair(left, right)? => {
+            // A common type may not have room for all digits of both, and the function drops the sign of -0.0.
+            ("pmod", [left, right])
+                if self.dialect.naming != Naming::Job && self.is_fractional_pair(left, right)? =>
+            {
                 let remainder = self.binary(at, left.clone(), BinaryOp::Modulo, right.clone())?;
                 let shifted = self.binary(at, remainder.clone(), BinaryOp::Plus, right.clone())?;
                 let shifted = self.binary(at, shifted, BinaryOp::Modulo, right.clone())?;
@@ -65,7 +68,7 @@ impl Resolver<'_> {
                 self.like(at, kind, value.clone(), pattern.clone(), escape)
             }
             _ => match (cast_type(name), arguments) {
-                (Some(to), [value]) => self.explicit_cast(at, value.clone(), &to),
+                (Some(to), [value]) => self.cast_function(at, value.clone(), &to),
                 _ => return self.interval_function(at, name, arguments),
             },
         };

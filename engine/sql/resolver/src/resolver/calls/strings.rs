@@ -3,6 +3,7 @@
 use arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, lit, when};
+use lake_engine_base::dialect::EvalMode;
 use lake_syntax::NodeId;
 
 use super::arguments::string_literal;
@@ -30,6 +31,9 @@ impl Resolver<'_> {
             }
             ("trim" | "ltrim" | "rtrim", [characters, value]) => {
                 self.scalar_call(at, name, vec![value.clone(), characters.clone()])
+            }
+            ("parse_url", [_, _, ..]) if self.dialect.is_lenient && self.dialect.mode == EvalMode::Ansi => {
+                self.scalar_call(at, "parse_url_leniently", arguments.to_vec())
             }
             ("substring" | "substr", [value]) => self.scalar_call(at, name, vec![value.clone(), lit(1_i64)]),
             // A single character stands for itself, also a `|`.

@@ -221,6 +221,14 @@ impl Resolver<'_> {
         );
         let start = self.frame_bound(frame.start, start_rounding, key_type.as_ref(), scope)?;
         let end = self.frame_bound(frame.end, end_rounding, key_type.as_ref(), scope)?;
+        if let (Some(DataType::Timestamp(_, Some(_))), [key]) = (key_type, order_by.as_mut_slice())
+            && !self.is_postgres()
+            && &*self.dialect.time_zone != "UTC"
+            && [&start, &end].into_iter().all(is_whole_days)
+        {
+            // Days and months are those of the session's zone.
+            key.expr = self.scalar_call(at, "monotonic_local_time", vec![std::mem::take(&mut key.expr)])?;
+        }
         let frame = WindowFrame::new_bounds(units, start, end);
         frame.regularize_order_bys(&mut order_by)?;
         Ok(WindowSpec { partition_by, order_by, frame })
@@ -301,6 +309,11 @@ impl Resolver<'_> {
             })
         })
     }
+}
+
+fn is_whole_days(bound: &WindowFrameBound) -> bool {
+    let (WindowFrameBound::Preceding(offset) | WindowFrameBound::Following(offset)) = bound else { return true };
+    !matches!(offset, ScalarValue::IntervalMonthDayNano(Some(interval)) if interval.nanoseconds != 0)
 }
 
 /// A decimal offset with the scale of a decimal key that has fewer places.

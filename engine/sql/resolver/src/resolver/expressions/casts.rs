@@ -16,6 +16,7 @@ use lake_engine_functions::{convert_constant, is_converted, timestamp, variant_t
 use lake_syntax::{self as ast, NodeId};
 
 use super::nested_intervals::has_nested_intervals;
+use super::nullable::nullable_constant;
 use super::operand::{OnError, Operand, typed_null};
 use super::types::TIME;
 use crate::resolver::collations::Strength;
@@ -43,6 +44,26 @@ impl Resolver<'_> {
         to: &ast::DataType,
     ) -> Result<Expr> {
         self.written_cast(at, value, to, self.on_error())
+    }
+
+    /// The `CAST` of a query.
+    pub(super) fn cast_of_query(
+        &mut self,
+        at: NodeId,
+        value: Expr,
+        to: &ast::DataType,
+        on_error: OnError,
+    ) -> Result<Expr> {
+        let from = self.data_type(&value)?;
+        let result = self.written_cast(at, value, to, on_error)?;
+        self.with_written_parts(self.with_cast_nullability(result, &from, on_error)?, to)
+    }
+
+    /// A function with the name of a type, such as `double(value)`.
+    pub(in crate::resolver) fn cast_function(&mut self, at: NodeId, value: Expr, to: &DataType) -> Result<Expr> {
+        let from = self.data_type(&value)?;
+        let result = self.explicit_cast(at, value, to)?;
+        self.with_cast_nullability(result, &from, self.on_error())
     }
 
     pub(super) fn written_cast(
@@ -81,7 +102,12 @@ impl Resolver<'_> {
         if matches!(&value, Expr::ScalarFunction(call) if call.name() == "spark_fields_by_name") {
             return Ok(if on_error == OnError::Null { try_cast(value, to.clone()) } else { cast(value, to.clone()) });
         }
-        Ok(match self.convert_operand(at, self.operand(value)?, to, on_error)? {
+        let operand = self.operand(value)?;
+        if !self.dialect.is_lenient && counts_wall_clock(&operand.data_type, to) {
+            let message = "a timestamp_ntz is no number: CAST it AS TIMESTAMP first, which counts seconds since 1970";
+            return Err(self.error(at, "DATATYPE_MISMATCH.CAST_WITHOUT_SUGGESTION", message));
+        }
+        Ok(match self.convert_operand(at, operand, to, on_error)? {
             // Beside a decimal, a literal has fewer digits than its type.
             literal @ Expr::Literal(..) if to.is_integer() => cast(literal, to.clone()),
             other => other,
@@ -149,6 +175,9 @@ impl Resolver<'_> {
         {
             return Ok(lit(folded));
         }
+        if let Some(folded) = nullable_constant(&value).and_then(|constant| self.fold_cast(constant, to)) {
+            return Ok(try_cast(lit(folded), to.clone()));
+        }
         if let Some(special) = self.special_datetime(&value, to)? {
             return self.convert_operand(at, self.operand(special)?, to, on_error);
         }
@@ -169,8 +198,8 @@ impl Resolver<'_> {
         if !is_variant && !is_castable(&from, to) {
             return Err(self.invalid_cast(at, &from, to));
         }
-        // DataFusion would pair the fields by name.
-        if with_field_names(&from, to) != from {
+        // DataFusion would pair the fields by name. Spark makes any time of seconds that are out of range, so NULL would differ.
+        if with_field_names(&from, to) != from || from.is_decimal() && *to == timestamp() && !self.dialect.is_lenient {
             return self.fallible_kernel("converted", vec![value, typed_null(to)?], on_error);
         }
         let is_try = on_error == OnError::Null || is_variant && on_error == OnError::Legacy;
@@ -211,6 +240,20 @@ impl Resolver<'_> {
             }
         };
         self.error(at, "DATATYPE_MISMATCH.CAST_WITH_FUNC_SUGGESTION", message)
+    }
+}
+
+/// Whether the cast is between a `timestamp_ntz` and a number at any depth. Arrow would count microseconds.
+fn counts_wall_clock(from: &DataType, to: &DataType) -> bool {
+    match (from, to) {
+        (DataType::List(from), DataType::List(to)) | (DataType::Map(from, _), DataType::Map(to, _)) => {
+            counts_wall_clock(from.data_type(), to.data_type())
+        }
+        (DataType::Struct(from), DataType::Struct(to)) if from.len() == to.len() => {
+            from.iter().zip(to).any(|(from, to)| counts_wall_clock(from.data_type(), to.data_type()))
+        }
+        (DataType::Timestamp(_, None), other) | (other, DataType::Timestamp(_, None)) => other.is_numeric(),
+        _ => false,
     }
 }
 

@@ -12,6 +12,7 @@ mod extraction;
 mod intervals;
 mod logic;
 mod nested_intervals;
+mod nullable;
 mod operand;
 mod operators;
 mod predicates;
@@ -81,7 +82,7 @@ impl Resolver<'_> {
             }
             ast::Expr::Cast { value, data_type, is_try } => {
                 let on_error = if *is_try { OnError::Null } else { self.on_error() };
-                self.expression(*value, scope).and_then(|value| self.written_cast(at, value, data_type, on_error))
+                self.expression(*value, scope).and_then(|value| self.cast_of_query(at, value, data_type, on_error))
             }
             ast::Expr::Collate { value, collation } => {
                 self.expression(*value, scope).and_then(|value| self.collate(at, value, collation, Strength::Explicit))

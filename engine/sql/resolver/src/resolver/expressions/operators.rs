@@ -35,7 +35,10 @@ impl Resolver<'_> {
         right: Expr,
     ) -> Result<Expr> {
         let sides = [self.operand(left)?, self.operand(right)?];
-        Ok(self.binary_operation(at, sides, op, OnError::Null)?.value)
+        match self.binary_operation(at, sides, op, OnError::Null)?.value {
+            infallible @ Expr::BinaryExpr(_) => self.as_nullable(infallible),
+            call => Ok(call),
+        }
     }
 
     pub(in crate::resolver) fn unary(&mut self, at: NodeId, op: UnaryOp, value: Expr) -> Result<Expr> {
