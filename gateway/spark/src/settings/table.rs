@@ -56,6 +56,7 @@ pub const SETTINGS: &[SettingRow] = &[
     SettingRow {
         prefix: "spark.sql.",
         keys: "connect.serverStacktrace.enabled=false execution.arrow.pyspark.enabled=true \
+               execution.arrow.maxRecordsPerBatch=10000 \
                execution.arrow.pyspark.selfDestruct.enabled=false execution.arrow.useLargeVarTypes=false \
                execution.pandas.convertToArrowArraySafely=false execution.pandas.inferPandasDictAsMap=false \
                execution.pandas.structHandlingMode=legacy execution.pyspark.binaryAsBytes=true \
@@ -78,7 +79,7 @@ pub const SETTINGS: &[SettingRow] = &[
                adaptive.skewJoin.enabled=true adaptive.advisoryPartitionSizeInBytes=67108864b \
                autoBroadcastJoinThreshold=10485760b broadcastTimeout=300 catalogImplementation=in-memory \
                cbo.enabled=false codegen.wholeStage=true crossJoin.enabled=true debug.maxToStringFields=25 \
-               execution.arrow.maxRecordsPerBatch=10000 execution.arrow.pyspark.fallback.enabled=true \
+               execution.arrow.pyspark.fallback.enabled=true \
                files.maxPartitionBytes=134217728b files.openCostInBytes=4194304b \
                join.preferSortMergeJoin=true optimizer.dynamicPartitionPruning.enabled=true \
                parquet.filterPushdown=true adaptive.* addPartitionInBatch.* alwaysInlineCommonExpr analyzer.* \
