@@ -1,6 +1,6 @@
 """Arguments and rows that classic PySpark takes, and that its Connect client refuses or gives another meaning.
 
-These tests pass on Spark 3.5 and 4.2, too, but for the one that counts requests.
+These tests pass on Spark 3.5 and 4.2, too, but for the order of renames on 3.5 and the count of requests.
 """
 import enum
 import json
@@ -61,10 +61,16 @@ def test_columns_and_values_come_in_lists_and_tuples(rooms):
     assert rooms.withColumn("day", F.lit(date(2026, 3, 1))).groupBy().pivot("day", [date(2026, 3, 1)]).count().first().asDict() == {"2026-03-01": 3}
 
 
-def test_results_have_the_names_of_classic_spark(rooms):
+def test_results_have_the_names_of_classic_spark(spark, rooms):
+    name = "current_database()" if spark.version.startswith("3.") else "current_schema()"
+    assert spark.sql("SELECT current_database(), current_schema()").columns == [name, name]
     assert [rooms.agg({"size": name}).columns[0] for name in ("mean", "std", "size")] == ["avg(size)", "stddev(size)", "count(size)"]
     assert rooms.alias("r").groupBy().max("r.size", "FLOOR").first() == (2.5, 2)
     assert rooms.select(F.col("size").cast("int").cast("string")).columns == ["size"]
+
+
+def test_columns_are_renamed_in_the_order_of_the_dict(rooms):
+    """As by Spark 4. Spark 3 goes by the hashes of the names."""
     assert rooms.withColumnsRenamed({"floor": "a", "a": "b", "b": "c", "c": "level"}).columns == ["level", "wing", "size"]
 
 

@@ -257,11 +257,14 @@ impl Printer<'_, '_> {
         } else {
             functions.keys().find(|known| known.eq_ignore_ascii_case(name))
         };
-        let mut text = if name == call.name {
-            call_name(registered.map_or(name, String::as_str), &arguments)
-        } else {
-            format!("{name}({})", arguments.join(", "))
-        };
+        let mut text =
+            if self.resolver.dialect.has_spark_3_names && matches!(name, "current_database" | "current_schema") {
+                "current_database()".to_owned()
+            } else if name == call.name {
+                call_name(registered.map_or(name, String::as_str), &arguments)
+            } else {
+                format!("{name}({})", arguments.join(", "))
+            };
         if let [key] = call.within_group.as_slice()
             && !matches!(name, "listagg" | "string_agg")
         {

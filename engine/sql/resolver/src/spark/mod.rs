@@ -60,6 +60,15 @@ impl KeepJsonNulls {
     pub const SETTING: &str = "spark.sql.jsonGenerator.ignoreNullFields";
 }
 
+/// Whether results have the names that Spark 3 gives them, as an extension of a session's configuration.
+#[derive(Debug)]
+pub struct Spark3Names(pub bool);
+
+impl Spark3Names {
+    /// Spark has no such setting. A gateway adds it for the clients of Spark 3.
+    pub const SETTING: &str = "spark.lake.spark3Names";
+}
+
 /// The session that `builder` begins with this configuration, but its SQL is Spark's, and times without a zone are in `time_zone`.
 /// It has the [`EvalMode`] of the configuration.
 ///
