@@ -18,7 +18,7 @@ from pyspark.sql.connect import proto
 from pyspark.sql.connect.client import SparkConnectClient
 
 from lake_spark import user_types, wire
-from lake_spark.errors import add_classic_class
+from lake_spark.errors import add_classic_class, add_condition
 from lake_spark.failure import mark_transient
 from lake_spark.frames import site_tag
 from lake_spark.gateway import Gateway
@@ -131,6 +131,7 @@ class Client(SparkConnectClient):
         except Exception as error:
             metadata = error_metadata(rpc_error)
             add_classic_class(error, json.loads(metadata.get("classes", "[]")))
+            add_condition(error, metadata)
             if metadata.get("lakeErrorClass") == "unavailable":
                 mark_transient(error)
             raise

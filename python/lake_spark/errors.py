@@ -1,6 +1,7 @@
 """Refusals that name an alternative, and failures in the classes that programs for classic Spark catch."""
 from __future__ import annotations
 
+import functools
 import sys
 from typing import Any, ClassVar
 
@@ -93,3 +94,15 @@ def add_classic_class(error: Exception, java_classes: list[str]) -> None:
     if classic is not None and not isinstance(error, classic):
         members = {"__module__": kind.__module__, "__str__": lambda _: message, "__reduce__": lambda _: (kind, (message,))}
         error.__class__ = type([*conflicts, kind.__name__][0], (kind, classic), members)
+
+
+def add_condition(error: Exception, metadata: dict[str, str]) -> None:
+    """The Connect client of Spark 3 drops the condition and the SQLSTATE, which classic PySpark has."""
+    if hasattr(error, "getCondition") or not {"errorClass", "sqlState"} <= metadata.keys():
+        return
+    condition = metadata["errorClass"]
+    # Its `__str__` puts the condition before the message.
+    message = str(error).removeprefix(f"[{condition}] ")
+    if message != str(error):
+        vars(error)["message"] = message
+    vars(error).update(getErrorClass=functools.partial(str, condition), getSqlState=functools.partial(str, metadata["sqlState"]))

@@ -74,7 +74,7 @@ def own_line(error: BaseException) -> str | None:
 def detail(error: BaseException) -> str:
     """All who may see runs see this line, so one that may have a secret is left out."""
     try:
-        lines = list(filter(None, map(str.strip, str(error).splitlines())))
+        lines = [line for line in map(str.strip, str(error).splitlines()) if line not in ("", "(invalid-job/python-exception)")]
     except Exception:
         return ""
     # The message of a function that has failed in a task is a traceback.

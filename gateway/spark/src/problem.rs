@@ -82,7 +82,9 @@ pub(super) fn refusal(fault: &Fault) -> Status {
         Some(((line, column), message)) => format!("{message}; line {line} pos {}", column.saturating_sub(1)),
         None => message.to_owned(),
     };
-    status(thrown, fault.class, &format!("{} ({code})", Outside::with_urls(&message)))
+    // As in Spark, a traceback ends with its line.
+    let gap = if fault.code == "python-exception" { '\n' } else { ' ' };
+    status(thrown, fault.class, &format!("{}{gap}({code})", Outside::with_urls(&message)))
 }
 
 /// The same for Spark's client on the JVM. It shows the message of an error without a condition. Of one with a condition it

@@ -1,4 +1,5 @@
 """Fixtures of the suite. Tests use the checkout's lake_spark, and the programs in LAKE_BIN."""
+import importlib.metadata
 import os
 import pathlib
 import subprocess
@@ -36,6 +37,24 @@ Runner = Callable[..., subprocess.CompletedProcess[str]]
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--kafka-3", action="store_true", help="the broker is of version 3.6, and not 4")
+
+
+def spark_4_only() -> list[str]:
+    """The files and tests that this Python leaves out."""
+    if not any(found.version.startswith("3.") for found in importlib.metadata.distributions(name="pyspark")):
+        return []
+    lines = pathlib.Path(__file__).with_name("spark_4_only.txt").read_text().splitlines()
+    return [line for line in lines if line and not line.startswith("#")]
+
+
+collect_ignore = [name for name in spark_4_only() if "::" not in name]
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
+    names = set(spark_4_only())
+    left_out = [item for item in items if f"{item.path.name}::{item.originalname}" in names]
+    config.hook.pytest_deselected(items=left_out)
+    items[:] = [item for item in items if item not in left_out]
 
 
 @pytest.fixture

@@ -155,3 +155,10 @@ def test_small_calls_answer_as_in_classic_spark(spark):
     if pyspark.__version__ >= "4":
         transposed = spark.createDataFrame([("z",), ("y",)], "a string").transpose()
         assert (transposed.columns, transposed.collect()) == (["key", "y", "z"], [])
+
+
+def test_an_error_has_its_condition(spark, tmp_path):
+    with pytest.raises(pyspark.errors.AnalysisException) as failure:
+        spark.read.parquet(str(tmp_path / "missing"))
+    assert (failure.value.getErrorClass(), failure.value.getSqlState()) == ("PATH_NOT_FOUND", "42K03")
+    assert str(failure.value).count("PATH_NOT_FOUND") == 1

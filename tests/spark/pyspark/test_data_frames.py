@@ -25,7 +25,7 @@ def test_columns_are_found_by_their_data_frames_and_aliases(spark):
         assert rows(joined.select(pay.id, people.id, "p.first name")) == [(2, 1, "ann"), (3, 2, "bo")]
         with pytest.raises(AnalysisException) as failure:
             joined.select("id").collect()
-        assert (failure.value.getCondition(), failure.value.getSqlState()) == ("AMBIGUOUS_REFERENCE", "42704")
+        assert (failure.value.getErrorClass(), failure.value.getSqlState()) == ("AMBIGUOUS_REFERENCE", "42704")
         joined.cache()
     kept = people.join(pay, "id", "left").withColumn("key", F.expr("uuid()")).cache()
     assert rows(kept.filter(pay.id.isNull()).select("id")) == [(1,)]

@@ -21,6 +21,7 @@ def write(spark, query, mode="append", path="t", by=None, **options):
 
 
 def test_a_new_table_has_its_rows_and_properties_in_version_0(spark):
+    spark.conf.set("spark.sql.ansi.enabled", True)
     spark.conf.set(DELTA + "properties.defaults.enableChangeDataFeed", "true")
     write(spark, "SELECT 1 AS id, 'a' AS Day, NULL AS nothing", None, by="day", userMetadata="first", **{"delta.appendOnly": "true"})
     assert (version(), rows(), columns()) == (0, [(1, "a")], ["id", "Day"])

@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from delta.connect.tables import DeltaTable
 from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import SparkSession
 
@@ -116,6 +115,8 @@ def test_only_a_table_that_was_made_by_name_loses_its_folder(spark: SparkSession
 
 
 def test_a_shared_gateway_keeps_its_limits(shared_spark: SparkSession, run: Any, tmp_path: Path) -> None:
+    from delta.connect.tables import DeltaTable
+
     root = warehouse(shared_spark)
     for location in (tmp_path, root, f"{root}/.lake/catalog", f"{root}/../beside", "relative"):
         for kind in ("TABLE limited (n INT)", "DATABASE limited"):

@@ -55,6 +55,7 @@ def test_a_long_union_matches_columns_by_position(spark):
 
 
 def test_a_long_sum_adds_from_the_left(spark):
+    spark.conf.set("spark.sql.ansi.enabled", True)
     terms = " + ".join(["n"] * 20)
     assert rows(spark.sql(f"SELECT {terms} + 1 FROM VALUES 2, NULL AS t(n) GROUP BY {terms}")) == [(41,), (None,)]
     assert rows(spark.sql(f"SELECT {terms} + -20 + 2147483647 FROM VALUES 1, NULL AS t(n)")) == [(2147483647,), (None,)]

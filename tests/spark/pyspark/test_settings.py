@@ -84,6 +84,7 @@ def test_the_legacy_parser_and_the_time_zone_hold_in_views_too(spark, tmp_path):
 
 
 def test_errors_have_the_class_and_condition_of_spark(spark):
+    spark.conf.set("spark.sql.ansi.enabled", True)
     for statement, error, condition in [
         ("SELECT CAST('x' AS INT)", errors.NumberFormatException, "CAST_INVALID_INPUT"),
         ("SELECT CAST('x' AS DATE)", errors.DateTimeException, "CAST_INVALID_INPUT"),

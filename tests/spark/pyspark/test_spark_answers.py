@@ -78,6 +78,7 @@ def test_a_union_pairs_fields_by_position_unless_it_goes_by_name(spark):
 
 
 def test_a_decimal_sum_does_not_wrap_around(spark):
+    spark.conf.set("spark.sql.ansi.enabled", True)
     # Four of them are a little more than 2 ** 128.
     spark.sql(f"CREATE TEMP VIEW v AS SELECT id, CAST(concat('9{'0' * 36}', id % 4) AS DECIMAL(38, 0)) AS x FROM range(2000)")
     queries = ["sum(x) FROM v WHERE id < 4", "sum(DISTINCT x), count(DISTINCT id) FROM v", "sum(x) FROM v WHERE id < 8 GROUP BY id DIV 4",

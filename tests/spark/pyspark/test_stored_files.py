@@ -15,6 +15,7 @@ def bare_file(path):
 
 
 def test_a_new_table_takes_only_the_files_of_its_own_attempts(spark, tmp_path):
+    spark.conf.set("spark.sql.ansi.enabled", True)
     for table, name in [("a", "data.parquet"), ("b", "day=1/part-00000-0a-c000.snappy.parquet")]:
         file = bare_file(tmp_path / "spark-warehouse" / table / name)
         with pytest.raises(AnalysisException, match="not empty"):
@@ -62,7 +63,6 @@ def test_a_killed_overwrite_shows_old_rows_or_new_ones(spark, submit, tmp_path, 
         import os
         from pyspark.sql import SparkSession
         spark = SparkSession.builder.getOrCreate()
-        spark.client.set_retry_policies([])
         try:
             spark.range(2, 4).selectExpr("id", "1 AS day").write.parquet("out", "overwrite", "day")
         finally:

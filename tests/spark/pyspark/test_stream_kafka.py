@@ -126,6 +126,7 @@ def test_a_query_outlasts_a_broker_that_is_away(spark, kafka):
 
 
 def test_a_backlog_has_the_same_rows_and_true_counts_however_it_is_read(spark, kafka):
+    spark.conf.set("spark.sql.ansi.enabled", True)
     def run(frame, function):
         query = frame.writeStream.foreachBatch(lambda batch, _: function(batch)).trigger(availableNow=True).start()
         query.awaitTermination()

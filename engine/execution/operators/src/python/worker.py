@@ -398,9 +398,9 @@ def failure(error: BaseException) -> bytes:
     place = error.__traceback__
     while place and (place.tb_frame.f_globals is globals() or place.tb_frame.f_globals.get("__name__") in MODULES):
         place = place.tb_next
-    text = "".join(traceback.format_exception(type(error), error, place))
+    text = "".join(traceback.format_exception(type(error), error, place)).rstrip()
     if isinstance(error, MemoryError) and MEMORY_BYTES <= sys.maxsize:
-        text += f"A function may take {MEMORY_BYTES >> 20} MiB: use smaller groups, or raise --memory of workers or --python-memory of the gateway"
+        text += f"\nA function may take {MEMORY_BYTES >> 20} MiB: use smaller groups, or raise --memory of workers or --python-memory of the gateway"
     return (text if len(text) <= MOST_LETTERS else "…" + text[-MOST_LETTERS:]).encode(errors="replace")
 
 
