@@ -79,7 +79,8 @@ impl JsonInference {
     pub fn add_records<'a>(&self, rows: &mut InferredType, records: impl Iterator<Item = &'a str>) -> Option<&'a str> {
         let mut tape = Vec::new();
         let mut malformed = None;
-        for record in records.filter(|record| !self.syntax.is_blank(record)) {
+        // Spark reads `null` as a malformed record, but adds no column for it.
+        for record in records.filter(|record| !self.syntax.is_blank(record) && record.trim_ascii() != "null") {
             match self.syntax.parse(record, &mut tape).and_then(Value::rows) {
                 Some(objects) => objects.for_each(|object| self.add(rows, object)),
                 None => malformed = malformed.or(Some(record)),

@@ -119,6 +119,12 @@ impl Resolver<'_> {
                     let values = vec![lit(ScalarValue::try_from(&common)?), std::mem::take(item)];
                     *item = self.unify(at, values)?.pop().unwrap_or_default();
                     *array = self.cast(at, std::mem::take(array), &DataType::new_list(common, true))?;
+                } else if !self.dialect.is_lenient
+                    && self.data_type(item)? == DataType::Float32
+                    && matches!(self.data_type(array)?, DataType::List(element) if element.data_type().is_integer())
+                {
+                    // These functions make floats of integers also in ANSI mode.
+                    *array = self.cast(at, std::mem::take(array), &DataType::new_list(DataType::Float32, true))?;
                 }
                 Ok(())
             }
