@@ -46,15 +46,25 @@ def test_a_damaged_orc_file_is_named_or_skipped(spark):
     assert spark.read.option("ignoreCorruptFiles", True).orc("out").count() == 3
 
 
-def test_flat_rows_are_written_as_orc_and_others_refused(spark):
-    row = (1, 0.5, "é", bytearray(b"\0"), True, NOON.date(), NOON)
-    spark.createDataFrame([row, (None,) * 7], "a tinyint, b float, c string, d binary, e boolean, f date, g timestamp").coalesce(1).write.orc("out")
-    assert [tuple(found.values()) for found in orc.read_table(only_file("out")).to_pylist()] == [row, (None,) * 7]
-    assert spark.read.orc("out").collect() == [row, (None,) * 7]
-    for value, why in [("1.5", "decimal"), ("date'0001-01-01'", "before 1582")]:
+@pytest.mark.parametrize("codec", ["none", "snappy", "zlib", "zstd", "lz4"])
+def test_all_types_are_written_as_orc(spark, codec):
+    landing = datetime.datetime(1969, 7, 20, 20, 17, 40, 500000)
+    rows = [(n % 100, -99999999 if n == 50 else n % 11, 0.5, "é" * (n % 3), bytearray(b"\0"), n % 3 == 0, datetime.date(1 + n, 1, 1),
+             landing if n % 2 else NOON, Decimal(n - 150) / 4, [[n, None], None], {"k": (n,)}) if n % 7 else (None,) * 11 for n in range(300)]
+    types = "tinyint bigint float string binary boolean date timestamp decimal(38,2) array<array<int>> map<string,struct<x:int>>".split()
+    frame = spark.createDataFrame(rows, ", ".join(f"c{number} {kind}" for number, kind in enumerate(types)))
+    frame.withColumn("ntz", F.col("c7").cast("timestamp_ntz")).coalesce(1).write.orc("out", compression=codec)
+    found = [tuple(row.values()) for row in orc.read_table(only_file("out")).to_pylist()]
+    assert [row[:10] for row in found] == [row[:10] for row in rows] and found[1][10] == [("k", {"x": 1})]
+    assert spark.read.orc("out").collect() == [(*row, row[7]) for row in rows]
+
+
+def test_what_orc_cannot_hold_is_refused(spark):
+    spark.range(0).write.orc("out")
+    for value, why in [("INTERVAL 1 DAY", "interval"), ("timestamp'1969-12-31 23:59:59.5'", "last second of 1969")]:
         with pytest.raises(PySparkException, match=why):
             spark.sql(f"SELECT {value} AS v").write.mode("overwrite").orc("out")
-    assert spark.read.orc("out").count() == 2
+    assert spark.read.orc("out").columns == ["id"]
 
 
 @pytest.mark.parametrize("kind, physical, fraction", [("INT96", "INT96", "123456"), ("TIMESTAMP_MILLIS", "INT64", "123")])
@@ -71,11 +81,11 @@ def test_timestamps_are_written_as_the_setting_says(spark, kind, physical, fract
 
 def test_the_legacy_format_has_decimals_as_bytes_and_lists_with_an_array(spark):
     spark.conf.set("spark.sql.parquet.writeLegacyFormat", True)
-    frame = spark.sql("SELECT -1.5 AS d, array(1, 2) AS l, array(array(12345678901.25), NULL) AS n, array(struct(1 AS x)) AS s, map('a', 1) AS m")
+    frame = spark.sql("SELECT -1.5 AS d, array(1, 2) AS l, array(array(12345678901.25), NULL) AS n, array(struct(1 AS x)) AS s, array(map('a', 1)) AS m")
     frame.write.parquet("out")
     file = parquet.ParquetFile(only_file("out"))
     assert [(column.path, column.length) for column in file.schema][:4] == [("d", 1), ("l.array", 0), ("n.bag.array.array", 6), ("s.array.x", 0)]
-    assert file.read().to_pylist() == [{"d": Decimal("-1.5"), "l": [1, 2], "n": [[Decimal("12345678901.25")], None], "s": [{"x": 1}], "m": [("a", 1)]}]
+    assert file.read().to_pylist() == [{"d": Decimal("-1.5"), "l": [1, 2], "n": [[Decimal("12345678901.25")], None], "s": [{"x": 1}], "m": [[("a", 1)]]}]
     assert spark.read.parquet("out").collect() == frame.collect()
 
 
@@ -101,6 +111,9 @@ def test_variants_come_back_from_parquet_unless_they_are_shredded(spark):
     frame = spark.read.parquet("out")
     assert frame.schema.simpleString() == "struct<id:int,v:variant,l:array<variant>>"
     assert frame.where("v IS NOT NULL").selectExpr("v:a::int", "to_json(l)").collect() == [(1, "[true,null]")]
+    # As release 0.2.0 wrote them.
+    parquet.write_table(pyarrow.table({"v": [{"json": '{"a":2}', "variant": None}]}), "out/z.parquet")
+    assert spark.read.parquet("out").selectExpr("sum(v:a::int)").first() == (3,)
     parquet.write_table(pyarrow.table({"v": [{"metadata": b"\x01\x00\x00", "value": b"\x00", "typed_value": 7}]}), "out/shredded.parquet")
     with pytest.raises(PySparkException, match="shredded"):
         spark.read.parquet("out").collect()

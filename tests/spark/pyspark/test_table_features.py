@@ -66,6 +66,12 @@ def test_cluster_by_is_liquid_clustering(spark):
     assert "clustering" not in actions("protocol")[-1].get("writerFeatures", [])
 
 
+def test_clustering_columns_have_statistics_whatever_their_place_and_name(spark):
+    columns = ", ".join(f"1 AS c{number}" for number in range(40))
+    spark.sql(f"CREATE TABLE t USING delta CLUSTER BY (`a,b`, c1) TBLPROPERTIES ('delta.columnMapping.mode' = 'name') AS SELECT {columns}, 7 AS `a,b`")
+    assert (clustering(), json.loads(actions("add")[0]["stats"])["maxValues"]["a,b"]) == ([["a,b"], ["c1"]], 7)
+
+
 @pytest.mark.parametrize("properties", ["", ", 'delta.columnMapping.mode' = 'id', 'delta.enableChangeDataFeed' = 'true'"])
 def test_rows_keep_their_ids_when_they_are_updated_or_copied(spark, properties):
     spark.sql(f"CREATE TABLE t USING delta TBLPROPERTIES ({TRACKING}{properties}) AS SELECT id, 0 AS v FROM range(0, 6, 1, 1)")
@@ -97,12 +103,12 @@ def test_a_table_with_rows_gets_row_ids_and_commit_timestamps(spark):
     properties = actions("metaData")[-1]["configuration"]
     assert [properties[f"delta.inCommitTimestampEnablement{name}"] for name in ("Version", "Timestamp")] == ["2", str(first)]
     assert first < second and spark.table("t").count() == 4
-    spark.sql("ALTER TABLE t SET TBLPROPERTIES ('delta.enableInCommitTimestamps' = 'false')")
+    spark.sql("ALTER TABLE t UNSET TBLPROPERTIES ('delta.enableInCommitTimestamps')")
     assert "inCommitTimestamp" not in actions("commitInfo")[-1]
     spark.sql("CREATE TABLE timed (id INT) USING delta TBLPROPERTIES ('delta.enableInCommitTimestamps' = 'true')")
     assert actions("commitInfo", TABLE.with_name("timed"))[0]["inCommitTimestamp"] > second
-    with pytest.raises(AnalysisException, match="CLONE does not take"):
-        spark.sql(f"CREATE TABLE cloned SHALLOW CLONE timed TBLPROPERTIES ({TRACKING})")
+    with pytest.raises(AnalysisException, match="a clone takes no property"):
+        spark.sql(f"CREATE TABLE cloned SHALLOW CLONE t TBLPROPERTIES ({TRACKING})")
 
 
 def test_alter_column_widens_types_at_any_depth(spark):
@@ -120,6 +126,9 @@ def test_alter_column_widens_types_at_any_depth(spark):
     assert [field["metadata"]["delta.typeChanges"] for field in (a, elements, values, s["type"]["fields"][0])] == [
         [{"fromType": "byte", "toType": "integer"}], [{"fromType": "integer", "toType": "long", "fieldPath": "element"}],
         [{"fromType": "float", "toType": "double", "fieldPath": "value"}], [{"fromType": "integer", "toType": "decimal(12,2)"}]]
+    spark.sql("CREATE TABLE keyed (a INT, id BIGINT GENERATED ALWAYS AS IDENTITY) USING delta TBLPROPERTIES (delta.enableTypeWidening = true)")
+    with pytest.raises(AnalysisException, match="is generated"):
+        spark.sql("ALTER TABLE keyed ALTER COLUMN id TYPE DECIMAL(22, 0)")
     spark.sql("ALTER TABLE t ADD CONSTRAINT positive CHECK (a > 0)")
     for change, why in [("a TYPE BIGINT", "constraint positive"), ("p TYPE INT", "present type")]:
         with pytest.raises(AnalysisException, match=why):

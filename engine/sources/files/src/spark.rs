@@ -30,6 +30,7 @@ pub use lake_engine_functions::records::{Options, Strictness};
 pub use self::format::{Format, declared_encoding, jvm_zone};
 pub use self::inference::{InferredTypes, SchemaInference};
 pub use self::open::{Listing, Location, ReadRequest, open, open_listed, open_with};
+pub use self::orc::ORC_SPARK_TYPE;
 pub use self::pending::PENDING_MARKER;
 pub use self::scan::file_url;
 pub(crate) use self::scan::{SparkScan, metadata_type, read_pieces};

@@ -34,7 +34,7 @@ use crate::schema::{UTC, column_of, readable};
 
 const BATCHES_AHEAD: usize = 2;
 /// The attribute with the type of a column that ORC lacks, and that Spark stores as a number.
-const SPARK_TYPE: &str = "spark.sql.catalyst.type";
+pub const ORC_SPARK_TYPE: &str = "spark.sql.catalyst.type";
 /// Old releases of Hive name columns by their positions, so the names of the table count.
 const POSITIONAL: &str = "_col";
 /// In microseconds since 1970.
@@ -180,7 +180,7 @@ fn spark_fields(fields: &Fields, parent: Option<&Type>, types: &[Type]) -> Resul
     let stored = parent.into_iter().flat_map(|parent| &parent.subtypes).map(|id| types.get(usize::try_from(*id).ok()?));
     let field = |(field, stored): (&FieldRef, Option<&Type>)| {
         let children = |fields: &Fields| spark_fields(fields, stored, types);
-        let attribute = stored.and_then(|stored| stored.attributes.iter().find(|pair| pair.key() == SPARK_TYPE));
+        let attribute = stored.and_then(|stored| stored.attributes.iter().find(|pair| pair.key() == ORC_SPARK_TYPE));
         let data_type = match (field.data_type(), attribute.map_or("", |pair| pair.value())) {
             (DataType::Int64, "timestamp_ntz") => DataType::Timestamp(TimeUnit::Microsecond, None),
             (DataType::Int32 | DataType::Int64, kind) if kind.starts_with("interval") || kind.starts_with("time") => {

@@ -36,12 +36,25 @@ pub(crate) fn move_to_domain(draft: &mut Draft, protocol: &Protocol) -> Result<(
         return Ok(());
     }
     let columns = Columns::new(&definition.schema()?, &[], definition.mapping()?)?;
-    let names = definition.properties.get(CLUSTER_BY).into_iter().flat_map(|list| list.split(','));
-    let path = |name: &str| physical_path(columns.table.fields(), columns.physical.fields(), name);
-    let paths: Vec<Vec<String>> = names.filter_map(path).collect();
+    let paths = physical_paths(definition.properties.get(CLUSTER_BY).map_or("", String::as_str), &columns);
     draft.metadata = Some(with_properties(metadata, [(CLUSTER_BY, None)])?);
     draft.clustering = Some(json!({ COLUMNS: paths, "domainName": CLUSTERING_DOMAIN }));
     Ok(())
+}
+
+/// Those of the listed columns that are there. A name may have commas itself.
+fn physical_paths(list: &str, columns: &Columns) -> Vec<Vec<String>> {
+    let (mut paths, mut pieces) = (Vec::new(), Vec::new());
+    for piece in list.split(',') {
+        pieces.push(piece);
+        let path =
+            |start| physical_path(columns.table.fields(), columns.physical.fields(), &pieces.get(start..)?.join(","));
+        if let Some(path) = (0..pieces.len()).find_map(path) {
+            paths.push(path);
+            pieces.clear();
+        }
+    }
+    paths
 }
 
 fn logical_name(fields: &Fields, physical: &Fields, path: &[String]) -> Option<String> {

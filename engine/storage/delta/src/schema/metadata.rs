@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use delta_kernel::actions::{Metadata, Protocol};
+use lake_engine_base::dialect::COLUMN_METADATA;
 use lake_engine_base::variant::variant_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_iceberg::properties;
@@ -16,7 +17,6 @@ use serde_json::{Map, Value, json};
 use super::columns::{COLUMN_ID, Columns, Mapping, PHYSICAL_NAME, physical_path};
 use super::variants::log_field;
 use super::widening::{self, is_widening, record_change};
-use lake_engine_base::dialect::COLUMN_METADATA;
 
 /// The property of tables with column mapping that has the highest number of a column so far.
 pub(crate) const LAST_ID: &str = "delta.columnMapping.maxColumnId";

@@ -44,7 +44,7 @@ use serde::{Deserialize, Serialize};
 use url::Url;
 
 use crate::schema::columns::{Columns, Mapping, physical_path};
-use crate::schema::definition::{MAPPING_MODE, TableDefinition};
+use crate::schema::definition::{CLUSTER_BY, MAPPING_MODE, TableDefinition};
 use crate::schema::new_table::{NewTable, planned_schema};
 use crate::snapshot::table::Snapshot;
 pub use align::as_in_table;
@@ -171,10 +171,6 @@ impl WriteSpec {
             snapshot.properties(),
             file_bytes,
         )?;
-        if snapshot.is_clustered() {
-            // The columns that it is clustered by must have statistics, wherever they stand.
-            spec.target.indexed_columns = -1;
-        }
         // The commit takes the high-water mark from the statistics.
         for column in snapshot.identity_columns() {
             spec = spec.clustered_by(&[column.name])?;
@@ -229,6 +225,8 @@ impl WriteSpec {
         let compression = Codec::parse(codec).ok_or_else(|| unusable(key, codec, Codec::NAMES))?;
         let key = "delta.dataSkippingNumIndexedCols";
         let indexed_columns = match property(key) {
+            // The columns that it is clustered by must have statistics, wherever they stand.
+            _ if properties.contains_key(CLUSTER_BY) && partition_by.is_empty() => -1,
             None => INDEXED_COLUMNS,
             Some(text) => match text.parse() {
                 Ok(count) if count >= -1 => count,

@@ -96,7 +96,7 @@ impl Encoder {
 
     /// Appends what the rows give by now to `out`.
     pub(super) async fn write(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
-        self.add(rows, out).await?;
+        self.add(rows, out)?;
         if self.text.len() >= MEMBER_BYTES { self.flush_text(out).await } else { Ok(()) }
     }
 
@@ -104,14 +104,14 @@ impl Encoder {
     pub(super) async fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
         match &mut self.body {
             Body::Parquet(encoder) => encoder.finish(out)?,
-            Body::Orc(encoder) => encoder.finish(out).await?,
+            Body::Orc(encoder) => encoder.finish(out)?,
             Body::Avro(encoder) => encoder.drain(out),
             Body::Csv(_) | Body::Json | Body::Text => self.flush_text(out).await?,
         }
         Ok(())
     }
 
-    async fn add(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
+    fn add(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
         let line_end = self.options.line_separator()?.unwrap_or("\n");
         match &mut self.body {
             Body::Csv(writer) => {
@@ -139,7 +139,7 @@ impl Encoder {
                 }
             }
             Body::Parquet(encoder) => encoder.write(rows, out)?,
-            Body::Orc(encoder) => encoder.write(rows, out).await?,
+            Body::Orc(encoder) => encoder.write(rows, out)?,
         }
         Ok(())
     }

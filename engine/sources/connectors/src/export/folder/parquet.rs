@@ -187,9 +187,12 @@ fn legacy_type(node: &Type) -> ParquetResult<Option<Type>> {
         }
         (ConvertedType::LIST, Type::GroupType { basic_info, fields }) => {
             let Some(element) = fields.first().and_then(|list| list.get_fields().first()) else { return Ok(None) };
-            let repeated = if element.is_optional() {
+            // `parquet` does not read a repeated map as a list.
+            let repeated = if element.is_optional() || element.get_basic_info().converted_type() == ConvertedType::MAP {
                 let bag = Type::group_type_builder("bag").with_repetition(Repetition::REPEATED);
-                Arc::new(bag.with_fields(vec![legacy_element(element, Repetition::OPTIONAL)?]).build()?)
+                Arc::new(
+                    bag.with_fields(vec![legacy_element(element, element.get_basic_info().repetition())?]).build()?,
+                )
             } else {
                 legacy_element(element, Repetition::REPEATED)?
             };

@@ -17,6 +17,7 @@ use lake_engine_delta::schema::char_type::CHAR_TYPE;
 use lake_engine_delta::schema::columns::Mapping;
 use lake_engine_delta::schema::constraints::{self, CONSTRAINT, DEFAULT};
 use lake_engine_delta::schema::definition::{COMMENT, ColumnPosition, MAPPING_MODE, TableDefinition};
+use lake_engine_delta::schema::protocol::COMMIT_TIMESTAMPS;
 use lake_engine_delta::write::clustered;
 use lake_engine_delta::{Change, Reads, Snapshot, Written, table_schema};
 use lake_engine_sql::spark_sql;
@@ -353,7 +354,7 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
         Alteration::UnsetProperties(keys) => {
             for key in keys.iter().map(|key| property_spelling(key)) {
                 let was_set = definition.properties.remove(key).is_some_and(|value| !value.is_empty());
-                if was_set && properties::is_structural(key) {
+                if was_set && properties::is_structural(key) && key != COMMIT_TIMESTAMPS {
                     return invalid(format!(
                         "the table depends on '{key}': write its rows into a new table to be rid of it"
                     ));

@@ -9,7 +9,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::operations::adopt::{CloneDepth, CloneMetrics, TableClone, convert};
 use lake_engine_delta::operations::manifest::write_manifests;
 use lake_engine_delta::schema::constraints::CONSTRAINT;
-use lake_engine_delta::schema::protocol::ProtocolChange;
+use lake_engine_delta::schema::protocol::{COMMIT_TIMESTAMPS, ProtocolChange, TRACKS_ROWS};
 use lake_engine_delta::{Shape, Snapshot, Wanted, as_it_was};
 use lake_engine_session::planning;
 use lake_engine_tables::catalog::{CreateMode, Edit, Outside, check_spark_folder, name_taken};
@@ -116,7 +116,8 @@ async fn clone_source(session: &Session, sight: &Sight, spec: &CloneSpec) -> Res
     }
     let properties = properties::normalize(&spec.properties)?;
     for key in properties.keys() {
-        if key.starts_with(CONSTRAINT) || key.starts_with("delta.columnMapping.") {
+        let needs_its_own_commit = [TRACKS_ROWS, COMMIT_TIMESTAMPS].contains(&key.as_str());
+        if needs_its_own_commit || key.starts_with(CONSTRAINT) || key.starts_with("delta.columnMapping.") {
             return Err(refused(&format!("a clone takes no property '{key}': set it afterwards, with ALTER TABLE")));
         }
     }

@@ -169,12 +169,6 @@ impl TableClone {
     /// The protocol of a target that has these features already.
     fn protocol(&self, mut features: BTreeSet<String>) -> Result<Protocol> {
         self.source.check_writable()?;
-        if let Some(key) = [COMMIT_TIMESTAMPS, TRACKS_ROWS].into_iter().find(|key| self.source.enables(key)) {
-            return Err(EngineError::invalid(
-                "delta-property",
-                format!("CLONE does not take '{key}': set it with ALTER TABLE"),
-            ));
-        }
         let inherited = self.source.next_protocol().all_features().into_iter();
         features.extend(inherited.filter(|name| !SOURCE_FEATURES.contains(&name.as_str())));
         Ok(Protocol::from_features(features))

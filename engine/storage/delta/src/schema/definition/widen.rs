@@ -1,11 +1,13 @@
 //! Gives a column, a field, or an element of an array or a map a wider type. Pure.
 
 use arrow::datatypes::{DataType, Field, Schema};
-use lake_engine_base::Result;
+use lake_engine_base::{EngineError, Result};
 use serde_json::Value;
 
 use super::TableDefinition;
+use crate::schema::constraints::GENERATED;
 use crate::schema::fit::place_of;
+use crate::schema::identity::START;
 use crate::schema::protocol::is_true;
 use crate::schema::widening::{ENABLED, is_widening, record_change};
 
@@ -24,13 +26,19 @@ impl TableDefinition {
     /// names of fields, a path takes `element`, `key` and `value`.
     ///
     /// # Errors
-    /// `invalid-job` (code `write-columns`) when a constraint or a generated column depends on the column.
+    /// `invalid-job` (code `write-columns`) for a generated column, and one that such a column or a constraint depends on.
     pub fn widen_column(&mut self, path: &[String], to: &DataType) -> Result<bool> {
         let row = DataType::Struct(self.schema()?.fields);
         let found = locate(&row, path).filter(|found| is_widening(found.data_type, to));
         let Some(found) = found.filter(|_| is_true(&self.properties, ENABLED)) else { return Ok(false) };
         let (column, elements) = path.split_at(found.field_depth);
         self.check_unreferenced(column)?;
+        let metadata = self.schema_json().pointer(&format!("{}/metadata", found.field)).cloned().unwrap_or_default();
+        if [GENERATED, START].iter().any(|key| metadata.get(key).is_some()) {
+            let message =
+                format!("column '{}' is generated: replace the table to give it another type", column.join("."));
+            return Err(EngineError::invalid("write-columns", message));
+        }
         let typed = Self::new(&Schema::new(vec![Field::new("wider", to.clone(), true)]))?.schema_json();
         let mut schema = self.schema_json();
         if let (Some(field), Some(to)) = (schema.pointer_mut(&found.field), typed.pointer("/fields/0/type")) {
