@@ -1,6 +1,7 @@
 //! `lake help TOPIC`: prints a page of the manual, which the program embeds. Edge: `topics` finds the page, `markdown` takes
 //! it apart, and `suggestions` has what to try for a topic that does not exist.
 
+mod former;
 mod markdown;
 mod suggestions;
 #[cfg(test)]

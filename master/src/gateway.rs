@@ -1,5 +1,5 @@
 //! The gateway whose pages this master shows as its own, and how it is asked in the name of a visitor. Edge
-//! (docs/adr/0107-one-console.md).
+//! (docs/design/records-and-console.md#the-console).
 
 use std::net::ToSocketAddrs as _;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Pools: how teams share a cluster or a gateway ([decision 93](../../docs/adr/0093-pools.md)). Pure.
+//! Pools: how teams share a cluster or a gateway ([design](../../docs/design/task-scheduling.md#pools)). Pure.
 //!
 //! Spark's fair scheduler pools, with the selection by user of Trino's resource groups.
 

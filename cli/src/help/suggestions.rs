@@ -15,8 +15,8 @@ pub(super) fn suggest(manual: &Manual, words: &str) -> Vec<(String, &'static str
     let words = words.trim().to_lowercase();
     let name = words.split('#').next().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
     let name = name.trim_end_matches(".md").replace(' ', "-");
-    // Decision records explain the code, and would crowd out the pages for users.
-    let pages: Vec<&Page> = manual.pages().iter().filter(|page| !page.path.starts_with("docs/adr/")).collect();
+    // Design pages explain the code, and would crowd out the pages for users.
+    let pages: Vec<&Page> = manual.pages().iter().filter(|page| !page.path.starts_with("docs/design/")).collect();
 
     let mut found = Vec::new();
     let mut mentions = Vec::new();

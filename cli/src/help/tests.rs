@@ -49,6 +49,21 @@ const SOURCES: [&str; 13] = [
     "shared", "worker",
 ];
 
+/// The pages of release 0.2.0, without its decision records.
+const PAGES_OF_0_2_0: &str = "\
+    changelog adr/README api benchmarks cli compatibility concepts console deploy errors execution guides/airflow \
+    guides/alerts guides/assets guides/audit guides/branches guides/clients guides/cloud-storage guides/columns \
+    guides/dbt guides/endpoints guides/exports guides/files guides/flight-sql guides/from-spark \
+    guides/gateway-limits guides/history guides/http guides/iceberg guides/kafka guides/keep-running \
+    guides/load-by-day guides/merge guides/models guides/new-rows guides/older-versions guides/other-programs \
+    guides/pipelines guides/postgres guides/publish guides/pyspark-cluster guides/pyspark-delta guides/pyspark-files \
+    guides/pyspark-ml guides/pyspark-settings guides/pyspark-streams guides/pyspark guides/quality \
+    guides/row-level-security guides/schedule guides/scripts guides/single-sign-on guides/sizing \
+    guides/spark-connect guides/sql-scripts guides/sql-shell guides/tables guides/tests guides/troubleshooting \
+    guides/users index install job-toml memory metrics operations platforms pools postgres-sql reference/functions \
+    reference/postgres-functions reference/pyspark-calls reference/pyspark-options reference/pyspark-settings \
+    reference/statements reference/types scans security sql start tutorials/move-from-spark workarounds";
+
 fn ask(words: &str) -> Result<String, String> {
     answer(&Manual::new(SMALL), words)
 }
@@ -122,6 +137,24 @@ fn every_page_of_the_manual_has_a_topic_of_its_own() {
         assert_eq!(manual.find(&topic).map(|found| found.path), Some(page.path));
     }
     assert!(list_topics(&manual).lines().count() > 60);
+}
+
+#[test]
+fn every_topic_of_release_0_2_0_leads_to_a_page() {
+    let manual = Manual::new(PAGES);
+    let path = |topic: &str| manual.find(topic).map(|page| page.path);
+    for page in PAGES_OF_0_2_0.split_whitespace() {
+        assert!(path(page).is_some(), "{page}: give it a row in former.rs");
+    }
+    let unused = [45, 47, 48, 50, 58, 62, 63, 68];
+    for number in 1..=109 {
+        assert_eq!(path(&format!("{number:04}-title")).is_none(), unused.contains(&number), "{number}");
+    }
+    for topic in ["0005-fencing", "adr/0005-fencing", "docs/adr/0005-fencing.md"] {
+        assert_eq!(path(topic), Some("docs/design/commit-protocol.md"));
+    }
+    assert_eq!(path("adr"), Some("docs/design/README.md"));
+    assert_eq!(path("5-fencing"), None);
 }
 
 #[test]

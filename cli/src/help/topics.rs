@@ -1,5 +1,6 @@
 //! The names by which `lake help` finds the pages of the manual. Pure.
 
+use super::former;
 use crate::called::is_command;
 
 /// One file of Markdown.
@@ -30,10 +31,15 @@ impl Manual {
     }
 
     /// The page whose path ends in `topic`: `merge`, `merge.md`, `guides/merge` and `docs/guides/merge.md` are the same.
+    /// A topic of an earlier release gives the page that has replaced it.
     pub(super) fn find(&self, topic: &str) -> Option<&Page> {
         let name = normalize(topic);
+        self.ending_in(&name).or_else(|| self.ending_in(former::successor(&name)?))
+    }
+
+    fn ending_in(&self, name: &str) -> Option<&Page> {
         let ends_in_name = |page: &&Page| {
-            page.name.strip_suffix(name.as_str()).is_some_and(|folders| folders.is_empty() || folders.ends_with('/'))
+            page.name.strip_suffix(name).is_some_and(|folders| folders.is_empty() || folders.ends_with('/'))
         };
         self.pages.iter().find(ends_in_name)
     }

@@ -1,5 +1,5 @@
 //! Decoded columns of data files in the memory that queries leave free
-//! ([decision 56](../../../docs/adr/0056-columns-stay-in-memory.md)). Edge: a lock, the clock and a timer; `shelf` decides.
+//! ([design](../../../docs/design/table-storage.md#the-column-cache)). Edge: a lock, the clock and a timer; `shelf` decides.
 
 mod shelf;
 

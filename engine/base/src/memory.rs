@@ -1,5 +1,5 @@
 //! The limit on the resident memory of this process
-//! ([decision 89](../../../docs/adr/0089-the-limit-is-resident-memory.md)). Edge: one limit for the process; `policy` decides.
+//! ([design](../../../docs/design/query-operators.md#the-memory-limit)). Edge: one limit for the process; `policy` decides.
 //!
 //! ```text
 //! resident ─► limit ─► purge ─► caches shrink ─► operators spill ─► the largest account is killed

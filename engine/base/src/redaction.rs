@@ -1,7 +1,7 @@
 //! Keeps values of rows out of the errors of a step or statement. Pure, but for a task-local value.
 //!
 //! A message has a value in any form and at any place, so it is replaced as a whole. Only its kind stays
-//! (docs/adr/0104-security-barriers-and-redacted-errors.md).
+//! (docs/design/access-control.md#redacted-errors).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

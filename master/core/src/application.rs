@@ -136,7 +136,7 @@ pub struct Application {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub permits: BTreeMap<String, Permit>,
     /// Why it ends, while a driver is still to find out what became of [`Self::unsettled`]: no step of it is run or
-    /// permitted any more. See docs/adr/0005-fencing.md.
+    /// permitted any more. See docs/design/commit-protocol.md#fencing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ending: Option<Fault>,
     /// A job that keeps running begins no further round.

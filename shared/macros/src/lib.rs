@@ -1,4 +1,4 @@
-//! The attribute [`macro@async_impl`] ([decision 109](../../../docs/adr/0109-async-methods-without-lifetime-bounds.md)). Pure.
+//! The attribute [`macro@async_impl`] ([design](../../../docs/design/code-layout.md#async-methods)). Pure.
 //!
 //! Never here: `lake-workspace-hack`, which would compile all dependencies a second time, for the compiler's host.
 

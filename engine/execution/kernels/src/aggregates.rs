@@ -1,4 +1,4 @@
-//! The loops of `GROUP BY` ([decision 57](../../../../docs/adr/0057-keys-are-packed-by-their-values.md)). Pure.
+//! The loops of `GROUP BY` ([design](../../../../docs/design/query-operators.md#aggregations)). Pure.
 //!
 //! - `lanes`: columns of keys as integers, and back.
 //! - `texts`: a number for each text of a column that has long ones.

@@ -1,6 +1,6 @@
 //! The loops of the engine that touch every value. Pure.
 //!
-//! This crate is small, so releases can optimise it fully ([decision 54](../../../../docs/adr/0054-a-crate-for-loops.md)).
+//! This crate is small, so releases can optimise it fully ([design](../../../../docs/design/code-layout.md#loops-over-values)).
 //! Its loops take whole arrays and have no type parameters: a generic function is compiled in the crate that calls it.
 //!
 //! Never here: plans, files, async.

@@ -1,5 +1,5 @@
 //! Aggregations that go on whenever memory is refused
-//! ([decision 91](../../../../docs/adr/0091-aggregations-and-windows-spill.md)). Pure; `spilling_aggregates/` reads and writes.
+//! ([design](../../../../docs/design/query-operators.md#aggregations)). Pure; `spilling_aggregates/` reads and writes.
 //!
 //! Most functions are DataFusion's. Its operator needs more memory in order to spill, cannot spill without
 //! keys, and reads thousands of groups back at once, however large they are.

@@ -1,4 +1,4 @@
-//! Windows over partitions of any size ([decision 91](../../../../docs/adr/0091-aggregations-and-windows-spill.md)). Edge.
+//! Windows over partitions of any size ([design](../../../../docs/design/query-operators.md#sorts-and-windows)). Edge.
 //!
 //! DataFusion has two operators. One copies its whole input into one batch, and is replaced here. The other holds only the rows of
 //! open frames, but works row by row. It is replaced where all calls are vectorized, and otherwise its rows are reserved.

@@ -1,7 +1,7 @@
 //! The operator above a view that hides rows from its reader. No expression of the reader that can fail gets below it. Pure.
 //!
 //! While the plan around it is optimized it is a leaf, so that no rule can move anything through it, whatever rules there are
-//! (docs/adr/0104-security-barriers-and-redacted-errors.md). `join_filters` has the one thing that it takes in by itself.
+//! (docs/design/access-control.md#security-barriers). `join_filters` has the one thing that it takes in by itself.
 
 mod join_filters;
 

@@ -1,4 +1,4 @@
-//! A run of a PySpark program, in the place of steps (docs/adr/0110-a-program-is-a-job.md). Edge.
+//! A run of a PySpark program, in the place of steps (docs/design/pyspark-runtime.md#programs-as-jobs). Edge.
 //!
 //! Rooms: `launch` and `folders` (its process), `report` (what it leaves), `failure` (what its end means; pure), `checks`
 //! (freshness and expectations), `publication` (its branch, with `publish = "together"`), `completion` (what a backfill skips).

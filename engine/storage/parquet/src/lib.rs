@@ -1,6 +1,6 @@
 //! Parquet files whose columns are not nested, page by page
-//! ([decision 60](../../../../docs/adr/0060-own-pages-for-flat-tables.md),
-//! [decision 108](../../../../docs/adr/0108-scans-filter-before-they-decode.md)). Pure.
+//! ([writing](../../../../docs/design/table-storage.md#writing-parquet),
+//! [reading](../../../../docs/design/table-storage.md#reading-parquet)). Pure.
 //!
 //! ```text
 //! footer ─► pruning ─► byte ranges ─► decode ─► blocks ─► selection ─► arrays          arrays ─► encode ─► bytes

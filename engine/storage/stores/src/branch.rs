@@ -1,4 +1,4 @@
-//! Branches: stores through which tables are read as in production, and written beside it (docs/adr/0103-branches.md). Edge.
+//! Branches: stores through which tables are read as in production, and written beside it (docs/design/commit-protocol.md#branches). Edge.
 //!
 //! ```text
 //! <warehouse>/.lake/branches/<name>.json     the record

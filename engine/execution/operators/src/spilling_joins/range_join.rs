@@ -1,7 +1,7 @@
 //! A join that searches its sorted left rows, for `BETWEEN`, `ASOF` and lookups in a history. Pure.
 //!
 //! The index only narrows the pairs. Their keys and the whole filter decide each of them, as in DataFusion's joins
-//! ([decision 100](../../../../../docs/adr/0100-joins-search-sorted-ranges.md)).
+//! ([design](../../../../../docs/design/query-operators.md#range-joins)).
 
 mod inequalities;
 mod probe;

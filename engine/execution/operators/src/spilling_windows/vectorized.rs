@@ -1,5 +1,5 @@
 //! Window calls that are computed for whole arrays, however many partitions these have
-//! ([decision 99](../../../../../docs/adr/0099-sorts-windows-and-aggregates-over-arrays.md)). Pure.
+//! ([design](../../../../../docs/design/query-operators.md#sorts-and-windows)). Pure.
 
 use std::cmp::Ordering;
 use std::sync::Arc;

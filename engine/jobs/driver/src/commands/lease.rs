@@ -4,7 +4,7 @@
 //! The clock counts time in which the host was suspended, and a thread of its own watches it, so that a runtime that is
 //! stuck does not keep a driver alive that is given up. What happens at the end is the program's: the thread calls it. The
 //! lease makes that drivers end; that no row is committed twice does not hang on it, but on the table's transactions: see
-//! docs/adr/0005-fencing.md.
+//! docs/design/commit-protocol.md#fencing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! Which followed tables keep the rows that a new copy lacks (docs/adr/0085-archives-and-migrations.md). Pure.
+//! Which followed tables keep the rows that a new copy lacks (docs/design/external-systems.md#archives-and-migrations). Pure.
 
 use lake_engine_connectors::source::stream::LogPosition;
 use lake_engine_postgres::wal::Fingerprint;

@@ -1,5 +1,5 @@
 //! Copies a followed table again when its log does not have all that happened to it
-//! (docs/adr/0073-fingerprints-of-followed-tables.md). Edge: `reconcile` compares the copy with the step's table.
+//! (docs/design/external-systems.md#schema-changes-and-failovers). Edge: `reconcile` compares the copy with the step's table.
 
 use std::sync::Arc;
 

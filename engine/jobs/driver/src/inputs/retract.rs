@@ -1,4 +1,4 @@
-//! Takes rows out of a table when its query over changes no longer gives them (docs/adr/0074-changes-without-old-rows.md). Pure.
+//! Takes rows out of a table when its query over changes no longer gives them (docs/design/external-systems.md#changes-without-old-rows). Pure.
 //!
 //! A query sees that a row leaves only if the old row passes it as a delete. Databases log just the key of that row, or nothing,
 //! and the partner in a join may be gone. `provenance` says what a query makes of its changes, this file which deletes it lacks,

@@ -1,7 +1,7 @@
 //! Which tables are made of which columns of others, so that a dry run can name those that a change of columns breaks. Edge: reads
 //! the logs of a warehouse.
 //!
-//! The commit of a step says it in its metrics (docs/adr/0034-commits-name-the-columns-they-read.md).
+//! The commit of a step says it in its metrics (docs/design/incremental-state.md#readers-of-a-column).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

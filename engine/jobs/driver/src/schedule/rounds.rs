@@ -1,5 +1,5 @@
 //! A job that keeps running: the same steps again and again, each round a run with the next number
-//! (docs/adr/0021-rounds.md). Edge.
+//! (docs/design/incremental-state.md#streaming-jobs). Edge.
 //!
 //! Rooms: `news` (whether there is anything to do) with `pace` (how often that is looked at), `ledger` (what is kept of all
 //! rounds), `clock` (their moments). What a step has read is in its table, so a round needs nothing of the one before it.

@@ -3,7 +3,7 @@
 //!
 //! A commit that overwrites a table names what its rows were made from: in its metrics is a digest of the step, of the files
 //! of its sources, and of the last change of each table that it read. The step is unchanged when its table's newest entry
-//! names the same (docs/adr/0017-unchanged-steps.md).
+//! names the same (docs/design/commit-protocol.md#unchanged-steps).
 
 use datafusion::prelude::SessionContext;
 use lake_engine_base::sql_type;

@@ -1,4 +1,4 @@
-//! Steps that have nothing to do: they end as UNCHANGED, without a commit (docs/adr/0017-unchanged-steps.md). Edge.
+//! Steps that have nothing to do: they end as UNCHANGED, without a commit (docs/design/commit-protocol.md#unchanged-steps). Edge.
 //!
 //! Those that read only what is new, while nothing is, are found here, before anything is planned: a job that runs every
 //! minute costs little while nothing arrives. `made_from` finds those that would overwrite their table with the rows that it

@@ -37,7 +37,7 @@ fn every_complete_job_of_the_reference_and_the_guides_is_valid() {
 #[test]
 fn every_link_between_pages_leads_to_a_file_and_a_heading() {
     let mut broken = Vec::new();
-    for page in pages(&[".", "docs", "docs/guides", "docs/adr", "examples", "tests"]) {
+    for page in pages(&[".", "docs", "docs/guides", "docs/design", "examples", "tests"]) {
         let text = prose(&page);
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         for link in links.filter(|link| !link.contains("://")) {

@@ -3,7 +3,7 @@
 //! One transaction of one session does it. Its rows come by binary COPY into a table that only the session sees. Then the run
 //! leaves its mark (`marks`), by which a repeat finds out that its rows are there, and the target gets them. Until the commit,
 //! readers see the target as it was. A server removes all that a lost session had. How far streams were read is in the same
-//! transaction (`positions`; docs/adr/0038-an-export-is-one-transaction.md).
+//! transaction (`positions`; docs/design/external-systems.md#exports-to-postgresql).
 //!
 //! Rooms: `target`, `save`, `tasks`, `marks` and `positions` (edge: they talk to the server); `columns`, `types`, `encode`, `insert`, `changes`,
 //! `losses`, `errors` (pure).

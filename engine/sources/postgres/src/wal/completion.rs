@@ -1,5 +1,5 @@
 //! Asks the followed table for what its changes do not say: large values, and further rows of a key
-//! (docs/adr/0074-changes-without-old-rows.md). Edge: `rows` decides what becomes of the answers.
+//! (docs/design/external-systems.md#changes-without-old-rows). Edge: `rows` decides what becomes of the answers.
 
 use std::collections::{BTreeMap, BTreeSet};
 

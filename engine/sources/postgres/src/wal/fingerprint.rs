@@ -1,5 +1,5 @@
 //! What a position in the log is kept with, and which differences in it mean that rows have changed without the log saying so
-//! (docs/adr/0073-fingerprints-of-followed-tables.md). Pure.
+//! (docs/design/external-systems.md#schema-changes-and-failovers). Pure.
 //!
 //! `written_by` and `attached_by` are the `xmin` of an entry in the catalogue. They show a change that was taken back.
 

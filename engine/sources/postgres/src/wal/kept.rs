@@ -1,4 +1,4 @@
-//! Connections to logs that stay open between the rounds of a driver (docs/adr/0042-logs-stay-open.md). Edge.
+//! Connections to logs that stay open between the rounds of a driver (docs/design/external-systems.md#the-replication-connection). Edge.
 //!
 //! For each new connection the server decodes its log again, from long before the position that is asked for. Nothing depends on
 //! a kept one: it is dropped at any doubt.

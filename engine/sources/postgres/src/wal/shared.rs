@@ -1,4 +1,4 @@
-//! One read of a log for all steps that follow it (docs/adr/0046-one-read-of-a-log.md). Edge.
+//! One read of a log for all steps that follow it (docs/design/external-systems.md#the-replication-connection). Edge.
 //!
 //! Steps take turns. What the connection sends in one turn is on a [`Tape`] for the next ones. A step takes both out of their
 //! place, and puts them back when it has read to the end. So a failure leaves nothing half done.

@@ -1,5 +1,5 @@
 //! What one connection has sent of a log, table by table, for all steps that follow it
-//! (docs/adr/0046-one-read-of-a-log.md). Pure.
+//! (docs/design/external-systems.md#the-replication-connection). Pure.
 //!
 //! A reader at a position gets the transactions whose commits begin there or later. A server does the same for a connection
 //! that starts at that position.

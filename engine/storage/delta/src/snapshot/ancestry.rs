@@ -1,7 +1,7 @@
 //! Which commits a version of a table still consists of. Edge: reads the log.
 //!
 //! A RESTORE makes the history a tree: its version is the restored one once more, and the commits between the two are a dead branch
-//! (docs/adr/0077-restores-and-lost-commits.md).
+//! (docs/design/incremental-state.md#restored-tables).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
 //! What commits and readers do besides on a branch, and what the branches of a table need of it
-//! (docs/adr/0103-branches.md). Edge.
+//! (docs/design/commit-protocol.md#branches). Edge.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Staged commits of several tables become visible together (docs/adr/0102-staged-commits-are-published-together.md). Edge.
+//! Staged commits of several tables become visible together (docs/design/commit-protocol.md#publishing-several-tables). Edge.
 //!
 //! ```text
 //! stage ──► check ──► prepare each table ──► decide ──► apply to each table

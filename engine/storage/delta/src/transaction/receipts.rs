@@ -1,7 +1,7 @@
 //! Receipts of our commits, by which an entry that another writer has overwritten is noticed. Edge.
 //!
 //! A receipt is an empty object, `_lake/receipts/<table id>/<version>_<bytes>_<commit id>`, so two listings check any number of them
-//! (docs/adr/0077-restores-and-lost-commits.md).
+//! (docs/design/table-storage.md#lost-commits).
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! Taking back a run: each table that it wrote gets back what it had before, in one step for all of them. Edge.
 //!
-//! The commits are staged and published together (docs/adr/0102-staged-commits-are-published-together.md).
+//! The commits are staged and published together (docs/design/commit-protocol.md#publishing-several-tables).
 
 mod commits;
 

@@ -66,7 +66,7 @@ impl Ledger {
     }
 
     /// Puts the steps on record: the job ends. Those of which a commit may still be on its way are left out, and another
-    /// driver finds out what became of them (docs/adr/0005-fencing.md).
+    /// driver finds out what became of them (docs/design/commit-protocol.md#fencing).
     ///
     /// # Errors
     /// As [`Commits::record`].

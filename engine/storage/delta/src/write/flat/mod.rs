@@ -1,5 +1,5 @@
 //! Our own writer of data files, for tables without nested columns that are compressed by Snappy
-//! ([decision 60](../../../../../../docs/adr/0060-own-pages-for-flat-tables.md)). Edge.
+//! ([design](../../../../../../docs/design/table-storage.md#writing-parquet)). Edge.
 //!
 //! `lake_engine_parquet` makes the bytes of a file. `summary` has the statistics for the log.
 

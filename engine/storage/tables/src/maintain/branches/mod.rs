@@ -1,4 +1,4 @@
-//! The branches of a warehouse: making, listing and dropping them (docs/adr/0103-branches.md). Edge.
+//! The branches of a warehouse: making, listing and dropping them (docs/design/commit-protocol.md#branches). Edge.
 //!
 //! Rooms: `diff` (what a branch has that production has not) with `definition`, `publish` (its commits become production's),
 //! `names` (tables that a publication would take from production), `remove` (what goes with it),
