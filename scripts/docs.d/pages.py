@@ -96,7 +96,7 @@ class Manual:
                         anchors[link.path] = self.anchors(link.path)
                     if link.anchor not in anchors[link.path]:
                         found.append(f"{page}: {link.path} has no heading #{link.anchor}")
-        return found + self.gaps_of_navigation() + self.gaps_of_decisions()
+        return found + self.gaps_of_navigation() + self.gaps_of_design()
 
     def gaps_of_navigation(self) -> list[str]:
         parts = self.navigation()
@@ -107,10 +107,10 @@ class Manual:
             found.append(f"{INDEX}: expected the parts {', '.join(PARTS)}")
         return found
 
-    def gaps_of_decisions(self) -> list[str]:
-        index = pathlib.Path("docs/adr/README.md")
-        rows = re.findall(r"^\| \d+ \| \[.*?\]\((.+?)\) \| \w.* \|$", self.read(index), re.MULTILINE)
-        return [f"{entry.page}: give it a row with a status in {index}" for entry in self.below(index) if entry.page and entry.page.name not in rows]
+    def gaps_of_design(self) -> list[str]:
+        index = pathlib.Path("docs/design/README.md")
+        rows = re.findall(r"^\| \[.*?\]\((.+?)\) \| \w.* \|$", self.read(index), re.MULTILINE)
+        return [f"{entry.page}: give it a row in {index}" for entry in self.below(index) if entry.page and entry.page.name not in rows]
 
 
 def prose(text: str) -> str:

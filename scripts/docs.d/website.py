@@ -17,7 +17,7 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".ca
 # Zensical fetches a script from a CDN for folders without a server, unless one of ours has this in its name.
 WORKER_SHIM = "assets/iframe-worker.js"
 # They explain the code, and would crowd out the pages for users.
-NOT_SEARCHED = re.compile(r"docs/adr/\d.*|docs/workarounds\.md|docs/index\.md")
+NOT_SEARCHED = re.compile(r"docs/design/(?!README).*|docs/workarounds\.md|docs/index\.md")
 
 
 def build(manual: Manual, folder: pathlib.Path) -> None:

@@ -9,14 +9,14 @@ from pages import PARTS, Manual
 
 @pytest.fixture
 def root(tmp_path):
-    rows = {"Tutorials": "start.md", "Guides": "guides/merge.md", "Concepts": "adr/README.md", "Reference": "../CHANGELOG.md"}
+    rows = {"Tutorials": "start.md", "Guides": "guides/merge.md", "Concepts": "design/README.md", "Reference": "../CHANGELOG.md"}
     files = {
         "CHANGELOG.md": "# Changelog\n",
         "docs/index.md": "# Manual\n" + "".join(f"\n## {part}\n\n| page |\n|---|\n| [a page]({rows[part]}) |\n" for part in PARTS),
         "docs/start.md": "# Start\n\n[Keys](guides/merge.md#the-keys) and `[no](link.md)`.\n\n```sh\n# [no](link.md)\n```\n",
         "docs/guides/merge.md": "# Merge\n\n## The `keys`\n",
-        "docs/adr/README.md": "# Decisions\n\n| 1 | [One](0001-one.md) | accepted |\n",
-        "docs/adr/0001-one.md": "# 1. One\n",
+        "docs/design/README.md": "# Design\n\n| [One](one.md) | how it works |\n",
+        "docs/design/one.md": "# One\n",
     }
     for name, text in files.items():
         write(tmp_path / name, text)
@@ -32,7 +32,7 @@ def write(path: pathlib.Path, text):
     ("docs/start.md", "# Start\n[a](gone.md)", "docs/start.md: a link leads to docs/gone.md, which does not exist"),
     ("docs/guides/merge.md", "# Merge\n```sh\n## The keys\n```\n", "docs/start.md: docs/guides/merge.md has no heading #the-keys"),
     ("docs/guides/new.md", "# New\n", "docs/guides/new.md: give it a row in docs/index.md"),
-    ("docs/adr/0002-two.md", "# 2. Two\n", "docs/adr/0002-two.md: give it a row with a status in docs/adr/README.md"),
+    ("docs/design/two.md", "# Two\n", "docs/design/two.md: give it a row in docs/design/README.md"),
 ])
 def test_the_check_names_what_is_broken(root, name, text, problem):
     assert Manual(root).problems([]) == []
