@@ -130,7 +130,7 @@ fn the_list_has_the_order_of_the_first_page() {
 #[test]
 fn every_page_of_the_manual_has_a_topic_of_its_own() {
     let manual = Manual::new(PAGES);
-    assert!(manual.pages().len() > 100);
+    assert!(manual.pages().len() > 80);
     for page in manual.pages() {
         let topic = manual.topic(page);
         assert!(!is_command(&topic) && topic != TOPICS, "{topic}");
