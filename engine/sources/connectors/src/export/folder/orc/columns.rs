@@ -37,7 +37,7 @@ struct Streams {
     booleans: Vec<bool>,
     data: Vec<u8>,
     /// Lengths, or the second numbers of decimals and timestamps.
-    further: Vec<u8>,
+    secondary: Vec<u8>,
 }
 
 impl Columns {
@@ -52,7 +52,10 @@ impl Columns {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.streams.iter().map(|own| own.present.len() + own.booleans.len() + own.data.len() + own.further.len()).sum()
+        self.streams
+            .iter()
+            .map(|own| own.present.len() + own.booleans.len() + own.data.len() + own.secondary.len())
+            .sum()
     }
 
     /// Each with the id of its column.
@@ -60,7 +63,7 @@ impl Columns {
         let mut all = Vec::new();
         for ((id, own), stored) in (0..).zip(self.streams.iter_mut().map(mem::take)).zip(&self.types) {
             all.extend(own.present.contains(&false).then(|| (id, StreamKind::Present, bits(&own.present))));
-            let (has_data, further) = match stored.kind() {
+            let (has_data, secondary) = match stored.kind() {
                 Kind::Struct => (false, None),
                 Kind::List | Kind::Map => (false, Some(StreamKind::Length)),
                 Kind::String | Kind::Binary => (true, Some(StreamKind::Length)),
@@ -69,7 +72,7 @@ impl Columns {
             };
             let data = if stored.kind() == Kind::Boolean { bits(&own.booleans) } else { own.data };
             all.extend(has_data.then_some((id, StreamKind::Data, data)));
-            all.extend(further.map(|kind| (id, kind, own.further)));
+            all.extend(secondary.map(|kind| (id, kind, own.secondary)));
         }
         all
     }
@@ -123,7 +126,7 @@ fn add_type(data_type: &DataType, types: &mut Vec<Type>) -> Result<()> {
 }
 
 /// `streams` gives those of the values, and then those of their parts.
-fn append<'a>(values: &ArrayRef, streams: &mut dyn Iterator<Item = &'a mut Streams>, zone: Zone) -> Result<()> {
+fn append(values: &ArrayRef, streams: &mut dyn Iterator<Item = &mut Streams>, zone: Zone) -> Result<()> {
     let own = streams.next().ok_or_else(|| EngineError::internal("rows have more columns than their ORC file"))?;
     let present = is_not_null(values)?;
     own.present.extend(present.values());
@@ -144,26 +147,25 @@ fn append<'a>(values: &ArrayRef, streams: &mut dyn Iterator<Item = &'a mut Strea
         DataType::Utf8 | DataType::Binary => {
             let bytes = cast(&values, &DataType::Binary)?;
             own.data.extend(bytes.as_binary::<i32>().iter().flatten().flatten());
-            lengths(bytes.as_binary::<i32>().offsets(), &mut own.further);
+            lengths(bytes.as_binary::<i32>().offsets(), &mut own.secondary);
         }
         DataType::Decimal128(_, scale) => {
             values.as_primitive::<Decimal128Type>().values().iter().for_each(|digits| signed(*digits, &mut own.data));
-            literals(&vec![*scale; values.len()], &mut own.further, signed);
+            literals(&vec![*scale; values.len()], &mut own.secondary, signed);
         }
         DataType::Timestamp(_, Some(_)) => {
-            let parts =
-                longs()?.iter().map(|instant| seconds_and_nanos(zone.local(*instant))).collect::<Result<Vec<_>>>()?;
+            let parts = longs()?.iter().map(|instant| seconds_and_nanos(*instant, zone)).collect::<Result<Vec<_>>>()?;
             literals(&parts, &mut own.data, |(seconds, _), out| signed(seconds, out));
             // The last three bits would count zeros that are left out.
-            literals(&parts, &mut own.further, |(_, nanos), out| unsigned(u128::from(nanos) << 3, out));
+            literals(&parts, &mut own.secondary, |(_, nanos), out| unsigned(u128::from(nanos) << 3, out));
         }
         DataType::List(_) => {
             let lists = values.as_list::<i32>();
-            let items = lengths(lists.offsets(), &mut own.further);
+            let items = lengths(lists.offsets(), &mut own.secondary);
             children.push(lists.values().slice(items.start, items.len()));
         }
         DataType::Map(..) => {
-            let entries = lengths(values.as_map().offsets(), &mut own.further);
+            let entries = lengths(values.as_map().offsets(), &mut own.secondary);
             children.extend_from_slice(values.as_map().entries().slice(entries.start, entries.len()).columns());
         }
         DataType::Struct(_) => children.extend_from_slice(values.as_struct().columns()),
@@ -173,7 +175,11 @@ fn append<'a>(values: &ArrayRef, streams: &mut dyn Iterator<Item = &'a mut Strea
 }
 
 /// Readers take a second off a time before 1970 with a millisecond or more, so the last second before it has no encoding.
-fn seconds_and_nanos(micros: i64) -> Result<(i64, u64)> {
+fn seconds_and_nanos(instant: i64, zone: Zone) -> Result<(i64, u64)> {
+    let micros = zone.local(instant);
+    if zone.instant(micros) != instant {
+        return Err(unwritable("a timestamp in the second pass of an hour that the clocks of this host show twice"));
+    }
     let (seconds, nanos) = (micros.div_euclid(1_000_000), micros.rem_euclid(1_000_000).unsigned_abs() * 1_000);
     let is_shifted = seconds < 0 && nanos > 999_999;
     if is_shifted && seconds == -1 {
