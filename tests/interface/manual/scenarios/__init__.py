@@ -3,9 +3,9 @@ import pathlib
 from collections.abc import Callable
 
 from reader import Reader
-from scenarios import clients, clusters, jobs, programs
+from scenarios import clients, clusters, jobs, programs, tables
 
 
 def find_scenario(page: pathlib.Path) -> Callable[[Reader], None] | None:
     name = f"page_{page.stem.lower().replace('-', '_')}"
-    return next((getattr(module, name) for module in (clients, clusters, jobs, programs) if hasattr(module, name)), None)
+    return next((getattr(module, name) for module in (clients, clusters, jobs, programs, tables) if hasattr(module, name)), None)

@@ -1,25 +1,10 @@
 """Pages about masters and workers."""
-import datetime
 import json
 
 from reader import Reader
-from surroundings import (JOB, expect_at_end, make_certificate, small_job, sql, start_cluster, start_master, start_s3)
+from surroundings import expect_at_end, make_certificate, small_job, sql, start_cluster, start_master, start_s3
 
 PEERS = "--peers 1@h1:7077,2@h2:7077,3@h3:7077"
-
-
-def page_schedule(reader: Reader) -> None:
-    buckets = start_s3(reader, "lake", "landing")
-    yesterday = datetime.date.today() - datetime.timedelta(days=1)
-    reader.write(buckets / f"landing/orders/{yesterday}/1.csv", "order_id\n1\n")
-    reader.write("job.toml", reader.toml(0))
-    start_cluster(reader)
-    for number in (1, 2, 3):
-        table = f'[[table]]\nname = "gold.t{number}"\nmode = "overwrite"\nsql = "SELECT * FROM bronze.orders"\n'
-        reader.write("other.toml", JOB.replace("shop", f"other{number}").replace('"warehouse"', '"s3://lake/warehouse"') + reader.toml(number) + table)
-        reader.sh("lake submit job.toml && lake submit --schedule other.toml" if number == 1 else "lake submit --schedule other.toml")
-    reader.before("curl", lambda: reader.sh("lake submit --schedule job.toml; LAKE_TOKEN=$(cat lake-master-data/security/admin.token)"))
-    reader.checks.append(lambda: expect_text(reader.sh("lake submit --list"), "paused"))
 
 
 def expect_text(printed: str, text: str) -> None:

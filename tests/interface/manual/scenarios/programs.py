@@ -138,33 +138,3 @@ def page_scripts(reader: Reader) -> None:
     start_master(reader)
     reader.checks.append(lambda: run_job(reader, JOB + reader.toml(0)))
     expect_at_end(reader, "SELECT * FROM silver.reviews", "1,de")
-
-
-def page_branches(reader: Reader) -> None:
-    start_s3(reader, "lake")
-    job = JOB + '[[table]]\nname = "gold.sales"\nmode = "overwrite"\nsql = "SELECT 1 AS id, 40 AS amount"\n'
-    run_job(reader, job)
-    reader.write("job.toml", job.replace("40", "63"))
-    start_cluster(reader)
-    reader.write("daily.py", """
-        from pyspark.sql import SparkSession, functions as F
-        spark = SparkSession.builder.config("spark.sql.warehouse.dir", "s3://lake/warehouse").getOrCreate()
-        spark.range(3).withColumn("loaded_at", F.current_timestamp()).write.format("delta").mode("append").saveAsTable("gold.days")
-    """)
-
-    def branch_again() -> None:
-        reader.write("job.toml", job.replace("40", "90"))
-        reader.sh("lake submit --branch fix-tax job.toml")
-
-    def run_in_production() -> None:
-        printed = reader.sh("lake submit daily.py >&2; sleep 1.1; date -u '+%F %T'; sleep 1.1; lake submit daily.py >&2")
-        reader.examples["2026-03-02 04:55"] = printed.strip()
-
-    def find_run() -> None:
-        reader.sh("lake submit job.toml")
-        reader.examples["app-20260302050003-0001"] = last_run(reader, "gold.sales")
-
-    reader.before("publish", lambda: reader.sh("lake branch diff --exit-code fix-tax", exit_code=8))
-    reader.before("lake branch diff fix-tax", branch_again)
-    reader.before("prove", run_in_production)
-    reader.before("lake table history", find_run)
