@@ -11,10 +11,10 @@ from processes import free_port, wait_for
 
 
 @contextlib.contextmanager
-def sail_server(program: pathlib.Path, mode: str) -> Iterator[str]:
+def sail_server(program: pathlib.Path, mode: str, variables: dict[str, str] | None = None) -> Iterator[str]:
     """Gives the address. In the mode `local-cluster` it has two one-slot workers, in `local` none."""
     port = free_port()
-    environment = os.environ | {
+    environment = os.environ | (variables or {}) | {
         "SAIL_MODE": mode, "SAIL_CLUSTER__WORKER_INITIAL_COUNT": "2", "SAIL_CLUSTER__WORKER_MAX_COUNT": "2",
         "SAIL_CLUSTER__WORKER_TASK_SLOTS": "1", "RUST_LOG": "error",
     }

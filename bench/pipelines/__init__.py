@@ -8,8 +8,8 @@ is that of one workload. The clock starts when the engine is up, before it opens
 
 - For Lake that is the time which the step reports. It has the planning of the query, the Delta commit and a sync of each file.
 - DuckDB, Polars and Sail time the same span in their own program, after their imports and connections. They sync nothing.
-- Over S3 it costs requests to open a table, so there both clocks start with the first request. That of Lake stops with its process.
-- A function in Python first runs over a few rows, which starts the engine's Pythons. Then a client times one query.
+- Over S3 it costs requests to open a table, so there all clocks start with the first request. That of Lake stops with its process.
+- A workload of PySpark first runs over a few rows, which starts the engine's Pythons. Then the client times it.
 
-`section` is the entry. `tables`, `answers` and the modules `run_…` are programs, each for an environment that has its imports.
+`section` is the entry. `tables`, `answers`, `limits` and the modules `run_…` are programs, each for an environment that has its imports.
 """

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 import processes
+from pipelines.results import Measured
 from pipelines.store import BUCKET, Requests, Store
 from pipelines.watch import Unfinished, Watch
 from pipelines.workloads import Workload
@@ -21,16 +22,6 @@ EARLIER = "earlier_"
 TABLES_IN_STORE = f"s3://{BUCKET}/tables"
 # For the programs of this package.
 MODULES = {"PYTHONPATH": str(JOBS), "PYTHONDONTWRITEBYTECODE": "1"}
-
-
-class Measured(NamedTuple):
-    seconds: float
-    peak_mb: float
-    # Data files of the answer.
-    files: int
-    # To S3, by their method.
-    requests: dict[str, int]
-    requests_at_once: int
 
 
 class Run(NamedTuple):
@@ -56,14 +47,9 @@ class Run(NamedTuple):
         return self.folder / "answer"
 
     @property
-    def writes_to_store(self) -> bool:
-        """Only a write of partitions is about writing to S3. Other answers stay on the disk."""
-        return bool(self.store and self.workload.partition_by)
-
-    @property
     def answer(self) -> str:
         """As the engine names it."""
-        return f"s3://{BUCKET}/{self.folder.name}/answer" if self.writes_to_store else str(self.answer_folder)
+        return f"s3://{BUCKET}/{self.folder.name}/answer" if self.workload.writes_to_store else str(self.answer_folder)
 
     @property
     def environment(self) -> dict[str, str]:
@@ -82,7 +68,7 @@ def measure(engine: str, run: Run) -> Measured:
         run.store.proxy.requests = requests
     engines = {"local": local, "cluster": cluster, "duckdb": duckdb, "polars": polars, "sail": sail}
     seconds, peak_mb = engines[engine.removeprefix(EARLIER)](run)
-    if run.store and run.writes_to_store:
+    if run.store and run.workload.writes_to_store:
         call("tables", "download", run.answer, run.answer_folder, environment=run.store.near)
     files = len(list(run.answer_folder.rglob("*.parquet")))
     return Measured(seconds, peak_mb, files, dict(requests.by_method), requests.most_at_once)
@@ -99,11 +85,13 @@ def cluster(run: Run) -> tuple[float, float]:
     if run.workload.kind != "python":
         with Cluster(run.folder / "cluster", environment=run.environment, programs=run.programs or processes.BIN) as daemons:
             return submit(run, "--master", daemons.url)
+    # Queries over tables are sent to the workers, whatever their size. For small actions the gateway decides as usual.
+    threshold = ["--cluster-above", 1] if run.workload.tables else []
     with (Cluster(run.folder / "cluster", worker_options=["--python", PYTHON]) as daemons,
-          gateway(run, "--master", daemons.url, "--cluster-above", 1) as lake):
+          gateway(run, "--master", daemons.url, *threshold) as lake):
         measured = spark_client(run, PYTHON, lake.ports["connect"])
         # A gateway runs a query itself when the workers cannot. The first query is that over a few rows.
-        if daemons.masters[0].metric("lake_master_queries_total") < 2:
+        if threshold and daemons.masters[0].metric("lake_master_queries_total") < 2:
             raise Unfinished("the gateway has run the query without the workers")
         return measured
 
@@ -115,14 +103,13 @@ def duckdb(run: Run) -> tuple[float, float]:
 
 def polars(run: Run) -> tuple[float, float]:
     watched = run.watch.run(program(run, run.peer("polars"), "run_polars"), MODULES | run.environment | {"POLARS_MAX_THREADS": "2"})
-    started, ended = map(float, watched.output.split())
-    return ended - (run.first_request_at or started), watched.peak_mb
+    return span(run, watched.output), watched.peak_mb
 
 
 def sail(run: Run) -> tuple[float, float]:
     """In one process, which is the quickest that it has."""
     python = run.peer("sail")
-    with sail_server(python.with_name("sail"), "local") as address:
+    with sail_server(python.with_name("sail"), "local", run.environment) as address:
         return spark_client(run, python, address)
 
 
@@ -152,7 +139,12 @@ def gateway(run: Run, *options: object) -> contextlib.AbstractContextManager[Gat
 
 def spark_client(run: Run, python: pathlib.Path, address: str) -> tuple[float, float]:
     watched = run.watch.run([*program(run, python, "run_spark"), address], MODULES, is_engine=False)
-    return float(watched.output), watched.peak_mb
+    return span(run, watched.output), watched.peak_mb
+
+
+def span(run: Run, printed: str) -> float:
+    started, ended = map(float, printed.split())
+    return ended - (run.first_request_at or started)
 
 
 def program(run: Run, python: pathlib.Path, module: str) -> list[object]:

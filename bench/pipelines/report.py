@@ -1,43 +1,26 @@
-"""From the runs of workloads to ratios and tables. Nothing is measured here."""
-import dataclasses
+"""From the results of workloads to means and tables. Nothing is measured here."""
 import statistics
 from typing import Any
 
-from pipelines.engines import EARLIER, SHAPES, Measured
-from pipelines.workloads import Workload
+from pipelines.engines import EARLIER, SHAPES
+from pipelines.results import BEST, Result
+from pipelines.workloads import PEERS
 
-# These kinds have goals of their own, and are in no mean with the others.
-APART = ["python", "s3"]
+# The worst time is that of a workload for which the peer takes longer. Below it, a few milliseconds decide the ratio.
+SHORT_SECONDS = 0.2
 
-
-@dataclasses.dataclass
-class Result:
-    """Of one workload. All keys are engines."""
-    workload: Workload
-    # Only of engines that have finished all their runs.
-    runs: dict[str, list[Measured]] = dataclasses.field(default_factory=dict)
-    unfinished: dict[str, str] = dataclasses.field(default_factory=dict)
-    differences: dict[str, str] = dataclasses.field(default_factory=dict)
-
-    def median(self, engine: str, figure: str = "seconds") -> float:
-        return statistics.median(getattr(run, figure) for run in self.runs[engine])
-
-    def ratio(self, shape: str, peer: str, figure: str = "seconds") -> float:
-        return self.median(shape, figure) / self.median(peer, figure)
-
-    def has(self, *engines: str) -> bool:
-        """Whether they all have a time, with the right answer."""
-        return all(engine in self.runs and engine not in self.differences for engine in engines)
+# A shape of Lake, and what it is compared with.
+Pair = tuple[str, str]
 
 
 def report(results: list[Result], engines: list[str]) -> dict[str, Any]:
     """The figures of the section. It has failed when any answer differs, or when Lake has not finished a workload."""
-    pairs = [(shape, peer) for peer in engines if peer not in SHAPES for shape in engines
-             if shape in SHAPES and (peer == EARLIER + shape or not peer.startswith(EARLIER))]
-    means, summary = summarize(results, pairs)
+    shapes, peers = [engine for engine in engines if engine in SHAPES], [engine for engine in engines if engine in PEERS]
+    main = [(shape, BEST) for shape in shapes if peers] + [(shape, EARLIER + shape) for shape in shapes if EARLIER + shape in engines]
+    means, summary = summarize(results, main + [(shape, peer) for peer in peers for shape in shapes])
     differences = [f"{result.workload.name}, {engine}: {how}" for result in results for engine, how in result.differences.items()]
     unfinished = [(engine, f"{result.workload.name}, {engine}: {why}") for result in results for engine, why in result.unfinished.items()]
-    parts = [times(results, engines, pairs), files_and_requests(results), by_kind(results, pairs), summary,
+    parts = [times(results, engines), files_and_requests(results), ratios(results, main), by_kind(results, main), summary,
              listed("Not finished, and in no mean:", [line for _, line in unfinished]),
              listed("Other answers than DuckDB's, and in no mean:", differences)]
     figures = {**means, "table": "\n\n".join(filter(None, parts)), "workloads": [as_json(result) for result in results]}
@@ -52,37 +35,49 @@ def progress(result: Result) -> str:
     return f"{result.workload.name:18} {', '.join(seconds + notes)}"
 
 
-def summarize(results: list[Result], pairs: list[tuple[str, str]]) -> tuple[dict[str, float], str]:
+def summarize(results: list[Result], pairs: list[Pair]) -> tuple[dict[str, float], str]:
     """Geometric means and worst workloads: as figures, and as a table."""
     figures: dict[str, float] = {}
     rows = []
-    for group in ["sql", *APART]:
-        members = [result for result in results if (result.workload.kind if result.workload.kind in APART else "sql") == group]
-        for shape, peer in pairs:
-            if not (compared := [result for result in members if result.has(shape, peer)]):
-                continue
-            worst = max(compared, key=lambda result: result.ratio(shape, peer))
-            time, memory = mean(compared, shape, peer), mean(compared, shape, peer, "peak_mb")
-            name = f"{group}_{shape}_{peer}"
-            figures |= {f"{name}_ratio": time, f"{name}_worst": worst.ratio(shape, peer), f"{name}_memory": memory}
-            rows.append([group, f"{shape} ÷ {peer}", f"{len(compared)} of {len(members)}", f"{time:.2f}",
-                         f"{worst.ratio(shape, peer):.2f} ({worst.workload.name})", f"{memory:.2f}"])
-    return figures, table(["work", "ratio", "workloads", "time, geometric mean", "worst", "peak memory, geometric mean"], rows)
+    for shape, peer in pairs:
+        if not (compared := [result for result in results if result.has(shape, peer)]):
+            continue
+        row = [f"{shape} ÷ {peer}", f"{len(compared)} of {len(results)}"]
+        long = [result for result in compared if result.median(peer) > SHORT_SECONDS]
+        for label, figure, candidates in [("time", "seconds", long), ("memory", "peak_mb", compared)]:
+            name = f"{shape}_{peer}_{label}"
+            figures[name] = mean(compared, shape, peer, figure)
+            row += [f"{figures[name]:.2f}", ""]
+            if candidates:
+                figures[f"{name}_worst"], worst = max((result.ratio(shape, peer, figure), result.workload.name) for result in candidates)
+                row[-1] = f"{figures[f'{name}_worst']:.2f} ({worst})"
+        rows.append(row)
+    head = ["ratio", "workloads", "time, geometric mean", f"worst over {SHORT_SECONDS} s", "peak memory, geometric mean", "worst"]
+    return figures, table(head, rows)
 
 
-def times(results: list[Result], engines: list[str], pairs: list[tuple[str, str]]) -> str:
+def times(results: list[Result], engines: list[str]) -> str:
     def cell(result: Result, engine: str) -> str:
         if engine in result.runs:
             seconds = [run.seconds for run in result.runs[engine]]
             spread = f" ({min(seconds):.2f} to {max(seconds):.2f})" if len(seconds) > 1 else ""
             return f"{result.median(engine):.2f} s{spread}, {result.median(engine, 'peak_mb'):.0f} MB"
         return "not finished" if engine in result.unfinished else ""
-    rows = [[result.workload.name, *(cell(result, engine) for engine in engines),
-             *(f"{result.ratio(*pair):.2f}" if result.has(*pair) else "" for pair in pairs)] for result in results]
-    return table(["workload", *engines, *map(" ÷ ".join, pairs)], rows)
+    return table(["workload", *engines], [[result.workload.name, *(cell(result, engine) for engine in engines)] for result in results])
 
 
-def by_kind(results: list[Result], pairs: list[tuple[str, str]]) -> str:
+def ratios(results: list[Result], pairs: list[Pair]) -> str:
+    def row(result: Result) -> list[str]:
+        limit = result.limit
+        limits = [f"{limit.read_mb:.0f}; {limit.written_mb:.0f}", f"{limit.bytes_s:.3f} s", f"{limit.parquet_s:.2f} s"] if limit else [""] * 3
+        return [result.workload.name, f"{result.best_peer}, {result.median(BEST):.2f} s" if result.has(BEST) else "",
+                *(f"{result.ratio(*pair):.2f}" if result.has(*pair) else "" for pair in pairs),
+                f"{result.ratio('local', 'duckdb', 'peak_mb'):.2f}" if result.has("local", "duckdb") else "", *limits]
+    head = ["workload", "best peer", *map(" ÷ ".join, pairs), "memory, local ÷ duckdb", "MB read; written", "limit: bytes", "limit: Parquet"]
+    return table(head, list(map(row, results)))
+
+
+def by_kind(results: list[Result], pairs: list[Pair]) -> str:
     def cell(kind: str, shape: str, peer: str) -> str:
         compared = [result for result in results if result.workload.kind == kind and result.has(shape, peer)]
         return f"{mean(compared, shape, peer):.2f}" if compared else ""
@@ -92,9 +87,12 @@ def by_kind(results: list[Result], pairs: list[tuple[str, str]]) -> str:
 
 def files_and_requests(results: list[Result]) -> str:
     """Of the first run."""
-    rows = [[result.workload.name, engine, f"{first.files:,}",
-             ", ".join(f"{count:,} {method}" for method, count in sorted(first.requests.items())), str(first.requests_at_once or "")]
-            for result in results if result.workload.kind in ("writes", "s3") for engine, (first, *_) in result.runs.items()]
+    def requests(by_method: dict[str, int]) -> str:
+        parts = ", ".join(f"{count:,} {method}" for method, count in sorted(by_method.items()))
+        return parts and f"{sum(by_method.values()):,}: {parts}"
+    rows = [[result.workload.name, engine, f"{first.files:,}", requests(first.requests), str(first.requests_at_once or "")]
+            for result in results if result.workload.partition_by or result.workload.kind == "s3"
+            for engine, (first, *_) in result.runs.items()]
     return table(["workload", "engine", "files written", "requests", "most at once"], rows)
 
 
@@ -103,7 +101,8 @@ def mean(results: list[Result], shape: str, peer: str, figure: str = "seconds") 
 
 
 def as_json(result: Result) -> dict[str, object]:
-    return {"name": result.workload.name, "kind": result.workload.kind, "unfinished": result.unfinished, "differences": result.differences,
+    return {"name": result.workload.name, "kind": result.workload.kind, "best_peer": result.best_peer,
+            "limit": result.limit and result.limit._asdict(), "unfinished": result.unfinished, "differences": result.differences,
             "runs": {engine: [run._asdict() for run in runs] for engine, runs in result.runs.items()}}
 
 

@@ -22,7 +22,7 @@ def scan(table: str) -> pl.LazyFrame:
 
 def write(workload: Workload, rows: pl.LazyFrame, answer: str) -> None:
     if answer.startswith("s3://"):
-        rows.sink_delta(answer, delta_write_options={"partition_by": [workload.partition_by]})
+        rows.sink_delta(answer, delta_write_options={"partition_by": workload.partition_by.split() or None})
         return
     target = pl.PartitionBy(answer, key=workload.partition_by) if workload.partition_by else pathlib.Path(answer, "answer.parquet")
     rows.sink_parquet(target, compression="snappy", mkdir=True, maintain_order=bool(workload.sorted_by))

@@ -102,7 +102,8 @@ class Store(NamedTuple):
     @property
     def far(self) -> dict[str, str]:
         """The variables for the proxy."""
-        return self.near | {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.proxy.server_address[1]}"}
+        # Sail documents the shorter name.
+        return self.near | dict.fromkeys(["AWS_ENDPOINT_URL", "AWS_ENDPOINT"], f"http://127.0.0.1:{self.proxy.server_address[1]}")
 
 
 @contextlib.contextmanager

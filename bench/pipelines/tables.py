@@ -1,11 +1,13 @@
 """Makes the Delta tables that the workloads read. Each value is a hash of its row's number, so they are the same each time.
 
-    python -m pipelines.tables make FOLDER EVENTS       the other sizes follow from the number of events
+    python -m pipelines.tables make FOLDER EVENTS NAME...   the other sizes follow from the number of events
     python -m pipelines.tables upload FOLDER URL NAME...    copies tables to the store of the variables AWS_…
     python -m pipelines.tables download URL FOLDER          moves files out of that store
 """
+import hashlib
 import os
 import pathlib
+import shutil
 import sys
 from typing import NamedTuple
 
@@ -14,14 +16,17 @@ import pyarrow.fs
 import pyarrow.parquet as parquet
 from deltalake import convert_to_deltalake
 
+from pipelines.workloads import FEATURES
+
 ROWS_OF_A_GROUP = 125_000
 STORES = 1000
 RATES_OF_A_STORE = 24
-PRICES_OF_A_PRODUCT = 12
+VIEWS_OF_A_VISITOR = 5
 
 # `seed` is a row or a key, and `salt` tells the columns apart.
 MACROS = """
 SET TimeZone = 'UTC';
+SET enable_progress_bar = false;
 CREATE MACRO drawn(seed, salt, count) AS CAST(hash(hash(seed) // 2 + hash(salt) // 2) % CAST(count AS UBIGINT) AS BIGINT);
 CREATE MACRO one_of(seed, salt, words) AS words[1 + drawn(seed, salt, len(words))];
 CREATE MACRO named(word, number) AS word || '-' || lpad(CAST(number AS VARCHAR), 5, '0');
@@ -45,8 +50,10 @@ SELECT n AS id, user_id, instant(second, n % 1000000) AS happened, CAST(clock(se
 FROM (SELECT *, 86400 * drawn(4 * user_id + drawn(n, 'visit', 4), 'day', 365) + 32400 + drawn(n, 'second', 10800) AS second
       FROM (SELECT n, drawn(n, 'user', {users}) AS user_id, drawn(n, 'product', {products}) AS product_id FROM numbers))"""
 
+# In no order of time, so that the statistics of row groups do not find the latest ones.
 PAGEVIEWS = """
-SELECT n AS id, instant(n * 7, 0) AS viewed, md5('cookie ' || visitor) AS cookie, visitor, address(visitor) AS address,
+SELECT n AS id, instant(drawn(n, 'second', 365 * 86400), n % 1000000) AS viewed,
+       md5('cookie ' || visitor) AS cookie, visitor, address(visitor) AS address,
        'https://shop.example' || route(n, 'url') AS url, 'https://search.example/?q=' || drawn(n, 'query', 200000) AS referrer,
        'All about article ' || drawn(n, 'title', 20000) AS title, one_of(n, 'method', ['GET', 'GET', 'GET', 'POST']) AS method,
        one_of(n, 'status', [200, 200, 200, 200, 304, 404, 500]) AS status, drawn(n, 'bytes', 900000) AS bytes_sent,
@@ -61,7 +68,7 @@ SELECT n AS id, instant(n * 7, 0) AS viewed, md5('cookie ' || visitor) AS cookie
                    'width': CAST(320 + 16 * drawn(visitor, 'width', 100) AS INTEGER)}},
         'software': 'Browser/' || drawn(visitor, 'version', 140) || ' (compatible; build ' || drawn(visitor, 'build', 99999) || ')',
         'entry': 'https://shop.example' || route(n, 'entry') || '?click=' || md5('click ' || n)}} AS client
-FROM (SELECT n, drawn(n, 'visitor', {users}) AS visitor FROM numbers)"""
+FROM (SELECT n, drawn(n, 'visitor', {rows} // {views}) AS visitor FROM numbers)"""
 
 ORDERS = """
 SELECT n AS id, CAST(to_json({{
@@ -81,13 +88,12 @@ SELECT n AS id, strftime(clock(drawn(n, 'second', 365 * 86400)), '%d.%m.%Y %H:%M
        || route(n, 'url') || '?page=' || drawn(n, 'number', 30) || ' HTTP/1.1" ' || one_of(n, 'status', [200, 200, 304, 404])
        || ' ' || drawn(n, 'bytes', 90000) AS line FROM numbers"""
 
-# Version 0 of a key holds from before the first event, and the last one until after the last event.
-PRICES = """
-SELECT product_id, cents(n, 'price', 30000) AS price, instant(begins, 0) AS valid_from, instant(begins + 34 * 86400, 0) AS valid_to
-FROM (SELECT n, n % {products} AS product_id, (n // {products} * 34 - drawn(n % {products}, 'shift', 30)) * 86400 AS begins FROM numbers)"""
 RATES = """
 SELECT named('store', n % {stores}) AS store, instant((n // {stores} * 15 + drawn(n, 'shift', 15)) * 86400, 0) AS since,
        cents(n, 'rate', 20) AS rate FROM numbers"""
+
+FEATURE = """CASE WHEN drawn(n, 'has count {0}', 10) > 0 THEN drawn(n, 'count {0}', 1000) END AS count_{0},
+       cents(n, 'score {0}', 10000) AS score_{0}, one_of(n, 'label {0}', ['low', 'middle', 'high', 'unknown']) AS label_{0}"""
 
 
 class Table(NamedTuple):
@@ -98,7 +104,7 @@ class Table(NamedTuple):
 
 
 def tables(events: int) -> dict[str, Table]:
-    users, products, zones = events // 15, events // 50, events // 500
+    users, products, zones = events // 15, events // 50, events // 5000 + 1
     found = {
         "events": Table(EVENTS, events, 4),
         "recent": Table(EVENTS, events // 5, 2),
@@ -108,32 +114,48 @@ def tables(events: int) -> dict[str, Table]:
                        "named('town', drawn(n, 'town', 3000)) AS town FROM numbers", users),
         "products": Table("SELECT n AS product_id, named('category', drawn(n, 'category', 25)) AS category, "
                           "cents(n, 'price', 30000) AS list_price FROM numbers", products),
+        "stores": Table("SELECT named('store', n) AS store, named('region', drawn(n, 'region', 20)) AS region FROM numbers", STORES),
         "payments": Table("SELECT md5('receipt ' || 2 * n) AS receipt, one_of(n, 'method', ['card', 'cash', 'transfer']) AS method, "
                           "cents(n, 'fee', 200) AS fee FROM numbers", events // 2, 2),
         "pageviews": Table(PAGEVIEWS, events // 2, 4),
-        "orders": Table(ORDERS, events // 5, 2),
-        "log_lines": Table(LOG_LINES, events // 2, 2),
+        "recent_views": Table(PAGEVIEWS, events // 10, 4),
+        "features": Table(f"SELECT n AS id, {', '.join(map(FEATURE.format, FEATURES))} FROM numbers", events // 50, 4),
+        "orders": Table(ORDERS, events // 10, 2),
+        "log_lines": Table(LOG_LINES, events // 5, 2),
         "parcels": Table(f"SELECT n AS id, drawn(n, 'postcode', {100 * zones}) AS postcode FROM numbers", events // 10, 2),
         "zones": Table("SELECT 100 * n AS lowest, 100 * n + 50 + drawn(n, 'width', 50) AS highest, "
                        "named('carrier', drawn(n, 'carrier', 30)) AS carrier FROM numbers", zones),
         "rates": Table(RATES, STORES * RATES_OF_A_STORE),
-        "prices": Table(PRICES, products * PRICES_OF_A_PRODUCT, 2),
     }
-    return {name: table._replace(sql=table.sql.format(users=users, products=products, stores=STORES)) for name, table in found.items()}
+    sizes = {"users": users, "products": products, "stores": STORES, "views": VIEWS_OF_A_VISITOR}
+    return {name: table._replace(sql=table.sql.format(rows=table.rows, **sizes)) for name, table in found.items()}
 
 
-def make(folder: pathlib.Path, events: int) -> None:
+def make(folder: pathlib.Path, events: int, names: list[str]) -> None:
+    """A table is made again only when its definition has changed."""
+    for name in names:
+        table, mark = tables(events)[name], folder.parent / f"{name}.made"
+        version = hashlib.sha256(repr((MACROS, ROWS_OF_A_GROUP, table)).encode()).hexdigest()
+        if mark.exists() and mark.read_text() == version and (folder / name).exists():
+            continue
+        print(f"making {folder / name}", file=sys.stderr, flush=True)
+        mark.unlink(missing_ok=True)
+        shutil.rmtree(folder / name, ignore_errors=True)
+        write(table, folder / name)
+        mark.write_text(version)
+
+
+def write(table: Table, folder: pathlib.Path) -> None:
     """No engine that is measured writes the files: pyarrow does."""
     database = duckdb.connect()
     database.execute(MACROS)
-    for name, table in tables(events).items():
-        (folder / name).mkdir(parents=True)
-        for file in range(table.files):
-            first, end = (table.rows * number // table.files for number in (file, file + 1))
-            rows = database.sql(f"WITH numbers AS (FROM range({first}, {end}) AS numbers(n)) {table.sql}").to_arrow_table()
-            parquet.write_table(rows, folder / name / f"part-{file:05}.parquet", row_group_size=ROWS_OF_A_GROUP,
-                                compression="snappy", store_schema=False)
-        convert_to_deltalake(folder / name)
+    folder.mkdir(parents=True)
+    for file in range(table.files):
+        first, end = (table.rows * number // table.files for number in (file, file + 1))
+        rows = database.sql(f"WITH numbers AS (FROM range({first}, {end}) AS numbers(n)) {table.sql}").to_arrow_table()
+        parquet.write_table(rows, folder / f"part-{file:05}.parquet", row_group_size=ROWS_OF_A_GROUP,
+                            compression="snappy", store_schema=False)
+    convert_to_deltalake(folder)
 
 
 def store() -> pyarrow.fs.S3FileSystem:
@@ -157,7 +179,7 @@ def download(url: str, folder: pathlib.Path) -> None:
 
 if __name__ == "__main__":
     if sys.argv[1] == "make":
-        make(pathlib.Path(sys.argv[2]), int(sys.argv[3]))
+        make(pathlib.Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4:])
     elif sys.argv[1] == "download":
         download(sys.argv[2], pathlib.Path(sys.argv[3]))
     else:
