@@ -117,3 +117,16 @@ def test_variants_come_back_from_parquet_unless_they_are_shredded(spark):
     parquet.write_table(pyarrow.table({"v": [{"metadata": b"\x01\x00\x00", "value": b"\x00", "typed_value": 7}]}), "out/shredded.parquet")
     with pytest.raises(PySparkException, match="shredded"):
         spark.read.parquet("out").collect()
+
+
+def test_an_insert_has_the_settings_of_its_own_time(spark):
+    spark.sql(f"CREATE TABLE plain (t timestamp) USING parquet LOCATION '{pathlib.Path('out').resolve()}'")
+    spark.conf.set("spark.sql.parquet.outputTimestampType", "INT96")
+    spark.sql("INSERT INTO plain VALUES (timestamp'2026-03-01')")
+    assert parquet.ParquetFile(only_file("out")).schema[0].physical_type == "INT96"
+
+
+def test_orc_takes_no_timestamp_that_it_would_move(spark):
+    spark.conf.set("spark.lake.jvmTimeZone", "America/Chicago")
+    with pytest.raises(PySparkException, match="show twice"):
+        spark.sql("SELECT timestamp'2026-11-01 07:30:00Z' AS t").write.orc("out")

@@ -27,7 +27,7 @@ mod xml;
 
 pub use lake_engine_functions::records::{Options, Strictness};
 
-pub use self::format::{Format, declared_encoding, jvm_zone};
+pub use self::format::{Format, WRITE_DEFAULTS, declared_encoding, jvm_zone};
 pub use self::inference::{InferredTypes, SchemaInference};
 pub use self::open::{Listing, Location, ReadRequest, open, open_listed, open_with};
 pub use self::orc::ORC_SPARK_TYPE;

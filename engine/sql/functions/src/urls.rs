@@ -21,18 +21,28 @@ const IN_PATH: &str = ";:&=+$,@/";
 const IN_QUERY: &str = ";:&=+$,@/?[]";
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
-    let parser = |names, on_error, is_valid: fn(&Url<'_>) -> bool| {
-        function(names, takes(2, &[Kind::Text; 3]), gives(DataType::Utf8), move |call| parts(call, on_error, is_valid))
+    let parser = |names, on_error, parse: Parser| {
+        function(names, takes(2, &[Kind::Text; 3]), gives(DataType::Utf8), move |call| parts(call, on_error, parse))
     };
     vec![
-        parser("parse_url", OnError::Fail, has_valid_characters),
-        parser("try_parse_url", OnError::Null, has_valid_characters),
-        // Stored jobs may have URLs with blanks.
-        parser("parse_url_leniently", OnError::Fail, |_| true),
+        parser("parse_url", OnError::Fail, parse_strictly),
+        parser("try_parse_url", OnError::Null, parse_strictly),
+        parser("parse_url_leniently", OnError::Fail, parse_leniently),
     ]
 }
 
-fn parts(call: &Call<'_>, on_error: OnError, is_valid: fn(&Url<'_>) -> bool) -> Result<ArrayRef> {
+type Parser = fn(&str) -> Option<Url<'_>>;
+
+fn parse_strictly(string: &str) -> Option<Url<'_>> {
+    Url::split(string).filter(has_valid_characters)
+}
+
+/// Stored jobs may have URLs with blanks, or without a scheme.
+fn parse_leniently(string: &str) -> Option<Url<'_>> {
+    Url::split(string.trim_ascii()).or_else(|| (!string.contains("://")).then(Url::default))
+}
+
+fn parts(call: &Call<'_>, on_error: OnError, parse: Parser) -> Result<ArrayRef> {
     let (urls, names, keys) = (call.texts(0)?, call.texts(1)?, call.texts_or(2, "")?);
     let has_key = call.len() > 2;
     call.write_texts(|row, result| {
@@ -42,7 +52,7 @@ fn parts(call: &Call<'_>, on_error: OnError, is_valid: fn(&Url<'_>) -> bool) -> 
         if has_key && name != "QUERY" {
             return Ok(None);
         }
-        let url = match Url::split(string).filter(is_valid) {
+        let url = match parse(string) {
             Some(url) => url,
             None if on_error == OnError::Null => return Ok(None),
             None => return exec_err!("'{string}' is no valid URL; try_parse_url gives NULL for it"),

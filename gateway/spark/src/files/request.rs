@@ -5,7 +5,7 @@ use std::path::Path;
 
 use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_connectors::export::SUCCESS_OPTION;
-use lake_engine_files::spark::{Format, Options, Strictness};
+use lake_engine_files::spark::{Format, Options, Strictness, WRITE_DEFAULTS};
 use lake_engine_sql::legacy_times::TimeParserPolicy;
 use lake_engine_warehouse::resolve_mount;
 use lake_job::resolve_location;
@@ -19,25 +19,19 @@ use crate::problem::unsupported;
 use crate::settings::{EXACT_JSON_STRINGS, OVERWRITE};
 
 /// Options, and the settings of the session that give their defaults.
-const DEFAULTS: [(&str, &str); 18] = [
+const DEFAULTS: [(&str, &str); 12] = [
     ("columnNameOfCorruptRecord", "spark.sql.columnNameOfCorruptRecord"),
     ("columnPruning", "spark.sql.csv.parser.columnPruning.enabled"),
     ("exactStringParsing", EXACT_JSON_STRINGS),
     ("ignoreCorruptFiles", "spark.sql.files.ignoreCorruptFiles"),
     ("ignoreMissingFiles", "spark.sql.files.ignoreMissingFiles"),
-    ("ignoreNullFields", "spark.sql.jsonGenerator.ignoreNullFields"),
     ("inferTimestampNTZ", "spark.sql.parquet.inferTimestampNTZ.enabled"),
     ("jvmTimeZone", "spark.lake.jvmTimeZone"),
     ("jvmTimeZone", "spark.lake.hostTimeZone"),
-    ("maxRecordsPerFile", "spark.sql.files.maxRecordsPerFile"),
-    ("orc.compress", "spark.sql.orc.compression.codec"),
-    ("outputTimestampType", "spark.sql.parquet.outputTimestampType"),
-    ("parquet.compression", "spark.sql.parquet.compression.codec"),
     ("partitionColumnTypeInference", "spark.sql.sources.partitionColumnTypeInference.enabled"),
     ("partitionOverwriteMode", OVERWRITE),
     (SUCCESS_OPTION, SUCCESS_OPTION),
     (SUCCESS_OPTION, "spark.hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs"),
-    ("writeLegacyFormat", "spark.sql.parquet.writeLegacyFormat"),
 ];
 
 /// The format of a reader or writer that names none, in lower case.
@@ -107,16 +101,16 @@ pub(crate) fn table_options(
             "a table takes no basePath: make that folder its LOCATION",
         ));
     }
-    // Each write asks its own session for this one.
+    // Each write asks its own session for these.
     let mut settings = settings.clone();
-    settings.remove(OVERWRITE);
+    settings.retain(|key, _| key != OVERWRITE && WRITE_DEFAULTS.iter().all(|(_, setting)| setting != key));
     add_defaults(&mut options, format, &settings);
     Ok((options, warnings))
 }
 
 fn add_defaults(options: &mut Options, format: Format, settings: &BTreeMap<String, String>) {
     let merges = if format == Format::Orc { "spark.sql.orc.mergeSchema" } else { "spark.sql.parquet.mergeSchema" };
-    for (name, key) in DEFAULTS.into_iter().chain([("mergeSchema", merges)]) {
+    for (name, key) in DEFAULTS.into_iter().chain(WRITE_DEFAULTS).chain([("mergeSchema", merges)]) {
         if let Some(value) = settings.get(key) {
             options.set_default(name, value);
         }

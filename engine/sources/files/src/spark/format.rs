@@ -9,6 +9,16 @@ use serde::{Deserialize, Serialize};
 
 use super::Options;
 
+/// Options of writers, and the settings of the session that give their defaults.
+pub const WRITE_DEFAULTS: [(&str, &str); 6] = [
+    ("ignoreNullFields", "spark.sql.jsonGenerator.ignoreNullFields"),
+    ("maxRecordsPerFile", "spark.sql.files.maxRecordsPerFile"),
+    ("orc.compress", "spark.sql.orc.compression.codec"),
+    ("outputTimestampType", "spark.sql.parquet.outputTimestampType"),
+    ("parquet.compression", "spark.sql.parquet.compression.codec"),
+    ("writeLegacyFormat", "spark.sql.parquet.writeLegacyFormat"),
+];
+
 /// A format of plain files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Format {

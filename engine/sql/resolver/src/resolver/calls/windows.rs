@@ -224,7 +224,7 @@ impl Resolver<'_> {
         if let (Some(DataType::Timestamp(_, Some(_))), [key]) = (key_type, order_by.as_mut_slice())
             && !self.is_postgres()
             && &*self.dialect.time_zone != "UTC"
-            && [&start, &end].into_iter().all(is_whole_days)
+            && [&start, &end].into_iter().any(has_days)
         {
             // Days and months are those of the session's zone.
             key.expr = self.scalar_call(at, "monotonic_local_time", vec![std::mem::take(&mut key.expr)])?;
@@ -311,9 +311,9 @@ impl Resolver<'_> {
     }
 }
 
-fn is_whole_days(bound: &WindowFrameBound) -> bool {
-    let (WindowFrameBound::Preceding(offset) | WindowFrameBound::Following(offset)) = bound else { return true };
-    !matches!(offset, ScalarValue::IntervalMonthDayNano(Some(interval)) if interval.nanoseconds != 0)
+fn has_days(bound: &WindowFrameBound) -> bool {
+    let (WindowFrameBound::Preceding(offset) | WindowFrameBound::Following(offset)) = bound else { return false };
+    matches!(offset, ScalarValue::IntervalMonthDayNano(Some(interval)) if interval.days != 0 || interval.months != 0)
 }
 
 /// A decimal offset with the scale of a decimal key that has fewer places.

@@ -10,6 +10,7 @@ use datafusion::physical_plan::{EmptyRecordBatchStream, SendableRecordBatchStrea
 use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::export::{FolderTarget, Found, has_delta_table, save};
+use lake_engine_files::spark::WRITE_DEFAULTS;
 use lake_engine_session::operators;
 use lake_engine_session::planning::physical_plan;
 use lake_engine_tables::nested_casts::{FieldOrder, cast_nested};
@@ -153,6 +154,11 @@ async fn folder_target(
         )));
     }
     options.set(OVERWRITE_MODE, overwrite_mode);
+    for (name, key) in WRITE_DEFAULTS {
+        if let Some(value) = session.spark_setting(key) {
+            options.set_default(name, &value);
+        }
+    }
     Ok(FolderTarget { url, format, options, partition_by, declared: None, replaced_folders: BTreeSet::new() })
 }
 
