@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use lake_engine_sql::legacy_times::TimeParserPolicy;
-use lake_engine_sql::spark::{RetainFractionDigits, Spark3Names};
+use lake_engine_sql::spark::{ReplaceMalformed, RetainFractionDigits, Spark3Names};
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
@@ -43,9 +43,10 @@ const JOINED_STRINGS: &str = "spark.sql.legacy.consecutiveStringLiterals.enabled
 pub(super) const EXACT_JSON_STRINGS: &str = "spark.sql.json.enableExactStringParsing";
 
 /// What Spark 4 has changed, with the value that gives the behaviour of Spark 3.
-const SPARK_3_DEFAULTS: [(&str, &str); 4] = [
+const SPARK_3_DEFAULTS: [(&str, &str); 5] = [
     (ANSI, "false"),
     (EXACT_JSON_STRINGS, "false"),
+    (ReplaceMalformed::SETTING, "true"),
     (RetainFractionDigits::SETTING, "true"),
     (TimeParserPolicy::SETTING, "EXCEPTION"),
 ];

@@ -151,3 +151,8 @@ def test_a_program_that_waits_for_a_mistake_gets_it_at_the_transformation(spark)
         frame.withColumn("b", F.col("nothing"))
     with pytest.raises(AnalysisException):
         frame.union(spark.range(1).select("id", "id"))
+
+
+def test_a_date_is_null_where_a_function_declares_a_number(spark):
+    as_number = [F.udf(lambda _: datetime.date(2026, 3, 29), kind, useArrow=False)("id") for kind in ("int", "double")]
+    assert spark.range(1).select(as_number).collect() == [(None, None)]

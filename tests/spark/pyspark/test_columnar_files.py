@@ -130,3 +130,11 @@ def test_orc_takes_no_timestamp_that_it_would_move(spark):
     spark.conf.set("spark.lake.jvmTimeZone", "America/Chicago")
     with pytest.raises(PySparkException, match="show twice"):
         spark.sql("SELECT timestamp'2026-11-01 07:30:00Z' AS t").write.orc("out")
+
+
+@pytest.mark.parametrize("names, kind, values", [(["1.0E7", "2"], "decimal(10,0)", [2, 10_000_000]), (["1.0E7", "2.5"], "string", ["1.0E7", "2.5"])])
+def test_a_folder_with_an_exponent_has_a_decimal(spark, names, kind, values):
+    for name in names:
+        spark.range(1).write.parquet(f"in/p={name}")
+    frame = spark.read.parquet("in").select("p").orderBy("p")
+    assert frame.dtypes == [("p", kind)] and [row.p for row in frame.collect()] == values

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::Array;
+use arrow::array::{Array, ArrayRef};
 use arrow::datatypes::DataType;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
@@ -10,34 +10,64 @@ use datafusion::logical_expr::ScalarUDF;
 
 use super::arguments::{Kind, takes};
 use super::bytes::bytes;
+use super::call::Call;
 use super::function::{function, gives};
 use super::last::Last;
 
+const REPLACEMENT: char = char::REPLACEMENT_CHARACTER;
+
 /// DataFusion's functions of the plain names write hexadecimal digits and Base64, and stay.
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
+    let encoder = |name, malformed| {
+        function(name, takes(2, &[Kind::Text, Kind::Text]), gives(DataType::Binary), move |call| {
+            encode(call, malformed)
+        })
+    };
+    let decoder = |name, malformed| {
+        function(name, takes(2, &[Kind::Binary, Kind::Text]), gives(DataType::Utf8), move |call| {
+            decode(call, malformed)
+        })
+    };
     vec![
-        function("encode_charset", takes(2, &[Kind::Text, Kind::Text]), gives(DataType::Binary), |call| {
-            let (strings, names, mut last) = (call.texts(0)?, call.texts(1)?, Last::new());
-            call.write_bytes(|row| {
-                let (Some(string), Some(name)) = (strings.get(row), names.get(row)) else { return Ok(None) };
-                match last.get(name, Charset::parse)?.encode(string) {
-                    None => exec_err!("'{string}' cannot be written in {name} [MALFORMED_CHARACTER_CODING]"),
-                    encoded => Ok(encoded),
-                }
-            })
-        }),
-        function("decode_charset", takes(2, &[Kind::Binary, Kind::Text]), gives(DataType::Utf8), |call| {
-            let (values, names, mut last) = (bytes(call, 0)?, call.texts(1)?, Last::new());
-            call.write_texts(|row, result| {
-                let Some(name) = names.get(row).filter(|_| values.is_valid(row)) else { return Ok(None) };
-                let Some(string) = last.get(name, Charset::parse)?.decode(values.value(row)) else {
-                    return exec_err!("the bytes are not valid in {name} [MALFORMED_CHARACTER_CODING]");
-                };
-                *result = string;
-                Ok(Some(()))
-            })
-        }),
+        encoder("encode_charset", Malformed::Fail),
+        encoder("encode_charset_lossy", Malformed::Replace),
+        decoder("decode_charset", Malformed::Fail),
+        decoder("decode_charset_lossy", Malformed::Replace),
     ]
+}
+
+/// What becomes of a character that a charset lacks, and of bytes that are none.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Malformed {
+    Fail,
+    Replace,
+}
+
+fn encode(call: &Call<'_>, malformed: Malformed) -> Result<ArrayRef> {
+    let (strings, names, mut last) = (call.texts(0)?, call.texts(1)?, Last::new());
+    call.write_bytes(|row| {
+        let (Some(string), Some(name)) = (strings.get(row), names.get(row)) else { return Ok(None) };
+        let charset = *last.get(name, Charset::parse)?;
+        match charset.encode(string) {
+            None if malformed == Malformed::Replace => Ok(Some(charset.encode_lossy(string))),
+            None => exec_err!("'{string}' cannot be written in {name} [MALFORMED_CHARACTER_CODING]"),
+            encoded => Ok(encoded),
+        }
+    })
+}
+
+fn decode(call: &Call<'_>, malformed: Malformed) -> Result<ArrayRef> {
+    let (values, names, mut last) = (bytes(call, 0)?, call.texts(1)?, Last::new());
+    call.write_texts(|row, result| {
+        let Some(name) = names.get(row).filter(|_| values.is_valid(row)) else { return Ok(None) };
+        let charset = *last.get(name, Charset::parse)?;
+        *result = match charset.decode(values.value(row)) {
+            Some(string) => string,
+            None if malformed == Malformed::Replace => charset.decode_lossy(values.value(row)),
+            None => return exec_err!("the bytes are not valid in {name} [MALFORMED_CHARACTER_CODING]"),
+        };
+        Ok(Some(()))
+    })
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -81,6 +111,34 @@ impl Charset {
         }
     }
 
+    /// Only charsets of single bytes lack characters.
+    fn encode_lossy(self, string: &str) -> Vec<u8> {
+        let byte = |character: char| self.encode(character.encode_utf8(&mut [0; 4])).unwrap_or_else(|| vec![b'?']);
+        string.chars().flat_map(byte).collect()
+    }
+
+    fn decode_lossy(self, bytes: &[u8]) -> String {
+        let (mut string, width) = match (self, bytes) {
+            (Self::Utf8, _) => return String::from_utf8_lossy(bytes).into_owned(),
+            (Self::Ascii | Self::Latin1, _) => {
+                return bytes
+                    .iter()
+                    .map(|byte| if byte.is_ascii() { char::from(*byte) } else { REPLACEMENT })
+                    .collect();
+            }
+            (Self::Utf16, [0xff, 0xfe, rest @ ..]) | (Self::Utf16Le, rest) => {
+                (lossy_utf16(rest, u16::from_le_bytes), 2)
+            }
+            (Self::Utf16, [0xfe, 0xff, rest @ ..]) | (Self::Utf16 | Self::Utf16Be, rest) => {
+                (lossy_utf16(rest, u16::from_be_bytes), 2)
+            }
+            (Self::Utf32, [0xff, 0xfe, 0, 0, rest @ ..]) => (lossy_utf32(rest, u32::from_le_bytes), 4),
+            (Self::Utf32, [0, 0, 0xfe, 0xff, rest @ ..] | rest) => (lossy_utf32(rest, u32::from_be_bytes), 4),
+        };
+        string.extend((!bytes.len().is_multiple_of(width)).then_some(REPLACEMENT));
+        string
+    }
+
     fn decode(self, bytes: &[u8]) -> Option<String> {
         match (self, bytes) {
             (Self::Ascii, _) if !bytes.is_ascii() => None,
@@ -105,4 +163,12 @@ impl Charset {
 fn units<const WIDTH: usize, T>(bytes: &[u8], read: fn([u8; WIDTH]) -> T) -> Option<Vec<T>> {
     let (whole, rest) = bytes.as_chunks::<WIDTH>();
     rest.is_empty().then(|| whole.iter().copied().map(read).collect())
+}
+
+fn lossy_utf16(bytes: &[u8], read: fn([u8; 2]) -> u16) -> String {
+    char::decode_utf16(bytes.as_chunks().0.iter().copied().map(read)).map(|unit| unit.unwrap_or(REPLACEMENT)).collect()
+}
+
+fn lossy_utf32(bytes: &[u8], read: fn([u8; 4]) -> u32) -> String {
+    bytes.as_chunks().0.iter().map(|unit| char::from_u32(read(*unit)).unwrap_or(REPLACEMENT)).collect()
 }

@@ -12,6 +12,7 @@ use super::arguments::{Kind, takes};
 use super::call::{Call, OnError};
 use super::function::{function, gives as gives_type};
 use super::last::Last;
+use super::legacy_casts::numerals::with_ascii_digits;
 use super::times::write_times;
 
 /// Digits after the point that a number other than a decimal has before it is written.
@@ -72,7 +73,7 @@ fn read(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     let mut last = Last::new();
     let numbers = call.primitives::<Decimal128Type>(|row| {
         let (Some(text), Some(format)) = (texts.get(row), formats.get(row)) else { return Ok(None) };
-        match last.get(format, Format::new)?.read(text) {
+        match last.get(format, Format::new)?.read(with_ascii_digits(text).as_deref().unwrap_or(text)) {
             None if on_error == OnError::Fail => {
                 exec_err!("'{text}' is no number of the format '{format}'; try_to_number gives NULL for it")
             }

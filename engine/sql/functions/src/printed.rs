@@ -64,9 +64,10 @@ fn write(how: ConversionSpecifier, value: &ScalarValue, text: &mut String) -> Re
     match value {
         _ if value.is_null() => {
             let conversion_type = if is_text { how.conversion_type } else { ConversionType::StringLower };
-            let plain = ConversionSpecifier { conversion_type, zero_pad: false, grouping_separator: false, ..how };
-            return plain.format(text, &ScalarValue::from(if is_flag { "false" } else { "null" }));
+            write_string(ConversionSpecifier { conversion_type, ..how }, if is_flag { "false" } else { "null" }, text);
+            return Ok(());
         }
+        _ if is_text && let Some(string) = value.try_as_str().flatten() => written.push_str(string),
         ScalarValue::Float32(Some(number)) if is_text => write_number(*number, &mut written)?,
         ScalarValue::Float64(Some(number)) if is_text => write_number(*number, &mut written)?,
         ScalarValue::Float32(Some(number)) => return write_rounded(how, f64::from(*number), text),
@@ -77,10 +78,27 @@ fn write(how: ConversionSpecifier, value: &ScalarValue, text: &mut String) -> Re
         }
         _ => return how.format(text, value),
     }
-    how.format(text, &ScalarValue::from(written))
+    write_string(how, &written, text);
+    Ok(())
+}
+
+/// Java counts width and precision in units of UTF-16, where the formatter counts bytes.
+fn write_string(how: ConversionSpecifier, string: &str, text: &mut String) {
+    let number = |parameter| if let NumericParam::Literal(own) = parameter { usize::try_from(own).ok() } else { None };
+    let units: Vec<u16> = string.encode_utf16().take(number(how.precision).unwrap_or(usize::MAX)).collect();
+    // Half of a surrogate pair.
+    let mut string: String = char::decode_utf16(units).map(|character| character.unwrap_or('?')).collect();
+    if how.conversion_type == ConversionType::StringUpper {
+        string = string.to_uppercase();
+    }
+    let blanks = " ".repeat(number(how.width).unwrap_or(0).saturating_sub(string.encode_utf16().count()));
+    text.extend(if how.left_adj { [string, blanks] } else { [blanks, string] });
 }
 
 fn write_rounded(mut how: ConversionSpecifier, number: f64, text: &mut String) -> Result<()> {
+    if number.is_subnormal() && how.conversion_type != ConversionType::DecFloatLower {
+        return write_subnormal(how, number, text);
+    }
     let precision = if let NumericParam::Literal(precision) = how.precision { precision } else { DEFAULT_PLACES };
     // `copysign`, because what is rounded to zero keeps its sign.
     let rounded = |places: i32| round_double(number, places, Middle::AwayFromZero).copysign(number);
@@ -116,6 +134,18 @@ fn write_rounded(mut how: ConversionSpecifier, number: f64, text: &mut String) -
     let mut one = String::new();
     how.format(&mut one, &ScalarValue::from(1_f64.copysign(number)))?;
     text.push_str(&one.replace('1', "0"));
+    Ok(())
+}
+
+/// The formatter's power of ten overflows, so it gets the same digits with an exponent that is larger by 100.
+fn write_subnormal(how: ConversionSpecifier, number: f64, text: &mut String) -> Result<()> {
+    if matches!(how.conversion_type, ConversionType::HexFloatLower | ConversionType::HexFloatUpper) {
+        return how.format(text, &ScalarValue::from(number));
+    }
+    let (mut shortest, mut larger) = (String::new(), String::new());
+    write_number(number, &mut shortest)?;
+    write_rounded(how, shortest.replace("E-3", "E-2").parse().unwrap_or_default(), &mut larger)?;
+    text.push_str(&larger.replace("e-2", "e-3").replace("E-2", "E-3"));
     Ok(())
 }
 

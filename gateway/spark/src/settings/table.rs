@@ -33,7 +33,11 @@ pub const SETTINGS: &[SettingRow] = &[
     },
     SettingRow { prefix: "fs.", keys: "s3a.* azure.* gs.*", verdict: Honoured },
     SettingRow { prefix: "google.cloud.auth.", keys: "*", verdict: Honoured },
-    SettingRow { prefix: "spark.sql.legacy.", keys: "decimal.retainFractionDigitsOnTruncate=false", verdict: Honoured },
+    SettingRow {
+        prefix: "spark.sql.legacy.",
+        keys: "codingErrorAction=false decimal.retainFractionDigitsOnTruncate=false",
+        verdict: Honoured,
+    },
     // Defaults for the options of readers and writers.
     SettingRow {
         prefix: "spark.sql.",
@@ -332,7 +336,7 @@ pub const SETTINGS: &[SettingRow] = &[
     SettingRow {
         prefix: "spark.sql.legacy.",
         keys: "addSingleFileInAddFile=false bangEqualsNot=false blockCreateTempTableUsingProvider=false \
-               bucketedTableScan.outputOrdering=false castComplexTypesToString.enabled=false codingErrorAction=false \
+               bucketedTableScan.outputOrdering=false castComplexTypesToString.enabled=false \
                collationAwareHashFunctions=false \
                createEmptyCollectionUsingStringType=false cteDuplicateAttributeNames=false \
                dataFrameWriterV2IgnorePathOption=false dataset.nameNonStructGroupingKeyAsValue=false \

@@ -3,6 +3,7 @@
 Objects that are not built into Python, such as NumPy's, fail in Spark. Here they are left to Arrow."""
 from __future__ import annotations
 
+import datetime
 import decimal
 import math
 from collections.abc import Callable
@@ -29,13 +30,15 @@ def converter(data_type: Any) -> Converter:
     if by_type is None:
         return lambda value: checked(value, data_type)
     is_struct = data_type.typeName() == "struct"
+    # For a string, Java prints its calendar object, which is of no use.
+    unfit = BUILT_IN if data_type.typeName() == "string" else BUILT_IN | {datetime.date, datetime.datetime}
 
     def convert(value: Any) -> Any:
         # A Row is a tuple, and an OrderedDict a dict.
         kind = next((base for base in (tuple, list, dict) if isinstance(value, base)), type(value))
         if kind in by_type:
             return by_type[kind](value)
-        return checked(value, data_type) if is_struct else None if kind in BUILT_IN else value
+        return checked(value, data_type) if is_struct else None if kind in unfit else value
 
     return convert
 

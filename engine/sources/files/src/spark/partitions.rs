@@ -119,7 +119,7 @@ fn column_names(paths: &[PartitionPath], options: &Options, warnings: &mut Vec<S
 fn infer(value: &str) -> DataType {
     let is_timestamp =
         || matches!(value.len(), 19 | 21) && value.contains(' ') && values::timestamp_ntz(value).is_some();
-    match types::whole_number(value) {
+    match types::whole_number(value).or_else(|| types::whole_with_exponent(value)) {
         Some(kind) => kind,
         None if scalars::java_number::<f64>(value).is_some() => DataType::Float64,
         None if values::looks_like_date(value) => DataType::Date32,

@@ -15,6 +15,13 @@ pub fn whole_number(text: &str) -> Option<DataType> {
     }
 }
 
+/// The decimal for a number whose exponent leaves it no fraction, such as `1.5E7`.
+pub fn whole_with_exponent(text: &str) -> Option<DataType> {
+    let (mantissa, exponent) = text.split_once(['e', 'E'])?;
+    let ((whole, scale), exponent) = (digits(&decimal(mantissa)?)?, exponent.parse::<u8>().ok()?);
+    decimal_with(whole + usize::from(exponent), 0).filter(|_| scale <= usize::from(exponent))
+}
+
 /// The decimal that has exactly the digits of a number without an exponent.
 pub(super) fn decimal(text: &str) -> Option<DataType> {
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);

@@ -60,6 +60,14 @@ impl KeepJsonNulls {
     pub const SETTING: &str = "spark.sql.jsonGenerator.ignoreNullFields";
 }
 
+/// Whether `encode` and `decode` replace what a charset lacks, as an extension of a session's configuration.
+#[derive(Debug)]
+pub struct ReplaceMalformed(pub bool);
+
+impl ReplaceMalformed {
+    pub const SETTING: &str = "spark.sql.legacy.codingErrorAction";
+}
+
 /// Whether results have the names that Spark 3 gives them, as an extension of a session's configuration.
 #[derive(Debug)]
 pub struct Spark3Names(pub bool);

@@ -9,7 +9,7 @@ use lake_engine_base::statement_settings::StatementSettings;
 use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::partition_settings::PartitionSettings;
-use lake_engine_sql::spark::{KeepJsonNulls, RetainFractionDigits, Spark3Names};
+use lake_engine_sql::spark::{KeepJsonNulls, ReplaceMalformed, RetainFractionDigits, Spark3Names};
 use lake_job::{Language, TableName};
 
 use super::Session;
@@ -24,6 +24,8 @@ impl Session {
         let (retains, keeps_nulls) = (is(RetainFractionDigits::SETTING, "true"), is(KeepJsonNulls::SETTING, "false"));
         self.context.state_ref().write().config_mut().set_extension(Arc::new(KeepJsonNulls(keeps_nulls)));
         self.context.state_ref().write().config_mut().set_extension(Arc::new(RetainFractionDigits(retains)));
+        let replaces = ReplaceMalformed(is(ReplaceMalformed::SETTING, "true"));
+        self.context.state_ref().write().config_mut().set_extension(Arc::new(replaces));
         let names = Spark3Names(is(Spark3Names::SETTING, "true"));
         self.context.state_ref().write().config_mut().set_extension(Arc::new(names));
         *self.spark_settings.lock() = settings;

@@ -26,7 +26,7 @@ use super::plain_paths::write_compact;
 use crate::call::{Call, range};
 use crate::formats::{call_options, report_malformed};
 use crate::json::read::OPTIONS;
-use crate::records::json::standard::{has_lone_surrogate, to_standard};
+use crate::records::json::standard::{Spelling, has_lone_surrogate, to_standard};
 use crate::records::{JsonSyntax, TimeParser};
 use crate::variant_type;
 
@@ -60,10 +60,11 @@ pub(super) fn from_json(call: &Call<'_>) -> Result<ArrayRef> {
     let (texts, times) = (call.texts(0)?, TimeParser::new(&options)?);
     let syntax = JsonSyntax::new(&options)?;
     let is_of_structs = matches!(call.gives(), DataType::List(item) if matches!(item.data_type(), DataType::Struct(_)));
+    let declared = Some((call.gives(), Spelling::Rewritten));
     let parse = |row| {
         let json = texts.get(row)?;
         let value = serde_json::from_str::<Box<RawValue>>(json).ok().filter(|_| !has_lone_surrogate(json));
-        let value = value.or_else(|| Some(RawValue::from_string(to_standard(json, syntax, None)?).unwrap()))?;
+        let value = value.or_else(|| Some(RawValue::from_string(to_standard(json, syntax, declared)?).unwrap()))?;
         // One object is an array of one.
         if is_of_structs && value.get().starts_with('{') { to_raw_value(&[value]).ok() } else { Some(value) }
     };

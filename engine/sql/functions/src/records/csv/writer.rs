@@ -65,7 +65,9 @@ impl CsvWriter {
                 Some(text) => text,
                 None => self.null_value.as_str(),
             };
-            if self.needs_quotes(text) || (at == 0 && text.starts_with(self.comment)) {
+            // Spark decides before it trims the end.
+            let untrimmed = value.map(|value| self.trim_start(value)).filter(|own| !own.is_empty()).unwrap_or(text);
+            if self.needs_quotes(untrimmed) || (at == 0 && text.starts_with(self.comment)) {
                 self.write_quoted(text, out);
             } else {
                 out.push_str(text);
@@ -74,8 +76,11 @@ impl CsvWriter {
     }
 
     fn trim<'a>(&self, value: &'a str) -> &'a str {
-        let value = value.trim_start_matches(|character: char| self.trims_start && character <= ' ');
-        value.trim_end_matches(|character: char| self.trims_end && character <= ' ')
+        self.trim_start(value).trim_end_matches(|character: char| self.trims_end && character <= ' ')
+    }
+
+    fn trim_start<'a>(&self, value: &'a str) -> &'a str {
+        value.trim_start_matches(|character: char| self.trims_start && character <= ' ')
     }
 
     fn needs_quotes(&self, text: &str) -> bool {

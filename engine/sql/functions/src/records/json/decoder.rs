@@ -20,7 +20,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_kernels::json::{self, Duplicates, Part, SelectedValues, Selection};
 
 use super::JsonSyntax;
-use super::standard::{has_lone_surrogate, to_standard, write_compact};
+use super::standard::{Spelling, has_lone_surrogate, to_standard, write_compact};
 use crate::call::range;
 use crate::records::Options;
 use crate::records::json::variant::canonical;
@@ -78,11 +78,12 @@ impl JsonDecoder {
         {
             selection.wrap_objects();
         }
-        let verbatim = self.is_verbatim.then_some(data_type);
+        let spelling = if self.is_verbatim { Spelling::Verbatim } else { Spelling::Rewritten };
+        let declared = Some((data_type, spelling));
         let rewritten = vec![OnceCell::new(); records.len()];
         let record = |row: usize| records.get(row).copied().flatten();
         let rewrite = |row: usize| {
-            rewritten.get(row)?.get_or_init(|| to_standard(record(row)?, self.syntax, verbatim)).as_deref()
+            rewritten.get(row)?.get_or_init(|| to_standard(record(row)?, self.syntax, declared)).as_deref()
         };
         let mut found = json::scan(records, &selection, &rewrite);
         let is_undecoded = |row: usize| record(row).is_some_and(has_lone_surrogate);

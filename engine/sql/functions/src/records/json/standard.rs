@@ -10,11 +10,19 @@ use super::tape::{JsonSyntax, Kind, Value};
 
 /// `{'a': NaN} x` becomes `{"a":"NaN"}`; `None` when the record is no JSON in this syntax either.
 ///
-/// A value for which `verbatim` has a string becomes a string of its original spelling.
-pub(crate) fn to_standard(record: &str, syntax: JsonSyntax, verbatim: Option<&DataType>) -> Option<String> {
+/// `declared` is the type that the record is read as, and what its strings have of other values.
+pub(crate) fn to_standard(record: &str, syntax: JsonSyntax, declared: Option<(&DataType, Spelling)>) -> Option<String> {
     let mut json = String::with_capacity(record.len());
-    write_value(syntax.parse(record, &mut Vec::new())?, verbatim, &mut json);
+    write_value(syntax.parse(record, &mut Vec::new())?, declared, &mut json);
     Some(json)
+}
+
+/// The text of a value that is no string and is read as one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Spelling {
+    Verbatim,
+    /// Spark writes it again as JSON, in which NaN and the infinities have quotes.
+    Rewritten,
 }
 
 /// The standard form of the records that a scanner asks for, in the syntax of functions without options.
@@ -44,16 +52,20 @@ pub(crate) fn has_lone_surrogate(record: &str) -> bool {
     char::decode_utf16(units).any(|character| character.is_err())
 }
 
-fn write_value(value: Value<'_>, verbatim: Option<&DataType>, json: &mut String) {
+fn write_value(value: Value<'_>, declared: Option<(&DataType, Spelling)>, json: &mut String) {
     let text = value.text();
+    let spelling = declared.filter(|(data_type, _)| data_type.is_string()).map(|(_, spelling)| spelling);
     match value.token.kind {
         Kind::Null | Kind::Boolean => json.push_str(text),
-        _ if verbatim.is_some_and(DataType::is_string) => write_string(text, json),
+        _ if spelling == Some(Spelling::Verbatim) => write_string(text, json),
         Kind::Integer | Kind::Float if text.ends_with(|last: char| last.is_ascii_digit()) => {
             json.extend(text.starts_with('-').then_some('-'));
             let digits = text.trim_start_matches(['-', '0']);
             json.extend((!digits.starts_with(|first: char| first.is_ascii_digit())).then_some('0'));
             json.push_str(digits);
+        }
+        Kind::Integer | Kind::Float if spelling.is_some() => {
+            write_string(&format!("\"{}\"", text.trim_start_matches('+').replace("INF", "Infinity")), json);
         }
         Kind::Integer | Kind::Float | Kind::String => write_string(text, json),
         kind @ (Kind::Array | Kind::Object) => {
@@ -65,7 +77,8 @@ fn write_value(value: Value<'_>, verbatim: Option<&DataType>, json: &mut String)
                     write_string(name, json);
                     json.push(':');
                 }
-                write_value(child, verbatim.and_then(|parent| child_type(parent, name)), json);
+                let declared = declared.and_then(|(parent, spelling)| Some((child_type(parent, name)?, spelling)));
+                write_value(child, declared, json);
             }
             json.push(if kind == Kind::Array { ']' } else { '}' });
         }
@@ -117,8 +130,11 @@ mod tests {
     #[test]
     fn a_value_that_a_file_gives_as_a_string_keeps_its_spelling() {
         let rows = crate::read_type("ARRAY<STRUCT<a: STRING, m: MAP<STRING, STRING>>>").unwrap();
-        let json =
-            to_standard("{'a': [1, 'x'], 'm': {'k': 1.50}, 'b': [1, 'x']}", JsonSyntax::WITHOUT_OPTIONS, Some(&rows));
+        let json = to_standard(
+            "{'a': [1, 'x'], 'm': {'k': 1.50}, 'b': [1, 'x']}",
+            JsonSyntax::WITHOUT_OPTIONS,
+            Some((&rows, Spelling::Verbatim)),
+        );
         assert_eq!(json.unwrap(), r#"{"a":"[1, 'x']","m":{"k":"1.50"},"b":[1,"x"]}"#);
     }
 }

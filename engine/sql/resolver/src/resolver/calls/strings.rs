@@ -56,7 +56,8 @@ impl Resolver<'_> {
             ("encode" | "decode", [_, format])
                 if !matches!(string_literal(format), Some("base64" | "base64pad" | "hex")) =>
             {
-                self.scalar_call(at, &format!("{name}_charset"), arguments.to_vec())
+                let suffix = if self.dialect.replaces_malformed { "_lossy" } else { "" };
+                self.scalar_call(at, &format!("{name}_charset{suffix}"), arguments.to_vec())
             }
             ("to_char" | "to_varchar", [value, format]) if self.data_type(value)?.is_binary() => {
                 match self.constant_argument(at, "the format", format)?.to_string().to_lowercase().as_str() {
