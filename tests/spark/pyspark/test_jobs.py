@@ -69,6 +69,19 @@ def test_a_plain_program_names_its_run_and_can_publish_together(project):
     assert project.counts() == [1, 1, 1]
 
 
+def test_undo_warns_that_a_stream_keeps_its_checkpoint(project):
+    project.job("""
+        append(spark.range(2), "old.rows")
+        stream = spark.readStream.table("old.rows").writeStream.option("checkpointLocation", f"{LANDING}/checkpoint")
+        stream.format("delta").trigger(availableNow=True).toTable("old.copy").awaitTermination()
+    """, job="")
+    project.submit()
+    (run,) = project.runs("old.rows")
+    tables = project.answer("table", "undo", run, "--dry-run")["tables"]
+    assert {table["name"]: table.get("has_stream_batches") for table in tables} == {"old.copy": True, "old.rows": None}
+    assert project.lake("table", "undo", run).stdout.count("does not load them again") == 1
+
+
 def test_undo_leaves_tables_that_the_run_has_only_converted_or_compacted(project):
     project.job("""
         spark.range(2).write.parquet(f"{LANDING}/warehouse/old/files")

@@ -73,6 +73,9 @@ pub struct UndoneTable {
     pub lost: Vec<LaterCommit>,
     /// Later commits to any table that were made from rows of the run.
     pub read_by: Vec<LaterCommit>,
+    /// Whether a stream of PySpark has written rows of the run. Its checkpoint stays, so it does not load them again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_stream_batches: bool,
 }
 
 /// A commit that came after the run's.
@@ -162,6 +165,7 @@ async fn take_back(
                     location: table.table.location().to_string(),
                     lost: table.written_after(before, &wanted.run).await?,
                     read_by: readers(&seen, table.table.location(), before, &wanted.run),
+                    has_stream_batches: table.has_stream_batches(&versions),
                     versions,
                     restored_version: before,
                     version: None,
@@ -273,6 +277,12 @@ impl fmt::Display for Undone {
             match table.version {
                 Some(version) => writeln!(f, "{name}: version {version} is {state}")?,
                 None => writeln!(f, "{name}: would be {state}")?,
+            }
+            if table.has_stream_batches {
+                writeln!(
+                    f,
+                    "  warning: a stream has written these rows, and its checkpoint stays: it does not load them again"
+                )?;
             }
             for (what, commits) in [("lost", &table.lost), ("made from the run's rows", &table.read_by)] {
                 for commit in commits {

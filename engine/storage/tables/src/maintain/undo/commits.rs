@@ -17,6 +17,7 @@ const ENTRIES_AT_ONCE: usize = 16;
 const OTHERS_BETWEEN: usize = 100;
 /// Operations of a program that leave nothing to take back. The rows of a converted folder were there before it.
 const KEEP_ROWS: [&str; 3] = ["CONVERT", "OPTIMIZE", "VACUUM"];
+const STREAM_BATCH: &str = "STREAMING UPDATE";
 
 /// A table with its last commits.
 pub(super) struct Seen {
@@ -83,6 +84,12 @@ impl Seen {
             None if void.is_empty() => Written::Never,
             None => Written::TakenBack,
         }
+    }
+
+    pub(super) fn has_stream_batches(&self, versions: &[i64]) -> bool {
+        self.commits
+            .iter()
+            .any(|commit| commit.operation == STREAM_BATCH && versions.binary_search(&commit.version).is_ok())
     }
 
     /// Commits of others that have changed the table after `version`, and whose rows it still has.
