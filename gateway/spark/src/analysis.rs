@@ -2,7 +2,7 @@
 
 use arrow::array::AsArray as _;
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Field};
+use arrow::datatypes::{DataType, Field, Schema};
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_gateway_base::apart::apart;
@@ -181,8 +181,11 @@ fn cut(tree: &str, depth: usize) -> String {
     tree.split_inclusive('\n').filter(is_shown).collect()
 }
 
-/// Columns or one type as SQL writes them.
+/// Columns or one type as SQL writes them. An empty text is no columns.
 async fn parsed(client: &Client, text: &str) -> Result<Bytes, Fault> {
+    if text.trim_start_matches(KEEP_LENGTHS).trim().is_empty() {
+        return Ok(of_row(&Schema::empty()));
+    }
     let keeps_lengths = text.starts_with(KEEP_LENGTHS);
     let field = match columns_of(text) {
         Some(query) if let Ok(columns) = client.columns(&query).await => {

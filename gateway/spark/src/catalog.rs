@@ -354,6 +354,7 @@ async fn tables(client: &Client, found: &[ListedTable]) -> Result<Rows, Fault> {
 async fn of_columns(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     let table = description(client, parts).await?;
     let partitions = table.partition_columns();
+    let clustering = table.snapshot.as_ref().map(|snapshot| snapshot.cluster_columns()).unwrap_or_default();
     let fields = table.columns.fields();
     rows([
         ("name", texts(fields.iter().map(|field| Some(field.name().clone())))),
@@ -362,7 +363,7 @@ async fn of_columns(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
         ("nullable", flags(fields.iter().map(|field| field.is_nullable()))),
         ("isPartition", flags(fields.iter().map(|field| partitions.contains(field.name())))),
         ("isBucket", flags(fields.iter().map(|_| false))),
-        ("isCluster", flags(fields.iter().map(|_| false))),
+        ("isCluster", flags(fields.iter().map(|field| clustering.contains(&field.name().as_str())))),
     ])
 }
 

@@ -137,12 +137,13 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
 fn check_layout(write: &WriteOperation) -> Result<(), Fault> {
     let is_delta = write.source.as_ref().is_some_and(|format| format.eq_ignore_ascii_case("delta"));
     let saves_table = matches!(&write.save_type, Some(SaveType::Table(table)) if table.save_method != i32::from(TableSaveMethod::InsertInto));
+    let leaves_format = saves_table && write.source.is_none() && path_option(&write.options).is_none();
     let message = match &write.bucket_by {
         Some(_) if is_delta || !saves_table => {
             "bucketBy() is for saveAsTable() in other formats than delta: use partitionBy()"
         }
         None if !write.sort_column_names.is_empty() => "sortBy() must be used together with bucketBy(): use orderBy()",
-        _ if !write.clustering_columns.is_empty() && !is_delta => {
+        _ if !write.clustering_columns.is_empty() && !is_delta && !leaves_format => {
             return Err(unsupported("clusterBy() without the format delta", "use partitionBy()"));
         }
         _ => return Ok(()),

@@ -115,6 +115,9 @@ fn apply_default_format(client: &Client, write: &mut TableWrite) -> Result<(), F
         Some(format) if format == "delta" => write.matching = Matching::ByName,
         Some(format) if format == crate::iceberg::FORMAT => crate::iceberg::prepare_write(write),
         _ if !client.warehouse.policy().follows_spark || !write.properties.is_empty() => {}
+        Some(_) if !write.cluster_by.is_empty() => {
+            return Err(unsupported("clusterBy() without the format delta", "use partitionBy()"));
+        }
         Some(format) => {
             of_tables(Some(&format))?;
             write.file_format = Some(format);

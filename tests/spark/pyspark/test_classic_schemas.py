@@ -2,7 +2,10 @@
 
 These tests pass on Spark 3.5 and 4.2, too. tests/answers/twins has the single functions.
 """
+import datetime
+
 import pytest
+from pyspark.errors import AnalysisException
 from pyspark.sql import Window
 from pyspark.sql import functions as F
 
@@ -49,3 +52,22 @@ def test_a_table_takes_null_in_a_column_that_its_first_rows_had_as_not_null(spar
     orders.select(F.coalesce("units", F.lit(0)).alias("units")).write.format("delta").save(str(tmp_path / "t"))
     spark.createDataFrame([(None,)], "units INT").write.format("delta").mode("append").save(str(tmp_path / "t"))
     assert spark.read.format("delta").load(str(tmp_path / "t")).filter("units IS NULL").count() == 1
+
+
+@pytest.mark.parametrize(("value", "kind"), [("'7'", "int"), ("7", "timestamp"), ("7", "boolean"), ("'2024-01-01'", "date"),
+                                             ("array('7')", "array<int>"), ("named_struct('a', '7')", "struct<a: int>"),
+                                             ("array(7)", "string")])
+def test_to_refuses_a_column_that_needs_a_cast(spark, value, kind):
+    with pytest.raises(AnalysisException, match="INVALID_COLUMN_OR_FIELD_DATA_TYPE"):
+        spark.sql(f"SELECT {value} AS v").to(spark.createDataFrame([], f"v {kind}").schema).collect()
+
+
+def test_to_converts_among_numbers_and_among_times_and_makes_strings(spark):
+    given = spark.sql("SELECT 2.5D AS a, DATE '2024-01-01' AS b, true AS c, NULL AS d, array(1) AS e")
+    wanted = spark.createDataFrame([], "a int, b timestamp, c string, d date, e array<bigint>").schema
+    assert given.to(wanted).collect() == [(2, datetime.datetime(2024, 1, 1), "true", None, [1])]
+
+
+def test_an_empty_text_is_a_schema_without_columns(spark):
+    nothing = spark.createDataFrame([], "")
+    assert (nothing.columns, nothing.count()) == ([], 0)

@@ -235,3 +235,17 @@ def test_the_right_to_insert_allows_no_new_table_or_column(tmp_path, shared_ware
         root.stop()
         ann.stop()
     assert rows(path) == [(1,), (2,)]
+
+
+def test_a_table_without_a_format_is_clustered_and_its_columns_say_so(spark):
+    def clustered():
+        return [column.name for column in spark.catalog.listColumns("rooms") if column.isCluster]
+
+    rooms = spark.sql("SELECT 1 AS floor, 'east' AS wing, 3 AS beds")
+    rooms.write.clusterBy("floor").saveAsTable("rooms")
+    assert clustered() == ["floor"]
+    rooms.write.clusterBy("wing", "beds").mode("overwrite").option("overwriteSchema", True).saveAsTable("rooms")
+    assert (clustered(), spark.table("rooms").collect()) == (["wing", "beds"], rooms.collect())
+    spark.conf.set("spark.sql.sources.default", "parquet")
+    with pytest.raises(PySparkException, match="without the format delta"):
+        rooms.write.clusterBy("floor").saveAsTable("plain")

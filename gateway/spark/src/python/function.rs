@@ -88,13 +88,12 @@ impl Function {
                 return Err(unsupported(&format!("the Python function {name} without a type"), "name what it returns"));
             }
         };
-        // `foreach` and `foreachPartition` give nothing, as a struct without fields, which SQL does not have.
+        // `foreachPartition` gives nothing, as rows without columns, which a function of rows cannot have.
         let returns = match (returns, kind) {
             (returns, Kind::Table) if returns.is_empty() || lake_syntax::parse_data_type(&returns).is_ok() => returns,
             (columns, Kind::Table) => format!("STRUCT<{columns}>"),
-            (returns, _) if returns != NOTHING => returns,
-            (_, Kind::Values | Kind::Total) => "BOOLEAN".to_owned(),
-            (_, Kind::Parts | Kind::Groups) => "STRUCT<`nothing`: BOOLEAN>".to_owned(),
+            (returns, Kind::Parts | Kind::Groups) if returns == NOTHING => "STRUCT<`nothing`: BOOLEAN>".to_owned(),
+            (returns, _) => returns,
         };
         let names =
             sent.arguments.iter().map(|argument| Ok(split_argument(argument)?.0)).collect::<Result<_, Fault>>()?;
