@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
+import pyarrow
 import pyspark
 from pyspark import cloudpickle
 from pyspark.errors.exceptions import base, captured
@@ -24,7 +25,7 @@ from pyspark.sql.connect.streaming.query import StreamingQuery
 from pyspark.sql.connect.streaming.readwriter import DataStreamReader
 from pyspark.sql.connect.udf import UDFRegistration, UserDefinedFunction
 
-from lake_spark import arguments, context, ddl, early_errors, frames, literals, seeds, spark_files, streaming, user_types, values
+from lake_spark import arguments, context, ddl, early_errors, frames, intervals, literals, seeds, spark_files, streaming, user_types, values
 from lake_spark.catalog import Catalog
 from lake_spark.client import Client
 from lake_spark.jvm import JavaColumn, JavaDataFrame
@@ -33,6 +34,7 @@ from lake_spark.rdd import RDD, DataFrameRDD
 from lake_spark.session import SparkSession, SQLContext
 from lake_spark.variables import Accumulator, Broadcast
 
+IS_SPARK_3 = pyspark.__version__.startswith("3.")
 # Classes whose Connect version does not derive from the classic one, at least in PySpark 3, by their module in pyspark.sql.
 CONNECT_CLASSES = {"dataframe": ("DataFrame", "DataFrameNaFunctions", "DataFrameStatFunctions"), "column": ("Column",),
                    "window": ("WindowSpec",), "group": ("GroupedData",),
@@ -58,7 +60,7 @@ def install() -> None:
     copy_arguments(LogicalPlan)
     frames.send_call_sites(LogicalPlan)
     pickle_at_first_use(UserDefinedFunction)
-    if pyspark.__version__.startswith("3."):
+    if IS_SPARK_3:
         from lake_spark import spark3
         spark3.install()
     parse_type = types._parse_datatype_string
@@ -122,6 +124,8 @@ def extend_data_frames() -> None:
     for name in ("__getattr__", "__getitem__"):
         setattr(DataFrame, name, frames.with_sources(getattr(DataFrame, name)))
     setattr(DataFrame, "drop", functools.partialmethod(frames.drop, DataFrame.drop))  # noqa: B010
+    setattr(DataFrame, "collect", intervals.refusing(DataFrame.collect))  # noqa: B010
+    add_attribute("_collect_as_arrow", lambda frame: functools.partial(collect_as_arrow, frame))
     persist = DataFrame.persist
     add_attribute("persist", lambda frame: functools.partial(frame._session._views.persist, frame, persist))
     add_attribute("toJSON", lambda frame: lambda use_unicode=True: to_json(frame) if use_unicode else to_json(frame).map(str.encode))
@@ -197,3 +201,15 @@ def add_attribute(name: str, compute: Callable[[Any], Any]) -> None:
 def to_json(frame: Any) -> RDD[str]:
     columns = [functions.col("`" + name.replace("`", "``") + "`") for name in frame.columns]
     return frame.select(functions.to_json(functions.struct(*columns))).rdd.map(lambda row: row[0])
+
+
+def collect_as_arrow(frame: Any, split_batches: bool = False, empty_list_if_zero_records: bool = True) -> list[Any]:
+    """PySpark 3 has no `toArrow()`, so this is its way to Polars and DuckDB. With `split_batches`, each column can be freed by itself."""
+    client = frame._session.client
+    table = client.to_table(frame._plan.to_proto(client))[0] if IS_SPARK_3 else frame._to_table()[0]
+    batches = [batch for batch in table.to_batches() if batch.num_rows]
+    if not (batches or empty_list_if_zero_records):
+        return [pyarrow.RecordBatch.from_pylist([], table.schema)]
+    if split_batches:
+        return [pyarrow.record_batch([pyarrow.concat_arrays([own]) for own in batch.columns], schema=batch.schema) for batch in batches]
+    return batches

@@ -17,7 +17,7 @@ from pyspark.errors import PySparkRuntimeError
 from pyspark.sql.connect import proto
 from pyspark.sql.connect.client import SparkConnectClient
 
-from lake_spark import user_types, wire
+from lake_spark import intervals, user_types, wire
 from lake_spark.errors import add_classic_class, add_condition
 from lake_spark.failure import mark_transient
 from lake_spark.frames import site_tag
@@ -83,7 +83,8 @@ class Client(SparkConnectClient):
         return request
 
     def _execute_and_fetch_as_iterator(self, *arguments: Any, **options: Any) -> Iterator[Any]:
-        return user_types.received(self._tracker._track(super()._execute_and_fetch_as_iterator(*arguments, **options)))
+        responses = self._tracker._track(super()._execute_and_fetch_as_iterator(*arguments, **options))
+        return intervals.received(user_types.received(responses))
 
     def _analyze(self, method: str, **options: Any) -> Any:
         result = super()._analyze(method, **options)

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import re
 
+import pyspark
 from pyspark.sql.types import ArrayType, CharType, DataType, MapType, StringType, StructField, StructType, UserDefinedType, VarcharType
 
 
@@ -13,7 +14,9 @@ def to_ddl(schema: StructType) -> str:
 def field_ddl(field: StructField, separator: str) -> str:
     is_plain = re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", field.name)
     name = field.name if is_plain else "`" + field.name.replace("`", "``") + "`"
-    ddl = name + separator + type_ddl(field.dataType) + ("" if field.nullable else " NOT NULL")
+    # Spark 3 says NOT NULL only of columns.
+    hides_required = separator != " " and pyspark.__version__.startswith("3.")
+    ddl = name + separator + type_ddl(field.dataType) + ("" if field.nullable or hides_required else " NOT NULL")
     if (comment := field.metadata.get("comment")) is not None:
         ddl += " COMMENT '" + comment.replace("\\", "\\\\").replace("'", "\\'") + "'"
     return ddl

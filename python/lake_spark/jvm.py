@@ -3,9 +3,12 @@ from __future__ import annotations
 
 import contextlib
 import io
+import json
 from typing import TYPE_CHECKING, Any, NoReturn
 
 import pyspark
+from pyspark.sql import types
+from pyspark.sql.connect.session import SparkSession
 
 from lake_spark import ddl, hadoop, hadoop_path, log4j
 from lake_spark.column_text import Printer
@@ -13,6 +16,40 @@ from lake_spark.errors import Substitute, unsupported
 
 if TYPE_CHECKING:
     from lake_spark.context import SparkContext
+
+
+class JavaDataType(Substitute):
+    """Programs for PySpark 3 take this way between a schema and its DDL."""
+
+    _remedy = "use the types of pyspark.sql.types"
+
+    def __init__(self, kind: Any) -> None:
+        self._kind = kind
+
+    @staticmethod
+    def fromJson(text: str) -> JavaDataType:
+        return JavaDataType(types._parse_datatype_json_string(text))
+
+    @staticmethod
+    def fromDDL(text: str) -> JavaDataType:
+        return JavaDataType(types._parse_datatype_string(text))
+
+    def json(self) -> str:
+        return json.dumps(self._kind.jsonValue(), separators=(",", ":"), ensure_ascii=False)
+
+    def toDDL(self) -> str:
+        return ddl.to_ddl(self._kind)
+
+    def simpleString(self) -> str:
+        return self._kind.simpleString()
+
+    catalogString = simpleString
+
+    def treeString(self) -> str:
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            SparkSession.active().createDataFrame([], self._kind).printSchema()
+        return output.getvalue().removesuffix("\n")
+
 
 CLASSES: dict[str, Any] = {
     "java.net.URI": hadoop_path.URI,
@@ -25,6 +62,8 @@ CLASSES: dict[str, Any] = {
     "org.apache.log4j.LogManager": log4j.Logger,
     "org.apache.logging.log4j.Level": log4j.Level,
     "org.apache.logging.log4j.LogManager": log4j.Logger,
+    "org.apache.spark.sql.types.DataType": JavaDataType,
+    "org.apache.spark.sql.types.StructType": JavaDataType,
     "org.slf4j.LoggerFactory": log4j.Logger,
 }
 # Remedies by the beginning of a name. The first that fits is taken.
@@ -109,6 +148,9 @@ class JavaSparkSession(Substitute):
     def sql(self, query: str) -> JavaDataFrame:
         return JavaDataFrame(self._session.sql(query))
 
+    def parseDataType(self, text: str) -> JavaDataType:
+        return JavaDataType.fromJson(text)
+
     def sessionState(self) -> JavaSparkSession:
         return self
 
@@ -128,7 +170,7 @@ class JavaCatalog(Substitute):
 
 
 class JavaDataFrame(Substitute):
-    """Gives the output of `show()` and `printSchema()` as strings. Also stands for its `schema()`."""
+    """Gives the output of `show()` as a string."""
 
     _remedy = "use the calls of the data frame itself, such as explain()"
 
@@ -141,16 +183,8 @@ class JavaDataFrame(Substitute):
     def sparkSession(self) -> JavaSparkSession:
         return JavaSparkSession(self._frame.sparkSession)
 
-    def schema(self) -> JavaDataFrame:
-        return self
-
-    def treeString(self) -> str:
-        with contextlib.redirect_stdout(io.StringIO()) as output:
-            self._frame.printSchema()
-        return output.getvalue().removesuffix("\n")
-
-    def toDDL(self) -> str:
-        return ddl.to_ddl(self._frame.schema)
+    def schema(self) -> JavaDataType:
+        return JavaDataType(self._frame.schema)
 
 
 class JavaColumn(Substitute):

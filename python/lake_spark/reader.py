@@ -1,4 +1,4 @@
-"""`spark.read` as classic Spark has it: paths are resolved and errors raised at the call, and an RDD of strings is a source."""
+"""`spark.read` as classic Spark has it: paths are resolved and errors raised at the call, and an RDD or a data frame of strings is a source."""
 from __future__ import annotations
 
 import copy
@@ -6,16 +6,19 @@ import json
 import os
 import re
 import tempfile
-from collections.abc import Iterable
 from typing import Any
 
 from pyspark.errors import AnalysisException
 from pyspark.sql.connect import plan as plans
 from pyspark.sql.connect import readwriter
+from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.types import StructType
 
 from lake_spark.rdd import RDD
 from lake_spark.settings import absolute_path
+
+# To Spark a NULL is a corrupt record without a text.
+NULL_RECORD = '{"_corrupt_record": null}'
 
 
 class DataFrameReader(readwriter.DataFrameReader):
@@ -46,16 +49,16 @@ class DataFrameReader(readwriter.DataFrameReader):
             raise AnalysisException("a Delta table is read with its own schema: leave out schema(), and select or cast the columns")
 
     def json(self, path: Any, *arguments: Any, **options: Any) -> Any:
-        if not isinstance(path, RDD):
+        if not isinstance(path, (RDD, DataFrame)):
             return super().json(path, *arguments, **options)
         # Each item is a record, in which line breaks are white space.
-        records = [re.sub("[\r\n]", " ", record) for record in to_strings(path.collect())]
+        records = [NULL_RECORD if record is None else re.sub("[\r\n]", " ", record) for record in to_strings(path)]
         return self._read_records("json", records, arguments, options)
 
     def csv(self, path: Any, *arguments: Any, **options: Any) -> Any:
-        if not isinstance(path, RDD):
+        if not isinstance(path, (RDD, DataFrame)):
             return super().csv(path, *arguments, **options)
-        records = to_strings(path.collect())
+        records = [record for record in to_strings(path) if record is not None]
         chosen = {key.lower(): str(value).lower() for key, value in {**self._options, **options}.items()}
         if chosen.get("header") == "true":
             # The lines may come from several files, so Spark drops each that equals the header.
@@ -79,8 +82,12 @@ class DataFrameReader(readwriter.DataFrameReader):
             return getattr(reader, kind)(path, *arguments, **options).localCheckpoint()
 
 
-def to_strings(items: Iterable[Any]) -> list[str]:
-    return [item.decode() if isinstance(item, bytes) else str(item) for item in items]
+def to_strings(source: Any) -> list[str | None]:
+    if isinstance(source, RDD):
+        return [item.decode() if isinstance(item, bytes) else str(item) for item in source.collect()]
+    if [field.dataType.typeName() for field in source.schema] != ["string"]:
+        raise AnalysisException(f"a reader takes a data frame of one column of strings, found {source.schema.simpleString()}: select it")
+    return [row[0] for row in source.collect()]
 
 
 def defines_pipeline(client: Any) -> bool:

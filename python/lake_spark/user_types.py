@@ -8,13 +8,13 @@ import pickle
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-import numpy
 import pyarrow
 from pyspark import cloudpickle
 from pyspark.sql.connect import expressions, functions, plan
 from pyspark.sql.connect.dataframe import DataFrame
-from pyspark.sql.types import ArrayType, DataType, MapType, NullType, StructField, StructType, UserDefinedType
+from pyspark.sql.types import NullType, StructField, StructType, UserDefinedType
 
+from lake_spark import nested
 from lake_spark.errors import unsupported
 
 # The engine knows this one itself.
@@ -113,22 +113,14 @@ def mark_of(kind: Any) -> str:
 
 def marked(kind: Any) -> Any:
     if not is_user_type(kind):
-        return with_parts(kind, marked)
+        return nested.with_parts(kind, marked)
     classes[mark_of(kind)] = type(kind)
     return StructType([StructField("value", marked(kind.sqlType())), StructField(mark_of(kind), NullType())])
 
 
 def unmarked(kind: Any) -> Any:
     is_marked = isinstance(kind, StructType) and len(kind) == 2 and kind[1].name in classes
-    return classes[kind[1].name]() if is_marked else with_parts(kind, unmarked)
-
-
-def with_parts(kind: Any, change: Callable[[Any], DataType]) -> Any:
-    if isinstance(kind, StructType):
-        return StructType([StructField(field.name, change(field.dataType), field.nullable, field.metadata) for field in kind.fields])
-    if isinstance(kind, ArrayType):
-        return ArrayType(change(kind.elementType), kind.containsNull)
-    return MapType(change(kind.keyType), change(kind.valueType), kind.valueContainsNull) if isinstance(kind, MapType) else kind
+    return classes[kind[1].name]() if is_marked else nested.with_parts(kind, unmarked)
 
 
 def wrapped(values: Any, kind: Any) -> Any:
@@ -141,17 +133,4 @@ def unwrapped(values: Any, kind: Any) -> Any:
 
 
 def rebuilt(values: Any, kind: Any, change: Callable[[Any, Any], Any]) -> Any:
-    """An array of Arrow, with a change to those of its parts that have a user-defined type."""
-    if is_user_type(kind):
-        return change(values, kind)
-    if marked(kind) == kind:
-        return values
-    if isinstance(kind, StructType):
-        parts = [rebuilt(part, field.dataType, change) for part, field in zip(values.flatten(), kind.fields)]
-        return pyarrow.StructArray.from_arrays(parts, [field.name for field in values.type], mask=values.is_null())
-    # Afterwards a NULL has no items, and the first list begins with the first item.
-    values = values.take(numpy.arange(len(values)))
-    offsets = pyarrow.array(values.offsets.to_numpy(), mask=numpy.append(values.is_null().to_numpy(zero_copy_only=False), False))
-    if isinstance(kind, ArrayType):
-        return pyarrow.ListArray.from_arrays(offsets, rebuilt(values.values, kind.elementType, change))
-    return pyarrow.MapArray.from_arrays(offsets, rebuilt(values.keys, kind.keyType, change), rebuilt(values.items, kind.valueType, change))
+    return nested.replace(values, kind, is_user_type, change)

@@ -1,6 +1,6 @@
 """Files of XML, Avro and bytes, damaged files, and the defaults of each release for CSV and JSON.
 
-These tests pass on Spark 4.2, too, and those without XML on Spark 3.5.
+These tests pass on Spark 4.2, too, and those without XML or a data frame of strings on Spark 3.5.
 """
 import datetime
 import gzip
@@ -8,6 +8,7 @@ from decimal import Decimal
 
 import pyspark
 import pytest
+from pyspark.errors import AnalysisException
 from pyspark.sql import functions as F
 
 IS_SPARK_3 = pyspark.__version__.startswith("3.")
@@ -120,3 +121,16 @@ def test_the_format_noop_computes_the_rows(spark):
     spark.range(3).write.format("noop").mode("overwrite").save()
     with pytest.raises(Exception, match="it was computed"):
         spark.range(3).select(F.raise_error(F.concat(F.lit("it was computed "), "id"))).write.format("noop").mode("overwrite").save()
+
+
+def test_json_and_csv_are_read_from_a_data_frame_of_strings(spark):
+    def texts(*values):
+        return spark.createDataFrame([(value,) for value in values], "text string")
+
+    events = spark.read.json(texts('{"n": 1}', None, "", '[{"n": 2},\n{"n": 3}]'))
+    assert (events.columns, events.collect()) == (["_corrupt_record", "n"], [(None, 1), (None, None), (None, 2), (None, 3)])
+    assert spark.read.json(texts('{"n": 1}', None), "n int").collect() == [(1,), (None,)]
+    assert spark.read.csv(texts("n,item", "1,tea", "n,item"), header=True, inferSchema=True).collect() == [(1, "tea")]
+    assert spark.read.csv(texts("1,tea", None)).collect() == [("1", "tea")]
+    with pytest.raises(AnalysisException, match="column.*[sS]tring"):
+        spark.read.json(spark.range(1))

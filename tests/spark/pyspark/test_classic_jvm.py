@@ -1,12 +1,14 @@
 """Hadoop's file system, its configuration and log4j, through `_jvm`."""
 import gzip
+import json
 import random
 
+import pyspark
 import pytest
 from py4j.java_gateway import java_import
 from py4j.protocol import Py4JJavaError
 from pyspark.errors import IllegalArgumentException
-
+from pyspark.sql.types import StructType
 
 
 def test_files_are_listed_moved_and_removed(spark, tmp_path):
@@ -85,3 +87,17 @@ def test_files_and_empty_folders_of_a_bucket(spark, minio):
     with pytest.raises(Exception, match="IOException") as refusal:
         Path(root).getFileSystem(configuration).exists(Path(root))
     assert "hunter2" not in str(refusal.value)
+
+
+def test_a_schema_goes_through_java_to_ddl_and_back(spark):
+    java = spark._jvm.org.apache.spark.sql.types
+    schema = StructType().add("order id", "long", False, {"comment": "clé"}).add("box", StructType().add("width", "double", False))
+    within = "" if pyspark.__version__.startswith("3.") else " NOT NULL"
+    for kind in (java.DataType.fromJson(schema.json()), spark._jsparkSession.parseDataType(schema.json())):
+        assert kind.toDDL() == f"`order id` BIGINT NOT NULL COMMENT 'clé',box STRUCT<width: DOUBLE{within}>"
+        assert kind.catalogString() == "struct<order id:bigint,box:struct<width:double>>"
+        assert kind.treeString().startswith("root\n |-- order id: long (nullable = false)\n")
+    parsed = java.StructType.fromDDL("`order id` BIGINT NOT NULL COMMENT 'clé', box STRUCT<width: DOUBLE NOT NULL>")
+    assert StructType.fromJson(json.loads(parsed.json())) == schema
+    expected = '{"type":"struct","fields":[{"name":"id","type":"long","nullable":false,"metadata":{}}]}'
+    assert spark.range(1)._jdf.schema().json() == expected

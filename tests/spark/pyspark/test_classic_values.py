@@ -8,6 +8,7 @@ from decimal import Decimal
 from unittest import mock
 
 import pandas
+import pyarrow
 import pyspark
 import pytest
 from pyspark.sql import Row
@@ -162,3 +163,24 @@ def test_an_error_has_its_condition(spark, tmp_path):
         spark.read.parquet(str(tmp_path / "missing"))
     assert (failure.value.getErrorClass(), failure.value.getSqlState()) == ("PATH_NOT_FOUND", "42K03")
     assert str(failure.value).count("PATH_NOT_FOUND") == 1
+
+
+def test_years_and_months_are_a_number_of_months_in_spark_3_and_on_request(spark, monkeypatch):
+    terms = spark.sql("SELECT INTERVAL '2-3' YEAR TO MONTH AS term, array(INTERVAL 0 MONTH, NULL), named_struct('late', INTERVAL -1 YEAR)")
+    if not pyspark.__version__.startswith("3."):
+        with pytest.raises(NotImplementedError):
+            terms.collect()
+        monkeypatch.setenv("PYSPARK_YM_INTERVAL_LEGACY", "1")
+    assert terms.collect() == [(27, [0, None], Row(late=-12))]
+
+
+def test_rows_are_collected_as_batches_of_arrow(spark):
+    prices = spark.createDataFrame([(1, "tea"), (2, None)], "id int, item string").orderBy("id")
+    for batches in (prices._collect_as_arrow(), prices._collect_as_arrow(split_batches=True)):
+        assert pyarrow.Table.from_batches(batches).to_pydict() == {"id": [1, 2], "item": ["tea", None]}
+    assert prices.limit(0)._collect_as_arrow() == []
+
+
+def test_a_function_may_give_a_struct_without_fields(spark):
+    mark = F.udf(lambda number: () if number else None, StructType(), useArrow=False)
+    assert spark.range(2).select(mark("id").alias("mark")).collect() == [(None,), (Row(),)]
