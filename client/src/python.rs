@@ -35,9 +35,11 @@ type Settings = BTreeMap<String, String>;
 /// As the options of a job read their variables.
 const FALSE_WORDS: [&str; 6] = ["0", "f", "false", "n", "no", "off"];
 
+const LIBRARY_KEYS: [&str; 2] = ["spark.jars.packages", "spark.jars"];
 /// Parts of the names of libraries whose work Lake does itself.
-const BUILT_IN: [&str; 15] = [
+const BUILT_IN: [&str; 19] = [
     "delta-",
+    "iceberg-",
     "hadoop-aws",
     "hadoop-azure",
     "azure-storage",
@@ -51,7 +53,10 @@ const BUILT_IN: [&str; 15] = [
     "kafka",
     "commons-pool2",
     "spark-avro",
+    "spark-xml",
     "postgresql",
+    "mysql-connector",
+    "mariadb-java",
 ];
 
 /// Replaces this process by Python with the program that is the argument number `at`. For a program that needs a driver it returns
@@ -217,14 +222,16 @@ fn absolute_files(list: &str) -> Result<String, Fault> {
 }
 
 fn note_libraries(settings: &Settings) {
-    let lists = ["spark.jars.packages", "spark.jars"].into_iter().filter_map(|key| settings.get(key));
-    for library in lists.flat_map(|list| list.split(',')) {
-        // The rest of a URL may have a password.
-        let name = library.split('?').next().and_then(|path| path.rsplit('/').next()).unwrap_or_default().trim();
-        if !name.is_empty() && !BUILT_IN.iter().any(|part| name.contains(part)) {
-            say(format_args!("note: {name} is left out, because Lake has no JVM; a call that needs it fails"));
-        }
+    for name in LIBRARY_KEYS.into_iter().filter_map(|key| settings.get(key)).flat_map(|list| java_libraries(list)) {
+        say(format_args!("note: {name} is left out, because Lake has no JVM; a call that needs it fails"));
     }
+}
+
+/// The names of those in a list whose work Lake does not do.
+fn java_libraries(list: &str) -> impl Iterator<Item = &str> {
+    // The rest of a URL may have a password.
+    let names = list.split(',').filter_map(|library| library.split('?').next()?.rsplit('/').next()).map(str::trim);
+    names.filter(|name| !name.is_empty() && !BUILT_IN.iter().any(|part| name.contains(part)))
 }
 
 /// In Spark's order. One in an archive is not there yet: `lake_spark` unpacks that, and then becomes it.

@@ -60,7 +60,7 @@ def read_file(path: str, members: Members) -> list[dict[str, Any]]:
         elif path.endswith((".conf", ".properties")):
             lines = {re.split(r"[\s=:]", line.strip())[0]: number for number, line in enumerate(text.split("\n"), 1)}
             for key, value in read_properties(path).items():
-                scanner.add(lines.get(key, 1), "setting", name=key, value=value)
+                scanner.setting(lines.get(key, 1), key, value)
         elif text.startswith("# Databricks notebook source"):
             read_databricks(text, scanner)
         else:
@@ -88,7 +88,7 @@ def read_databricks(text: str, scanner: Scanner) -> None:
             if magic[1] == "python":
                 code = re.sub(r"%python[ \t]*", "", MAGIC_LINE.sub(r"\1", code), count=1)
             elif magic[1] == "sql":
-                scanner.add(line, "words", name=magic[2])
+                scanner.statement(line, magic[2])
             elif magic[1] not in MAGIC_COMMANDS:
                 scanner.refuse(line, f"the %{magic[1]} cell", LANGUAGE_REMEDY)
         read_python(code, scanner)
@@ -108,6 +108,6 @@ def read_jupyter(text: str, scanner: Scanner) -> None:
         if not magic or magic[1] in PYTHON_CELLS:
             read_python(IPYTHON_LINE.sub(lambda line: line[1] + "pass" + "\n" * line[0].count("\n"), code), scanner)
         elif magic[1] == "sql":
-            scanner.add(1, "words", name=code)
+            scanner.statement(1, code)
         elif magic[1] in OTHER_LANGUAGES:
             scanner.refuse(1, f"the %{magic[1]} cell", LANGUAGE_REMEDY)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 from typing import Any, NamedTuple
 
+from lake_spark.check_java import NO_JVM, foreign_classes, java_statements, package_remedy
 from lake_spark.check_members import Members, assignments, type_name
 from lake_spark.check_publication import call_warning, writer_warning
 from lake_spark.ml import support
@@ -95,6 +96,8 @@ class Scanner(ast.NodeVisitor):
         for alias in node.names:
             parts = (f"{node.module}.{alias.name}" if isinstance(node, ast.ImportFrom) else alias.name).split(".")
             is_spark = parts[0] == "pyspark"
+            if not getattr(node, "level", 0) and (remedy := package_remedy(parts[0])):
+                self.refuse(node.lineno, parts[0], remedy)
             self.bind(alias.asname or alias.name, Instance(alias.name) if is_spark and alias.name in PUBLIC_TYPES else None)
             if parts[:2] in (["pyspark", "ml"], ["pyspark", "mllib"]):
                 self.bind(alias.asname or alias.name, MlName(".".join(parts)))
@@ -179,6 +182,13 @@ class Scanner(ast.NodeVisitor):
     def setting(self, line: int, key: Any, value: Any) -> None:
         if known(key) and key.startswith("spark."):
             self.add(line, "setting", name=key, value=known(value))
+            for name in foreign_classes(key, known(value) or ""):
+                self.refuse(line, f"the class {name}", f"{NO_JVM}, so Lake runs without it")
+
+    def statement(self, line: int, sql: str) -> None:
+        self.add(line, "words", name=sql)
+        for what in java_statements(sql):
+            self.refuse(line, what, f"{NO_JVM}; write the function in Python or SQL")
 
     def visit_Attribute(self, node: ast.Attribute) -> Any:
         return self.attribute(self.visit(node.value), node)
@@ -236,7 +246,7 @@ class Scanner(ast.NodeVisitor):
         if name in ("config", "set", "setConf", "setIfMissing"):
             self.setting(line, first, second)
         elif name in ("sql", "expr", "selectExpr", "table", "writeTo"):
-            self.add(line, "words", name=text(first))
+            self.statement(line, text(first))
             key, _, value = text(first).strip(" \n;").partition("=")
             if key.lower().startswith("set ") and value:
                 self.setting(line, key[4:].strip(), value)

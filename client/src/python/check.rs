@@ -10,7 +10,7 @@ use lake_proto::{ErrorClass, Fault};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Package, Settings, check_file, interpreter, missing, package};
+use super::{LIBRARY_KEYS, Package, Settings, check_file, interpreter, java_libraries, missing, package};
 use crate::command::report_failure;
 use crate::options::Output;
 
@@ -101,7 +101,16 @@ fn read_project(paths: &[PathBuf], package: Package) -> Result<Project, Fault> {
 
 /// A fact has its own message where the package refuses the call, and not the gateway.
 fn finding(fact: &Value, refusal: Option<Fault>) -> Option<Finding> {
-    locate(fact, refusal.map(|fault| fault.message).or_else(|| fact["message"].as_str().map(str::to_owned))?)
+    let own = || fact["message"].as_str().map(str::to_owned).or_else(|| missing_libraries(fact));
+    locate(fact, refusal.map(|fault| fault.message).or_else(own)?)
+}
+
+fn missing_libraries(fact: &Value) -> Option<String> {
+    let is_list = fact["kind"] == "setting" && LIBRARY_KEYS.contains(&fact["name"].as_str()?);
+    let names: Vec<&str> = java_libraries(fact["value"].as_str().filter(|_| is_list)?).collect();
+    let message =
+        || format!("{} is left out, because Lake has no JVM: replace the calls that need it", names.join(", "));
+    (!names.is_empty()).then(message)
 }
 
 fn locate(fact: &Value, message: String) -> Option<Finding> {

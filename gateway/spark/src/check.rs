@@ -3,6 +3,7 @@
 //! `lake_spark.check_calls` describes the facts. A field is missing where the source does not say its value.
 
 use bytes::Bytes;
+use lake_engine_files::spark::Format;
 use lake_proto::Fault;
 use lake_spark_proto::relation::RelType;
 use serde_json::Value;
@@ -11,6 +12,7 @@ use crate::databases::refuse_other_databases;
 use crate::files::{file_format, supported_scheme};
 use crate::iceberg::Catalogs;
 use crate::options::{self, Direction, Verdict};
+use crate::problem::unsupported;
 use crate::saved::of_tables;
 use crate::service::clone_refusal;
 use crate::settings::{self, PATH_WITHOUT_SCHEME, Triggers};
@@ -85,6 +87,15 @@ impl<'a> Fact<'a> {
     fn check_format(&self) -> Result<(), Fault> {
         match (self.call, self.format) {
             (_, "delta" | "iceberg") | (READ | WRITE, "jdbc" | "kafka") | (WRITE, "noop") => Ok(()),
+            (WRITE | WRITE_STREAM, name)
+                if file_format(name, self.call)
+                    .is_ok_and(|format| matches!(format, Format::Xml | Format::BinaryFile)) =>
+            {
+                Err(unsupported(
+                    &format!("{} in the format '{name}'", self.call),
+                    "write JSON, Parquet, or to_xml() as text",
+                ))
+            }
             (WRITE_STREAM, name) => check_sink_format(name),
             (READ_STREAM, name) => check_source_format(name),
             (call, name) => file_format(name, call).map(drop),

@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use lake_engine_sql::legacy_times::TimeParserPolicy;
-use lake_engine_sql::spark::{ReplaceMalformed, RetainFractionDigits, Spark3Names};
+use lake_engine_sql::spark::{ReplaceMalformed, RetainFractionDigits, Spark3Client};
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
@@ -103,8 +103,8 @@ impl Settings {
     /// The same with the defaults of the client's release.
     pub(super) fn for_engine(&self) -> BTreeMap<String, String> {
         let defaults = self.spark_3_defaults().map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let names = (Spark3Names::SETTING.to_owned(), self.is_spark_3.to_string());
-        defaults.chain(self.own.clone()).chain([names]).collect()
+        let client = (Spark3Client::SETTING.to_owned(), self.is_spark_3.to_string());
+        defaults.chain(self.own.clone()).chain([client]).collect()
     }
 
     fn spark_3_defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {

@@ -51,6 +51,16 @@ F.variant_set(F.col("v"), "$.a", expr("1"))  # variant_set
 nanos("t")  # unix_nanos
 current_path()  # no such SQL function
 spark.tvf.sql_keywords()  # no such SQL function
+from awsglue.context import GlueContext  # needs a JVM
+import pydeequ.checks  # expectations
+from .sedona import helper
+builder.config("spark.jars.packages", "io.delta:delta-spark_2.12:3.2.0,com.amazon.deequ:deequ:2.0.7")  # deequ:2.0.7 is left out
+builder.config("spark.jars", "/opt/mysql-connector-j-9.jar").config("spark.sql.extensions", "io.delta.sql.DeltaSparkSessionExtension")
+builder.config("spark.extraListeners", "org.example.Lineage")  # org.example.Lineage
+spark.sql("add jar /opt/a.jar")  # ADD JAR
+spark.sql("CREATE TEMPORARY FUNCTION f AS 'org.example.F'")  # class of Java
+spark.sql("CREATE FUNCTION f(a INT) RETURNS STRING RETURN (SELECT a AS `x`)")
+df.write.format("xml").save("out")  # to_xml()
 sc = StandardScaler()
 sc.fit(rows)
 '''

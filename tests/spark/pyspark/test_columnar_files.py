@@ -138,3 +138,13 @@ def test_a_folder_with_an_exponent_has_a_decimal(spark, names, kind, values):
         spark.range(1).write.parquet(f"in/p={name}")
     frame = spark.read.parquet("in").select("p").orderBy("p")
     assert frame.dtypes == [("p", kind)] and [row.p for row in frame.collect()] == values
+
+
+def test_avro_names_its_calendar_and_follows_that_of_others(spark):
+    spark.sql("SELECT date'1500-01-10' AS d, array(timestamp'1500-01-10') AS t").write.format("avro").save("out")
+    stored = only_file("out").read_bytes()
+    assert b"org.apache.spark.version" in stored
+    # The same day is 1500-01-01 in the Julian calendar.
+    pathlib.Path("old.avro").write_bytes(stored[:4] + b"\x02\x3eorg.apache.spark.legacyDateTime\x00" + stored[4:])
+    days = [spark.read.format("avro").load(path).selectExpr("string(d)", "string(date(t[0]))").first() for path in ("out", "old.avro")]
+    assert days == [("1500-01-10",) * 2, ("1500-01-01",) * 2]

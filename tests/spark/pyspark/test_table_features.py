@@ -7,6 +7,7 @@ import pathlib
 from urllib.parse import unquote
 
 import pyarrow.parquet
+import pyspark
 import pytest
 from pyspark.errors import AnalysisException, PySparkException
 
@@ -165,3 +166,11 @@ def test_a_variant_that_json_cannot_hold_is_refused_and_not_made_a_string(spark)
     with pytest.raises(PySparkException, match="has a date"):
         spark.sql("UPDATE t SET id = 2")
     assert spark.sql("SELECT id FROM t").collect() == [(1,)]
+
+
+def test_schema_evolution_widens_what_the_delta_lake_of_the_client_reads(spark):
+    spark.sql("CREATE TABLE narrow (id int, n short, f float) USING delta TBLPROPERTIES (delta.enableTypeWidening = true)")
+    spark.conf.set("spark.databricks.delta.schema.autoMerge.enabled", True)
+    spark.sql("INSERT INTO narrow SELECT 2L, 2, 0.1D")
+    expected = ["int", "int", "float"] if pyspark.__version__ < "4" else ["bigint", "int", "double"]
+    assert [kind for _, kind in spark.table("narrow").dtypes] == expected

@@ -18,6 +18,7 @@ use futures::stream::{self, BoxStream, StreamExt};
 use lake_engine_base::error::{find_own, words};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_optimizer::workarounds::old_dates::Julian;
 use lake_proto::ErrorClass;
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -126,8 +127,14 @@ fn decode(
     let reader = builder().with_batch_size(if has_unions { usize::MAX } else { batch_rows }).build(reader);
     let mut reader = reader.map_err(|error| damaged(file, &error))?;
     let (uuids, place) = (uuids(reader.avro_header().get(SCHEMA)), format!("'{}'", file.name));
+    let calendar =
+        Julian::from_avro_header(|key| Some(String::from_utf8_lossy(reader.avro_header().get(key)?).into_owned()));
     for batch in reader.by_ref() {
         let batch = shaped(&place, &batch.map_err(|error| damaged(file, &error))?, &uuids, output)?;
+        let columns =
+            batch.columns().iter().map(|column| calendar.converted(column.clone())).collect::<PlanResult<_>>()?;
+        let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+        let batch = RecordBatch::try_new_with_options(output.clone(), columns, &options)?;
         for start in (0..batch.num_rows()).step_by(batch_rows) {
             let part = batch.slice(start, batch_rows.min(batch.num_rows() - start));
             if sender.blocking_send(Ok(Some(part))).is_err() {

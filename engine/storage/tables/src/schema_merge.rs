@@ -16,8 +16,17 @@ use lake_engine_delta::{COLUMN_METADATA, Shape, Snapshot, table_schema};
 pub struct Widening {
     /// From `tinyint` up to `int`, which Parquet stores alike.
     pub small_integers: bool,
-    /// All that the protocol lists, in a table that has type widening enabled.
-    pub by_protocol: bool,
+    /// In a table that has type widening enabled.
+    pub by_feature: Option<TypeWidening>,
+}
+
+/// The changes that the table feature stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TypeWidening {
+    /// Delta Lake 3 widens only up to `int`, and cannot read a table with another change.
+    Preview,
+    /// All that the protocol lists.
+    Protocol,
 }
 
 /// Whose rules hold for new fields.
@@ -56,7 +65,7 @@ impl MergedSchema {
     /// # Errors
     /// `invalid-job` (code `delta-type`) for a new column of a type that no table can have.
     pub fn new(table: &Snapshot, given: &[FieldRef], mut widening: Widening) -> Result<Self> {
-        widening.by_protocol &= is_true(table.properties(), widening::ENABLED);
+        widening.by_feature.take_if(|_| !is_true(table.properties(), widening::ENABLED));
         Self::default().merge(table.schema().fields(), table.partition_columns(), given, widening)
     }
 
@@ -67,7 +76,7 @@ impl MergedSchema {
         given: &[FieldRef],
         may_widen: bool,
     ) -> Result<Self> {
-        let widening = Widening { small_integers: false, by_protocol: may_widen };
+        let widening = Widening { small_integers: false, by_feature: may_widen.then_some(TypeWidening::Protocol) };
         Self { policy: MergePolicy::Job, ..Self::default() }.merge(stored, partition_by, given, widening)
     }
 
@@ -153,12 +162,14 @@ impl MergedSchema {
     fn merge_leaf(&mut self, stored: &DataType, given: DataType, path: &str, widening: Widening) -> DataType {
         use DataType::{Int8, Int16, Int32, Null, Timestamp};
         let is_wider = match (stored, &given) {
-            _ if *stored == given || (widening.by_protocol && is_widening(&given, stored)) => return stored.clone(),
+            _ if *stored == given || (widening.by_feature.is_some() && is_widening(&given, stored)) => {
+                return stored.clone();
+            }
             (_, Null) | (Timestamp(_, Some(_)), Timestamp(_, Some(_))) | (Int16 | Int32, Int8 | Int16) => {
                 return stored.clone();
             }
-            (Int8 | Int16, Int16 | Int32) if widening.small_integers => true,
-            _ => widening.by_protocol && is_widening(stored, &given),
+            (Int8 | Int16, Int16 | Int32) if widening.small_integers || widening.by_feature.is_some() => true,
+            _ => widening.by_feature == Some(TypeWidening::Protocol) && is_widening(stored, &given),
         };
         let mismatch = Mismatch { path: path.to_owned(), stored: stored.clone(), given: given.clone() };
         if is_wider {

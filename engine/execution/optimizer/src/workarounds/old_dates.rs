@@ -43,6 +43,11 @@ impl Julian {
         Self::of(|key| pairs?.iter().find(|pair| pair.key == key)?.value.clone())
     }
 
+    /// `value` gives those of the file's header. Avro has one form of times.
+    pub fn from_avro_header(value: impl Fn(&str) -> Option<String>) -> Self {
+        if Self::of(value) == Self::Nothing { Self::Nothing } else { Self::DatesAndTimes }
+    }
+
     fn of(value: impl Fn(&str) -> Option<String>) -> Self {
         let Some(version) = value("org.apache.spark.version") else { return Self::Nothing };
         let is_marked = value("org.apache.spark.legacyDateTime").is_some();

@@ -21,7 +21,7 @@ use super::ctes::CteScope;
 use super::postgres_notes::PostgresNotes;
 use super::provenance::Provenance;
 use crate::postgres::is_postgres;
-use crate::spark::{KeepJsonNulls, ReplaceMalformed, RetainFractionDigits, Spark3Names};
+use crate::spark::{KeepJsonNulls, ReplaceMalformed, RetainFractionDigits, Spark3Client};
 
 pub(super) use super::relation::same_name;
 
@@ -99,7 +99,7 @@ impl<'a> Resolver<'a> {
             retains_fraction_digits: session.config().get_extension::<RetainFractionDigits>().is_some_and(|own| own.0),
             keeps_json_nulls: session.config().get_extension::<KeepJsonNulls>().is_some_and(|own| own.0),
             replaces_malformed: session.config().get_extension::<ReplaceMalformed>().is_some_and(|own| own.0),
-            has_spark_3_names: session.config().get_extension::<Spark3Names>().is_some_and(|own| own.0),
+            has_spark_3_names: session.config().get_extension::<Spark3Client>().is_some_and(|own| own.0),
             time_zone: options.execution.time_zone.as_deref().unwrap_or("UTC").into(),
             naming: if is_postgres(session) { Naming::Postgres } else { Naming::Spark },
             is_lenient: true,

@@ -68,13 +68,13 @@ impl ReplaceMalformed {
     pub const SETTING: &str = "spark.sql.legacy.codingErrorAction";
 }
 
-/// Whether results have the names that Spark 3 gives them, as an extension of a session's configuration.
+/// Whether the client is of Spark 3, whose results have other names, as an extension of a session's configuration.
 #[derive(Debug)]
-pub struct Spark3Names(pub bool);
+pub struct Spark3Client(pub bool);
 
-impl Spark3Names {
+impl Spark3Client {
     /// Spark has no such setting. A gateway adds it for the clients of Spark 3.
-    pub const SETTING: &str = "spark.lake.spark3Names";
+    pub const SETTING: &str = "spark.lake.spark3Client";
 }
 
 /// The session that `builder` begins with this configuration, but its SQL is Spark's, and times without a zone are in `time_zone`.

@@ -9,7 +9,8 @@ use lake_engine_base::statement_settings::StatementSettings;
 use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::partition_settings::PartitionSettings;
-use lake_engine_sql::spark::{KeepJsonNulls, ReplaceMalformed, RetainFractionDigits, Spark3Names};
+use lake_engine_sql::spark::{KeepJsonNulls, ReplaceMalformed, RetainFractionDigits, Spark3Client};
+use lake_engine_tables::schema_merge::TypeWidening;
 use lake_job::{Language, TableName};
 
 use super::Session;
@@ -26,8 +27,8 @@ impl Session {
         self.context.state_ref().write().config_mut().set_extension(Arc::new(RetainFractionDigits(retains)));
         let replaces = ReplaceMalformed(is(ReplaceMalformed::SETTING, "true"));
         self.context.state_ref().write().config_mut().set_extension(Arc::new(replaces));
-        let names = Spark3Names(is(Spark3Names::SETTING, "true"));
-        self.context.state_ref().write().config_mut().set_extension(Arc::new(names));
+        let client = Spark3Client(is(Spark3Client::SETTING, "true"));
+        self.context.state_ref().write().config_mut().set_extension(Arc::new(client));
         *self.spark_settings.lock() = settings;
     }
 
@@ -55,6 +56,14 @@ impl Session {
     /// The value that the client has given to a setting of Spark.
     pub fn spark_setting(&self, key: &str) -> Option<String> {
         StatementSettings::resolve(key, self.spark_settings.lock().get(key).cloned())
+    }
+
+    /// What schema evolution may widen in a table that has type widening.
+    pub(crate) fn type_widening(&self) -> TypeWidening {
+        match self.spark_setting(Spark3Client::SETTING).as_deref() {
+            Some("true") => TypeWidening::Preview,
+            _ => TypeWidening::Protocol,
+        }
     }
 
     /// The settings whose keys begin with `prefix`, by the rest of the key.

@@ -11,9 +11,15 @@ use lake_engine_files::spark::Options;
 
 use crate::export::shared_buffer::SharedBuffer;
 
+const MAGIC_BYTES: usize = 4;
+/// A block of the header's map with one entry; counts and lengths are doubled. Without it, Spark 3 refuses dates before 1582.
+const SPARK_VERSION: &[u8] = b"\x02\x30org.apache.spark.version\x0a3.5.0";
+
 pub(super) struct AvroEncoder {
     writer: AvroWriter<SharedBuffer>,
     buffer: SharedBuffer,
+    /// Until it is drained.
+    header: Vec<u8>,
 }
 
 impl AvroEncoder {
@@ -38,7 +44,10 @@ impl AvroEncoder {
         };
         let (builder, buffer) = (WriterBuilder::new(columns.as_ref().clone()), SharedBuffer::default());
         let writer = builder.with_compression(codec).build::<_, AvroOcfFormat>(buffer.clone()).map_err(type_error)?;
-        Ok(Self { writer, buffer })
+        let mut header = Vec::new();
+        buffer.drain_into(&mut header);
+        header.splice(MAGIC_BYTES..MAGIC_BYTES, SPARK_VERSION.iter().copied());
+        Ok(Self { writer, buffer, header })
     }
 
     pub(super) fn write(&mut self, rows: &RecordBatch) -> Result<()> {
@@ -48,6 +57,7 @@ impl AvroEncoder {
 
     /// Each batch is a whole block, so nothing is held back.
     pub(super) fn drain(&mut self, out: &mut Vec<u8>) {
+        out.append(&mut self.header);
         self.buffer.drain_into(out);
     }
 }

@@ -88,7 +88,7 @@ impl PlannedChange {
             let source = planning::columns(&context, &as_stored(source, session.language)?)?;
             has_defaults &= find(source.fields(), "default").is_none();
             if evolves {
-                let widening = Widening { small_integers: false, by_protocol: true };
+                let widening = Widening { small_integers: false, by_feature: Some(session.type_widening()) };
                 let merged = MergedSchema::new(&table, &change.evolving_columns(source.fields()), widening)?;
                 table = merged.apply(table)?;
                 change.qualify_new_columns(&merged.added_paths());

@@ -157,7 +157,8 @@ impl Writing<'_> {
             let given: Vec<FieldRef> =
                 pairs.map(|(field, name)| Arc::new(field.as_ref().clone().with_name(name))).collect();
             let given = with_stored_names(&given, table.schema().fields(), order);
-            let merged = MergedSchema::new(&table, &given, Widening { small_integers: false, by_protocol: true })?;
+            let widening = Widening { small_integers: false, by_feature: Some(self.session.type_widening()) };
+            let merged = MergedSchema::new(&table, &given, widening)?;
             table = merged.apply(table)?;
         }
         let mut input = self.in_columns_of(&table, input.plan, names, fixed)?;
@@ -199,7 +200,8 @@ impl Writing<'_> {
 
     fn merge_by_name(&self, table: &Snapshot, input: &Input, write: &TableWrite) -> Result<MergedSchema> {
         let evolves = self.evolves(write);
-        MergedSchema::new(table, &input.columns, Widening { small_integers: evolves, by_protocol: evolves })
+        let by_feature = evolves.then(|| self.session.type_widening());
+        MergedSchema::new(table, &input.columns, Widening { small_integers: evolves, by_feature })
     }
 
     /// Rows whose values belong to the columns `names`, with all columns of the table. Generated ones are computed.
