@@ -217,13 +217,6 @@ impl Client {
     /// # Errors
     /// As [`Settings::answer`]; `invalid-job` (code `setting`) for a value that the engine does not take. Then nothing is changed.
     pub(super) fn configure(&self, operation: OpType) -> Result<Vec<KeyValue>, Fault> {
-        if let OpType::Set(set) = &operation
-            && !set.silent.unwrap_or_default()
-            && let Some(KeyValue { key, .. }) = set.pairs.iter().find(|pair| pair.value.is_none())
-        {
-            let message = format!("the setting {key} cannot be None: give a value, or unset it");
-            return Err(crate::problem::illegal_argument(message));
-        }
         if let Some(program) = &self.files.program {
             program.configure(&operation)?;
         }

@@ -59,11 +59,6 @@ pub(super) fn illegal_argument(message: String) -> Fault {
     Fault::new(ErrorClass::InvalidJob, "spark-argument", message)
 }
 
-/// What Spark's analysis refuses, with its error condition.
-pub(super) fn mistake(message: &str, condition: &str) -> Fault {
-    Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlPlan, format!("{message} [{condition}]"))
-}
-
 /// A mistake in a text that the gateway parses itself.
 pub(super) fn syntax_error(error: ParseError) -> Fault {
     let ParseError { message, position, condition } = error;

@@ -103,53 +103,6 @@ fn nested_name(data_type: Option<&Bytes>, depth: usize) -> Result<String, Fault>
     })
 }
 
-/// Whether Spark stores values of one type as another. `to` must have passed [`type_name`], which bounds its depth.
-/// Types of no family are left to the cast.
-pub(super) fn is_assignable(from: Option<&Bytes>, to: Option<&Bytes>) -> bool {
-    let kind = |message: Option<&Bytes>| decode::<DataType>(message?).ok()?.kind;
-    let Some(kinds) = kind(from).zip(kind(to)) else { return true };
-    match kinds {
-        (Kind::Array(from), Kind::Array(to)) => is_assignable(from.element_type.as_ref(), to.element_type.as_ref()),
-        (Kind::Map(from), Kind::Map(to)) => {
-            is_assignable(from.key_type.as_ref(), to.key_type.as_ref())
-                && is_assignable(from.value_type.as_ref(), to.value_type.as_ref())
-        }
-        (Kind::Struct(from), Kind::Struct(to)) => to.fields.iter().all(|wanted| {
-            let found = from.fields.iter().find(|field| field.name.eq_ignore_ascii_case(&wanted.name));
-            found.is_none_or(|found| is_assignable(found.data_type.as_ref(), wanted.data_type.as_ref()))
-        }),
-        (Kind::Array(_) | Kind::Map(_) | Kind::Struct(_), to) if family(&to).is_some() => false,
-        (from, to) => family(&from).zip(family(&to)).is_none_or(|(from, to)| from == to || to == Family::Strings),
-    }
-}
-
-/// Types whose values Spark stores as each other.
-#[derive(PartialEq, Eq)]
-enum Family {
-    Booleans,
-    Bytes,
-    Numbers,
-    Strings,
-    Times,
-}
-
-fn family(kind: &Kind) -> Option<Family> {
-    Some(match kind {
-        Kind::Boolean(_) => Family::Booleans,
-        Kind::Binary(_) => Family::Bytes,
-        Kind::Byte(_)
-        | Kind::Short(_)
-        | Kind::Integer(_)
-        | Kind::Long(_)
-        | Kind::Float(_)
-        | Kind::Double(_)
-        | Kind::Decimal(_) => Family::Numbers,
-        Kind::String(_) | Kind::VarChar(_) | Kind::Char(_) => Family::Strings,
-        Kind::Date(_) | Kind::Timestamp(_) | Kind::TimestampNtz(_) => Family::Times,
-        _ => return None,
-    })
-}
-
 fn interval(fields: &[&str], start: Option<i32>, end: Option<i32>) -> Option<String> {
     let field = |index: i32| fields.get(usize::try_from(index).ok()?);
     let (start, end) = (start.map_or(fields.first(), field)?, end.or(start).map_or(fields.last(), field)?);

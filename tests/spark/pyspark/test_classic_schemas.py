@@ -5,7 +5,6 @@ These tests pass on Spark 3.5 and 4.2, too. tests/answers/twins has the single f
 import datetime
 
 import pytest
-from pyspark.errors import AnalysisException
 from pyspark.sql import Window
 from pyspark.sql import functions as F
 
@@ -52,14 +51,6 @@ def test_a_table_takes_null_in_a_column_that_its_first_rows_had_as_not_null(spar
     orders.select(F.coalesce("units", F.lit(0)).alias("units")).write.format("delta").save(str(tmp_path / "t"))
     spark.createDataFrame([(None,)], "units INT").write.format("delta").mode("append").save(str(tmp_path / "t"))
     assert spark.read.format("delta").load(str(tmp_path / "t")).filter("units IS NULL").count() == 1
-
-
-@pytest.mark.parametrize(("value", "kind"), [("'7'", "int"), ("7", "timestamp"), ("7", "boolean"), ("'2024-01-01'", "date"),
-                                             ("array('7')", "array<int>"), ("named_struct('a', '7')", "struct<a: int>"),
-                                             ("array(7)", "string")])
-def test_to_refuses_a_column_that_needs_a_cast(spark, value, kind):
-    with pytest.raises(AnalysisException, match="INVALID_COLUMN_OR_FIELD_DATA_TYPE"):
-        spark.sql(f"SELECT {value} AS v").to(spark.createDataFrame([], f"v {kind}").schema).collect()
 
 
 def test_to_converts_among_numbers_and_among_times_and_makes_strings(spark):

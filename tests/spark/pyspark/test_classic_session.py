@@ -6,7 +6,7 @@ import pandas
 import pytest
 from py4j.protocol import Py4JJavaError
 from pyspark import SparkConf, SparkContext, SparkFiles
-from pyspark.errors import AnalysisException, IllegalArgumentException, PySparkRuntimeError
+from pyspark.errors import AnalysisException, PySparkRuntimeError
 from pyspark.errors.exceptions import captured
 from pyspark.sql import Column, DataFrame, SparkSession, SQLContext
 from pyspark.sql import functions as F
@@ -152,10 +152,3 @@ def test_a_user_defined_type_is_not_written(spark):
 
     with pytest.raises(NotImplementedError, match="user-defined type"):
         spark.createDataFrame([(Point(1, 2),)]).write.parquet("points")
-
-
-def test_a_setting_cannot_be_none(spark):
-    spark.conf.set("shop.region", "north")
-    with pytest.raises(IllegalArgumentException, match="shop.region"):
-        spark.conf.set("shop.region", None)
-    assert spark.conf.get("shop.region") == "north"

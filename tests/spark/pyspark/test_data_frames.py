@@ -189,10 +189,3 @@ def test_an_unsupported_step_is_refused_by_its_name(spark):
     groups = spark.range(1).groupBy("id")
     with pytest.raises(PySparkException, match=r"applyInPandasWithState\(\) is not supported"):
         groups.applyInPandasWithState(lambda key, rows, state: rows, "id long", "n long", "append", "NoTimeout").collect()
-
-
-def test_transpose_refuses_what_has_no_common_type_or_no_name(spark):
-    with pytest.raises(AnalysisException, match="TRANSPOSE_NO_LEAST_COMMON_TYPE"):
-        spark.sql("SELECT 'east' AS wing, '007' AS room, 3 AS beds").transpose().collect()
-    with pytest.raises(AnalysisException, match="TRANSPOSE_INVALID_INDEX_COLUMN"):
-        spark.sql("SELECT array('east') AS wings, 3 AS beds").transpose().collect()

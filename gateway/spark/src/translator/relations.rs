@@ -22,12 +22,11 @@ use super::nearest_joins::Sides;
 use super::partitioning::Scheme;
 use super::refused::refusal;
 use super::{INSTEAD, Translated, Translator, empty_frame};
-use crate::columns::of_field;
 use crate::messages::decode;
 use crate::part::{Asked, Lendable, Observed};
-use crate::problem::{illegal_argument, mistake, syntax_error, unsupported};
+use crate::problem::{illegal_argument, syntax_error, unsupported};
 use crate::settings::SPELLING;
-use crate::types::{is_assignable, type_name};
+use crate::types::type_name;
 
 /// The data frames that a step reads, each with whether it is a subquery of the others.
 pub(super) fn inputs(kind: &RelType) -> Vec<(Option<Bytes>, bool)> {
@@ -133,7 +132,6 @@ impl Translator<'_> {
             RelType::SubqueryAlias(step) => Plan::Alias { input, name: Some(step.alias.clone()), columns: Vec::new() },
             RelType::Aggregate(step) => self.aggregate(step, frame).await?,
             RelType::Unpivot(step) => self.unpivot(step, input)?,
-            RelType::ToSchema(step) => return Box::pin(self.conform(step, input)).await,
             RelType::CollectMetrics(step) => return self.observe(step, frame).await.map(|()| input),
             RelType::Repartition(step) if step.shuffle() => {
                 return Ok(self.repartition(input, Scheme::RoundRobin, Some(step.num_partitions)));
@@ -161,32 +159,6 @@ impl Translator<'_> {
         Ok(self.plan(plan))
     }
 
-    /// `df.to(schema)`. The engine would cast whatever can be cast.
-    async fn conform(&mut self, step: &ToSchema, input: PlanId) -> Result<PlanId, Fault> {
-        let Some(Kind::Struct(row)) = decode::<DataType>(&step.schema.clone().unwrap_or_default())?.kind else {
-            return Err(unsupported("to() without a schema", INSTEAD));
-        };
-        let columns = if self.step.is_correlated { None } else { Some(self.columns(input).await?) };
-        let mut fields = Vec::new();
-        for field in row.fields {
-            let wanted = field.data_type.unwrap_or_default();
-            let written = type_name(&wanted)?;
-            let mut given = columns.iter().flat_map(|columns| columns.fields().iter());
-            if let Some(found) =
-                given.find(|found| found.name().eq_ignore_ascii_case(&field.name)).map(|found| of_field(found))
-                && !is_assignable(Some(&found), Some(&wanted))
-            {
-                let (name, found) = (&field.name, type_name(&found)?);
-                let message = format!("to() cannot store the {found} column '{name}' as {written}: cast it first");
-                return Err(mistake(&message, "INVALID_COLUMN_OR_FIELD_DATA_TYPE"));
-            }
-            let data_type = ast::parse_data_type(&written).map_err(syntax_error)?;
-            let metadata = field.metadata.filter(|json| !json.is_empty());
-            fields.push(StructField { name: field.name, data_type, is_nullable: field.nullable, metadata });
-        }
-        Ok(self.transform(input, Transform::ToSchema(fields)))
-    }
-
     async fn observe(&mut self, step: &CollectMetrics, frame: &Translated) -> Result<(), Fault> {
         let items = self.expressions(&step.metrics)?;
         let metrics = self.select(frame.plan, items);
@@ -200,6 +172,7 @@ impl Translator<'_> {
         let chosen = |names: &[String]| (!names.is_empty()).then(|| names.to_vec());
         Ok(Some(match kind {
             RelType::ToDf(step) => Transform::ToDf(step.column_names.clone()),
+            RelType::ToSchema(step) => Transform::ToSchema(fields(step)?),
             RelType::WithColumnsRenamed(step) => {
                 let pairs = step.renames.iter().map(|rename| (rename.col_name.clone(), rename.new_col_name.clone()));
                 // Clients before 4.0 have them in the map.
@@ -438,4 +411,18 @@ fn set_operation(step: &SetOperation, left: PlanId, right: PlanId) -> Result<Pla
         (true, true) => ColumnMatching::ByNameAllowingMissing,
     };
     Ok(Plan::SetOperation { left, op, right, is_all: step.is_all(), columns })
+}
+
+fn fields(step: &ToSchema) -> Result<Vec<StructField>, Fault> {
+    let Some(Kind::Struct(row)) = decode::<DataType>(&step.schema.clone().unwrap_or_default())?.kind else {
+        return Err(unsupported("to() without a schema", INSTEAD));
+    };
+    let mut fields = Vec::new();
+    for field in row.fields {
+        let data_type =
+            ast::parse_data_type(&type_name(&field.data_type.unwrap_or_default())?).map_err(syntax_error)?;
+        let metadata = field.metadata.filter(|json| !json.is_empty());
+        fields.push(StructField { name: field.name, data_type, is_nullable: field.nullable, metadata });
+    }
+    Ok(fields)
 }

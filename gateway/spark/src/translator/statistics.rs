@@ -2,7 +2,7 @@
 
 use arrow::array::AsArray as _;
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, FieldRef, Schema};
+use arrow::datatypes::{DataType, Schema};
 use lake_engine_base::EngineError;
 use lake_proto::Fault;
 use lake_spark_proto::relation::RelType;
@@ -17,7 +17,7 @@ use super::refused::refusal;
 use super::{INSTEAD, Translated, Translator};
 use crate::columns::plain;
 use crate::lending::rows_of_query;
-use crate::problem::{mistake, unsupported};
+use crate::problem::unsupported;
 
 /// Values that become columns.
 const MAX_VALUES: u16 = 1_000;
@@ -204,13 +204,16 @@ impl Translator<'_> {
         let condition = self.formula("$1 IS NOT NULL", &[index])?;
         let input = self.plan(Plan::Filter { input: frame.plan, condition });
         let key = self.select(input, vec![index]);
-        let (keys, schema) = (self.columns(key).await?, self.columns(frame.plan).await?);
-        let moved = moved_columns(&schema, &keys)?;
         let values: Vec<String> = self.sorted_values(key, index, frame).await?.into_iter().flatten().collect();
         let items = vec![self.expr(Expr::Star(Box::default())), self.ranking("row_number", ascending(&[index]))];
         let numbered = self.select(input, items);
-        let (number, mut rows) = (self.expr(Expr::Ordinal(schema.fields().len())), Vec::new());
-        for (position, field) in moved {
+        let key = self.columns(key).await?;
+        let (schema, mut rows) = (self.columns(frame.plan).await?, Vec::new());
+        let number = self.expr(Expr::Ordinal(schema.fields().len()));
+        for (position, field) in schema.fields().iter().enumerate() {
+            if key.fields().iter().any(|key| key.name().eq_ignore_ascii_case(field.name())) {
+                continue;
+            }
             let (column, mut row) = (self.expr(Expr::Ordinal(position)), vec![self.string(field.name())]);
             for wanted in (1..).take(values.len()) {
                 let wanted = self.constant(Literal::Int(wanted));
@@ -250,23 +253,4 @@ impl Translator<'_> {
         let is_whole = schema.fields().iter().any(|field| field.name().eq_ignore_ascii_case(name));
         self.expr(Expr::Column { parts: if is_whole { vec![name.to_owned()] } else { split_name(name) }, frame: None })
     }
-}
-
-/// The columns that `transpose` makes rows, with their positions. Spark casts no string to the type of the others.
-fn moved_columns<'a>(schema: &'a Schema, keys: &Schema) -> Result<Vec<(usize, &'a FieldRef)>, Fault> {
-    if keys.fields().iter().any(|key| key.data_type().is_nested()) {
-        let message = "transpose() cannot name columns by arrays, maps or structs: choose another index column";
-        return Err(mistake(message, "TRANSPOSE_INVALID_INDEX_COLUMN"));
-    }
-    let is_key = |field: &FieldRef| keys.fields().iter().any(|key| key.name().eq_ignore_ascii_case(field.name()));
-    let moved: Vec<(usize, &FieldRef)> =
-        schema.fields().iter().enumerate().filter(|(_, field)| !is_key(field)).collect();
-    let types = || moved.iter().map(|(_, field)| plain(field.data_type()));
-    if types().any(|kind| kind == DataType::Utf8)
-        && types().any(|kind| !matches!(kind, DataType::Utf8 | DataType::Null))
-    {
-        let message = "transpose() found strings beside columns of other types: cast them to one type";
-        return Err(mistake(message, "TRANSPOSE_NO_LEAST_COMMON_TYPE"));
-    }
-    Ok(moved)
 }
