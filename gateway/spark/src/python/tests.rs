@@ -122,8 +122,10 @@ async fn texts(client: &Client, query: Query) -> Result<Vec<String>, Fault> {
     for batch in Box::pin(rows_of_query(client, query)).await?.batches {
         for row in 0..batch.num_rows() {
             let value = |column: &ArrayRef| {
-                let column = cast(column, &DataType::Utf8).unwrap();
-                if column.is_valid(row) { column.as_string::<i32>().value(row).to_owned() } else { "NULL".to_owned() }
+                if column.logical_nulls().is_some_and(|nulls| nulls.is_null(row)) {
+                    return "NULL".to_owned();
+                }
+                cast(column, &DataType::Utf8).unwrap().as_string::<i32>().value(row).to_owned()
             };
             found.push(batch.columns().iter().map(value).collect::<Vec<_>>().join(" "));
         }

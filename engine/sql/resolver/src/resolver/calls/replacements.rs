@@ -1,11 +1,11 @@
 //! Functions that stand for an operator, a CASE, a cast or other functions. Pure.
 
-use arrow::datatypes::{DataType, TimeUnit};
+use arrow::datatypes::{DECIMAL256_MAX_PRECISION, DataType, TimeUnit};
 use datafusion::common::ScalarValue;
 use datafusion::common::config::MapKeyDedupPolicy;
 use datafusion::error::Result;
 use datafusion::functions_nested::map::map_udf;
-use datafusion::logical_expr::{Expr, lit};
+use datafusion::logical_expr::{Expr, cast, lit};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_functions::{has_shape, shape_type_name, timestamp};
 use lake_syntax::{BinaryOp, LikeKind, NodeId};
@@ -47,9 +47,17 @@ impl Resolver<'_> {
                 if self.dialect.naming != Naming::Job && self.is_fractional_pair(left, right)? =>
             {
                 let remainder = self.binary(at, left.clone(), BinaryOp::Modulo, right.clone())?;
-                let shifted = self.binary(at, remainder.clone(), BinaryOp::Plus, right.clone())?;
-                let shifted = self.binary(at, shifted, BinaryOp::Modulo, right.clone())?;
-                let shifted = self.cast(at, shifted, &self.data_type(&remainder)?)?;
+                let data_type = self.data_type(&remainder)?;
+                let shifted = if let DataType::Decimal128(_, scale) = data_type {
+                    // Spark's own sum of decimals would round.
+                    let wide =
+                        |value: &Expr| cast(value.clone(), DataType::Decimal256(DECIMAL256_MAX_PRECISION, scale));
+                    (wide(&remainder) + wide(right)) % wide(right)
+                } else {
+                    let sum = self.binary(at, remainder.clone(), BinaryOp::Plus, right.clone())?;
+                    self.binary(at, sum, BinaryOp::Modulo, right.clone())?
+                };
+                let shifted = self.cast(at, shifted, &data_type)?;
                 let is_negative = self.binary(at, remainder.clone(), BinaryOp::Lt, lit(0_i32))?;
                 self.case(at, vec![(is_negative, shifted)], Some(remainder))
             }
