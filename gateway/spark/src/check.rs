@@ -3,7 +3,6 @@
 //! `lake_spark.check_calls` describes the facts. A field is missing where the source does not say its value.
 
 use bytes::Bytes;
-use lake_engine_files::spark::Format;
 use lake_proto::Fault;
 use lake_spark_proto::relation::RelType;
 use serde_json::Value;
@@ -87,15 +86,7 @@ impl<'a> Fact<'a> {
     fn check_format(&self) -> Result<(), Fault> {
         match (self.call, self.format) {
             (_, "delta" | "iceberg") | (READ | WRITE, "jdbc" | "kafka") | (WRITE, "noop") => Ok(()),
-            (WRITE | WRITE_STREAM, name)
-                if file_format(name, self.call)
-                    .is_ok_and(|format| matches!(format, Format::Xml | Format::BinaryFile)) =>
-            {
-                Err(unsupported(
-                    &format!("{} in the format '{name}'", self.call),
-                    "write JSON, Parquet, or to_xml() as text",
-                ))
-            }
+            (WRITE | WRITE_STREAM, "binaryfile") => Err(unsupported("writing the format binaryFile", "write Parquet")),
             (WRITE_STREAM, name) => check_sink_format(name),
             (READ_STREAM, name) => check_source_format(name),
             (call, name) => file_format(name, call).map(drop),

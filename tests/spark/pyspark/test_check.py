@@ -60,7 +60,7 @@ builder.config("spark.extraListeners", "org.example.Lineage")  # org.example.Lin
 spark.sql("add jar /opt/a.jar")  # ADD JAR
 spark.sql("CREATE TEMPORARY FUNCTION f AS 'org.example.F'")  # class of Java
 spark.sql("CREATE FUNCTION f(a INT) RETURNS STRING RETURN (SELECT a AS `x`)")
-df.write.format("xml").save("out")  # to_xml()
+df.write.format("binaryFile").save("out")  # write Parquet
 sc = StandardScaler()
 sc.fit(rows)
 '''

@@ -116,7 +116,7 @@ pub use self::times::{DEFAULT_PATTERN, timestamp, wall_clock};
 pub use self::user_types::unwrap_user_type;
 pub use self::variant::variant_type;
 pub use self::written::is_time;
-pub use self::xml::{XmlInference, xml_rows};
+pub use self::xml::{XmlInference, is_xml_name, write_xml_rows, xml_rows};
 
 /// What a session of version 2 has besides DataFusion's functions, and instead of those with the same name or alias.
 pub struct Functions {

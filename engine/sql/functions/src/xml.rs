@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use self::element::Element;
 pub use self::schema::XmlInference;
+pub use self::write::{is_xml_name, write_xml_rows};
 use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::formats::call_options;

@@ -107,6 +107,13 @@ pub const OPTIONS: &[OptionRow] = &[
     row(XML, READ, "locale", Only("en-US", CONVERT)),
     row(XML, READ, "nullValue timestampNTZFormat singleVariantColumn", Refused(CONVERT)),
     row(XML, READ, "rowValidationXSDPath wildcardColName", Refused(LEAVE_OUT)),
+    row(XML, WRITE, "rowTag rootTag dateFormat timestampFormat timestampNTZFormat", Honoured),
+    row(XML, WRITE, "encoding charset", Only("UTF-8", LEAVE_OUT)),
+    row(XML, WRITE, "attributePrefix", Only("_", "rename the columns")),
+    row(XML, WRITE, "valueTag", Only("_VALUE", "rename the columns")),
+    row(XML, WRITE, "arrayElementName", Only("item", LEAVE_OUT)),
+    row(XML, WRITE, "validateName", Only("true", "rename the columns")),
+    row(XML, WRITE, "declaration indent nullValue singleVariantColumn", Refused("write to_xml() as text")),
     // Writing Delta tables.
     row(DELTA, WRITE, "path mergeSchema overwriteSchema partitionOverwriteMode replaceWhere", Honoured),
     row(DELTA, WRITE, "txnAppId txnVersion userMetadata dataChange compression maxRecordsPerFile delta.*", Honoured),

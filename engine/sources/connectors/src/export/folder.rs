@@ -6,6 +6,7 @@ mod orc;
 mod parquet;
 mod parts;
 pub(super) mod tasks;
+mod xml;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

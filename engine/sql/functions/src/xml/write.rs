@@ -1,6 +1,8 @@
 //! Structs as XML. Pure.
 
-use arrow::array::{Array, ArrayRef, AsArray, ListArray, MapArray, StringArray, StructArray};
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, ListArray, MapArray, RecordBatch, StringArray, StructArray};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use datafusion::common::{exec_err, not_impl_err};
@@ -10,7 +12,7 @@ use lake_engine_base::sql_type::sql_type;
 use super::{ATTRIBUTE, TEXT};
 use crate::call::{Call, range};
 use crate::formats::call_options;
-use crate::records::TimeWriter;
+use crate::records::{Options, TimeWriter};
 
 const DEFAULT_TAG: &str = "ROW";
 const INDENT: &str = "    ";
@@ -30,6 +32,27 @@ pub(super) fn to_xml(call: &Call<'_>) -> Result<ArrayRef> {
         column.write(tag, row, Depth { level: 0, indent: options.get("indent").unwrap_or(INDENT) }, text);
         Ok(Some(()))
     })
+}
+
+/// Appends the rows as elements within the root of a file.
+///
+/// # Errors
+/// For a type that XML cannot hold, and for a field or key that is no name in XML.
+pub fn write_xml_rows(rows: &RecordBatch, row_tag: &str, options: &Options, text: &mut String) -> Result<()> {
+    let column = Column::new(&(Arc::new(StructArray::from(rows.clone())) as ArrayRef), &TimeWriter::new(options)?)?;
+    if let Some(name) = column.invalid_name() {
+        return exec_err!("'{name}' is no name in XML: rename it with letters, digits, '_', '-' and '.'");
+    }
+    for row in 0..rows.num_rows() {
+        column.write(row_tag, row, Depth { level: 1, indent: INDENT }, text);
+    }
+    Ok(())
+}
+
+/// Whether an element or attribute may have this name.
+pub fn is_xml_name(name: &str) -> bool {
+    name.starts_with(|first: char| first.is_alphabetic() || first == '_')
+        && name.chars().all(|character| character.is_alphanumeric() || "_-.:".contains(character))
 }
 
 #[derive(Clone, Copy)]
@@ -75,6 +98,23 @@ impl Column {
             kind if kind.is_binary() => return not_impl_err!("{} as XML", sql_type(kind)),
             _ => Self::Texts(times.texts(values)?),
         })
+    }
+
+    fn invalid_name(&self) -> Option<&str> {
+        match self {
+            Self::Texts(_) => None,
+            Self::Lists(_, items) => items.invalid_name(),
+            Self::Maps(entries) => {
+                entries.1.iter().flatten().find(|key| !is_xml_name(key)).or_else(|| entries.2.invalid_name())
+            }
+            Self::Structs(_, fields) => fields.iter().find_map(|(name, column)| {
+                if is_xml_name(name.strip_prefix(ATTRIBUTE).unwrap_or(name)) {
+                    column.invalid_name()
+                } else {
+                    Some(name.as_str())
+                }
+            }),
+        }
     }
 
     /// Writes the elements of a row, which have this name. NULL has none.

@@ -15,6 +15,7 @@ use lake_engine_functions::records::{CsvWriter, csv_strings};
 use super::avro::AvroEncoder;
 use super::orc::OrcEncoder;
 use super::parquet::ParquetEncoder;
+use super::xml::XmlEncoder;
 
 /// Text is compressed in members of about this size, which readers take for one stream.
 const MEMBER_BYTES: usize = 8 << 20;
@@ -34,6 +35,7 @@ enum Body {
     Csv(CsvWriter),
     Json,
     Text,
+    Xml(XmlEncoder),
     Parquet(Box<ParquetEncoder>),
     Orc(Box<OrcEncoder>),
     Avro(Box<AvroEncoder>),
@@ -80,9 +82,9 @@ impl Encoder {
                 (Body::Orc(Box::new(encoder)), extension)
             }
             Format::Avro => (Body::Avro(Box::new(AvroEncoder::new(columns, options)?)), "avro"),
-            Format::BinaryFile | Format::Xml => {
-                let message =
-                    format!("{} files are only read: write JSON, Parquet, or to_xml() as text", format.name());
+            Format::Xml => (Body::Xml(XmlEncoder::new(options)?), "xml"),
+            Format::BinaryFile => {
+                let message = "the format binaryFile is only read: write Parquet";
                 return Err(EngineError::invalid(ErrorCode::FileType, message));
             }
         };
@@ -106,6 +108,10 @@ impl Encoder {
             Body::Parquet(encoder) => encoder.finish(out)?,
             Body::Orc(encoder) => encoder.finish(out)?,
             Body::Avro(encoder) => encoder.drain(out),
+            Body::Xml(encoder) => {
+                encoder.finish(&mut self.text);
+                self.flush_text(out).await?;
+            }
             Body::Csv(_) | Body::Json | Body::Text => self.flush_text(out).await?,
         }
         Ok(())
@@ -138,6 +144,7 @@ impl Encoder {
                     self.text.push_str(line_end);
                 }
             }
+            Body::Xml(encoder) => encoder.write(rows, &self.options, &mut self.text)?,
             Body::Parquet(encoder) => encoder.write(rows, out)?,
             Body::Orc(encoder) => encoder.write(rows, out)?,
         }
