@@ -24,7 +24,7 @@ MAX_BINS, MAX_CLASSES = 65_535, 255
 WITHOUT_ATTRIBUTES = ("the vectors have no metadata, so the forest takes all features as numbers: if some are categories, apply "
                       "StringIndexer and VectorAssembler after reading Parquet files, which drop it")
 LOST_CATEGORIES = ("column {} has lost the metadata of its StringIndexer, so the forest takes its categories as numbers: apply the "
-                   "indexer after reading Parquet files")
+                   "indexer after reading the files")
 NODE = {"id": "integer", "prediction": "double", "impurity": "double", "impurityStats": ["double"], "rawCount": "long", "gain": "double",
         "leftChild": "integer", "rightChild": "integer",
         "split": {"featureIndex": "integer", "leftCategoriesOrThreshold": ["double"], "numCategories": "integer"}}

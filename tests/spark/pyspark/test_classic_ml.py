@@ -147,6 +147,8 @@ def test_an_index_keeps_its_categories_or_a_forest_warns(spark):
                   indexed.toDF("a", "b", "x"), indexed.localCheckpoint()):
         assert frame.schema[-1].metadata["ml_attr"]["vals"] == ["0", "1", "2"]
     indexed.write.parquet("indexed")
-    vectors = VectorAssembler(inputCols=["shade_index"], outputCol="features").transform(spark.read.parquet("indexed"))
+    assert spark.read.parquet("indexed").schema[-1].metadata["ml_attr"]["vals"] == ["0", "1", "2"]
+    indexed.write.json("lines")
+    vectors = VectorAssembler(inputCols=["shade_index"], outputCol="features").transform(spark.read.json("lines"))
     with pytest.warns(UserWarning, match="shade_index has lost"):
         RandomForestClassifier(numTrees=1).fit(vectors)
