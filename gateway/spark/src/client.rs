@@ -43,7 +43,7 @@ use super::files::{Files, Listings};
 use super::names::{DEFAULT, root_schema};
 use super::operation::Operation;
 use super::pipelines::{Graph, Stream};
-use super::python::Function;
+use super::python_function::Function;
 use super::record::View;
 use super::records::Stored;
 use super::settings::{ANSI, MAP_KEYS, Settings, TIME_ZONE};

@@ -53,6 +53,7 @@ mod port;
 mod problem;
 mod program;
 mod python;
+mod python_function;
 mod record;
 mod records;
 mod restore;

@@ -83,7 +83,7 @@ pub(super) fn refusal(fault: &Fault) -> Status {
         None => message.to_owned(),
     };
     // As in Spark, a traceback ends with its line.
-    let gap = if fault.code == "python-exception" { '\n' } else { ' ' };
+    let gap = if fault.kind() == ErrorCode::PythonException { '\n' } else { ' ' };
     status(thrown, fault.class, &format!("{}{gap}({code})", Outside::with_urls(&message)))
 }
 

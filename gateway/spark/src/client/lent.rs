@@ -15,7 +15,7 @@ use lake_syntax::Call;
 use tokio_util::sync::DropGuard;
 
 use super::{CachedFrame, Client};
-use crate::python::{Function, Kind};
+use crate::python_function::{Function, Kind};
 
 /// Rows of a client as a table of its session, or its function as one of SQL, while this lives.
 pub(crate) struct Lent {

@@ -18,10 +18,10 @@ use lake_settings::invalid;
 use rustix::process::{DumpableBehavior, set_dumpable_behavior};
 use tokio_util::sync::CancellationToken;
 
-use super::function::{Conversions, Function, framed};
 use crate::client::{Client, Lent};
 use crate::columns::{plain, plain_columns, refuse_collations, unreadable};
 use crate::problem::unsupported;
+use crate::python_function::{Conversions, Function, framed};
 
 /// The processes of a gateway; `None` where the operator has named no Python.
 ///

@@ -5,7 +5,7 @@ use std::mem::take;
 use bytes::Bytes;
 use lake_engine_base::partitioning::RequestedPartitioning;
 use lake_engine_sql::resolver::PYTHON_AGGREGATE;
-use lake_proto::{ErrorClass, Fault};
+use lake_proto::{ErrorClass, ErrorCode, Fault};
 use lake_spark_proto::{CommonInlineUserDefinedFunction, GroupMap, MapPartitions};
 use lake_syntax::{Call, ColumnMatching, Expr, ExprId, Literal, NodeId, Plan, PlanId, SetOperator, SortKey, Window};
 
@@ -179,7 +179,7 @@ pub(super) fn argument_names(call: &Call) -> Result<Vec<Option<String>>, Fault> 
         if names.iter().flatten().any(|other| other == name) {
             let condition = "DUPLICATE_ROUTINE_PARAMETER_ASSIGNMENT.DOUBLE_NAMED_ARGUMENT_REFERENCE";
             let message = format!("the parameter '{name}' has two values [{condition}]");
-            return Err(Fault::new(ErrorClass::InvalidJob, "sql-plan", message));
+            return Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlPlan, message));
         }
         names.push(Some(name.clone()));
     }

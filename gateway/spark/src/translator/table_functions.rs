@@ -8,7 +8,7 @@ use arrow::datatypes::DataType;
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_engine_base::partitioning::RequestedPartitioning;
-use lake_proto::Fault;
+use lake_proto::{ErrorCode, Fault};
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::subquery_expression::SubqueryType;
 use lake_spark_proto::{CommonInlineUserDefinedFunction, Expression};
@@ -243,9 +243,9 @@ impl Translator<'_> {
 
 /// In Spark, what `analyze` raises is a mistake in the query.
 fn as_analysis_error(fault: Fault) -> Fault {
-    if fault.code != "python-exception" {
+    if fault.kind() != ErrorCode::PythonException {
         return fault;
     }
     let message = format!("{} [TABLE_VALUED_FUNCTION_FAILED_TO_ANALYZE_IN_PYTHON]", fault.message.trim_end());
-    Fault { code: "sql-plan".to_owned(), message, ..fault }
+    Fault::new(fault.class, ErrorCode::SqlPlan, message)
 }
