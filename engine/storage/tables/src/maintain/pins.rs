@@ -135,7 +135,7 @@ mod tests {
         assert_eq!(vacuum(&warehouse, "t", NOW).await.unwrap().files, 2);
         let table = lake.open("t").await;
         let then = as_it_was(&table, Wanted::Pin(close())).await.unwrap();
-        assert_eq!(lake.query(&then, "SELECT count(*) FROM t").await, ["1"]);
+        assert_eq!(lake.query(&then, "SELECT count(n) FROM t").await, ["1"]);
         let done = restore(&warehouse, "t", AsOf::Pin(close()), false).await.unwrap();
         assert_eq!((done.restored_version, done.version, done.rows_after), (1, Some(5), Some(1)));
         assert_eq!(pins(&warehouse, "t").await.unwrap().to_string(), pinned);

@@ -169,7 +169,7 @@ mod tests {
     }
 
     async fn count(lake: &Lake) -> String {
-        lake.query(&lake.open("t").await, "SELECT count(*) FROM t").await.remove(0)
+        lake.query(&lake.open("t").await, "SELECT count(n) FROM t").await.remove(0)
     }
 
     #[tokio::test]

@@ -59,7 +59,7 @@ fn warehouse(lake: &Lake) -> Warehouse {
 async fn counts(lake: &Lake) -> Vec<String> {
     let mut counts = Vec::new();
     for table in TABLES {
-        counts.extend(lake.query(&lake.open(table).await, "SELECT count(*) FROM t").await);
+        counts.extend(lake.query(&lake.open(table).await, "SELECT count(n) FROM t").await);
     }
     counts
 }

@@ -36,7 +36,7 @@ fn aged(path: PathBuf, days: u64) -> PathBuf {
 }
 
 async fn rows(lake: &Lake, table: &str) -> String {
-    lake.query(&lake.open(table).await, "SELECT count(*) FROM t").await.remove(0)
+    lake.query(&lake.open(table).await, "SELECT count(n) FROM t").await.remove(0)
 }
 
 #[tokio::test]
