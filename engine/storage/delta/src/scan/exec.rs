@@ -4,6 +4,8 @@ use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
+use arrow::array::{RecordBatch, RecordBatchOptions};
+use arrow::datatypes::Schema;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::stats::Precision;
 use datafusion::common::{Statistics, internal_err};
@@ -28,6 +30,7 @@ use super::blocks::{BlockScan, Filters};
 use super::conditions::ExactFilter;
 use super::layout::Layout;
 use super::pieces::Piece;
+use super::plain::Batches;
 use super::reader::{Reader, is_dynamic};
 use super::row_filter::RowFilter;
 use super::wire;
@@ -229,7 +232,11 @@ impl ExecutionPlan for DeltaFilesScanExec {
             while let Some(batch) = work.try_next().await? {
                 pieces.extend(worklist::pieces(&batch)?);
             }
-            let streams = reader.open(pieces, &context).await?;
+            let counted: Option<u64> = pieces.iter().map(|piece| piece.rows).sum();
+            let streams = match counted.filter(|_| reader.layout.projection.is_empty() && reader.exact.is_none()) {
+                Some(rows) => vec![rows_without_columns(rows, reader.limit, context.session_config().batch_size())],
+                None => reader.open(pieces, &context).await?,
+            };
             Ok::<_, datafusion::error::DataFusionError>(futures::stream::iter(streams).flatten())
         };
         let layout = self.layout.clone();
@@ -342,4 +349,15 @@ impl WireNode for DeltaFilesScanExec {
         let node = Self::new(layout, predicate, statistics, ScannedFiles::default(), input);
         Ok(Self { may_drop_rows: header.may_drop_rows, limit: header.limit, ..node })
     }
+}
+
+/// So many rows, or as many as the limit says.
+fn rows_without_columns(rows: u64, limit: Option<usize>, batch_size: usize) -> Batches {
+    let rows = usize::try_from(rows).unwrap_or(usize::MAX).min(limit.unwrap_or(usize::MAX));
+    let (schema, batch_size) = (Arc::new(Schema::empty()), batch_size.max(1));
+    let batch = move |first: usize| -> Result<RecordBatch> {
+        let options = RecordBatchOptions::new().with_row_count(Some(batch_size.min(rows - first)));
+        Ok(RecordBatch::try_new_with_options(schema.clone(), Vec::new(), &options)?)
+    };
+    futures::stream::iter((0..rows).step_by(batch_size).map(batch)).boxed()
 }

@@ -19,6 +19,7 @@ use url::Url;
 use super::readers::{TAIL_BYTES, footer};
 use crate::log::files::LiveFile;
 use crate::log::paths::locate;
+use crate::log::stats;
 use crate::schema::columns::Columns;
 
 /// Files smaller than this are not worth a look at their footer.
@@ -52,6 +53,9 @@ pub(super) struct Piece {
     pub(super) row_groups: Option<RowGroups>,
     /// Bytes to read.
     pub(super) bytes: u64,
+    /// Its rows without the deleted ones, as the log counts them. Only a scan without columns has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) rows: Option<u64>,
 }
 
 /// Consecutive row groups of a file.
@@ -77,6 +81,7 @@ impl Piece {
             vector: file.deletion_vector.clone(),
             row_groups: None,
             bytes: file.size,
+            rows: None,
         }
     }
 }
@@ -123,8 +128,7 @@ pub(super) async fn plan(
     footers: &Footers<'_>,
 ) -> Result<Vec<Vec<Piece>>> {
     let total: u64 = files.iter().map(|file| file.size).sum();
-    let worthwhile = usize::try_from(total.saturating_mul(size_factor) / MIN_TASK_BYTES).unwrap_or(usize::MAX);
-    let tasks = tasks.min(worthwhile).max(1);
+    let tasks = worthwhile_tasks(total, tasks, size_factor);
     let whole: Vec<Piece> = files.iter().map(|file| Piece::whole(file, columns)).collect();
     let packed = worklist::pack(whole, tasks, |piece| piece.bytes);
     let mean = (total / tasks as u64).max(1);
@@ -144,6 +148,26 @@ pub(super) async fn plan(
     let pieces: Vec<Vec<Piece>> = pieces.try_collect().await?;
     let packed = worklist::pack(pieces.into_iter().flatten().collect(), tasks, |piece| piece.bytes);
     Ok(packed.into_iter().map(join_neighbours).collect())
+}
+
+/// As [`plan`] for a scan without columns: whole files with their numbers of rows. `None` when the log lacks one of these.
+pub(super) fn plan_counts(
+    files: &[&LiveFile],
+    columns: &Columns,
+    tasks: usize,
+    size_factor: u64,
+) -> Option<Vec<Vec<Piece>>> {
+    let mut pieces = Vec::with_capacity(files.len());
+    for file in files {
+        pieces.push(Piece { rows: Some(stats::live_rows(file)?), ..Piece::whole(file, columns) });
+    }
+    let total: u64 = files.iter().map(|file| file.size).sum();
+    Some(worklist::pack(pieces, worthwhile_tasks(total, tasks, size_factor), |piece| piece.bytes))
+}
+
+fn worthwhile_tasks(bytes: u64, max_tasks: usize, size_factor: u64) -> usize {
+    let worthwhile = usize::try_from(bytes.saturating_mul(size_factor) / MIN_TASK_BYTES).unwrap_or(usize::MAX);
+    max_tasks.min(worthwhile).max(1)
 }
 
 fn row_group_bytes(footer: &ParquetMetaData) -> Vec<u64> {
@@ -202,6 +226,7 @@ mod tests {
             vector: None,
             row_groups: None,
             bytes: size,
+            rows: None,
         }
     }
 

@@ -21,7 +21,7 @@ use url::Url;
 
 use super::exec::{DeltaFilesScanExec, ScannedFiles};
 use super::layout::Layout;
-use super::pieces::{Footers, plan};
+use super::pieces::{Footers, plan, plan_counts};
 use super::{file_columns, row_filter};
 use crate::log::files::LiveFile;
 use crate::log::partition_zone::with_offsets;
@@ -292,7 +292,7 @@ impl TableProvider for DeltaTableProvider {
         let filters = conditions.iter().map(physical).collect::<Result<Vec<_>>>()?;
         let all = self.files(session).await?;
         let mut files = self.pruned(&all, &filters)?;
-        let Switches { ordered_files, size_factor, .. } = Switches::of(session.config_options());
+        let Switches { ordered_files, size_factor, plain, .. } = Switches::of(session.config_options());
         if ordered_files {
             files.sort_by_key(|file| (file.modified_ms, &file.path));
         }
@@ -317,7 +317,13 @@ impl TableProvider for DeltaTableProvider {
             table: &self.location,
             cache: session.runtime_env().cache_manager.get_file_metadata_cache(),
         };
-        let pieces = plan(&files, columns, session.config().target_partitions(), size_factor as u64, &footers).await?;
+        let tasks = session.config().target_partitions();
+        let is_count = projection.is_empty() && filters_exact && self.table().is_some() && !plain;
+        let counts = if is_count { plan_counts(&files, columns, tasks, size_factor as u64) } else { None };
+        let pieces = match counts {
+            Some(pieces) => pieces,
+            None => plan(&files, columns, tasks, size_factor as u64, &footers).await?,
+        };
         let work = worklist::sized_leaf(&pieces, |piece| piece.bytes.saturating_mul(size_factor as u64))?;
         let files = ScannedFiles { read: files.len(), total: all.len() };
         let scan = DeltaFilesScanExec::new(Arc::new(layout), predicate, statistics, files, work);
