@@ -3,7 +3,7 @@
 use futures::TryStreamExt as _;
 use lake_engine_base::Result;
 
-use super::entries::{entries, last};
+use super::entries::{entries, last_in};
 use super::table::Snapshot;
 use crate::log::entry::Entry;
 
@@ -53,8 +53,8 @@ pub async fn has_changed_since(table: &Snapshot, version: i64) -> Result<bool> {
 
 /// The newest entry that is wanted, with its version.
 async fn newest(table: &Snapshot, is_wanted: fn(i64, &Entry) -> bool) -> Result<Option<(i64, Entry)>> {
-    let newest = table.version();
-    last(table, (newest - ENTRIES + 1).max(0)..=newest, is_wanted).await
+    let (root, newest) = (table.cached_root(), table.version());
+    last_in(root.as_ref(), (newest - ENTRIES + 1).max(0)..=newest, is_wanted).await
 }
 
 #[cfg(test)]

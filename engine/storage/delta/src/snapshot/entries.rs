@@ -7,7 +7,7 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, stream};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_stores::if_there;
-use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStoreExt};
+use object_store::{GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt};
 
 use super::table::Snapshot;
 use crate::log::entry::{Entry, entry_path, read};
@@ -55,8 +55,17 @@ pub(crate) async fn last(
     is_wanted: impl Fn(i64, &Entry) -> bool,
 ) -> Result<Option<(i64, Entry)>> {
     let root = table.stores().rooted(table.location())?;
+    last_in(root.as_ref(), versions, is_wanted).await
+}
+
+/// As [`last`], through this store at the table's root.
+pub(super) async fn last_in(
+    root: &dyn ObjectStore,
+    versions: RangeInclusive<i64>,
+    is_wanted: impl Fn(i64, &Entry) -> bool,
+) -> Result<Option<(i64, Entry)>> {
     for version in versions.rev() {
-        let Some(entry) = read(root.as_ref(), version).await? else { break };
+        let Some(entry) = read(root, version).await? else { break };
         if is_wanted(version, &entry) {
             return Ok(Some((version, entry)));
         }

@@ -17,10 +17,12 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
 use object_store::path::Path;
+use object_store::prefix::PrefixStore;
 use object_store::{ObjectStore, ObjectStoreExt};
 use tokio::sync::OnceCell;
 use url::Url;
 
+use self::cached_log::CachedLog;
 pub(crate) use self::replaying::kernel_permit;
 use self::segment::Outline;
 use self::transactions::TransactionCache;
@@ -34,6 +36,7 @@ use crate::schema::protocol::{Protocol, is_computed};
 use crate::schema::variants::arrow_schema;
 
 mod annotations;
+mod cached_log;
 mod domains;
 mod fallback;
 mod features;
@@ -94,11 +97,12 @@ impl DeltaTable {
     pub(crate) async fn open_log(stores: &Arc<Stores>, location: &Url) -> Result<Option<Snapshot>> {
         let location = normal(location);
         let root = stores.rooted(&location)?;
-        let is_there = has_log(root.as_ref(), &location).await;
-        if !is_there.map_err(|error| error.within(format!("cannot open table '{location}'")))? {
+        let found = Box::pin(find_log(stores, root.as_ref(), &location)).await;
+        let Some(store) = found.map_err(|error| error.within(format!("cannot open table '{location}'")))? else {
             return Ok(None);
-        }
-        let log = default_logstore(root.clone(), stores.store(&location)?, &location, &StorageConfig::default());
+        };
+        let prefixed = Arc::new(PrefixStore::new(store.clone(), Stores::path(&location)?));
+        let log = default_logstore(prefixed, store, &location, &StorageConfig::default());
         let opened = match Box::pin(fallback::open(&log, root.as_ref(), None)).await {
             Ok(opened) => opened,
             Err(DeltaTableError::NotATable(_)) => return Ok(None),
@@ -124,6 +128,19 @@ impl DeltaTable {
 pub(crate) fn normal(location: &Url) -> Url {
     let text = lake_proto::store_url::canonical(location.as_str().trim_end_matches('/'));
     Url::parse(&text).unwrap_or_else(|_| location.clone())
+}
+
+/// The store through which a snapshot reads the log of the table at `root`; `None` when there is no log.
+async fn find_log(stores: &Stores, root: &dyn ObjectStore, location: &Url) -> Result<Option<Arc<dyn ObjectStore>>> {
+    let store = stores.store(location)?;
+    // On a branch and among staged commits, another entry can take the number of one that was read.
+    if location.scheme() == "file" || stores.branch().is_some() || stores.staged().is_some() {
+        return Ok(has_log(root, location).await?.then_some(store));
+    }
+    let folder = Stores::path(location)?.join("_delta_log");
+    let Some(log) = CachedLog::find(store, folder).await? else { return Ok(None) };
+    let log: Arc<dyn ObjectStore> = Arc::new(log);
+    Ok(Some(log))
 }
 
 async fn has_log(root: &dyn ObjectStore, location: &Url) -> Result<bool> {
@@ -380,6 +397,11 @@ impl Snapshot {
             )),
             done => Ok(done == Some(*run)),
         }
+    }
+
+    /// The store at the table's root, which may give entries as they were when the table was opened.
+    pub(super) fn cached_root(&self) -> Arc<dyn ObjectStore> {
+        self.inner.log.object_store(None)
     }
 
     /// With which the kernel reads the log.

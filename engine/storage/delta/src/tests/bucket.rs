@@ -1,11 +1,14 @@
 //! Tables in an object store: how many requests they cost, and how many of these wait at once.
 
+use std::sync::atomic::Ordering;
+
 use arrow::array::{ArrayRef, AsArray, Int64Array};
 use arrow::datatypes::Int64Type;
 use datafusion::execution::memory_pool::MemoryConsumer;
 use futures::StreamExt;
 use lake_engine_base::column_cache;
 use lake_engine_testing::bucket::{BUCKET, Bucket};
+use lake_engine_testing::counted::count_reads;
 use lake_proto::ErrorClass;
 use object_store::ObjectStoreExt;
 use parquet::arrow::ArrowWriter;
@@ -15,6 +18,7 @@ use serde_json::json;
 use super::features::{add, field, metadata, protocol};
 use super::*;
 use crate::log::deletion_vectors::tests::inline;
+use crate::snapshot::changed::last_change;
 
 /// A table of the numbers from 0 on, in `files` files of `groups` row groups with `rows` each. `m` is `n % 1000`.
 async fn numbers(lake: &Lake, [files, groups, rows]: [usize; 3], hidden: &[u64]) -> (Arc<Bucket>, Snapshot) {
@@ -51,6 +55,37 @@ async fn column(lake: &Lake, table: &Snapshot, sql: &str) -> Vec<i64> {
     let plan = lake.plan(DeltaTableProvider::new(table.clone()), sql).await;
     let batches = collect(plan, lake.session.task_ctx()).await.unwrap();
     batches.iter().flat_map(|batch| batch.column(0).as_primitive::<Int64Type>().values().to_vec()).collect()
+}
+
+#[tokio::test]
+async fn a_log_is_listed_once_and_its_entry_is_read_once() {
+    let lake = lake(1);
+    numbers(&lake, [3, 1, 5], &[]).await;
+    let reads = count_reads(&lake.stores, &location());
+    let table = DeltaTable::open(&lake.stores, &location()).await.unwrap().unwrap();
+    assert_eq!(table.live_files().await.unwrap().len(), 3);
+    assert_eq!(table.txn_version("job").await.unwrap(), None);
+    last_change(&table).await.unwrap();
+    assert_eq!(reads.load(Ordering::SeqCst), 2);
+}
+
+#[tokio::test]
+async fn rows_are_counted_without_their_files_unless_the_log_lacks_a_count() {
+    let lake = lake(1);
+    let (bucket, table) = numbers(&lake, [3, 2, 5_000], &[0, 7]).await;
+    assert_eq!(lake.query(&table, "SELECT count(*) FROM t").await, ["29994"]);
+    assert_eq!(lake.query(&table, "SELECT count(*) FROM (SELECT 1 FROM t LIMIT 9000)").await, ["9000"]);
+    assert_eq!(bucket.take_counts().0, 0);
+    assert_eq!(lake.query(&table, "SELECT count(*) FROM t WHERE m < 8").await, ["234"]);
+
+    let size = table.live_files().await.unwrap()[0].size;
+    let path = format!("t/{}", table.live_files().await.unwrap()[0].path);
+    bucket.objects.copy(&path.into(), &"t/copy.parquet".into()).await.unwrap();
+    let mut uncounted = add("copy.parquet", size, 0, None);
+    uncounted["add"]["stats"] = json!(null);
+    bucket.objects.put(&format!("t/_delta_log/{:020}.json", 1).into(), uncounted.to_string().into()).await.unwrap();
+    let table = DeltaTable::open(&lake.stores, &location()).await.unwrap().unwrap();
+    assert_eq!(lake.query(&table, "SELECT count(*) FROM t").await, ["39994"]);
 }
 
 #[tokio::test]
