@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use lake_engine_sql::legacy_times::TimeParserPolicy;
-use lake_engine_sql::spark::{ReplaceMalformed, RetainFractionDigits, Spark3Client};
+use lake_engine_sql::spark::SparkFlags;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
@@ -46,8 +46,8 @@ pub(super) const EXACT_JSON_STRINGS: &str = "spark.sql.json.enableExactStringPar
 const SPARK_3_DEFAULTS: [(&str, &str); 5] = [
     (ANSI, "false"),
     (EXACT_JSON_STRINGS, "false"),
-    (ReplaceMalformed::SETTING, "true"),
-    (RetainFractionDigits::SETTING, "true"),
+    (SparkFlags::REPLACE_MALFORMED, "true"),
+    (SparkFlags::RETAIN_FRACTION_DIGITS, "true"),
     (TimeParserPolicy::SETTING, "EXCEPTION"),
 ];
 
@@ -103,7 +103,7 @@ impl Settings {
     /// The same with the defaults of the client's release.
     pub(super) fn for_engine(&self) -> BTreeMap<String, String> {
         let defaults = self.spark_3_defaults().map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let client = (Spark3Client::SETTING.to_owned(), self.is_spark_3.to_string());
+        let client = (SparkFlags::SPARK_3_CLIENT.to_owned(), self.is_spark_3.to_string());
         defaults.chain(self.own.clone()).chain([client]).collect()
     }
 

@@ -258,7 +258,7 @@ impl Printer<'_, '_> {
             functions.keys().find(|known| known.eq_ignore_ascii_case(name))
         };
         let mut text =
-            if self.resolver.dialect.has_spark_3_names && matches!(name, "current_database" | "current_schema") {
+            if self.resolver.dialect.flags.has_spark_3_names && matches!(name, "current_database" | "current_schema") {
                 "current_database()".to_owned()
             } else if name == call.name {
                 call_name(registered.map_or(name, String::as_str), &arguments)

@@ -21,7 +21,7 @@ use super::ctes::CteScope;
 use super::postgres_notes::PostgresNotes;
 use super::provenance::Provenance;
 use crate::postgres::is_postgres;
-use crate::spark::{KeepJsonNulls, ReplaceMalformed, RetainFractionDigits, Spark3Client};
+use crate::spark::SparkFlags;
 
 pub(super) use super::relation::same_name;
 
@@ -60,10 +60,7 @@ pub(super) struct Walk {
 #[derive(Debug, Clone)]
 pub(super) struct Dialect {
     pub(super) mode: EvalMode,
-    pub(super) retains_fraction_digits: bool,
-    pub(super) keeps_json_nulls: bool,
-    pub(super) replaces_malformed: bool,
-    pub(super) has_spark_3_names: bool,
+    pub(super) flags: SparkFlags,
     pub(super) time_zone: Arc<str>,
     pub(super) naming: Naming,
     /// Jobs and the expressions of tables are stored, and may rely on values for which Spark fails, such as 'n/a' beside a number.
@@ -96,10 +93,7 @@ impl<'a> Resolver<'a> {
         let options = session.config_options();
         let dialect = Dialect {
             mode: EvalMode::from_config(session.config()),
-            retains_fraction_digits: session.config().get_extension::<RetainFractionDigits>().is_some_and(|own| own.0),
-            keeps_json_nulls: session.config().get_extension::<KeepJsonNulls>().is_some_and(|own| own.0),
-            replaces_malformed: session.config().get_extension::<ReplaceMalformed>().is_some_and(|own| own.0),
-            has_spark_3_names: session.config().get_extension::<Spark3Client>().is_some_and(|own| own.0),
+            flags: session.config().get_extension::<SparkFlags>().as_deref().copied().unwrap_or_default(),
             time_zone: options.execution.time_zone.as_deref().unwrap_or("UTC").into(),
             naming: if is_postgres(session) { Naming::Postgres } else { Naming::Spark },
             is_lenient: true,

@@ -19,6 +19,7 @@ mod sessions;
 mod sliding;
 mod totals;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::timezone::Tz;
@@ -44,37 +45,33 @@ pub(crate) use self::totals::Sums;
 /// The zone of jobs that name none.
 const DEFAULT_ZONE: &str = "UTC";
 
-/// The value of [`Self::SETTING`], as an extension of a session's configuration.
-#[derive(Debug)]
-pub struct RetainFractionDigits(pub bool);
-
-impl RetainFractionDigits {
-    pub const SETTING: &str = "spark.sql.legacy.decimal.retainFractionDigitsOnTruncate";
+/// The settings of Spark that change what a tree means, as an extension of a session's configuration.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct SparkFlags {
+    pub(crate) retains_fraction_digits: bool,
+    pub(crate) keeps_json_nulls: bool,
+    pub(crate) replaces_malformed: bool,
+    pub(crate) has_spark_3_names: bool,
 }
 
-/// Whether [`Self::SETTING`] is false, as an extension of a session's configuration.
-#[derive(Debug)]
-pub struct KeepJsonNulls(pub bool);
+impl SparkFlags {
+    pub const RETAIN_FRACTION_DIGITS: &str = "spark.sql.legacy.decimal.retainFractionDigitsOnTruncate";
+    /// Whether `encode` and `decode` replace what a charset lacks.
+    pub const REPLACE_MALFORMED: &str = "spark.sql.legacy.codingErrorAction";
+    /// Spark has no such setting. A gateway adds it for the clients of Spark 3, whose results have other names.
+    pub const SPARK_3_CLIENT: &str = "spark.lake.spark3Client";
+    const IGNORE_JSON_NULLS: &str = "spark.sql.jsonGenerator.ignoreNullFields";
 
-impl KeepJsonNulls {
-    pub const SETTING: &str = "spark.sql.jsonGenerator.ignoreNullFields";
-}
-
-/// Whether `encode` and `decode` replace what a charset lacks, as an extension of a session's configuration.
-#[derive(Debug)]
-pub struct ReplaceMalformed(pub bool);
-
-impl ReplaceMalformed {
-    pub const SETTING: &str = "spark.sql.legacy.codingErrorAction";
-}
-
-/// Whether the client is of Spark 3, whose results have other names, as an extension of a session's configuration.
-#[derive(Debug)]
-pub struct Spark3Client(pub bool);
-
-impl Spark3Client {
-    /// Spark has no such setting. A gateway adds it for the clients of Spark 3.
-    pub const SETTING: &str = "spark.lake.spark3Client";
+    /// A setting that is missing has the default of Spark 4.
+    pub fn from_settings(settings: &BTreeMap<String, String>) -> Self {
+        let is = |key: &str, word: &str| settings.get(key).is_some_and(|value| value.trim().eq_ignore_ascii_case(word));
+        Self {
+            retains_fraction_digits: is(Self::RETAIN_FRACTION_DIGITS, "true"),
+            keeps_json_nulls: is(Self::IGNORE_JSON_NULLS, "false"),
+            replaces_malformed: is(Self::REPLACE_MALFORMED, "true"),
+            has_spark_3_names: is(Self::SPARK_3_CLIENT, "true"),
+        }
+    }
 }
 
 /// The session that `builder` begins with this configuration, but its SQL is Spark's, and times without a zone are in `time_zone`.
@@ -100,7 +97,7 @@ pub fn session_of(
         .with_extension(Arc::new(Spoken));
     let mut builder = builder(config)
         .with_optimizer_rule(Arc::new(Sums(mode)))
-        .with_optimizer_rule(Arc::new(functions::SharedJsonPaths))
+        .with_optimizer_rule(Arc::new(functions::SharedCalls))
         .with_physical_optimizer_rule(Arc::new(lambda_places::LambdaPlaces));
     let functions = functions::all();
     let known = known::Known::new(&functions.scalar);

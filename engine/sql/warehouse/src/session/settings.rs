@@ -9,7 +9,7 @@ use lake_engine_base::statement_settings::StatementSettings;
 use lake_engine_base::switches::switched;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_session::partition_settings::PartitionSettings;
-use lake_engine_sql::spark::{KeepJsonNulls, ReplaceMalformed, RetainFractionDigits, Spark3Client};
+use lake_engine_sql::spark::SparkFlags;
 use lake_engine_tables::schema_merge::TypeWidening;
 use lake_job::{Language, TableName};
 
@@ -21,14 +21,7 @@ impl Session {
     /// Replaces the settings of Spark that statements go by.
     pub fn set_spark_settings(&self, settings: BTreeMap<String, String>) {
         self.context.state_ref().write().config_mut().set_extension(Arc::new(PartitionSettings::new(&settings)));
-        let is = |key: &str, word: &str| settings.get(key).is_some_and(|value| value.trim().eq_ignore_ascii_case(word));
-        let (retains, keeps_nulls) = (is(RetainFractionDigits::SETTING, "true"), is(KeepJsonNulls::SETTING, "false"));
-        self.context.state_ref().write().config_mut().set_extension(Arc::new(KeepJsonNulls(keeps_nulls)));
-        self.context.state_ref().write().config_mut().set_extension(Arc::new(RetainFractionDigits(retains)));
-        let replaces = ReplaceMalformed(is(ReplaceMalformed::SETTING, "true"));
-        self.context.state_ref().write().config_mut().set_extension(Arc::new(replaces));
-        let client = Spark3Client(is(Spark3Client::SETTING, "true"));
-        self.context.state_ref().write().config_mut().set_extension(Arc::new(client));
+        self.context.state_ref().write().config_mut().set_extension(Arc::new(SparkFlags::from_settings(&settings)));
         *self.spark_settings.lock() = settings;
     }
 
@@ -60,7 +53,7 @@ impl Session {
 
     /// What schema evolution may widen in a table that has type widening.
     pub(crate) fn type_widening(&self) -> TypeWidening {
-        match self.spark_setting(Spark3Client::SETTING).as_deref() {
+        match self.spark_setting(SparkFlags::SPARK_3_CLIENT).as_deref() {
             Some("true") => TypeWidening::Preview,
             _ => TypeWidening::Protocol,
         }

@@ -117,7 +117,7 @@ impl Resolver<'_> {
 
     /// Adds the options that the session's settings stand for.
     fn with_default_options(&mut self, at: NodeId, name: &str, mut arguments: Vec<Expr>) -> Result<Vec<Expr>> {
-        if name == "to_json" && self.dialect.keeps_json_nulls && matches!(arguments.len(), 1 | 2) {
+        if name == "to_json" && self.dialect.flags.keeps_json_nulls && matches!(arguments.len(), 1 | 2) {
             // A map has no key twice. Of two spellings the first counts, which is the call's own.
             let default = self.function(at, "map", vec![lit("IGNORENULLFIELDS"), lit("false")])?;
             let own = arguments.split_off(1);

@@ -56,7 +56,7 @@ impl Resolver<'_> {
             ("encode" | "decode", [_, format])
                 if !matches!(string_literal(format), Some("base64" | "base64pad" | "hex")) =>
             {
-                let suffix = if self.dialect.replaces_malformed { "_lossy" } else { "" };
+                let suffix = if self.dialect.flags.replaces_malformed { "_lossy" } else { "" };
                 self.scalar_call(at, &format!("{name}_charset{suffix}"), arguments.to_vec())
             }
             ("to_char" | "to_varchar", [value, format]) if self.data_type(value)?.is_binary() => {

@@ -34,7 +34,7 @@ impl Resolver<'_> {
         let scales =
             types.iter().filter_map(|own| if let DataType::Decimal128(_, scale) = own { Some(*scale) } else { None });
         match (common, scales.max()) {
-            (DataType::Decimal128(precision, _), Some(scale)) if self.dialect.retains_fraction_digits => {
+            (DataType::Decimal128(precision, _), Some(scale)) if self.dialect.flags.retains_fraction_digits => {
                 DataType::Decimal128(precision, scale)
             }
             (common, _) => common,
