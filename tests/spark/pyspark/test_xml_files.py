@@ -2,7 +2,7 @@
 import pathlib
 
 import pytest
-from pyspark.errors import PySparkException
+from pyspark.errors import AnalysisException, PySparkException
 
 DOCUMENT = """\
 <?xml version="1.0" encoding="UTF-8" standalone="yes"?>
@@ -37,3 +37,11 @@ def test_what_is_no_name_is_refused(spark, column, options, named):
     with pytest.raises(PySparkException, match=named):
         spark.sql(f"SELECT {column}").write.format("xml").options(**options).save("out")
     assert not list(pathlib.Path().glob("out/part-*"))
+
+
+def test_a_missing_row_tag_is_a_mistake_in_the_query(spark):
+    pathlib.Path("a.xml").write_text("<r><a>1</a></r>")
+    with pytest.raises(AnalysisException, match="XML_ROW_TAG_MISSING"):
+        spark.read.format("xml").load("a.xml").collect()
+    with pytest.raises(AnalysisException, match="XML_ROW_TAG_MISSING"):
+        spark.range(1).write.format("xml").save("out")

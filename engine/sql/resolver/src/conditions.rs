@@ -119,6 +119,7 @@ const CONDITIONS: &[(&str, &str, Thrown<'static>)] = &[
     ("file-schema", "", (ANALYSIS, "UNABLE_TO_INFER_SCHEMA", "42KD9")),
     ("file-type", "", (ANALYSIS, "UNSUPPORTED_DATA_TYPE_FOR_DATASOURCE", "0A000")),
     ("file-corrupt", "", (ANALYSIS, "UNSUPPORTED_FEATURE.QUERY_ONLY_CORRUPT_RECORD_COLUMN", "0A000")),
+    ("file-option", "rowTag is missing", (ANALYSIS, "XML_ROW_TAG_MISSING", "42KDF")),
     ("file-option", "", (ARGUMENT, "INVALID_OPTIONS", "42K06")),
     ("file-partitions", "", (RUNTIME, "CONFLICTING_DIRECTORY_STRUCTURES", "KD009")),
     ("file-changed", "", (SPARK, "FAILED_READ_FILE.FILE_NOT_EXIST", "KD001")),

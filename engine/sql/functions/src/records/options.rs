@@ -58,8 +58,8 @@ impl Options {
 
     /// The error for an option whose value is not what is `expected`.
     pub fn invalid_value(&self, name: &str, expected: &str) -> EngineError {
-        let value = self.get(name).unwrap_or_default();
-        EngineError::invalid("file-option", format!("the option {name} is {value:?}: expected {expected}"))
+        let value = self.get(name).map_or_else(|| "missing".to_owned(), |value| format!("{value:?}"));
+        EngineError::invalid("file-option", format!("the option {name} is {value}: expected {expected}"))
     }
 
     /// A boolean option.
