@@ -84,6 +84,16 @@ def test_corrupt_files_are_ignored_by_inference_and_limits_are_not(spark, tmp_pa
         spark.read.load(str(tmp_path / "wide.csv.zst"), "csv", "id int", ignoreCorruptFiles=True).collect()
 
 
+def test_a_declared_schema_cuts_no_number_of_avro(spark, tmp_path):
+    row = "1.75d AS d, array(1.75d) AS items, named_struct('x', 1.75d) AS part, 1.75 AS price, 5L AS at"
+    spark.sql(f"SELECT {row}").write.format("avro").save(str(tmp_path / "avro"))
+    for schema in ("d int", "items array<int>", "part struct<x: int>", "price int"):
+        with pytest.raises(Exception, match=r"part-.*\.avro|Cannot convert Avro"):
+            spark.read.load(str(tmp_path / "avro"), "avro", schema).collect()
+    read = spark.read.load(str(tmp_path / "avro"), "avro", "price decimal(9, 1), at timestamp")
+    assert read.selectExpr("price", "unix_micros(at)").collect() == [(Decimal("1.8"), 5000)]
+
+
 def test_a_nested_name_that_avro_lacks_is_refused(spark, tmp_path):
     with pytest.raises(Exception, match="a b"):
         spark.sql("SELECT array(named_struct('a b', 1)) AS items").write.format("avro").save(str(tmp_path / "avro"))

@@ -8,7 +8,7 @@ use arrow::array::{
     Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions, StringViewArray, UnionArray, new_null_array,
 };
 use arrow::compute::{CastOptions, interleave};
-use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, Int64Type, Schema, SchemaRef, TimestampMillisecondType};
 use arrow::error::ArrowError;
 use arrow_avro::reader::{ReaderBuilder, read_header_info};
 use datafusion::common::nested_struct::cast_column;
@@ -25,6 +25,7 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 use uuid::Uuid;
 
+use super::exact_numbers::find_rounded;
 use super::input::{self, Blocks, BlocksReader, OpenFile};
 use super::{schema, union};
 
@@ -37,6 +38,15 @@ const HEAD_BYTES: u64 = 64 * 1024;
 const LONGEST_HEAD_BYTES: usize = 4 * 1024 * 1024;
 /// Where a header has the file's schema, as JSON.
 const SCHEMA: &str = "avro.schema";
+
+/// How stored values get the types that were declared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Casts {
+    /// As by `CAST`.
+    Job,
+    /// No fraction is cut off, and a `long` that is read as a timestamp counts milliseconds.
+    Spark,
+}
 
 /// The columns of a file, as they are read, from its header.
 ///
@@ -84,11 +94,21 @@ pub fn builder() -> ReaderBuilder {
 
 /// The rows of a file as `output` columns: by name, cast, NULL where the file has none.
 pub(super) fn read(file: OpenFile, output: SchemaRef, batch_rows: usize) -> BoxStream<'static, Result<RecordBatch>> {
+    read_with(file, output, batch_rows, Casts::Job)
+}
+
+/// As [`read`], with a choice of the casts.
+pub(super) fn read_with(
+    file: OpenFile,
+    output: SchemaRef,
+    batch_rows: usize,
+    casts: Casts,
+) -> BoxStream<'static, Result<RecordBatch>> {
     let (sender, receiver) = mpsc::channel::<Result<Option<RecordBatch>>>(BATCHES_AHEAD);
     let blocks = Blocks::stored(&file, 0, file.file.size);
     // The blocking task ends when its consumer is gone: its next send fails.
     let task = SpawnedTask::spawn_blocking(move || {
-        let answer = decode(&file, blocks, &output, batch_rows.max(1), &sender).map(|()| None);
+        let answer = decode(&file, blocks, &output, batch_rows.max(1), casts, &sender).map(|()| None);
         let _ = sender.blocking_send(answer);
     });
     let lost = || EngineError::internal("the task that decodes an Avro file ended without saying so");
@@ -104,6 +124,7 @@ fn decode(
     blocks: Blocks,
     output: &SchemaRef,
     batch_rows: usize,
+    casts: Casts,
     sender: &mpsc::Sender<Result<Option<RecordBatch>>>,
 ) -> Result<()> {
     let tail = Arc::new(Mutex::new(Vec::new()));
@@ -130,7 +151,11 @@ fn decode(
     let calendar =
         Julian::from_avro_header(|key| Some(String::from_utf8_lossy(reader.avro_header().get(key)?).into_owned()));
     for batch in reader.by_ref() {
-        let batch = shaped(&place, &batch.map_err(|error| damaged(file, &error))?, &uuids, output)?;
+        let mut batch = batch.map_err(|error| damaged(file, &error))?;
+        if casts == Casts::Spark {
+            batch = for_spark(&place, &batch, output)?;
+        }
+        let batch = shaped(&place, &batch, &uuids, output)?;
         let columns =
             batch.columns().iter().map(|column| calendar.converted(column.clone())).collect::<PlanResult<_>>()?;
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
@@ -148,6 +173,39 @@ fn decode(
         return Err(file.bad("it is cut off: it does not end with its sync marker"));
     }
     Ok(())
+}
+
+/// The stored rows, prepared for [`shaped`] as [`Casts::Spark`] describes.
+fn for_spark(place: &str, batch: &RecordBatch, output: &Schema) -> Result<RecordBatch> {
+    let (stored, mut columns) = (batch.schema(), batch.columns().to_vec());
+    for field in output.fields() {
+        let Some(column) = schema::column_of(&stored, field.name()).and_then(|at| columns.get_mut(at)) else {
+            continue;
+        };
+        match (column.data_type().clone(), field.data_type()) {
+            (DataType::Int64, DataType::Timestamp(_, zone)) => {
+                let millis = column.as_primitive::<Int64Type>().reinterpret_cast::<TimestampMillisecondType>();
+                *column = Arc::new(millis.with_timezone_opt(zone.clone()));
+            }
+            // Spark rounds these, too.
+            (DataType::Decimal128(..), DataType::Decimal128(..)) => {}
+            (_, wanted) => {
+                if let Some((value, wanted)) = find_rounded(column, wanted)? {
+                    let message = format!(
+                        "{place} column '{}' has {value}, which {} cannot hold: declare a type that holds it, and cast in the query",
+                        field.name(),
+                        sql_type(&wanted)
+                    );
+                    return Err(EngineError::invalid("schema-conflict", message));
+                }
+            }
+        }
+    }
+    let fields = stored.fields().iter().zip(&columns);
+    let fields: Vec<Field> =
+        fields.map(|(field, column)| Field::new(field.name(), column.data_type().clone(), true)).collect();
+    let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
+    Ok(RecordBatch::try_new_with_options(Arc::new(Schema::new(fields)), columns, &options)?)
 }
 
 fn has_union(data_type: &DataType) -> bool {

@@ -1,4 +1,4 @@
-//! Refuses a number of a Parquet file that a cast would round: 2.75 as an `int`, or 2^53 + 1 as a `double`. Pure.
+//! Refuses a number of a Parquet or Avro file that a cast would round: 2.75 as an `int`, or 2^53 + 1 as a `double`. Pure.
 //!
 //! The values decide and not the types, because pandas stores integers as doubles as soon as one of them is missing.
 
@@ -45,6 +45,37 @@ pub(crate) fn checked(
     Arc::new(ScalarFunctionExpr::new(NAME, function, vec![column], Arc::clone(stored), config))
 }
 
+/// The first of the values, or of their parts, that a cast would round, and the type that cannot hold it.
+pub(crate) fn find_rounded(values: &ArrayRef, wanted: &DataType) -> Result<Option<(String, DataType)>> {
+    let stored = values.data_type();
+    let parts: Vec<(usize, &DataType)> = match stored {
+        DataType::Union(members, _) => (0..members.len()).map(|position| (position, wanted)).collect(),
+        _ => nested_types(stored, wanted).into_iter().map(|(position, _, wanted)| (position, wanted)).collect(),
+    };
+    for (position, wanted) in parts {
+        if let Some(child) = values.to_data().child_data().get(position)
+            && let Some(found) = find_rounded(&arrow::array::make_array(child.clone()), wanted)?
+        {
+            return Ok(Some(found));
+        }
+    }
+    if stored.is_nested() || !may_round(stored, wanted) {
+        return Ok(None);
+    }
+    let rounded_row = if stored.is_floating() {
+        let doubles = cast(values.as_ref(), &DataType::Float64)?;
+        doubles
+            .as_primitive::<Float64Type>()
+            .iter()
+            .position(|value| value.is_some_and(|value| value.fract().abs() > 0.0))
+    } else {
+        let restored = cast(cast(values.as_ref(), wanted)?.as_ref(), stored)?;
+        distinct(values, &restored)?.values().set_indices().next()
+    };
+    let Some(row) = rounded_row else { return Ok(None) };
+    Ok(Some((array_value_to_string(values.as_ref(), row)?, wanted.clone())))
+}
+
 /// The types of elements, entries or fields that a cast pairs, each with its position in `stored`.
 fn nested_types<'a>(stored: &'a DataType, wanted: &'a DataType) -> Vec<(usize, &'a DataType, &'a DataType)> {
     use DataType::{FixedSizeList, LargeList, List, Map, Struct};
@@ -72,38 +103,6 @@ struct ExactNumbers {
     signature: Signature,
 }
 
-impl ExactNumbers {
-    fn check(&self, values: &ArrayRef, wanted: &DataType) -> Result<()> {
-        let stored = values.data_type();
-        for (position, _, wanted) in nested_types(stored, wanted) {
-            if let Some(child) = values.to_data().child_data().get(position) {
-                self.check(&arrow::array::make_array(child.clone()), wanted)?;
-            }
-        }
-        if stored.is_nested() || !may_round(stored, wanted) {
-            return Ok(());
-        }
-        let rounded_row = if stored.is_floating() {
-            let doubles = cast(values.as_ref(), &DataType::Float64)?;
-            doubles
-                .as_primitive::<Float64Type>()
-                .iter()
-                .position(|value| value.is_some_and(|value| value.fract().abs() > 0.0))
-        } else {
-            let restored = cast(cast(values.as_ref(), wanted)?.as_ref(), stored)?;
-            distinct(values, &restored)?.values().set_indices().next()
-        };
-        let Some(row) = rounded_row else { return Ok(()) };
-        let message = format!(
-            "[PARQUET_COLUMN_DATA_TYPE_MISMATCH] {} has {}, which {} cannot hold: declare a type that holds it, and cast in the query",
-            self.origin,
-            array_value_to_string(values.as_ref(), row)?,
-            sql_type(wanted)
-        );
-        Err(EngineError::invalid("schema-conflict", message).into())
-    }
-}
-
 impl ScalarUDFImpl for ExactNumbers {
     fn name(&self) -> &str {
         NAME
@@ -119,7 +118,14 @@ impl ScalarUDFImpl for ExactNumbers {
 
     fn invoke_with_args(&self, arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let [values] = arguments.args.as_slice() else { return internal_err!("{NAME} takes 1 value") };
-        self.check(&values.to_array(arguments.number_rows)?, &self.wanted)?;
-        Ok(values.clone())
+        let Some((value, wanted)) = find_rounded(&values.to_array(arguments.number_rows)?, &self.wanted)? else {
+            return Ok(values.clone());
+        };
+        let message = format!(
+            "[PARQUET_COLUMN_DATA_TYPE_MISMATCH] {} has {value}, which {} cannot hold: declare a type that holds it, and cast in the query",
+            self.origin,
+            sql_type(&wanted)
+        );
+        Err(EngineError::invalid("schema-conflict", message).into())
     }
 }

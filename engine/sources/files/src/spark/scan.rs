@@ -143,7 +143,9 @@ impl SparkScan {
         let (data, options) = (Arc::new(Schema::new(fields)), &self.options);
         match (self.format, part) {
             (Format::Text, _) => text::read_lines(file, part, options).await,
-            (Format::Avro, _) => Ok(avro::read(file, Arc::new(data.project(projection)?), BATCH_ROWS)),
+            (Format::Avro, _) => {
+                Ok(avro::read_with(file, Arc::new(data.project(projection)?), BATCH_ROWS, avro::Casts::Spark))
+            }
             (Format::Orc, _) => Ok(orc::read(file, part.clone(), &data, projection, jvm_zone(options)?)),
             (Format::Xml, _) => xml::read(file, Arc::new(data.project(projection)?), options).await,
             (Format::BinaryFile, _) => {
