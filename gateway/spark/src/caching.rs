@@ -114,11 +114,12 @@ impl Client {
         Ok(())
     }
 
-    /// Has the cached data frames that read at or below a path list their files again.
+    /// Has the cached tables and data frames that read at or below a path list their files again.
     ///
     /// # Errors
     /// As [`Self::persist`].
     pub(crate) async fn refresh_path(&self, path: &str) -> Result<(), Fault> {
+        self.session.refresh_cached_tables(path);
         let outdated = self.frames_below(path);
         if !outdated.is_empty() {
             self.listings.forget(|read| comparable(read).starts_with(comparable(path)));

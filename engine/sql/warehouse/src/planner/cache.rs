@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use datafusion::catalog::TableProvider;
 use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
-use datafusion::datasource::source_as_provider;
-use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
+use datafusion::datasource::{provider_as_source, source_as_provider};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Volatility};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
+use lake_engine_base::dialect::EvalMode;
 use lake_engine_delta::DeltaTableProvider;
 use lake_engine_files::spark::FileTable;
 use lake_engine_unnest::determinism::is_deterministic;
@@ -20,7 +21,7 @@ use parking_lot::Mutex;
 
 use self::rows::{CachedTable, RowSlot};
 use super::names::Names;
-use super::view::{self, PlannedView};
+use super::view::{self, Planned, PlannedView};
 use crate::statement::query::Query;
 use crate::warehouse::placement::Placer;
 
@@ -46,6 +47,10 @@ impl CacheEntry {
     pub(crate) async fn table(&self, names: &Arc<Names>, name: &TableName) -> Result<Option<Arc<dyn TableProvider>>> {
         if self.query.is_none() && !names.is_own(name) {
             names.admit(name)?;
+            // The catalogue has tables of plain files among its views. They may have gone with their schema.
+            if !names.sight.objects.views.contains_key(name) {
+                return Box::pin(names.find_uncached(name)).await;
+            }
         }
         let slot = self.slot.lock().clone();
         if let Some(table) = slot.get() {
@@ -53,6 +58,7 @@ impl CacheEntry {
         }
         let Some(source) = Box::pin(self.source(names, name)).await? else { return Ok(None) };
         let inputs = Inputs::from_table(&source)?;
+        let source = if source.is::<FileTable>() { scan_as_view(names, source)? } else { source };
         if !inputs.may_differ || !source.is::<PlannedView>() || !self.is_enabled.load(Ordering::Relaxed) {
             return Ok(Some(source));
         }
@@ -72,6 +78,13 @@ impl CacheEntry {
     pub(crate) fn clear(&self) {
         *self.slot.lock() = Arc::default();
     }
+}
+
+/// Only the rows of a query can be cached.
+fn scan_as_view(names: &Names, table: Arc<dyn TableProvider>) -> Result<Arc<dyn TableProvider>> {
+    let context = names.warehouse.context(Language::Spark, names.time_zone(), EvalMode::Ansi)?;
+    let plan = LogicalPlanBuilder::scan("cached", provider_as_source(table), None)?.build()?;
+    view::unnamed(Language::Spark, Planned { context, plan, has_time: false })
 }
 
 /// What decides the rows of a query.

@@ -15,6 +15,8 @@ use lake_engine_base::Result;
 use lake_engine_session::planning;
 use lake_engine_tables::catalog::Edit;
 use lake_job::TableName;
+use lake_proto::store_url;
+use url::Url;
 
 use super::Session;
 use crate::planner::cache::CacheEntry;
@@ -78,7 +80,7 @@ impl Session {
         Ok(Some((Arc::new(CachedTable::new(Arc::new(files))), rows)))
     }
 
-    /// Has a view keep the rows of its next scan, until it is replaced or dropped. A table is only noted as cached.
+    /// Has a view or a table of plain files keep the rows of its next scan. A Delta table is only noted as cached.
     pub fn cache_table(&self, name: TableName) {
         self.caches.lock().entry(name).or_insert_with(|| CacheEntry::new(None));
     }
@@ -104,6 +106,22 @@ impl Session {
     /// Undoes each [`Self::cache_table`].
     pub fn uncache_tables(&self) {
         self.caches.lock().retain(|_, entry| entry.query.is_some());
+    }
+
+    /// Drops the cached rows of stored tables and views that read files at or below a path.
+    pub fn refresh_cached_tables(&self, path: &str) {
+        let url = Url::parse(&store_url::canonical(path)).ok().or_else(|| Url::from_file_path(path).ok());
+        let Some(url) = url else { return };
+        let folder = format!("{}/", url.as_str().trim_end_matches('/'));
+        let is_below = |location: &String| format!("{location}/").starts_with(&folder);
+        let caches = self.caches.lock().clone();
+        for (name, entry) in &caches {
+            let is_outdated = entry.slot.lock().get().is_some_and(|rows| rows.tables.iter().any(is_below));
+            // A temporary view may have listed its files when it was made.
+            if is_outdated && entry.query.is_none() && !self.views.lock().contains_key(name) {
+                entry.clear();
+            }
+        }
     }
 
     /// Whether planning a query may run another one.
@@ -138,7 +156,9 @@ impl Session {
         {
             self.uncache(name);
         }
-        if let BoundStatement::Refresh(name, _) = statement
+        let changed =
+            if let BoundStatement::Refresh(name, _) = statement { Some(name) } else { statement.written_table() };
+        if let Some(name) = changed
             && let Some(entry) = self.caches.lock().get(name)
         {
             entry.clear();
