@@ -1,4 +1,4 @@
-//! `bucketBy` and `sortBy` of a writer. They change no row, so they are only checked as Spark checks them. Pure.
+//! `bucketBy` and `sortBy` of a writer. They change no row, so they are checked as in Spark, and divide no file. Pure.
 
 use arrow::datatypes::Schema;
 use lake_proto::{ErrorClass, Fault};
@@ -14,7 +14,7 @@ const DEFAULT_MAX_BUCKETS: i32 = 100_000;
 #[derive(Debug)]
 pub(super) struct BucketSpec {
     count: i32,
-    bucket_by: Vec<String>,
+    pub(super) bucket_by: Vec<String>,
     sort_by: Vec<String>,
 }
 

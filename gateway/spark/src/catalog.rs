@@ -353,7 +353,7 @@ async fn tables(client: &Client, found: &[ListedTable]) -> Result<Rows, Fault> {
 
 async fn of_columns(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
     let table = description(client, parts).await?;
-    let partitions = table.partition_columns();
+    let (partitions, buckets) = (table.partition_columns(), table.bucket_columns());
     let clustering = table.snapshot.as_ref().map(|snapshot| snapshot.cluster_columns()).unwrap_or_default();
     let fields = table.columns.fields();
     rows([
@@ -362,7 +362,7 @@ async fn of_columns(client: &Client, parts: &[String]) -> Result<Rows, Fault> {
         ("dataType", texts(fields.iter().map(|field| Some(column_type(field, None))))),
         ("nullable", flags(fields.iter().map(|field| field.is_nullable()))),
         ("isPartition", flags(fields.iter().map(|field| partitions.contains(field.name())))),
-        ("isBucket", flags(fields.iter().map(|_| false))),
+        ("isBucket", flags(fields.iter().map(|field| buckets.contains(field.name())))),
         ("isCluster", flags(fields.iter().map(|field| clustering.contains(&field.name().as_str())))),
     ])
 }

@@ -50,11 +50,12 @@ pub(super) async fn write(client: &Client, save: Save) -> Result<(), Fault> {
             let rows = query_rows(client, &query).await?;
             Ok(rows.try_for_each(|_| std::future::ready(Ok(()))).await.map_err(EngineError::from)?)
         }
-        Target::Table(write) => {
+        Target::Table(mut write) => {
             if let Some(buckets) = buckets {
                 let columns = Box::pin(client.query_columns(&query)).await?;
                 let max_count = client.settings().own().get(MAX_BUCKETS_KEY).and_then(|count| count.parse().ok());
                 buckets.check(&columns, &write.partition_by, max_count)?;
+                write.bucket_by = buckets.bucket_by;
             }
             Box::pin(write_table(client, &table, &query, *write)).await
         }

@@ -172,3 +172,27 @@ def test_a_path_may_end_in_a_version(spark):
     assert rows(spark.sql("SHOW COLUMNS IN delta.`./t@v0`")) == [("id",)]
     written = spark.sql("DESCRIBE HISTORY './t'").where("version = 0").first().timestamp
     assert spark.read.format("delta").load(f"t@{written:%Y%m%d%H%M%S%f}"[:-3]).count() == 1
+
+
+def test_the_catalogue_names_the_columns_of_buckets(spark):
+    spark.range(3).selectExpr("id AS x", "id AS y").write.format("parquet").bucketBy(2, "x").sortBy("y").saveAsTable("t")
+    assert [column.isBucket for column in spark.catalog.listColumns("t")] == [True, False]
+    spark.sql("ALTER TABLE t ADD COLUMNS (z int)")
+    assert [column.isBucket for column in spark.catalog.listColumns("t")] == [True, False, False]
+
+
+def test_a_cached_table_keeps_its_rows_until_it_is_refreshed_or_written(spark):
+    folder = Path("files").absolute()
+    spark.sql(f"CREATE TABLE t (a string) USING parquet LOCATION '{folder}'")
+    spark.sql("INSERT INTO t SELECT 'abc'")
+    spark.catalog.cacheTable("t")
+    assert spark.table("t").count() == 1
+    for file in folder.glob("*.parquet"):
+        file.unlink()
+    assert rows(spark.table("t")) == [("abc",)]
+    spark.catalog.refreshTable("t")
+    assert rows(spark.table("t")) == [] and spark.catalog.isCached("t")
+    spark.sql("INSERT INTO t SELECT 'd'")
+    assert rows(spark.table("t")) == [("d",)]
+    spark.sql("SELECT 'e' AS a").write.mode("append").parquet(str(folder))
+    assert rows(spark.table("t")) == [("d",), ("e",)]

@@ -32,7 +32,8 @@ pub(crate) async fn alter_file_table(
     match alteration {
         Alteration::AddColumns(definitions) => {
             let fields = columns.fields().iter().chain(added.fields()).cloned().collect::<Vec<_>>();
-            add_columns(session, name, storage, &Schema::new(fields), definitions).await?;
+            let all = Schema::new_with_metadata(fields, columns.metadata().clone());
+            add_columns(session, name, storage, &all, definitions).await?;
         }
         Alteration::DropPartitions { partitions, if_exists } => {
             drop_partitions(session, &storage, &columns, partitions, *if_exists).await?;
@@ -62,7 +63,8 @@ async fn add_columns(
         ));
     }
     check_names(all.fields().iter().map(|field| field.name().as_str()), "the table")?;
-    let columns = arrange(&mut storage, all)?;
+    let mut columns = arrange(&mut storage, all)?;
+    Arc::make_mut(&mut columns).metadata.clone_from(all.metadata());
     let mut edits = vec![catalog_edit(session, name, &storage, columns, None, CreateMode::OrReplace).await?];
     edits.extend(added.iter().filter(|column| column.comment.is_some()).map(|column| Edit::CommentOnColumn {
         name: name.clone(),

@@ -9,6 +9,7 @@ use lake_engine_base::batches::plain;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_connectors::export::{Found, has_delta_table};
 use lake_engine_files::spark::Format;
+use lake_engine_functions::has_user_type;
 use lake_engine_session::planning;
 use lake_engine_stores::parse_url;
 use lake_engine_tables::catalog::{CreateMode, Edit, Objects, View, name_taken};
@@ -31,6 +32,9 @@ use crate::statement::query::Query;
 use crate::statement::write::{Creation, Matching, SaveMode, TableWrite};
 use crate::warehouse::Warehouse;
 use lake_engine_tables::catalog::FileStorage;
+
+/// The key among the metadata of a table's columns that has the names of `bucketBy`, as a JSON array.
+pub(crate) const BUCKET_COLUMNS: &str = "lake.table.bucketColumns";
 
 /// `planned` has the declared columns or the query. Without it the files give the columns.
 pub(crate) async fn create_file_table(
@@ -166,7 +170,11 @@ async fn replace_file_table(
         return Err(not_empty(name, &url));
     }
     let mode = if replaces { SaveMode::Overwrite } else { SaveMode::Append };
-    let columns = Box::pin(fill_folder(session, &mut storage, planned, mode)).await?;
+    let mut columns = Box::pin(fill_folder(session, &mut storage, planned, mode)).await?;
+    if !write.bucket_by.is_empty() {
+        let names = serde_json::Value::from(spelled(&write.bucket_by, columns.fields())).to_string();
+        Arc::make_mut(&mut columns).metadata.insert(BUCKET_COLUMNS.to_owned(), names);
+    }
     let edit = catalog_edit(session, name, &storage, columns, None, CreateMode::OrReplace).await?;
     Box::pin(edit_catalog(session, &edit, "CREATE TABLE")).await?;
     let is_left = |old: &Url| !format!("{url}/").starts_with(&format!("{old}/"));
@@ -227,6 +235,12 @@ async fn fill_folder(
     mode: SaveMode,
 ) -> Result<SchemaRef> {
     let columns = arrange(storage, planning::columns(&planned.context, &planned.plan)?.as_ref())?;
+    if let Some(field) = columns.fields().iter().find(|field| has_user_type(field.data_type())) {
+        let name = field.name();
+        return Err(refused(&format!(
+            "column '{name}' has a user-defined type, which is not written: take the value apart in a UDF"
+        )));
+    }
     // Spark drops a table that it overwrites, and so all partitions of a managed one.
     let write = TableWrite { mode, is_dynamic: storage.is_managed.then_some(false), ..TableWrite::default() };
     Box::pin(write_files(session, storage, &columns, planned, &write, None)).await?;

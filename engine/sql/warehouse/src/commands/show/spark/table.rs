@@ -18,6 +18,7 @@ use lake_syntax::{quote_name, quote_parts, quote_string};
 
 use super::{OWNER, batch, pairs, schema_name, texts, tree, unsupported};
 use crate::commands::char_types::string_type;
+use crate::commands::file_tables::create::BUCKET_COLUMNS;
 use crate::commands::show::output::{SPARK_CATALOG, find_column, rows};
 use crate::warehouse::policy::SessionPolicy;
 use crate::{Entry, EntryKind};
@@ -42,6 +43,12 @@ impl TableDescription {
     pub fn partition_columns(&self) -> Vec<String> {
         let of_files = self.entry.as_ref().and_then(Entry::file_storage).map(|files| files.partition_by);
         of_files.or_else(|| self.snapshot.as_ref().map(|table| table.partition_columns().to_vec())).unwrap_or_default()
+    }
+
+    /// Those of `bucketBy`, in a table of plain files.
+    pub fn bucket_columns(&self) -> Vec<String> {
+        let names = self.entry.as_ref().and_then(|entry| entry.columns.metadata().get(BUCKET_COLUMNS));
+        names.and_then(|names| serde_json::from_str(names).ok()).unwrap_or_default()
     }
 
     /// With the catalogue it is DESCRIBE EXTENDED.
