@@ -31,6 +31,37 @@ def test_table_functions_take_constants_and_lateral_columns(spark):
         spark.sql("SELECT * FROM words(1)").collect()
 
 
+def test_a_lateral_function_terminates_once_for_each_fixed_partition(spark):
+    @F.udtf(returnType="n int")
+    class Count:
+        n = 0
+
+        def eval(self, _):
+            self.n += 1
+
+        def terminate(self):
+            yield (self.n,)
+
+    spark.udtf.register("count_rows", Count)
+    assert rows(spark.sql("SELECT * FROM range(0, 10, 1, 2), LATERAL count_rows(id)")) == [(4, 5), (9, 5)]
+    counts = Count(F.col("id").outer())
+    assert rows(spark.range(0, 10, 1, 2).lateralJoin(counts)) == [(4, 5), (9, 5)]
+    spark.range(20).repartition(3).write.parquet("numbers")
+    assert rows(spark.read.parquet("numbers").coalesce(1).lateralJoin(counts).select("n")) == [(20,)]
+    with pytest.raises(PySparkException, match="pass the rows with asTable"):
+        spark.sql("SELECT * FROM range(0, 30000, 1, 1), LATERAL count_rows(id)").collect()
+    assert rows(spark.sql("SELECT * FROM count_rows(TABLE(SELECT id FROM range(30000)))")) == [(30000,)]
+
+
+def test_a_table_function_without_columns_gives_its_rows(spark):
+    @F.udtf(returnType=StructType())
+    class Empty:
+        def eval(self):
+            yield from [(), ()]
+
+    assert Empty().collect() == [Row(), Row()]
+
+
 def test_each_partition_of_a_table_has_an_instance(spark):
     class FirstTwo:
         def __init__(self):

@@ -20,6 +20,8 @@ use crate::settings::{READS_PARTITION_ID, REPARTITION};
 
 /// Larger numbers tune Spark's tasks, and are left to the engine.
 const MAX_FILES: i32 = 32;
+/// The partition of a row of a range, from its start, its step, and the numbers of partitions and rows.
+const SLICE_OF_ID: &str = "(((id - $1) DIV $2 + 1) * $3 - 1) DIV $4";
 
 /// Which partition a row is in.
 #[derive(Clone)]
@@ -196,6 +198,43 @@ impl Translator<'_> {
         Ok(self.sort_stably(numbered, &[FILE_NUMBER.to_owned()]))
     }
 
+    /// The partition of a row and the number of all rows, for a single partition and for the partitions of a range.
+    pub(super) fn fixed_partitions(&mut self, plan: PlanId) -> Result<Option<[ExprId; 2]>, Fault> {
+        let slices = match self.partitioning(plan) {
+            Some(Partitioning { merged: 1, .. }) => {
+                let partition = self.constant(Literal::Int(0));
+                return Ok(Some([partition, self.formula("count(1) OVER ()", &[])?]));
+            }
+            Some(Partitioning { scheme: Scheme::Slices { start, end, step }, count, merged, new_columns, .. }) => {
+                let has_id = new_columns.is_some_and(|names| names.iter().all(|name| name != "id"));
+                (has_id && merged == count).then_some([start, end, step, i64::from(count)])
+            }
+            Some(_) => None,
+            None => self.range_arguments(plan),
+        };
+        let Some([start, end, step, count]) = slices else { return Ok(None) };
+        let [start, step, count, rows] =
+            [start, step, count, range_length(start, end, step)].map(|number| self.constant(Literal::BigInt(number)));
+        Ok(Some([self.formula(SLICE_OF_ID, &[start, step, count, rows])?, rows]))
+    }
+
+    /// Those of `range(start, end, step, partitions)` in SQL.
+    fn range_arguments(&self, mut plan: PlanId) -> Option<[i64; 4]> {
+        while let Plan::Alias { input, columns, .. } = &self.tree[plan]
+            && columns.is_empty()
+        {
+            plan = *input;
+        }
+        let Plan::TableFunction(call) = &self.tree[plan] else { return None };
+        let number = |id: &ExprId| match self.tree[*id] {
+            Expr::Literal(Literal::Int(number)) => Some(i64::from(number)),
+            Expr::Literal(Literal::BigInt(number)) => Some(number),
+            _ => None,
+        };
+        let numbers: Vec<i64> = call.arguments.iter().map(number).collect::<Option<_>>()?;
+        <[i64; 4]>::try_from(numbers).ok().filter(|_| call.name == "range")
+    }
+
     fn partitioning(&self, mut plan: PlanId) -> Option<Partitioning> {
         let (mut merged, mut new_columns, mut is_filtered) = (i32::MAX, Some(Vec::new()), false);
         loop {
@@ -303,7 +342,7 @@ impl Translator<'_> {
             Scheme::Slices { start, end, step } => {
                 let rows = range_length(start, end, step);
                 let [start, step, rows] = [start, step, rows].map(|number| self.constant(Literal::BigInt(number)));
-                self.formula("(((id - $1) DIV $2 + 1) * $3 - 1) DIV $4", &[start, step, count, rows])?
+                self.formula(SLICE_OF_ID, &[start, step, count, rows])?
             }
         };
         self.formula("CAST($1 * $2 DIV $3 AS INT)", &[id, merged, count]).map(Some)

@@ -271,6 +271,7 @@ impl Translator<'_> {
             (Some(condition), true) => JoinConstraint::On(condition),
             (Some(_), false) => return Err(unsupported("a join by both names and a condition", "give one of them")),
         };
+        self.pass_partitions(left, right)?;
         Ok(self.plan(Plan::Join(Box::new(Join { left, right, kind, constraint, is_lateral, as_of: None }))))
     }
 

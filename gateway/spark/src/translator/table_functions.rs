@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::expressions::type_in_json;
 use super::mapped::argument_names;
 use super::nodes::ascending;
-use super::{ONE_TASK, Translated, Translator, empty_frame};
+use super::{ONE_TASK, Streams, Translated, Translator, empty_frame};
 use crate::columns::unreadable;
 use crate::lending::rows_of_query;
 use crate::messages::decode;
@@ -79,8 +79,43 @@ impl Translator<'_> {
             }
             let input = self.table_call(function, arguments, table).await?;
             self.tree[id] = Plan::Alias { input, name: Some(call.name), columns: Vec::new() };
+            for node in self.tree.descendants(root) {
+                if let NodeId::Plan(id) = node
+                    && let Plan::Join(join) = &self.tree[id]
+                {
+                    let (left, right) = (join.left, join.right);
+                    self.pass_partitions(left, right)?;
+                }
+            }
         }
         Ok(())
+    }
+
+    /// Gives a function on the right of a join two more arguments, if the program has fixed the partitions of the left side: the
+    /// partition of the row, and the number of all rows. Each partition has its own instance of the class.
+    pub(super) fn pass_partitions(&mut self, left: PlanId, right: PlanId) -> Result<(), Fault> {
+        let Some(id) = self.lateral_call(right).filter(|_| self.streams == Streams::Refused) else { return Ok(()) };
+        if let Some(arguments) = self.fixed_partitions(left)?
+            && let Expr::Call(call) = &mut self.tree[id]
+        {
+            call.arguments.extend(arguments);
+        }
+        Ok(())
+    }
+
+    /// The call that gives the rows of this side of a lateral join, unless it has its partitions already.
+    fn lateral_call(&self, mut plan: PlanId) -> Option<ExprId> {
+        while let Plan::Frame { input, .. } | Plan::Alias { input, .. } = &self.tree[plan] {
+            plan = *input;
+        }
+        let Plan::TableFunction(inline) = &self.tree[plan] else { return None };
+        let id = *inline.arguments.first()?;
+        let Expr::Call(call) = &self.tree[id] else { return None };
+        let (_, Lendable::Function(function)) = self.lent.iter().find(|(name, _)| *name == call.name)? else {
+            return None;
+        };
+        let is_lateral = function.options.get("mode").and_then(Value::as_str) == Some("lateral");
+        (is_lateral && call.arguments.len() == function.names.len()).then_some(id)
     }
 
     /// The first call of a registered function that has no other in its arguments.

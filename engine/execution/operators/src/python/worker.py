@@ -274,11 +274,25 @@ class TableFunction(Function):
             return conversions.from_python([(self.analyze(batch),)], self.schema)
         if self.kind == ARROW_TABLE:
             raise TypeError("an arrow_udtf cannot be in a lateral join: pass the rows with asTable()")
-        # A batch is a partition. What `terminate` gives belongs to its last row.
-        kind, found = self.schema.field(0).type, list(self.run(conversions.to_python(batch.columns, batch.num_rows)))
+        kind, found = self.schema.field(0).type, list(self.lateral_results(batch))
         offsets = np.searchsorted([index for index, _, _ in found], range(batch.num_rows + 1)).astype("int32")
         rows = pa.StructArray.from_arrays(self.rows(found, pa.schema(list(kind.value_type))).columns, fields=list(kind.value_type))
         return pa.record_batch([pa.ListArray.from_arrays(offsets, rows).cast(kind)], schema=self.schema)
+
+    def lateral_results(self, batch: pa.RecordBatch) -> Iterator[tuple[int, str, Any]]:
+        """What `terminate` gives belongs to the last row of a partition.
+
+        A batch is a partition, unless the program has fixed them. Then its number and the count of all rows follow the arguments."""
+        count, start = len(self.names), 0
+        is_divided = batch.num_columns > count and batch.column(count + 1)[0].as_py() > max(batch.num_rows, BATCH_ROWS)
+        for _, partition in itertools.groupby(conversions.to_python(batch.columns, batch.num_rows), lambda row: row[count:]):
+            calls = [row[:count] for row in partition]
+            for index, method, row in self.run(calls):
+                if is_divided and method == "terminate":
+                    raise ValueError(f"in a lateral join, terminate() gives rows only for inputs of up to {BATCH_ROWS} rows: "
+                                     "pass the rows with asTable() or TABLE(...)")
+                yield start + index, method, row
+            start += len(calls)
 
     def of_parts(self, batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         partitions = itertools.groupby((call for batch in numbered(batches) for call in self.calls(batch)), lambda call: call[0])
@@ -294,6 +308,8 @@ class TableFunction(Function):
         if not results:
             return pa.RecordBatch.from_pylist([], schema)
         rows = [tables.checked_row((row,) if takes_scalars and np.isscalar(row) else row, names, method) for _, method, row in results]
+        if not names:
+            return pa.RecordBatch.from_struct_array(pa.array([{}] * len(rows), pa.struct([])))
         if not self.converts_by_pandas:
             return conversions.from_python(self.declared(rows, pa.struct(schema)), schema)
         return pa.record_batch([self.cast(values, field) for values, field in zip(zip(*rows), schema)], schema=schema)
