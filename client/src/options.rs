@@ -106,7 +106,7 @@ pub struct Options {
     #[arg(long, value_name = "FILE", env = "LAKE_TOKEN_FILE", value_parser = str::parse::<PathBuf>)]
     pub token_file: Option<PathBuf>,
 
-    /// Where the driver runs: on a worker, in this process with the cluster's workers, or all of it in this process.
+    /// Where the driver runs: on a worker, in this process with the cluster's workers, or all of it in this process. The default is that of a job.toml.
     #[arg(long, value_enum, value_name = "MODE", default_value = "cluster", env = "LAKE_DEPLOY_MODE")]
     pub deploy_mode: DeployMode,
 
@@ -246,7 +246,7 @@ pub struct Options {
     #[arg(long, env = "LAKE_NO_WAIT", value_parser = BoolishValueParser::new())]
     pub no_wait: bool,
 
-    /// Start the driver again when it was lost or failed for a reason that may pass; this is the default.
+    /// Start the driver again when it was lost or failed for a reason that may pass; the default for a job.toml.
     #[arg(long, overrides_with = "no_supervise")]
     pub supervise: bool,
 
