@@ -27,6 +27,7 @@ fn examples() -> Result<String> {
     for file in files {
         for record in sqllogictest::parse_file(file)? {
             match record {
+                Record::Comment(lines) if lines.iter().any(|line| line.starts_with(" not in the manual")) => break,
                 Record::Comment(lines) => {
                     heading =
                         lines.iter().find_map(|line| line.strip_prefix(" heading: ")).map(str::to_owned).or(heading);

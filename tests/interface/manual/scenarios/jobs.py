@@ -13,7 +13,6 @@ ORDERS = "order_id,ordered_at,country,amount,status\n1,2026-01-01 10:00:00,de,20
 
 def page_readme(reader: Reader) -> None:
     reader.write("data/orders.csv", ORDERS)
-    reader.write("job.py", "from pyspark.sql import SparkSession\nSparkSession.builder.getOrCreate().range(3).show()\n")
     run_job(reader, reader.toml(0))
     expect_rows(reader, "SELECT * FROM gold.revenue_by_country", "DE,20.50")
 
