@@ -110,6 +110,12 @@ impl JavaRegex {
         self.translation.names.len()
     }
 
+    /// Whether strings without a match are searched in linear time, so that none reaches the limit of steps.
+    pub(super) fn is_linear(&self) -> bool {
+        self.translation.backtracking == Backtracking::Never
+            || matches!(self.translation.approximation, Some((Approximation::TerminatorGroup, _)))
+    }
+
     pub(super) fn group_named(&self, name: &str) -> Option<usize> {
         self.translation.names.iter().position(|known| known.as_deref() == Some(name)).map(|at| at + 1)
     }
@@ -146,7 +152,12 @@ impl JavaRegex {
         if group == 0 {
             return Ok(self.find(string)?.and_then(|found| string.get(found)).unwrap_or(""));
         }
-        Ok(self.with_groups(self.engine(string), string, 0, |_, groups| groups.get(group, string))?.unwrap_or(""))
+        Ok(self.first_groups(string, |groups| groups.get(group, string))?.unwrap_or(""))
+    }
+
+    /// What `read` makes of the groups of the first match. It must not look for groups with this expression.
+    pub(super) fn first_groups<T>(&self, string: &str, read: impl FnOnce(&Groups<'_>) -> T) -> Result<Option<T>> {
+        self.with_groups(self.engine(string), string, 0, |_, groups| read(groups))
     }
 
     /// Visits all [`Self::matches`] with their groups. `visit` must not look for groups with this expression.

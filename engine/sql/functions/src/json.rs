@@ -16,7 +16,6 @@ use super::records::json::tape;
 
 pub(super) mod path;
 pub(super) mod read;
-pub(super) mod shared_paths;
 #[cfg(test)]
 mod tests;
 mod tuple;

@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, BooleanBuilder, ListBuilder, StringBuilder, StructArray};
 use arrow::datatypes::{DataType, Field, Fields, Int32Type};
-use datafusion::common::exec_err;
+use datafusion::common::{exec_err, internal_err};
 use datafusion::error::Result;
-use datafusion::logical_expr::ScalarUDF;
+use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 
-use super::arguments::{Kind, takes};
+use super::arguments::{Kind, takes, takes_many};
 use super::call::Call;
 use super::function::{function, gives};
 use super::items::list_of;
 use super::java_regex::JavaRegex;
+use super::json::path::field_name;
 use super::last::Last;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
@@ -52,6 +53,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
                 Ok(Some(()))
             })
         }),
+        regexp_groups(),
         function("regexp_extract_all", with_group(), texts(), |call| {
             let groups = groups(call)?;
             lists(call, |regex, row, from, found| {
@@ -85,6 +87,46 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             })
         }),
     ]
+}
+
+/// `regexp_groups(string, pattern, group, …)`: a struct, never NULL, of what `regexp_extract` gives for each group. Only the
+/// string is no constant.
+pub(super) fn regexp_groups() -> Arc<ScalarUDF> {
+    let gives = |arguments: &ReturnFieldArgs<'_>| {
+        let groups = 0..arguments.arg_fields.len().saturating_sub(2);
+        Ok(DataType::Struct(groups.map(|index| Field::new(field_name(index), DataType::Utf8, true)).collect()))
+    };
+    function("regexp_groups", takes_many(&[Kind::Text, Kind::Text], Kind::Int), gives, |call| {
+        let (strings, patterns) = (call.texts(0)?, call.texts(1)?);
+        let (DataType::Struct(fields), Some(pattern)) = (call.gives(), patterns.get(0)) else {
+            return internal_err!("the groups of a constant pattern give a struct");
+        };
+        let (regex, mut columns) = (JavaRegex::compile(pattern)?, Vec::new());
+        for at in 2..call.len() {
+            let group = call.numbers::<Int32Type>(at)?.get(0).and_then(|group| usize::try_from(group).ok());
+            columns.push((group.unwrap_or(usize::MAX), StringBuilder::with_capacity(call.rows, call.rows * 16)));
+        }
+        for row in 0..call.rows {
+            let Some(string) = strings.get(row) else {
+                columns.iter_mut().for_each(|(_, column)| column.append_null());
+                continue;
+            };
+            let found = regex.first_groups(string, |groups| {
+                columns.iter_mut().for_each(|(group, column)| column.append_value(groups.get(*group, string)));
+            })?;
+            if found.is_none() {
+                columns.iter_mut().for_each(|(_, column)| column.append_value(""));
+            }
+        }
+        let columns = columns.iter_mut().map(|(_, column)| Arc::new(column.finish()) as ArrayRef).collect();
+        Ok(Arc::new(StructArray::try_new(fields.clone(), columns, None)?))
+    })
+}
+
+/// Whether `regexp_extract` with these constants fails for no string.
+pub(super) fn always_extracts(pattern: &str, group: i32) -> bool {
+    let has_group = |regex: &JavaRegex| usize::try_from(group).is_ok_and(|group| group <= regex.group_count());
+    JavaRegex::compile(pattern).is_ok_and(|regex| regex.is_linear() && has_group(&regex))
 }
 
 /// Writes a text for each row whose first argument and pattern are there.

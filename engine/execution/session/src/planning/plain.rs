@@ -19,7 +19,7 @@ use datafusion::optimizer::{ApplyOrder, OptimizerConfig, OptimizerRule};
 const OPTIONAL_RULES: &str = "optimize_unions unions_to_filter eliminate_join eliminate_filter eliminate_limit \
     propagate_empty_relation filter_null_join_keys eliminate_outer_join push_down_limit push_down_filter \
     single_distinct_aggregation_to_group_by eliminate_group_by_constant common_sub_expression_eliminate \
-    text_decimals short_decimals shared_json_paths aggregate_statistics not_in join_order hinted_joins \
+    text_decimals short_decimals shared_calls aggregate_statistics not_in join_order hinted_joins \
     LimitedDistinctAggregation conditions WindowTopN CombinePartialFinalAggregate ProjectionPushdown LimitAggregation \
     LimitPushPastWindows HashJoinBuffering LimitPushdown TopKRepartition PushdownSort dynamic_filters early_keys used_fields";
 

@@ -72,7 +72,7 @@ pub(super) fn get_json_object(call: &Call<'_>) -> Result<ArrayRef> {
 }
 
 /// `get_json_objects(text, path, …)`: a struct, never NULL, of what `get_json_object` gives for each constant path.
-pub(super) fn get_json_objects() -> Arc<ScalarUDF> {
+pub(crate) fn get_json_objects() -> Arc<ScalarUDF> {
     function("get_json_objects", takes_many(&[Kind::Text, Kind::Text], Kind::Text), gives_fields, |call| {
         let DataType::Struct(fields) = call.gives() else { return internal_err!("several paths give a struct") };
         let texts = call.texts(0)?;
@@ -87,7 +87,7 @@ pub(super) fn get_json_objects() -> Arc<ScalarUDF> {
 }
 
 /// The field of [`get_json_objects`] for a path, counted from 0.
-pub(super) fn field_name(index: usize) -> String {
+pub(crate) fn field_name(index: usize) -> String {
     format!("c{index}")
 }
 

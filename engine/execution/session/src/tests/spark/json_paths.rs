@@ -1,4 +1,4 @@
-//! How often a plan reads the texts of a column of JSON.
+//! How often a plan reads the strings of a column from which it extracts several parts.
 
 use std::sync::Arc;
 
@@ -92,5 +92,28 @@ async fn a_shared_pass_changes_no_rows_of_larger_queries() {
     ] {
         let query = query.replace("@a", "get_json_object(x, '$.a')").replace("@b", "get_json_object(x, '$.b')");
         assert_eq!(spark.answer(&query).await.map_err(|error| error.to_string()).as_deref(), Ok(expected), "{query}");
+    }
+}
+
+#[tokio::test]
+async fn groups_of_one_pattern_share_one_search() {
+    let spark = Spark::new(None).await;
+    let rows = spark.run("SELECT * FROM VALUES (1, 'a=1'), (2, 'b='), (3, '?'), (4, NULL) AS t(id, x)").await.unwrap();
+    let table = MemTable::try_new(rows[0].schema(), vec![rows]).unwrap();
+    spark.session.register_table("texts", Arc::new(table)).unwrap();
+    for (columns, shared, single, expected) in [
+        ("@), @, 2), @, 0)", 1, 0, "a 1 a=1, b  b=,   , NULL NULL NULL"),
+        ("@, 2), regexp_extract(x, '(=)', 1)", 0, 2, "1 =,  =,  , NULL NULL"),
+        // These can fail, so they stay in their branch.
+        ("@, 1), if(id = 3, @, 3), '-')", 0, 2, "a -, b -,  , NULL -"),
+        ("regexp_extract(x, '(.)(?==)(.)', 1), regexp_extract(x, '(.)(?==)(.)', 2)", 0, 2, "a =, b =,  , NULL NULL"),
+    ] {
+        let query =
+            format!("SELECT {columns} FROM texts ORDER BY id").replace('@', "regexp_extract(x, '(.)=([0-9])?$'");
+        assert_eq!(spark.answer(&query).await.unwrap(), expected, "{query}");
+        let plan = spark_sql::query(&spark.session, &query).await.unwrap().create_physical_plan().await.unwrap();
+        let plan = displayable(plan.as_ref()).indent(false).to_string();
+        let counts = ["spark_regexp_groups(", "spark_regexp_extract("].map(|call| plan.matches(call).count());
+        assert_eq!(counts, [shared, single], "{plan}");
     }
 }

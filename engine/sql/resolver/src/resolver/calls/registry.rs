@@ -37,7 +37,7 @@ const INTERNAL: &str = "add_interval array_sort_by arrays_zip_named cast_interva
     items_by_keys lake_ml_aggregate lake_ml_array lake_ml_number lake_ml_vector lake_row_id like_pattern mode_from_above \
     multiply_interval monotonic_local_time pandas_kurt pandas_skew parse_url_leniently \
     percentile_cont_from_above percentile_disc_from_above poisson_by_seed rand_by_seed \
-    randn_by_seed randstr_by_seed shuffle_by_seed split_entries time_floor timestamp_at timestamp_ntz_at \
+    randn_by_seed randstr_by_seed regexp_groups shuffle_by_seed split_entries time_floor timestamp_at timestamp_ntz_at \
     timestamp_seconds_exact to_ticks transform_numbered try_add_interval try_cast_interval try_converted \
     try_divide_interval try_from_ticks try_multiply_interval union_extract union_tag uuid_by_seed variant_values \
     with_field zoned_bucket";
