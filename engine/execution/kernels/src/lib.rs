@@ -23,6 +23,7 @@ pub mod numerals;
 pub mod page_decoder;
 pub mod pages;
 pub mod partitions;
+mod prefetch;
 pub mod range_index;
 mod simd;
 pub mod sort;

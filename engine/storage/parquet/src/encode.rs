@@ -1,18 +1,20 @@
-//! The bytes of one Parquet file whose columns are not nested. Pure.
+//! The bytes of one Parquet file. Pure.
 
 mod chunk;
+mod column;
+pub mod leaves;
 mod segments;
 
 use std::mem;
 
 use arrow::array::RecordBatch;
-use arrow::datatypes::{DataType, SchemaRef};
+use arrow::datatypes::{DataType, FieldRef, SchemaRef, TimeUnit};
 use bytes::Bytes;
-use lake_engine_base::parquet_file::{has_nan, take_float_bounds};
+use lake_engine_base::parquet_file::take_float_bounds;
 use lake_kernels::pages::{PageEncoder, Physical};
 use parquet::arrow::ArrowWriter;
-use parquet::arrow::arrow_writer::{ArrowColumnWriter, ArrowRowGroupWriterFactory, compute_leaves};
-use parquet::basic::Type;
+use parquet::arrow::arrow_writer::ArrowRowGroupWriterFactory;
+use parquet::basic::{Compression, Type};
 use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::Result;
 use parquet::file::metadata::ParquetMetaData;
@@ -21,6 +23,9 @@ use parquet::file::statistics::Statistics;
 use parquet::file::writer::SerializedFileWriter;
 
 use self::chunk::Chunk;
+pub use self::column::ColumnEncoder;
+use self::column::{ChunkWriter, other_columns};
+use self::leaves::{Leaf, leaves};
 use self::segments::Segments;
 
 /// Encodes rows, and hands out the bytes of each row group that is full.
@@ -28,65 +33,47 @@ pub struct FileEncoder {
     schema: SchemaRef,
     file: SerializedFileWriter<Segments>,
     factory: ArrowRowGroupWriterFactory,
+    leaves: Vec<Leaf>,
     /// Of the open row group; none while it has no rows.
-    columns: Vec<Column>,
-    /// For each of them.
-    has_nan: Vec<bool>,
+    columns: Vec<ColumnEncoder>,
     rows: usize,
-    /// The bounds that the footer lacks because of NaN, by the position of their column.
+    /// The bounds that the footer lacks because of NaN, by the position of their chunk in a row group.
     pub omitted_bounds: Vec<(usize, Statistics)>,
 }
 
-enum Column {
-    /// Texts, doubles and what is stored as whole numbers.
-    Own(Box<Chunk>),
-    /// Parquet's writer has the other types.
-    Other(Box<ArrowColumnWriter>),
-}
-
 impl FileEncoder {
-    /// The compression of the properties is Snappy.
+    /// # Errors
+    /// For a type that Parquet does not have.
     pub fn new(schema: SchemaRef, properties: WriterProperties) -> Result<Self> {
         let writer = ArrowWriter::try_new(Segments::default(), schema.clone(), Some(properties))?;
         let (file, factory) = writer.into_serialized_writer()?;
         Ok(Self {
+            leaves: leaves(&schema),
             schema,
             file,
             factory,
             columns: Vec::new(),
-            has_nan: Vec::new(),
             rows: 0,
             omitted_bounds: Vec::new(),
         })
     }
 
-    /// Takes rows with the file's columns. Their texts may be views.
-    pub fn write(&mut self, rows: &RecordBatch) -> Result<()> {
-        let mut start = 0;
-        while start < rows.num_rows() {
-            if self.rows == 0 {
-                self.columns = self.new_columns()?;
-                self.has_nan = vec![false; self.columns.len()];
-            }
-            let part = rows.slice(start, self.room().clamp(1, rows.num_rows() - start));
-            for ((column, field), values) in self.columns.iter_mut().zip(self.schema.fields()).zip(part.columns()) {
-                match column {
-                    Column::Own(chunk) => chunk.write(values.as_ref())?,
-                    Column::Other(writer) => {
-                        compute_leaves(field, values)?.iter().try_for_each(|leaf| writer.write(leaf))?;
-                    }
-                }
-            }
-            for (found, values) in self.has_nan.iter_mut().zip(part.columns()) {
-                *found |= has_nan(values.as_ref());
-            }
-            start += part.num_rows();
-            self.rows += part.num_rows();
-            if self.room() == 0 {
-                self.end_row_group()?;
-            }
+    /// Begins to take rows, of which there is at least one. Answers with as many of the first ones as the open row group takes, and
+    /// with its columns. Each of these must get the rows, and then go to [`Self::end_write`]. Strings may be views.
+    pub fn begin_write(&mut self, rows: &RecordBatch) -> Result<(RecordBatch, Vec<ColumnEncoder>)> {
+        if self.rows == 0 {
+            self.columns = self.new_columns()?;
         }
-        Ok(())
+        let taken = rows.slice(0, self.room().max(1).min(rows.num_rows()));
+        self.rows += taken.num_rows();
+        Ok((taken, mem::take(&mut self.columns)))
+    }
+
+    /// Takes the columns back, in any order.
+    pub fn end_write(&mut self, columns: Vec<ColumnEncoder>) -> Result<()> {
+        self.columns = columns;
+        self.columns.sort_by_key(|column| column.position);
+        if self.room() == 0 { self.end_row_group() } else { Ok(()) }
     }
 
     /// About how large the file would be if it ended here. After [`Self::finish`] it is exact.
@@ -107,32 +94,53 @@ impl FileEncoder {
         self.file.finish()
     }
 
-    fn new_columns(&self) -> Result<Vec<Column>> {
-        let writers = self.factory.create_column_writers(self.file.flushed_row_groups().len())?;
-        let stored = self.schema.fields().iter().zip(self.file.schema_descr().columns());
-        let columns = stored.zip(writers).map(|((field, column), writer)| {
-            let physical = match (field.data_type(), column.physical_type()) {
-                (DataType::Utf8, _) => Physical::Text,
-                (DataType::Int32 | DataType::Date32 | DataType::Decimal128(..), Type::INT32) => Physical::Int32,
-                (DataType::Int64 | DataType::Timestamp(..) | DataType::Decimal128(..), Type::INT64) => Physical::Int64,
-                (DataType::Float64, _) => Physical::Double,
-                _ => return Column::Other(Box::new(writer)),
-            };
-            let mut encoder = PageEncoder::new(physical, column.max_def_level() > 0);
-            if !self.file.properties().dictionary_enabled(column.path()) {
-                encoder = encoder.without_dictionary();
-            }
-            Column::Own(Box::new(Chunk::new(column.clone(), encoder)))
-        });
-        Ok(columns.collect())
+    fn new_columns(&self) -> Result<Vec<ColumnEncoder>> {
+        let column = |(position, field): (usize, &FieldRef)| ColumnEncoder {
+            position,
+            field: field.clone(),
+            chunks: Vec::new(),
+            has_nan: false,
+        };
+        let mut columns: Vec<ColumnEncoder> = self.schema.fields().iter().enumerate().map(column).collect();
+        let (stored, mut leaves) = (self.file.schema_descr(), self.leaves.iter().peekable());
+        let own_writer =
+            |index: usize| leaves.next_if(|leaf| leaf.chunk == index).and_then(|leaf| self.own_writer(leaf));
+        let own: Vec<Option<ChunkWriter>> = (0..stored.num_columns()).map(own_writer).collect();
+        // Parquet's writers allocate their dictionaries at once, which a file of a few rows notices.
+        let mut others = match own.iter().all(Option::is_some) {
+            true => Vec::new().into_iter(),
+            false => self.factory.create_column_writers(self.file.flushed_row_groups().len())?.into_iter(),
+        };
+        for (index, own) in own.into_iter().enumerate() {
+            let other = others.next().map(|writer| ChunkWriter::Other(Box::new(writer)));
+            let column = columns.get_mut(stored.get_column_root_idx(index)).ok_or_else(other_columns)?;
+            column.chunks.push(own.or(other).ok_or_else(other_columns)?);
+        }
+        Ok(columns)
+    }
+
+    fn own_writer(&self, leaf: &Leaf) -> Option<ChunkWriter> {
+        let (column, properties) = (self.file.schema_descr().columns().get(leaf.chunk)?, self.file.properties());
+        let physical = match (leaf.data_type(), column.physical_type()) {
+            _ if properties.compression(column.path()) != Compression::SNAPPY => return None,
+            (DataType::Utf8, _) => Physical::Text,
+            (DataType::Int32 | DataType::Date32 | DataType::Decimal128(..), Type::INT32) => Physical::Int32,
+            (
+                DataType::Int64 | DataType::Timestamp(TimeUnit::Microsecond, _) | DataType::Decimal128(..),
+                Type::INT64,
+            ) => Physical::Int64,
+            (DataType::Float64, _) => Physical::Double,
+            _ => return None,
+        };
+        let mut encoder = PageEncoder::new(physical, u8::try_from(column.max_def_level()).ok()?);
+        if !properties.dictionary_enabled(column.path()) {
+            encoder = encoder.without_dictionary();
+        }
+        Some(ChunkWriter::Own(leaf.clone(), Box::new(Chunk::new(column.clone(), encoder))))
     }
 
     fn open_bytes(&self) -> usize {
-        let bytes = |column: &Column| match column {
-            Column::Own(chunk) => chunk.bytes(),
-            Column::Other(writer) => writer.get_estimated_total_bytes(),
-        };
-        self.columns.iter().map(bytes).sum()
+        self.columns.iter().map(ColumnEncoder::bytes).sum()
     }
 
     /// Rows that the open row group still takes, if they are as large as its earlier ones.
@@ -146,20 +154,22 @@ impl FileEncoder {
     fn end_row_group(&mut self) -> Result<()> {
         self.rows = 0;
         let mut group = self.file.next_row_group()?;
-        for (index, (column, has_nan)) in mem::take(&mut self.columns).into_iter().zip(&self.has_nan).enumerate() {
+        let columns = mem::take(&mut self.columns).into_iter();
+        let chunks = columns.flat_map(|column| column.chunks.into_iter().map(move |chunk| (chunk, column.has_nan)));
+        for (index, (chunk, has_nan)) in chunks.enumerate() {
             let mut omit_bounds = |closed: &mut ColumnCloseResult| -> Result<()> {
-                if *has_nan {
+                if has_nan {
                     self.omitted_bounds.extend(take_float_bounds(closed)?.map(|bounds| (index, bounds)));
                 }
                 Ok(())
             };
-            match column {
-                Column::Own(chunk) => {
+            match chunk {
+                ChunkWriter::Own(_, chunk) => {
                     let (bytes, mut closed) = chunk.close()?;
                     omit_bounds(&mut closed)?;
                     group.append_column(&bytes, closed)?;
                 }
-                Column::Other(writer) => {
+                ChunkWriter::Other(writer) => {
                     let mut chunk = writer.close()?;
                     omit_bounds(chunk.close_mut())?;
                     chunk.append_to_row_group(&mut group)?;

@@ -2,64 +2,106 @@
 
 use arrow::buffer::Buffer;
 
-use super::views::{append_plain, long_text};
+use super::views::{TextBounds, append_plain, compare, long_text};
+use crate::prefetch;
 
-const FIRST_SLOTS: usize = 256;
+const FIRST_SLOTS: usize = 64;
 /// With so many slots for each value, a search mostly ends at its first slot.
-const SLOTS_PER_VALUE: usize = 4;
+const SLOTS_PER_VALUE: usize = 3;
 /// Odd numbers whose bits have no pattern.
 const MIXERS: [u64; 2] = [0x9e37_79b9_7f4a_7c15, 0xd6e8_feb8_6659_fd93];
 
-#[derive(Debug)]
+/// It has either numbers or strings.
+#[derive(Debug, Default)]
 pub(super) struct Dictionary {
-    /// One more than the index of a value, or 0. Their count is a power of two.
-    slots: Vec<u32>,
-    /// Of each value: the number, the view of a short text, or the length and a hash of a long text.
-    keys: Vec<u128>,
-    /// Where each value begins in `page`.
+    numbers: Table<u64>,
+    /// The view of a short string, or the length, the first bytes and a hash of a long one.
+    strings: Table<u128>,
+    /// Where each string begins in `page`.
     starts: Vec<usize>,
-    /// Whether the open data page has each value.
+    /// Whether the open data page has each string.
     pub(super) seen: Vec<bool>,
     /// The values in the encoding `PLAIN`.
     pub(super) page: Vec<u8>,
 }
 
 impl Dictionary {
-    pub(super) fn new() -> Self {
-        Self { slots: vec![0; FIRST_SLOTS], keys: Vec::new(), starts: Vec::new(), seen: Vec::new(), page: Vec::new() }
-    }
-
     pub(super) fn values(&self) -> usize {
-        self.keys.len()
+        self.numbers.keys.len() + self.strings.keys.len()
     }
 
-    /// The index of a number that is stored in `bytes` bytes.
-    #[inline]
-    pub(super) fn number(&mut self, value: i64, bytes: usize) -> u32 {
-        let key = u128::from(value.cast_unsigned());
-        self.find(key, |_| true)
-            .unwrap_or_else(|| self.add(key, |page| page.extend(value.to_le_bytes().into_iter().take(bytes))))
+    /// Appends the index of each number. They are stored in `bytes` bytes.
+    pub(super) fn add_numbers(&mut self, values: &[i64], bytes: usize, indices: &mut Vec<u32>) {
+        // The tables of a file with many columns do not stay in the cache from one batch to the next.
+        self.numbers.prefetch(values.iter().map(|value| value.cast_unsigned()));
+        indices.extend(values.iter().map(|value| {
+            self.numbers.find(value.cast_unsigned(), |_| true).unwrap_or_else(|| {
+                self.page.extend(value.to_le_bytes().into_iter().take(bytes));
+                self.numbers.add(value.cast_unsigned())
+            })
+        }));
     }
 
-    /// The index of a text.
-    #[inline]
-    pub(super) fn text(&mut self, view: u128, buffers: &[Buffer]) -> u32 {
-        let (key, found) = match long_text(view, buffers) {
-            None => (view, self.find(view, |_| true)),
-            Some(text) => {
-                let key = (view & u128::from(u64::MAX)) | (u128::from(hash_of_text(text)) << 64);
-                let stored = |start: &usize| self.page.get(start + 4..start + 4 + text.len());
-                (key, self.find(key, |index| self.starts.get(index).and_then(stored) == Some(text)))
-            }
+    /// Appends the index of each string. `bounds` sees those that are new to the open page.
+    pub(super) fn add_strings(
+        &mut self,
+        views: &[u128],
+        buffers: &[Buffer],
+        indices: &mut Vec<u32>,
+        bounds: &mut TextBounds,
+    ) {
+        let key = |view: &u128| {
+            long_text(*view, buffers)
+                .map_or(*view, |text| (view & u128::from(u64::MAX)) | (u128::from(hash_of_text(text)) << 64))
         };
-        found.unwrap_or_else(|| self.add(key, |page| append_plain(view, buffers, page)))
+        let hashed: Vec<u128> = if buffers.is_empty() { Vec::new() } else { views.iter().map(key).collect() };
+        let keys = if buffers.is_empty() { views } else { &hashed };
+        self.strings.prefetch(keys.iter().copied());
+        indices.extend(views.iter().zip(keys).map(|(view, key)| {
+            let is_same = |index: usize| {
+                let Some(text) = long_text(*view, buffers) else { return true };
+                let stored = self.starts.get(index).and_then(|start| self.page.get(start + 4..start + 4 + text.len()));
+                stored.is_some_and(|stored| compare(stored, text).is_eq())
+            };
+            let index = self.strings.find(*key, is_same).unwrap_or_else(|| {
+                self.starts.push(self.page.len());
+                self.seen.push(false);
+                append_plain(*view, buffers, &mut self.page);
+                self.strings.add(*key)
+            });
+            if let Some(seen) = self.seen.get_mut(index as usize).filter(|seen| !**seen) {
+                *seen = true;
+                bounds.see(*view, buffers);
+            }
+            index
+        }));
+    }
+}
+
+/// Numbers keys from 0 on.
+#[derive(Debug, Default)]
+struct Table<K> {
+    /// One more than the index of a key, or 0. There are none, or a power of two.
+    slots: Vec<u32>,
+    keys: Vec<K>,
+}
+
+impl<K: Copy + Eq + Into<u128>> Table<K> {
+    #[inline]
+    fn prefetch(&self, keys: impl Iterator<Item = K> + Clone) {
+        let places = keys.map(|key| hash(key.into()) & self.slots.len().wrapping_sub(1));
+        prefetch::load(&self.slots, places.clone());
+        prefetch::load(
+            &self.keys,
+            places.filter_map(|at| self.slots.get(at)).map(|slot| slot.saturating_sub(1) as usize),
+        );
     }
 
     #[inline]
-    fn find(&self, key: u128, is_same: impl Fn(usize) -> bool) -> Option<u32> {
-        let mut slot = hash(key);
+    fn find(&self, key: K, is_same: impl Fn(usize) -> bool) -> Option<u32> {
+        let mut slot = hash(key.into());
         loop {
-            let index = self.slots.get(slot & (self.slots.len() - 1))?.checked_sub(1)?;
+            let index = self.slots.get(slot & self.slots.len().wrapping_sub(1))?.checked_sub(1)?;
             if self.keys.get(index as usize) == Some(&key) && is_same(index as usize) {
                 return Some(index);
             }
@@ -69,23 +111,21 @@ impl Dictionary {
 
     #[expect(clippy::cast_possible_truncation, reason = "a dictionary is closed at about 1 MiB")]
     #[inline(never)]
-    fn add(&mut self, key: u128, write: impl FnOnce(&mut Vec<u8>)) -> u32 {
+    fn add(&mut self, key: K) -> u32 {
         if self.keys.len() * SLOTS_PER_VALUE >= self.slots.len() {
-            self.slots = vec![0; self.slots.len() * 2];
+            self.slots = vec![0; FIRST_SLOTS.max(self.slots.len() * 2)];
             for (index, key) in (0..).zip(&self.keys) {
-                place(&mut self.slots, *key, index);
+                place(&mut self.slots, (*key).into(), index);
             }
         }
         let index = self.keys.len() as u32;
-        place(&mut self.slots, key, index);
+        place(&mut self.slots, key.into(), index);
         self.keys.push(key);
-        self.starts.push(self.page.len());
-        self.seen.push(false);
-        write(&mut self.page);
         index
     }
 }
 
+#[inline]
 fn place(slots: &mut [u32], key: u128, index: u32) {
     let (mut at, mask) = (hash(key), slots.len() - 1);
     while let Some(slot) = slots.get_mut(at & mask) {

@@ -6,6 +6,7 @@
 mod dictionary;
 mod doubles;
 mod hybrid;
+mod levels;
 mod views;
 
 use std::borrow::Cow;
@@ -21,6 +22,7 @@ use arrow::error::ArrowError;
 
 use self::dictionary::Dictionary;
 pub use self::doubles::double_bounds;
+use self::levels::Levels;
 use self::views::TextBounds;
 use crate::simd::bounds;
 
@@ -83,7 +85,8 @@ pub struct DictionaryPage {
 #[derive(Debug)]
 pub struct PageEncoder {
     physical: Physical,
-    is_nullable: bool,
+    /// The definition level of a value: one for the column if it is nullable, and one for each nullable struct around it.
+    max_level: u8,
     /// Takes the values.
     dictionary: Option<Dictionary>,
     /// Takes no more values.
@@ -105,8 +108,8 @@ struct OpenPage {
 
 impl PageEncoder {
     /// An encoder that begins with a dictionary.
-    pub fn new(physical: Physical, is_nullable: bool) -> Self {
-        Self { physical, is_nullable, dictionary: Some(Dictionary::new()), full: None, open: OpenPage::default() }
+    pub fn new(physical: Physical, max_level: u8) -> Self {
+        Self { physical, max_level, dictionary: Some(Dictionary::default()), full: None, open: OpenPage::default() }
     }
 
     /// The encoder, before its first value, without a dictionary.
@@ -114,19 +117,18 @@ impl PageEncoder {
         Self { dictionary: None, ..self }
     }
 
-    /// Takes rows, and returns the pages that became full.
+    /// Takes rows, and returns the pages that became full. `parents` has the NULLs of each nullable struct around the column, from
+    /// the outermost one.
     ///
     /// # Errors
     /// The column is not of the physical type, or has a NULL that it may not have.
-    pub fn append(&mut self, column: &dyn Array) -> Result<Vec<Page>, ArrowError> {
+    pub fn append(&mut self, column: &dyn Array, parents: &[Option<&NullBuffer>]) -> Result<Vec<Page>, ArrowError> {
         let refused = || ArrowError::InvalidArgumentError(format!("cannot encode these {}", column.data_type()));
-        if !self.is_nullable && column.null_count() > 0 {
-            return Err(refused());
-        }
+        let levels = Levels::new(column.nulls(), parents, self.max_level).ok_or_else(refused)?;
         Ok(match (self.physical, column.data_type()) {
-            (Physical::Text, DataType::Utf8View) => self.texts(column.as_string_view()),
-            (Physical::Text, DataType::Utf8) => self.texts(&StringViewArray::from(column.as_string::<i32>())),
-            (physical, _) => self.numbers(&stored_numbers(column, physical).ok_or_else(refused)?, column.nulls()),
+            (Physical::Text, DataType::Utf8View) => self.texts(column.as_string_view(), &levels),
+            (Physical::Text, DataType::Utf8) => self.texts(&StringViewArray::from(column.as_string::<i32>()), &levels),
+            (physical, _) => self.numbers(&stored_numbers(column, physical).ok_or_else(refused)?, &levels),
         })
     }
 
@@ -145,7 +147,7 @@ impl PageEncoder {
         (last, self.full)
     }
 
-    fn texts(&mut self, column: &StringViewArray) -> Vec<Page> {
+    fn texts(&mut self, column: &StringViewArray, levels: &Levels<'_>) -> Vec<Page> {
         let all: &[u128] = column.views();
         let buffers: &[Buffer] = column.data_buffers();
         let bytes = |rows: Range<usize>| all.get(rows).unwrap_or_default().iter().map(|view| views::length(*view));
@@ -155,22 +157,14 @@ impl PageEncoder {
             while rows > 1 && !buffers.is_empty() && bytes(start..start + rows).sum::<usize>() > STEP_BYTES {
                 rows /= 2;
             }
-            let step = self.open.present(all, column.nulls(), start..start + rows);
+            let step = self.open.present(all, levels, start..start + rows);
             let OpenPage { indices, plain, texts, .. } = &mut self.open;
             if let Some(dictionary) = &mut self.dictionary {
-                indices.extend(step.iter().map(|view| {
-                    let index = dictionary.text(*view, buffers);
-                    if let Some(seen) = dictionary.seen.get_mut(index as usize).filter(|seen| !**seen) {
-                        *seen = true;
-                        texts.see(*view, buffers);
-                    }
-                    index
-                }));
+                dictionary.add_strings(&step, buffers, indices, texts);
             } else {
-                for view in step.iter() {
-                    views::append_plain(*view, buffers, plain);
-                    texts.see(*view, buffers);
-                }
+                // The strings of sorted rows lie anywhere. The first loop only copies, so it waits for many at once.
+                step.iter().for_each(|view| views::append_plain(*view, buffers, plain));
+                step.iter().for_each(|view| texts.see(*view, buffers));
             }
             pages.extend(self.end_step());
             start += rows;
@@ -179,18 +173,18 @@ impl PageEncoder {
     }
 
     #[expect(clippy::cast_possible_truncation, reason = "the numbers of such a column have 32 bits")]
-    fn numbers(&mut self, all: &[i64], nulls: Option<&NullBuffer>) -> Vec<Page> {
+    fn numbers(&mut self, all: &[i64], levels: &Levels<'_>) -> Vec<Page> {
         let bytes = if self.physical == Physical::Int32 { 4 } else { 8 };
         let mut pages = Vec::new();
         for start in (0..all.len()).step_by(STEP_ROWS) {
-            let step = self.open.present(all, nulls, start..all.len().min(start + STEP_ROWS));
+            let step = self.open.present(all, levels, start..all.len().min(start + STEP_ROWS));
             let OpenPage { indices, plain, numbers, .. } = &mut self.open;
             let found = if self.physical == Physical::Double { doubles::ordinal_bounds(&step) } else { bounds(&step) };
             if let Some((least, greatest)) = found {
                 *numbers = Some(numbers.map_or((least, greatest), |known| (least.min(known.0), greatest.max(known.1))));
             }
             match &mut self.dictionary {
-                Some(dictionary) => indices.extend(step.iter().map(|value| dictionary.number(*value, bytes))),
+                Some(dictionary) => dictionary.add_numbers(&step, bytes, indices),
                 None if bytes == 4 => plain.extend(step.iter().flat_map(|value| (*value as i32).to_le_bytes())),
                 None => plain.extend(step.iter().flat_map(|value| value.to_le_bytes())),
             }
@@ -217,7 +211,7 @@ impl PageEncoder {
 
     fn end_page(&mut self) -> Page {
         let OpenPage { rows, nulls, levels, mut indices, mut plain, numbers, texts } = mem::take(&mut self.open);
-        let mut bytes = if self.is_nullable { definition_levels(levels, rows) } else { Vec::new() };
+        let mut bytes = levels::encode(levels, rows, self.max_level);
         if let Some(dictionary) = &mut self.dictionary {
             let bits = index_bits(dictionary);
             bytes.push(bits);
@@ -238,15 +232,16 @@ impl PageEncoder {
 
 impl OpenPage {
     /// Counts these rows in, and returns the values of those that are not NULL.
-    fn present<'a, T: Copy>(&mut self, all: &'a [T], nulls: Option<&NullBuffer>, rows: Range<usize>) -> Cow<'a, [T]> {
-        let nulls = nulls.map(|nulls| nulls.slice(rows.start, rows.len())).filter(|nulls| nulls.null_count() > 0);
-        let values = all.get(rows).unwrap_or_default();
+    fn present<'a, T: Copy>(&mut self, all: &'a [T], levels: &Levels<'_>, rows: Range<usize>) -> Cow<'a, [T]> {
+        let nulls = levels.nulls.as_ref().map(|nulls| nulls.slice(rows.start, rows.len()));
+        let nulls = nulls.filter(|nulls| nulls.null_count() > 0);
+        let values = all.get(rows.clone()).unwrap_or_default();
         let before = self.rows;
         self.rows += values.len();
         let Some(nulls) = nulls else { return Cow::Borrowed(values) };
         self.nulls += nulls.null_count();
-        self.levels.resize(before, 1);
-        self.levels.extend(nulls.iter().map(u32::from));
+        self.levels.resize(before, u32::from(levels.max));
+        levels.append(rows, &mut self.levels);
         Cow::Owned(nulls.valid_indices().filter_map(|row| values.get(row).copied()).collect())
     }
 }
@@ -274,19 +269,6 @@ fn stored_numbers(column: &dyn Array, physical: Physical) -> Option<Cow<'_, [i64
         }
         _ => return None,
     })
-}
-
-/// The levels of a page behind their length in bytes.
-#[expect(clippy::cast_possible_truncation, reason = "a page has few rows")]
-fn definition_levels(mut levels: Vec<u32>, rows: usize) -> Vec<u8> {
-    let mut encoded = Vec::new();
-    if levels.is_empty() {
-        hybrid::run(1, rows, 1, &mut encoded);
-    } else {
-        levels.resize(rows, 1);
-        hybrid::encode(&levels, 1, &mut encoded);
-    }
-    (encoded.len() as u32).to_le_bytes().into_iter().chain(encoded).collect()
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "a number has at most 64 bits")]

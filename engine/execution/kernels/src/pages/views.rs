@@ -3,6 +3,8 @@
 //! A view begins with four bytes of length. A short text follows with zeros behind it. A long one is given by its first four
 //! bytes, its buffer and its offset.
 
+use std::cmp::Ordering;
+
 use arrow::array::ByteView;
 use arrow::buffer::Buffer;
 
@@ -36,6 +38,17 @@ pub(super) fn append_plain(view: u128, buffers: &[Buffer], out: &mut Vec<u8>) {
     }
 }
 
+/// As `cmp`, whose call takes longer than the few words in which two strings mostly differ.
+#[inline]
+pub(super) fn compare(one: &[u8], other: &[u8]) -> Ordering {
+    let shared = one.len().min(other.len());
+    let (one_start, other_start) = (one.get(..shared).unwrap_or(one), other.get(..shared).unwrap_or(other));
+    let Some(last) = one_start.last_chunk::<8>().zip(other_start.last_chunk::<8>()) else { return one.cmp(other) };
+    let (mine, theirs) =
+        one_start.as_chunks::<8>().0.iter().zip(other_start.as_chunks().0).find(|(a, b)| a != b).unwrap_or(last);
+    u64::from_be_bytes(*mine).cmp(&u64::from_be_bytes(*theirs)).then(one.len().cmp(&other.len()))
+}
+
 /// The least and the greatest of some texts.
 #[derive(Debug, Default)]
 pub(super) struct TextBounds {
@@ -49,21 +62,21 @@ impl TextBounds {
     pub(super) fn see(&mut self, view: u128, buffers: &[Buffer]) {
         let prefix = ByteView::from(view).prefix.swap_bytes();
         if prefix <= self.prefixes.0 || prefix >= self.prefixes.1 {
-            self.compare(view, prefix, buffers);
+            self.widen(view, prefix, buffers);
         }
     }
 
-    fn compare(&mut self, view: u128, prefix: u32, buffers: &[Buffer]) {
+    fn widen(&mut self, view: u128, prefix: u32, buffers: &[Buffer]) {
         let inline = view.to_le_bytes();
         let text = long_text(view, buffers).or(inline.get(4..4 + length(view))).unwrap_or_default();
         let Some((least, greatest)) = &mut self.texts else {
             *self = Self { texts: Some((text.to_vec(), text.to_vec())), prefixes: (prefix, prefix) };
             return;
         };
-        if prefix >= self.prefixes.1 && text > greatest.as_slice() {
+        if prefix >= self.prefixes.1 && compare(text, greatest).is_gt() {
             text.clone_into(greatest);
             self.prefixes.1 = prefix;
-        } else if prefix <= self.prefixes.0 && text < least.as_slice() {
+        } else if prefix <= self.prefixes.0 && compare(text, least).is_lt() {
             text.clone_into(least);
             self.prefixes.0 = prefix;
         }
@@ -72,5 +85,20 @@ impl TextBounds {
     pub(super) fn finish(self) -> Option<(String, String)> {
         let (least, greatest) = self.texts?;
         String::from_utf8(least).ok().zip(String::from_utf8(greatest).ok())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn strings_compare_as_their_bytes_wherever_they_differ() {
+        let with =
+            |length: usize, at: usize| Vec::from_iter((0..length).map(|byte| if byte == at { 0xc3 } else { b'a' }));
+        let strings: Vec<Vec<u8>> = (0..20).flat_map(|length| (0..=length).map(move |at| with(length, at))).collect();
+        for one in &strings {
+            assert!(strings.iter().all(|other| compare(one, other) == one.cmp(other)), "{one:?}");
+        }
     }
 }

@@ -3,11 +3,11 @@
 //! Parquet's writer fills a dictionary of 1 MiB before it gives up on a column. For ids and free texts that takes time and makes
 //! the file larger, and a reader unpacks the whole dictionary even when it wants one row.
 
-use std::collections::HashSet;
-
-use arrow::array::{ArrayRef, RecordBatch};
+use arrow::array::{Array, RecordBatch};
 use datafusion::common::hash_utils::{RandomState, create_hashes};
 use lake_engine_base::Result;
+use lake_engine_parquet::encode::leaves::leaves;
+use parquet::schema::types::ColumnPath;
 
 /// So many different values do not fit into a dictionary, not even with four bytes each.
 const TOO_MANY_VALUES: usize = 1 << 18;
@@ -15,34 +15,38 @@ const TOO_MANY_VALUES: usize = 1 << 18;
 const LEAST_ROWS: usize = 4096;
 const MOST_ROWS: usize = 8192;
 
-/// The names of the columns that have too many different values, judged by the first rows of a file.
-pub(super) fn useless(first: &RecordBatch) -> Result<Vec<String>> {
-    let mut names = Vec::new();
+/// The columns and fields of structs that have too many different values, judged by the first rows of a file.
+pub(super) fn useless(first: &RecordBatch) -> Result<Vec<ColumnPath>> {
+    let mut paths = Vec::new();
     if first.num_rows() < LEAST_ROWS {
-        return Ok(names);
+        return Ok(paths);
     }
     let sample = first.slice(0, first.num_rows().min(MOST_ROWS));
-    for (field, column) in sample.schema_ref().fields().iter().zip(sample.columns()) {
+    for leaf in leaves(sample.schema_ref()) {
         // Among n rows that are drawn from k values, about n² / 2k repeat an earlier one.
-        if !field.data_type().is_nested() && repeats(column)? < column.len().pow(2) / (2 * TOO_MANY_VALUES) {
-            names.push(field.name().clone());
+        if let Some((values, _)) = leaf.values(&sample)
+            && repeats(values)? < values.len().pow(2) / (2 * TOO_MANY_VALUES)
+        {
+            paths.push(ColumnPath::new(leaf.names()));
         }
     }
-    Ok(names)
+    Ok(paths)
 }
 
 /// How many rows have the value of an earlier one. NULL counts as a value.
-fn repeats(column: &ArrayRef) -> Result<usize> {
+fn repeats(column: &dyn Array) -> Result<usize> {
     let mut hashes = vec![0; column.len()];
     create_hashes([column], &RandomState::with_seed(0), &mut hashes)?;
-    Ok(column.len() - hashes.into_iter().collect::<HashSet<u64>>().len())
+    hashes.sort_unstable();
+    hashes.dedup();
+    Ok(column.len() - hashes.len())
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
-    use arrow::array::{Int64Array, StringArray};
+    use arrow::array::{ArrayRef, Int64Array, StringArray};
 
     use super::*;
 
@@ -60,7 +64,7 @@ mod tests {
 
     #[test]
     fn only_columns_whose_values_hardly_repeat_lose_their_dictionary() {
-        assert_eq!(useless(&orders(20_000)).unwrap(), ["id", "note"]);
+        assert_eq!(useless(&orders(20_000)).unwrap(), ["id", "note"].map(ColumnPath::from));
     }
 
     #[test]

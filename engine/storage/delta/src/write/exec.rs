@@ -13,6 +13,7 @@ use datafusion::physical_plan::metrics::{
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
 use futures::TryStreamExt;
+use lake_engine_base::config::is_for_cluster;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, over_one_input, properties};
 use lake_engine_base::{EngineError, flow, malformed};
 use serde::{Deserialize, Serialize};
@@ -75,6 +76,12 @@ impl DeltaWriteExec {
         Ok(Self { spec, alignment, input, properties: Arc::new(properties), metrics })
     }
 
+    /// The cores that each partition has, which are several behind a sort. A task on a worker has only those of its partitions.
+    fn threads(&self, context: &TaskContext) -> usize {
+        let (config, partitions) = (context.session_config(), self.properties.partitioning.partition_count());
+        if is_for_cluster(config) { 1 } else { config.target_partitions() / partitions.max(1) }
+    }
+
     fn quarantine(
         &self,
         context: &Arc<TaskContext>,
@@ -112,7 +119,8 @@ impl ExecutionPlan for DeltaWriteExec {
                 &context,
                 partition,
                 SpillMetrics::new(&self.metrics, partition),
-            )?,
+            )?
+            .with_threads(self.threads(&context)),
             quarantine: self.quarantine(&context, partition)?,
             target: self.spec.target.clone(),
             input: self.input.clone(),

@@ -8,8 +8,6 @@ use arrow::datatypes::{Field, FieldRef, Schema, SchemaRef};
 use chrono::DateTime;
 use datafusion::execution::memory_pool::{MemoryLimit, MemoryPool};
 use delta_kernel::expressions::Scalar;
-use delta_kernel::table_properties::DataSkippingNumIndexedCols;
-use deltalake_core::datafile::writer::{PartitionWriter, PartitionWriterConfig};
 use deltalake_core::kernel::scalars::ScalarExt;
 use lake_engine_base::nested::{contains_type, replace_types, replace_values};
 use lake_engine_base::parquet_file::mark_gregorian;
@@ -19,17 +17,14 @@ use lake_engine_iceberg::partition::PARTITION_TAG;
 use lake_kernels::java_numbers::{scientific_decimal, write_number};
 use object_store::ObjectStore;
 use object_store::path::Path;
-use parquet::arrow::ArrowSchemaConverter;
-use parquet::basic::{Compression, GzipLevel, Type, ZstdLevel};
-use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesBuilder};
+use parquet::basic::{Compression, GzipLevel, ZstdLevel};
+use parquet::file::properties::{WriterProperties, WriterPropertiesBuilder};
 
 use super::align::with_views;
-use super::flat::{FlatWriter, ROWS_AT_ONCE, Series, is_flat};
 use super::hidden_partitions::HiddenPartitions;
 use super::partitions::Partitions;
 use super::statistics::{NaNs, trimmed};
-use super::uploads::UPLOADS_PER_FILE;
-use super::writer::Writer;
+use super::writer::{Series, Writer};
 use super::{Codec, PREFIX_LENGTH, Target, dictionaries};
 use crate::schema::rename::retype;
 
@@ -57,6 +52,8 @@ pub(super) struct Layout {
     properties: WriterPropertiesBuilder,
     /// A row group ends at this size.
     pub(super) row_group_bytes: usize,
+    /// How many may encode the columns of a file at once.
+    pub(super) threads: usize,
 }
 
 impl Layout {
@@ -88,7 +85,7 @@ impl Layout {
             .set_created_by(concat!("lake version ", env!("CARGO_PKG_VERSION"), " (build release)").to_owned())
             .set_compression(compression(target.compression)?)
             .set_max_row_group_bytes(Some(row_group_bytes));
-        Ok(Self { target, file, file_columns, partition_columns, hidden, properties, row_group_bytes })
+        Ok(Self { target, file, file_columns, partition_columns, hidden, properties, row_group_bytes, threads: 1 })
     }
 
     /// The rows of `batch` as a data file holds them: as a rule without partition columns. Texts that are views stay views.
@@ -149,7 +146,6 @@ impl Layout {
         store: Arc<dyn ObjectStore>,
         values: Vec<(String, Scalar)>,
         rows: &RecordBatch,
-        nans: &NaNs,
     ) -> Result<Writer> {
         let folders = hive_path(&values);
         let prefix = match self.target.prefix_length {
@@ -164,53 +160,24 @@ impl Layout {
             EngineError::invalid("object-path", format!("'{prefix}' is not an object path: {error}"))
         })?;
         let mut properties = self.properties.clone();
-        for name in dictionaries::useless(rows)? {
-            properties = properties.set_column_dictionary_enabled(name.as_str().into(), false);
-            properties = properties.set_column_data_page_size_limit(name.into(), PLAIN_PAGE_BYTES);
+        for path in dictionaries::useless(rows)? {
+            properties = properties.set_column_dictionary_enabled(path.clone(), false);
+            properties = properties.set_column_data_page_size_limit(path, PLAIN_PAGE_BYTES);
         }
-        // delta-rs finds columns by the last part of their name only, so those that are not wanted go afterwards.
-        let indexed = u64::try_from(self.target.indexed_columns).ok().filter(|_| self.target.stats_columns.is_none());
-        if self.target.compression == Codec::Snappy && is_flat(&self.file) {
-            let logged = |(name, value): (String, Scalar)| (name, (!value.is_null()).then(|| value.serialize()));
-            return Ok(Writer::Flat(Box::new(FlatWriter::new(Series {
-                store,
-                folder: prefix,
-                partition_values: values.into_iter().map(logged).collect(),
-                schema: self.file.clone(),
-                properties: properties.build(),
-                file_bytes: self.target.file_bytes.get(),
-                indexed_columns: indexed.and_then(|count| usize::try_from(count).ok()).unwrap_or(usize::MAX),
-            }))));
-        }
-        let config = PartitionWriterConfig::try_new(
-            self.file.clone(),
-            values.into_iter().collect(),
-            Some(self.without_statistics(properties, nans)?.build()),
-            Some(self.target.file_bytes),
-            Some(ROWS_AT_ONCE),
-            Some(UPLOADS_PER_FILE),
-            Some(prefix),
-        )?;
-        let indexed = indexed.map_or(DataSkippingNumIndexedCols::AllColumns, DataSkippingNumIndexedCols::NumColumns);
-        let writer = PartitionWriter::try_with_config(store, config, indexed, None)?;
-        Ok(Writer::General(Box::new(writer), self.file.clone()))
-    }
-
-    /// The writer of delta-rs cannot leave out the bounds of single chunks, so floats with NaN get no statistics in its files.
-    fn without_statistics(
-        &self,
-        mut properties: WriterPropertiesBuilder,
-        nans: &NaNs,
-    ) -> Result<WriterPropertiesBuilder> {
-        let stored = ArrowSchemaConverter::new().convert(&self.file)?;
-        for (index, leaf) in stored.columns().iter().enumerate() {
-            if matches!(leaf.physical_type(), Type::FLOAT | Type::DOUBLE)
-                && nans.contains(stored.get_column_root_idx(index))
-            {
-                properties = properties.set_column_statistics_enabled(leaf.path().clone(), EnabledStatistics::None);
-            }
-        }
-        Ok(properties)
+        // The statistics of columns that are not wanted go afterwards.
+        let indexed = usize::try_from(self.target.indexed_columns).ok().filter(|_| self.target.stats_columns.is_none());
+        let logged = |(name, value): (String, Scalar)| (name, (!value.is_null()).then(|| value.serialize()));
+        Ok(Writer::new(Series {
+            store,
+            folder: prefix,
+            partition_values: values.into_iter().map(logged).collect(),
+            schema: self.file.clone(),
+            properties: properties.build(),
+            extension: extension(self.target.compression),
+            file_bytes: self.target.file_bytes.get(),
+            indexed_columns: indexed.unwrap_or(usize::MAX),
+            threads: self.threads,
+        }))
     }
 
     /// The statistics of a file as the log may have them; `nans` are of all rows that were written with it.
@@ -281,4 +248,15 @@ fn compression(codec: Codec) -> Result<Compression> {
         Codec::Lz4 => Compression::LZ4_RAW,
         Codec::None => Compression::UNCOMPRESSED,
     })
+}
+
+/// As Spark names its files.
+const fn extension(codec: Codec) -> &'static str {
+    match codec {
+        Codec::Snappy => ".snappy.parquet",
+        Codec::Zstd => ".zstd.parquet",
+        Codec::Gzip => ".gz.parquet",
+        Codec::Lz4 => ".lz4raw.parquet",
+        Codec::None => ".parquet",
+    }
 }

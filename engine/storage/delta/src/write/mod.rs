@@ -6,7 +6,7 @@
 //! owns the open files of one task, `uploads` their way to the store and `statistics` what the log says of them,
 //! `pending` joins batches that have many partitions, `deferred` keeps the rows of partitions that have no open file,
 //! `dictionaries` says which columns have none, `quarantine` writes rows that are not good enough for the table, `outcome` is
-//! what a task answers. `writer` gives rows to our own writer of files, `flat`, or to that of delta-rs.
+//! what a task answers. `writer` writes the files of one partition, and `summary` takes their statistics from their footers.
 
 mod align;
 mod checks;
@@ -14,7 +14,6 @@ pub mod clustered;
 mod deferred;
 mod dictionaries;
 mod exec;
-mod flat;
 mod hidden_partitions;
 mod layout;
 mod outcome;
@@ -24,6 +23,7 @@ mod quarantine;
 mod samples;
 mod sink;
 mod statistics;
+mod summary;
 mod uploads;
 mod writer;
 

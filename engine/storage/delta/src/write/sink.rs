@@ -109,6 +109,12 @@ impl Sink {
         })
     }
 
+    /// The same sink, which encodes a file on so many threads.
+    pub(super) fn with_threads(mut self, threads: usize) -> Self {
+        self.layout.threads = threads;
+        self
+    }
+
     /// Takes the rows of `batch`, which has the table's columns.
     ///
     /// # Errors
@@ -196,45 +202,31 @@ impl Sink {
     }
 
     async fn append(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
-        let mut nans = self.open.get(&partition).map(|file| file.nans.clone()).unwrap_or_default();
-        nans.look(rows);
-        // The writer of delta-rs has to know the columns with NaN before its first row.
-        if self.open.get(&partition).is_some_and(|file| matches!(file.writer, Writer::General(..)) && file.nans != nans)
-        {
-            self.close_file(partition).await?;
-        }
         if !self.open.contains_key(&partition) {
-            self.open_file(partition, keys, first, rows, &nans)?;
+            self.open_file(partition, keys, first, rows)?;
         }
         let bytes: usize = rows.columns().iter().map(|column| value_bytes(column.as_ref())).sum();
         self.reserve(partition, bytes).await?;
         if !self.open.contains_key(&partition) {
             // Its own file had to go to make room.
-            self.open_file(partition, keys, first, rows, &nans)?;
+            self.open_file(partition, keys, first, rows)?;
         }
         let file = self.open.get_mut(&partition).ok_or_else(|| EngineError::internal("an open data file was lost"))?;
         file.used = self.clock;
         file.rows += rows.num_rows();
-        file.nans = nans;
+        file.nans.look(rows);
         file.sketches.look(rows);
-        let written = file.writer.write(rows).await;
+        let written = Box::pin(file.writer.write(rows)).await;
         self.check()?;
         written.map_err(|error| within(error, &self.layout.target))
     }
 
-    fn open_file(
-        &mut self,
-        partition: usize,
-        keys: &[ArrayRef],
-        first: usize,
-        rows: &RecordBatch,
-        nans: &NaNs,
-    ) -> Result<()> {
-        let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?, rows, nans)?;
+    fn open_file(&mut self, partition: usize, keys: &[ArrayRef], first: usize, rows: &RecordBatch) -> Result<()> {
+        let writer = self.layout.open_file(self.store.clone(), self.layout.values(keys, first)?, rows)?;
         let target = &self.layout.target;
         let sketches = Sketches::new(rows.schema_ref(), target.indexed_columns, target.stats_columns.as_deref());
-        self.open
-            .insert(partition, OpenFile { writer, rows: 0, held: 0, used: self.clock, nans: nans.clone(), sketches });
+        let nans = NaNs::default();
+        self.open.insert(partition, OpenFile { writer, rows: 0, held: 0, used: self.clock, nans, sketches });
         Ok(())
     }
 

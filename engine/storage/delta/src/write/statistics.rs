@@ -1,4 +1,4 @@
-//! What the log says of a new data file. delta-rs computes it from the file's footer; here what would be wrong is taken
+//! What the log says of a new data file. `summary` computes it from the file's footer; here what would be wrong is taken
 //! out, and what the table does not want. Pure.
 //!
 //! A bound that is left out costs time; one that is wrong costs other engines rows.
@@ -31,18 +31,13 @@ impl NaNs {
             }
         }
     }
-
-    /// Whether the column at this position has NaN.
-    pub(super) fn contains(&self, column: usize) -> bool {
-        self.0.contains(&column)
-    }
 }
 
 /// The statistics in `text` of a file with these columns, without bounds that are wrong. `wanted` are the only columns
 /// that the table wants statistics of, as paths of names in files; a path stands for all fields below it.
 ///
 /// # Errors
-/// `internal` when `text` is not what delta-rs writes.
+/// `internal` when `text` is no such summary.
 pub(super) fn trimmed(text: &str, columns: &Schema, nans: &NaNs, wanted: Option<&[Vec<String>]>) -> Result<String> {
     let wrong = |error: serde_json::Error| EngineError::internal(format!("statistics of a data file: {error}"));
     let mut statistics: Object = serde_json::from_str(text).map_err(wrong)?;

@@ -1,6 +1,7 @@
 //! One column of one row group, from the pages of `lake_kernels`: compression, headers, statistics and page index. Pure.
 
 use arrow::array::Array;
+use arrow::buffer::NullBuffer;
 use bytes::Bytes;
 use lake_kernels::pages::{self, Bound, PageEncoder};
 use parquet::basic::{Compression, Encoding, PageType, Type};
@@ -44,8 +45,8 @@ impl Chunk {
         Self { encoder, pages }
     }
 
-    pub(super) fn write(&mut self, values: &dyn Array) -> Result<()> {
-        for page in self.encoder.append(values)? {
+    pub(super) fn write(&mut self, values: &dyn Array, parents: &[Option<&NullBuffer>]) -> Result<()> {
+        for page in self.encoder.append(values, parents)? {
             self.pages.add(page)?;
         }
         Ok(())

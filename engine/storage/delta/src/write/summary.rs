@@ -2,11 +2,13 @@
 
 use arrow::datatypes::{DataType, Schema};
 use chrono::{DateTime, NaiveDate};
+use lake_engine_parquet::encode::leaves::leaves;
 use parquet::file::metadata::ParquetMetaData;
 use parquet::file::statistics::Statistics;
 use serde_json::{Map, Value, json};
 
-/// The statistics of the first `indexed` columns as JSON. `omitted` has the bounds that the footer lacks, by column.
+/// The statistics of the first `indexed` columns as JSON; lists and maps have none. `omitted` has the bounds that the footer
+/// lacks, by chunk.
 pub(super) fn summary(
     footer: &ParquetMetaData,
     omitted: &[(usize, Statistics)],
@@ -14,25 +16,38 @@ pub(super) fn summary(
     indexed: usize,
 ) -> String {
     let (mut minima, mut maxima, mut nulls) = (Map::new(), Map::new(), Map::new());
-    for (index, field) in schema.fields().iter().enumerate().take(indexed) {
-        let chunks = footer.row_groups().iter().map(|group| group.columns().get(index)?.statistics());
+    for leaf in leaves(schema).into_iter().take_while(|leaf| leaf.column < indexed) {
+        let chunks = footer.row_groups().iter().map(|group| group.columns().get(leaf.chunk)?.statistics());
         let chunks: Option<Vec<&Statistics>> = chunks.collect();
-        let Some(chunks) = chunks.filter(|_| *field.data_type() != DataType::Binary) else { continue };
-        let count: u64 = chunks.iter().copied().filter_map(Statistics::null_count_opt).sum();
-        nulls.insert(field.name().clone(), Value::from(count));
-        let omitted = omitted.iter().filter(|(column, _)| *column == index).map(|(_, chunk)| chunk);
+        let Some(chunks) = chunks.filter(|_| *leaf.data_type() != DataType::Binary) else { continue };
+        let (names, count) = (leaf.names(), chunks.iter().copied().filter_map(Statistics::null_count_opt).sum::<u64>());
+        insert(&mut nulls, &names, Value::from(count));
+        let omitted = omitted.iter().filter(|(chunk, _)| *chunk == leaf.chunk).map(|(_, bounds)| bounds);
         let (least, greatest): (Vec<Stored>, Vec<Stored>) =
             chunks.into_iter().chain(omitted).filter_map(bounds).unzip();
         let least = least.into_iter().reduce(|one, other| if one < other { one } else { other });
         let greatest = greatest.into_iter().reduce(|one, other| if one > other { one } else { other });
         for (side, bound) in [(&mut minima, least), (&mut maxima, greatest)] {
-            if let Some(bound) = bound.and_then(|bound| spelled(bound, field.data_type())) {
-                side.insert(field.name().clone(), bound);
+            if let Some(bound) = bound.and_then(|bound| spelled(bound, leaf.data_type())) {
+                insert(side, &names, bound);
             }
         }
     }
     let rows = footer.file_metadata().num_rows();
     json!({ "numRecords": rows, "minValues": minima, "maxValues": maxima, "nullCount": nulls }).to_string()
+}
+
+/// The fields of a struct are an object of their own.
+fn insert(object: &mut Map<String, Value>, names: &[String], value: Value) {
+    match names {
+        [] => {}
+        [name] => drop(object.insert(name.clone(), value)),
+        [name, below @ ..] => {
+            if let Value::Object(fields) = object.entry(name).or_insert_with(|| Map::new().into()) {
+                insert(fields, below, value);
+            }
+        }
+    }
 }
 
 /// A bound as Parquet has it.

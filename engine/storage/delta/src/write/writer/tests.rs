@@ -2,9 +2,11 @@
 
 use arrow::array::{
     Array, ArrayRef, AsArray, BinaryArray, BooleanArray, Date32Array, Decimal128Array, Float32Array, Int16Array,
-    Int32Array, Int64Array, StringArray, TimestampMicrosecondArray,
+    Int32Array, Int64Array, ListArray, StringArray, StructArray, TimestampMicrosecondArray,
 };
+use arrow::buffer::OffsetBuffer;
 use arrow::compute::{cast, concat_batches, max_string, min_string};
+use arrow::datatypes::{DataType, Field};
 use bytes::Bytes;
 use delta_kernel::table_properties::DataSkippingNumIndexedCols;
 use deltalake_core::datafile::writer::{PartitionWriter, PartitionWriterConfig};
@@ -64,6 +66,23 @@ fn every_type(numbers: &[Option<i16>]) -> RecordBatch {
     ])
 }
 
+/// The same, also as fields of structs that are NULL at two levels, before and behind a list.
+fn every_shape(numbers: &[Option<i16>]) -> RecordBatch {
+    let flat = every_type(numbers);
+    let structs = |rows: RecordBatch, null_at: i16| -> ArrayRef {
+        let (fields, columns, _) = StructArray::from(rows).into_parts();
+        let valid = numbers.iter().map(|number| number.is_none_or(|number| number % null_at != 0));
+        Arc::new(StructArray::new(fields, columns, Some(valid.collect())))
+    };
+    let items = structs(flat.project(&[0, 4]).unwrap(), 7);
+    let item = Arc::new(Field::new("element", items.data_type().clone(), true));
+    let lists: ArrayRef =
+        Arc::new(ListArray::new(item, OffsetBuffer::from_lengths(vec![1; numbers.len()]), items, None));
+    let outer = batch(vec![("lists", lists), ("inner", structs(flat.clone(), 3)), ("last", flat.column(3).clone())]);
+    let names = flat.schema_ref().fields().iter().map(|field| field.name().as_str());
+    batch([("outer", structs(outer, 5))].into_iter().chain(names.zip(flat.columns().to_vec())).collect())
+}
+
 /// The file of the rows, which arrive in slices. Every other slice has its texts as views.
 fn file_of(rows: &RecordBatch, slice_rows: usize, properties: WriterPropertiesBuilder) -> Bytes {
     let mut encoder = FileEncoder::new(rows.schema(), properties.build()).unwrap();
@@ -74,7 +93,8 @@ fn file_of(rows: &RecordBatch, slice_rows: usize, properties: WriterPropertiesBu
     let (viewed, mut file) = (batch(viewed.collect()), Vec::<u8>::new());
     for (turn, start) in (0..rows.num_rows()).step_by(slice_rows).enumerate() {
         let from = if turn.is_multiple_of(2) { &viewed } else { rows };
-        encoder.write(&from.slice(start, slice_rows.min(rows.num_rows() - start))).unwrap();
+        let slice = from.slice(start, slice_rows.min(rows.num_rows() - start));
+        futures::executor::block_on(encode(&mut encoder, slice, 1)).unwrap();
         file.extend_from_slice(&encoder.take().concat());
     }
     encoder.finish().unwrap();
@@ -94,15 +114,17 @@ fn read(reader: ParquetRecordBatchReaderBuilder<Bytes>) -> RecordBatch {
     concat_batches(&schema, &batches).unwrap()
 }
 
-fn writer(store: &Arc<InMemory>, rows: &RecordBatch, file_bytes: u64) -> FlatWriter {
-    FlatWriter::new(Series {
+fn writer(store: &Arc<InMemory>, rows: &RecordBatch, file_bytes: u64) -> Writer {
+    Writer::new(Series {
         store: store.clone(),
         folder: Path::from("ours"),
         partition_values: HashMap::new(),
         schema: rows.schema(),
         properties: snappy().build(),
+        extension: ".snappy.parquet",
         file_bytes,
         indexed_columns: usize::MAX,
+        threads: 3,
     })
 }
 
@@ -118,10 +140,11 @@ proptest! {
         slice_rows in 1_usize..400,
         group_rows in 100_usize..900,
         has_dictionaries in any::<bool>(),
+        codec in prop_oneof![4 => Just(Compression::SNAPPY), 1 => Just(Compression::LZ4_RAW)],
     ) {
         let numbers: Vec<Option<i16>> = runs.into_iter().flat_map(|(number, length)| vec![number; length]).collect();
-        let rows = every_type(&numbers);
-        let properties = snappy().set_max_row_group_row_count(Some(group_rows)).set_dictionary_enabled(has_dictionaries);
+        let rows = every_shape(&numbers);
+        let properties = snappy().set_compression(codec).set_max_row_group_row_count(Some(group_rows)).set_dictionary_enabled(has_dictionaries);
         let file = reader(file_of(&rows, slice_rows, properties));
         prop_assert_eq!(file.metadata().num_row_groups(), numbers.len().div_ceil(group_rows));
         let found = read(file);
@@ -188,7 +211,7 @@ fn long_texts_end_pages_and_row_groups_early() {
 async fn the_log_gets_the_statistics_of_delta_rs() {
     let store = Arc::new(InMemory::new());
     for numbers in [vec![Some(-3), None, Some(0), Some(20_000), Some(17)], vec![Some(4)], vec![None, None]] {
-        let rows = every_type(&numbers);
+        let rows = every_shape(&numbers);
         let mut ours = writer(&store, &rows, 1 << 20);
         ours.write(&rows).await.unwrap();
         let (values, properties) = (indexmap::IndexMap::new(), Some(snappy().build()));
@@ -218,6 +241,20 @@ async fn files_end_at_their_size_and_all_are_stored() {
     }
     assert_eq!(parts.len(), 3);
     assert_eq!(concat_batches(rows.schema_ref(), &parts).unwrap().columns(), rows.columns());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn several_threads_write_the_bytes_of_one() {
+    let rows = every_shape(&Vec::from_iter((-2_500..2_500).map(|number| Some(number).filter(|_| number % 11 != 0))));
+    let mut files = Vec::new();
+    for threads in [1, 3] {
+        let properties = snappy().set_max_row_group_row_count(Some(3_000)).build();
+        let mut encoder = FileEncoder::new(rows.schema(), properties).unwrap();
+        encode(&mut encoder, rows.clone(), threads).await.unwrap();
+        encoder.finish().unwrap();
+        files.push(encoder.take().concat());
+    }
+    assert!(files[0] == files[1]);
 }
 
 #[tokio::test]
