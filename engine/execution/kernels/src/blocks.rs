@@ -11,14 +11,14 @@ mod tests;
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder, PrimitiveArray, StringViewArray, UInt8Array,
-    UInt16Array, UInt32Array,
+    Array, ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder, PrimitiveArray, StringViewArray, StructArray,
+    UInt8Array, UInt16Array, UInt32Array,
 };
 use arrow::buffer::NullBuffer;
 use arrow::compute::{filter, take};
 use arrow::datatypes::{
-    ArrowPrimitiveType, DataType, Date32Type, Decimal128Type, Int8Type, Int16Type, Int32Type, Int64Type, TimeUnit,
-    TimestampMicrosecondType,
+    ArrowPrimitiveType, DataType, Date32Type, Decimal128Type, Fields, Int8Type, Int16Type, Int32Type, Int64Type,
+    TimeUnit, TimestampMicrosecondType,
 };
 use arrow::error::ArrowError;
 use hashbrown::HashMap;
@@ -63,6 +63,7 @@ enum Form {
         codes: Codes,
     },
     Plain(ArrayRef),
+    Struct(Fields, Vec<Block>, Option<NullBuffer>),
 }
 
 /// Integers, dates, times or decimals, as their distances from the least one.
@@ -103,6 +104,11 @@ impl Block {
         Self { rows: indices.len(), form: Form::Words { words: dictionary, codes: Codes::U32(indices.into()) } }
     }
 
+    /// Structs of these blocks, which have so many `rows` each. All `fields` are nullable.
+    pub fn from_fields(fields: Fields, blocks: Vec<Self>, nulls: Option<NullBuffer>, rows: usize) -> Self {
+        Self { rows, form: Form::Struct(fields, blocks, nulls) }
+    }
+
     /// How many rows it has.
     pub fn rows(&self) -> usize {
         self.rows
@@ -116,6 +122,7 @@ impl Block {
             }
             Form::Words { words, codes } => words.get_array_memory_size() + codes.bytes(),
             Form::Plain(array) => array.get_array_memory_size(),
+            Form::Struct(_, blocks, _) => blocks.iter().map(Self::bytes).sum(),
         };
         size_of::<Self>() + held
     }
@@ -124,7 +131,7 @@ impl Block {
     pub fn may_hold(&self, least: i128, most: i128) -> bool {
         match &self.form {
             Form::Numbers(numbers) => least.max(numbers.least) <= most.min(numbers.most),
-            Form::Words { .. } | Form::Plain(_) => true,
+            Form::Words { .. } | Form::Plain(_) | Form::Struct(..) => true,
         }
     }
 
@@ -138,14 +145,14 @@ impl Block {
                 let each = Numbers { kind: kind.clone(), least: *least, most: *most, codes, nulls: None };
                 for_numbers!(kind, widened(&each, &rows))
             }
-            Form::Numbers(_) | Form::Plain(_) => None,
+            Form::Numbers(_) | Form::Plain(_) | Form::Struct(..) => None,
         }
     }
 
     fn numbers(&self) -> Option<&Numbers> {
         match &self.form {
             Form::Numbers(numbers) => Some(numbers),
-            Form::Words { .. } | Form::Plain(_) => None,
+            Form::Words { .. } | Form::Plain(_) | Form::Struct(..) => None,
         }
     }
 
@@ -184,6 +191,11 @@ impl Block {
                 let mut places: Vec<u32> = Vec::with_capacity(rows.count());
                 codes.widen(0, rows, &mut places);
                 take(words.as_ref(), &UInt32Array::from(places), None)
+            }
+            (Form::Struct(fields, blocks, nulls), _) => {
+                let arrays = blocks.iter().map(|block| block.take(rows)).collect::<Result<_, _>>()?;
+                let nulls = nulls.as_ref().map(|nulls| take_nulls(nulls, rows));
+                Ok(Arc::new(StructArray::try_new(fields.clone(), arrays, nulls)?))
             }
             (Form::Plain(array), Rows::All(_)) => Ok(array.clone()),
             (Form::Plain(array), Rows::These(places)) => {

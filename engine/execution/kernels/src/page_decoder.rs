@@ -1,9 +1,10 @@
-//! Decodes the data pages of a Parquet column that is not nested, some rows at a time. Pure.
+//! Decodes the data pages of a Parquet column that is in no list and no map, some rows at a time. Pure.
 //!
 //! Indices into a dictionary stay indices, so a condition is answered once for each entry, and only the rows that it keeps are
 //! looked up. All errors are `ParquetError`, and mean that the page is damaged.
 
 mod hybrid;
+mod levels;
 mod plain;
 
 use std::sync::Arc;
@@ -14,13 +15,14 @@ use arrow::compute::take;
 use arrow::error::{ArrowError, Result};
 
 use self::hybrid::HybridDecoder;
+pub use self::levels::LevelDecoder;
 pub use self::plain::{FixedType, PlainDecoder};
 use crate::simd::vectorize;
 
 /// The rows of one page that have not been read yet.
 pub struct PageDecoder {
     /// `None` in a column without NULL.
-    levels: Option<HybridDecoder>,
+    levels: Option<LevelDecoder>,
     values: Values,
 }
 
@@ -32,34 +34,39 @@ enum Values {
 }
 
 impl PageDecoder {
-    /// For the encoding `PLAIN`. `levels` are the definition levels, without their length.
-    pub fn plain(levels: Option<Buffer>, values: PlainDecoder) -> Self {
+    /// For the encoding `PLAIN`.
+    pub fn plain(levels: Option<LevelDecoder>, values: PlainDecoder) -> Self {
         Self::new(levels, Values::Plain(values))
     }
 
     /// For a page of which all values that are not NULL are an array already.
-    pub fn decoded(levels: Option<Buffer>, values: ArrayRef) -> Self {
+    pub fn decoded(levels: Option<LevelDecoder>, values: ArrayRef) -> Self {
         Self::new(levels, Values::Decoded(values))
     }
 
     /// For `RLE_DICTIONARY`, whose first byte is the width of an index. A page of nothing but NULL may lack it.
-    pub fn dictionary(levels: Option<Buffer>, values: &Buffer) -> Self {
+    pub fn dictionary(levels: Option<LevelDecoder>, values: &Buffer) -> Self {
         let width = values.first().copied().unwrap_or(0);
         Self::new(levels, Values::Indices(HybridDecoder::new(values.slice(values.len().min(1)), width)))
     }
 
     /// For booleans in the encoding `RLE`, whose first four bytes are their length.
-    pub fn booleans(levels: Option<Buffer>, values: &Buffer) -> Self {
+    pub fn booleans(levels: Option<LevelDecoder>, values: &Buffer) -> Self {
         Self::new(levels, Values::Booleans(HybridDecoder::new(values.slice(values.len().min(4)), 1)))
     }
 
-    fn new(levels: Option<Buffer>, values: Values) -> Self {
-        Self { levels: levels.map(|levels| HybridDecoder::new(levels, 1)), values }
+    fn new(levels: Option<LevelDecoder>, values: Values) -> Self {
+        Self { levels, values }
     }
 
     /// Whether it is read by [`Self::read_indices`], and not by [`Self::read_values`].
     pub fn has_indices(&self) -> bool {
         matches!(self.values, Values::Indices(_))
+    }
+
+    /// As [`LevelDecoder::last_levels`].
+    pub fn last_levels(&self) -> &[u32] {
+        self.levels.as_ref().map_or(&[], LevelDecoder::last_levels)
     }
 
     /// Passes over so many rows.
@@ -107,15 +114,9 @@ impl PageDecoder {
 
     /// How many of the next rows have a value, and which, unless all have one.
     fn read_levels(&mut self, rows: usize) -> Result<(usize, Option<NullBuffer>)> {
-        let Some(levels) = &mut self.levels else { return Ok((rows, None)) };
-        let nulls = NullBuffer::new(levels.read_bits(rows)?);
-        Ok((rows - nulls.null_count(), Some(nulls).filter(|nulls| nulls.null_count() > 0)))
+        let nulls = self.levels.as_mut().map_or(Ok(None), |levels| levels.read(rows))?;
+        Ok((rows - nulls.as_ref().map_or(0, NullBuffer::null_count), nulls))
     }
-}
-
-/// How many of the `rows` of a page with these definition levels are not NULL.
-pub fn count_values(levels: Buffer, rows: usize) -> Result<usize> {
-    Ok(HybridDecoder::new(levels, 1).read_bits(rows)?.count_set_bits())
 }
 
 /// Removes the first values, and returns them.

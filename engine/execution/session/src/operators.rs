@@ -5,7 +5,7 @@ use std::sync::Arc;
 use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaWriteExec;
-use lake_engine_delta::scan::exact_filter;
+use lake_engine_delta::scan::{exact_filter, top_rows};
 pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
 use lake_engine_operators::{
     bounded_batches, quick_aggregates, spilling_aggregates, spilling_joins, spilling_sorts, spilling_windows, yielding,
@@ -20,5 +20,5 @@ use crate::subplan_exec;
 pub fn substitute(plan: Arc<dyn ExecutionPlan>) -> Result<Arc<dyn ExecutionPlan>> {
     let plan = quick_aggregates::put(subplan_exec::link(plan)?, |node| node.is::<DeltaWriteExec>())?;
     let plan = exact_filter::put(spilling_windows::put(spilling_aggregates::put(plan)?)?)?;
-    bounded_batches::put(spilling_joins::put(yielding::put(spilling_sorts::put(plan)?)?)?)
+    bounded_batches::put(spilling_joins::put(yielding::put(spilling_sorts::put(top_rows::put(plan)?)?)?)?)
 }

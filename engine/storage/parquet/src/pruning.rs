@@ -20,7 +20,7 @@ use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet};
 use lake_kernels::page_decoder::FixedType;
 use parquet::file::metadata::ParquetMetaData;
 
-use crate::decode::{FileColumns, PhysicalType};
+use crate::decode::{FileColumns, PhysicalType, Stored};
 
 /// A predicate over one file, with what its dynamic filters knew at one time.
 pub struct Pruner {
@@ -107,7 +107,9 @@ fn without_missing_columns(
     schema: &Schema,
 ) -> Result<PhysicalExprRef> {
     let mut nulls = HashMap::new();
-    for (field, _) in columns.schema.fields().iter().zip(&columns.leaves).filter(|(_, leaf)| leaf.is_none()) {
+    for (field, _) in
+        columns.schema.fields().iter().zip(&columns.stored).filter(|(_, own)| matches!(own, Stored::Missing))
+    {
         nulls.insert(field.name().as_str(), ScalarValue::try_new_null(field.data_type())?);
     }
     if nulls.is_empty() {
@@ -122,9 +124,12 @@ fn statistics_schema(columns: &FileColumns, footer: &ParquetMetaData) -> SchemaR
     let descriptor = footer.file_metadata().schema_descr();
     let unread: FieldRef = Arc::new(Field::new("\0", DataType::Null, true));
     let mut fields = vec![unread; descriptor.root_schema().get_fields().len()];
-    for (field, leaf) in columns.schema.fields().iter().zip(&columns.leaves) {
-        let leaf = leaf.filter(|(_, physical)| *physical != PhysicalType::Fixed(FixedType::Int96));
-        match leaf.and_then(|(leaf, _)| fields.get_mut(descriptor.get_column_root_idx(leaf))) {
+    for (field, stored) in columns.schema.fields().iter().zip(&columns.stored) {
+        let leaf = match stored {
+            Stored::Leaf(leaf, physical) if *physical != PhysicalType::Fixed(FixedType::Int96) => Some(*leaf),
+            _ => None,
+        };
+        match leaf.and_then(|leaf| fields.get_mut(descriptor.get_column_root_idx(leaf))) {
             Some(slot) => *slot = Arc::clone(field),
             None => fields.push(Arc::clone(field)),
         }

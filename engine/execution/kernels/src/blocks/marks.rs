@@ -131,7 +131,7 @@ impl Marks {
         let codes = match &block.form {
             Form::Words { codes, .. } => codes,
             Form::Numbers(numbers) => &numbers.codes,
-            Form::Plain(_) => return,
+            Form::Plain(_) | Form::Struct(..) => return,
         };
         match wanted {
             WantedEntries::Between(first, last) => codes.keep_between(*first as i128, *last as i128, self.marks()),

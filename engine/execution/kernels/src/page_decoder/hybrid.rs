@@ -12,6 +12,7 @@ const GROUP: usize = 8;
 const WINDOW_BYTES: usize = 40;
 const MAX_HEADER_BYTES: usize = 10;
 
+#[derive(Clone)]
 pub(super) struct HybridDecoder {
     bytes: Buffer,
     /// Bits of a value.
@@ -64,6 +65,18 @@ impl HybridDecoder {
             count -= self.advance(count)?.1;
         }
         Ok(())
+    }
+
+    /// Passes over the next values if they are within one run of `value`.
+    pub(super) fn skip_run_of(&mut self, value: u32, count: usize) -> Result<bool> {
+        if count > 0 && self.remaining == 0 {
+            self.start_run()?;
+        }
+        let is_within = matches!(self.run, Run::Repeated(own) if own == value) && count <= self.remaining;
+        if is_within {
+            self.remaining -= count;
+        }
+        Ok(is_within)
     }
 
     /// Takes up to `wanted` values of one run.

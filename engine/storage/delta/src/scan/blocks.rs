@@ -7,7 +7,7 @@ use std::sync::Arc;
 use arrow::array::{Array, ArrayRef, RecordBatch};
 use arrow::buffer::BooleanBuffer;
 use arrow::compute::concat;
-use arrow::datatypes::SchemaRef;
+use arrow::datatypes::{Fields, Schema, SchemaRef};
 use datafusion::common::utils::transpose;
 use datafusion::common::{ScalarValue, internal_datafusion_err};
 use datafusion::error::Result;
@@ -70,7 +70,8 @@ impl BlockScan {
                 origins.push(Origin::Partition(partition));
                 continue;
             }
-            if output.is_none_or(|output| output.contains(&position)) {
+            let is_struct = layout.stored_field(position).is_some_and(|field| field.data_type().is_nested());
+            if is_struct || output.is_none_or(|output| output.contains(&position)) {
                 origins.push(Origin::Blocks);
                 gathered.push(read.len());
             } else {
@@ -81,7 +82,7 @@ impl BlockScan {
             }
             read.push(*index);
         }
-        let (source, columns) = (layout.source_schema(), Arc::new(layout.file.project(&read)?));
+        let (source, columns) = (layout.source_schema(), Arc::new(layout.read_schema().project(&read)?));
         let predicate = filters.exact.map(|exact| &exact.predicate).or(filters.inexact);
         let mut parts = predicate.map(split_conjunction).unwrap_or_default();
         if filters.exact.is_none() {
@@ -93,7 +94,8 @@ impl BlockScan {
         }
         let [cheap, costly] = row_conditions(parts, &columns)?;
         let conditions = cheap.into_iter().chain(by_keys).chain(costly).collect();
-        let schema = Arc::new(source.project(&layout.projection)?);
+        let fields: Fields = layout.read_schema().fields().iter().chain(&layout.partitions).cloned().collect();
+        let schema = Arc::new(Schema::new(fields).project(&layout.projection)?);
         let (block_rows, dropped) = (block_rows.max(1), filters.dropped);
         Ok(Arc::new(Self { read, columns, schema, origins, gathered, conditions, block_rows, dropped }))
     }
@@ -126,9 +128,10 @@ impl BlockScan {
     }
 }
 
-/// Whether the expression reads only these columns.
+/// Whether the expression reads only these columns, and no struct among them.
 pub(super) fn is_over(expression: &PhysicalExprRef, columns: &SchemaRef) -> bool {
-    collect_columns(expression).iter().all(|column| columns.fields().find(column.name()).is_some())
+    let is_flat = |name: &str| columns.fields().find(name).is_some_and(|(_, field)| !field.data_type().is_nested());
+    collect_columns(expression).iter().all(|column| is_flat(column.name()))
 }
 
 struct RowGroup {

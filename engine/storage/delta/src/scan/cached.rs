@@ -86,6 +86,9 @@ impl CachedScan {
         let PlainScan { reader, readers, context, .. } = plain;
         let blocks =
             reader.blocks.clone().filter(|_| Switches::of(context.session_config().options()).cached_columns)?;
+        if blocks.columns.fields().iter().any(|field| field.data_type().is_nested()) {
+            return None;
+        }
         let cache = ColumnCache::of(context.memory_pool().as_ref())?;
         let (reader, readers, context) = (reader.clone(), readers.clone(), context.clone());
         let noting = readers.clone().noting(cache.clone());

@@ -3,6 +3,7 @@
 //! Such a scan gives only matching rows, and placeholders for the columns that nothing but the filter reads. The filter stays in the
 //! plan, because masters find the figures of operators by its shape, and nodes above rely on the constants that it promises.
 
+use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 
@@ -30,13 +31,19 @@ pub fn put(plan: Plan) -> Result<Plan> {
     plan.transform_up(|node| Ok(move_into_scan(&node)?.map_or(Transformed::no(node), Transformed::yes))).data()
 }
 
+/// Whether the node is a filter that its scan applies.
+pub(super) fn is_applied(node: &Plan) -> bool {
+    (node.as_ref() as &dyn Any).is::<AppliedFilterExec>()
+}
+
 fn move_into_scan(node: &Plan) -> Result<Option<Plan>> {
     let Some(filter) = node.downcast_ref::<FilterExec>().filter(|_| node.downcast_delegate().is_none()) else {
         return Ok(None);
     };
     let Some(scan) = filter.input().downcast_ref::<DeltaFilesScanExec>() else { return Ok(None) };
     let (layout, predicate) = (scan.layout(), filter.predicate());
-    let is_stored = collect_columns(predicate).iter().all(|column| layout.stored_field(column.index()).is_some());
+    let is_flat = |position: usize| layout.stored_field(position).is_some_and(|field| !field.data_type().is_nested());
+    let is_stored = collect_columns(predicate).iter().all(|column| is_flat(column.index()));
     if !is_stored || !layout.has_blocks() || scan.fetch().is_some() || !cannot_fail(predicate, &layout.output) {
         return Ok(None);
     }

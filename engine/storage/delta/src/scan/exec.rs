@@ -1,6 +1,7 @@
 //! The plan node that reads data files: an interior node over a work list. Edge.
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
@@ -12,14 +13,17 @@ use datafusion::common::{Statistics, internal_err};
 use datafusion::error::Result;
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_expr::utils::{conjunction_opt, split_conjunction};
+use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::utils::{
+    collect_columns, conjunction, conjunction_opt, reassign_expr_columns, split_conjunction,
+};
 use datafusion::physical_plan::filter_pushdown::{
     ChildPushdownResult, FilterPushdownPhase, FilterPushdownPropagation, PushedDown,
 };
 use datafusion::physical_plan::metrics::{BaselineMetrics, Count, ExecutionPlanMetricsSet, MetricBuilder, MetricsSet};
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, PlanProperties};
-use futures::{StreamExt, TryStreamExt};
+use futures::{StreamExt, TryFutureExt, TryStreamExt};
 use lake_engine_base::key_filter::KeyFilter;
 use lake_engine_base::switches::Switches;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input, over_one_input, properties};
@@ -33,6 +37,7 @@ use super::pieces::Piece;
 use super::plain::Batches;
 use super::reader::{Reader, is_dynamic};
 use super::row_filter::RowFilter;
+use super::top_rows::TopRows;
 use super::wire;
 use crate::Snapshot;
 
@@ -45,9 +50,10 @@ pub struct DeltaFilesScanExec {
     predicate: Option<Arc<dyn PhysicalExpr>>,
     /// Whether single rows may be left out while files are decoded: see [`super::row_filter::may_drop_rows`].
     may_drop_rows: bool,
-    /// These two are put in where the plan runs, and do not travel.
+    /// These three are put in where the plan runs, and do not travel.
     exact_filter: Option<ExactFilter>,
     key_filters: Vec<KeyFilter>,
+    top_rows: Option<Arc<TopRows>>,
     limit: Option<usize>,
     statistics: Arc<Statistics>,
     /// Known where the scan was planned, unless it reads chosen files.
@@ -93,13 +99,14 @@ impl DeltaFilesScanExec {
         let properties = Arc::new(properties(layout.output.clone(), &input));
         let metrics = ExecutionPlanMetricsSet::new();
         let (statistics, may_drop_rows, limit) = (Arc::new(statistics), false, None);
-        let (exact_filter, key_filters, table) = Default::default();
+        let (exact_filter, key_filters, top_rows, table) = Default::default();
         Self {
             layout,
             predicate,
             may_drop_rows,
             exact_filter,
             key_filters,
+            top_rows,
             limit,
             statistics,
             table,
@@ -151,6 +158,81 @@ impl DeltaFilesScanExec {
     /// The same scan, with the same metrics.
     pub(super) fn with_exact_filter(&self, filter: ExactFilter) -> Self {
         Self { exact_filter: Some(filter), ..self.clone() }
+    }
+
+    /// The same scan, which leaves out rows that `top` does not want. `None` when it cannot filter by that key.
+    pub(super) fn with_top_rows(&self, top: TopRows) -> Option<Self> {
+        let key = self.layout.stored_field(top.column)?.data_type();
+        // Rows that a node above still filters must not count. Floats lack NaN in their statistics.
+        let is_exact = self.exact_filter.is_some() || self.conjuncts().into_iter().all(is_dynamic);
+        (is_exact && !key.is_nested() && !key.is_floating() && self.layout.row_number.is_none())
+            .then(|| Self { top_rows: Some(Arc::new(top)), ..self.clone() })
+    }
+
+    pub(super) fn estimated_rows(&self) -> Option<usize> {
+        self.statistics.num_rows.get_value().copied()
+    }
+
+    /// The rows of a partition, under physical names.
+    async fn open(mut self, partition: usize, read_rows: Count, context: Arc<TaskContext>) -> Result<Batches> {
+        let bytes = MetricBuilder::new(&self.metrics).counter(flow::READ_BYTES, partition);
+        if let Some(top) = self.top_rows.take().filter(|_| !Switches::of(context.session_config().options()).plain) {
+            self = Box::pin(self.bounded(&top, bytes.clone(), context.clone())).await?;
+        }
+        // Rows that the scan drops for other operators still count as read.
+        let dropped = vec![read_rows, MetricBuilder::new(&self.metrics).counter("dropped_rows", partition)];
+        let reader = Reader {
+            layout: self.layout.clone(),
+            predicate: self.predicate.clone(),
+            row_filter: self.row_filter(&context)?.map(Arc::new),
+            exact: self.exact_filter.as_ref().map(|filter| filter.predicate.clone()),
+            blocks: self.block_scan(dropped.clone(), &context)?,
+            dropped,
+            limit: self.limit,
+            bytes,
+            hits: MetricBuilder::new(&self.metrics).counter("cache_hits", partition),
+        };
+        let (mut work, mut pieces) = (self.input.execute(partition, context.clone())?, Vec::<Piece>::new());
+        while let Some(batch) = work.try_next().await? {
+            pieces.extend(worklist::pieces(&batch)?);
+        }
+        let counted: Option<u64> = pieces.iter().map(|piece| piece.rows).sum();
+        if let Some(rows) = counted.filter(|_| reader.layout.projection.is_empty() && reader.exact.is_none()) {
+            return Ok(rows_without_columns(rows, reader.limit, context.session_config().batch_size()));
+        }
+        Ok(futures::stream::iter(reader.open(pieces, &context).await?).flatten().boxed())
+    }
+
+    /// The scan with the condition that a first pass over the key of `top` finds.
+    async fn bounded(self, top: &TopRows, bytes: Count, context: Arc<TaskContext>) -> Result<Self> {
+        let Some(field) = self.layout.stored_field(top.column) else { return Ok(self) };
+        let key = Arc::new(Column::new(field.name(), top.column));
+        let Some(condition) = top.condition(key, Arc::new(self.of_key(top.column)?), bytes, context).await? else {
+            return Ok(self);
+        };
+        let pruning = reassign_expr_columns(condition.clone(), &self.layout.source_schema())?;
+        let predicate = Some(conjunction(self.predicate.iter().cloned().chain([pruning])));
+        let exact_filter = Some(match &self.exact_filter {
+            Some(exact) => {
+                ExactFilter { predicate: conjunction([condition, exact.predicate.clone()]), ..exact.clone() }
+            }
+            None => ExactFilter { predicate: condition, output: None },
+        });
+        Ok(Self { predicate, exact_filter, may_drop_rows: true, ..self })
+    }
+
+    /// A scan of the same rows, with the column at `position` and then those of the exact filter.
+    fn of_key(&self, position: usize) -> Result<Self> {
+        let filtered = self.exact_filter.iter().flat_map(|exact| collect_columns(&exact.predicate));
+        let others: BTreeSet<usize> =
+            filtered.map(|column| column.index()).filter(|other| *other != position).collect();
+        let layout = self.layout.project(&Vec::from_iter([position].into_iter().chain(others)))?;
+        let stored = layout.file.project(&layout.projection)?;
+        let exact = self.exact_filter.as_ref().map(|exact| reassign_expr_columns(exact.predicate.clone(), &stored));
+        let exact_filter = exact.transpose()?.map(|predicate| ExactFilter { predicate, output: None });
+        let predicate = conjunction_opt(self.conjuncts().into_iter().filter(|part| !is_dynamic(part)).cloned());
+        let statistics = Statistics::new_unknown(&layout.output);
+        Ok(Self { exact_filter, ..Self::new(Arc::new(layout), predicate, statistics, self.files, self.input.clone()) })
     }
 
     fn has_blocks(&self) -> bool {
@@ -211,38 +293,10 @@ impl ExecutionPlan for DeltaFilesScanExec {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
-        let mut work = self.input.execute(partition, context.clone())?;
         let baseline = BaselineMetrics::new(&self.metrics, partition);
-        // Rows that the scan drops for other operators still count as read.
-        let dropped = MetricBuilder::new(&self.metrics).counter("dropped_rows", partition);
-        let dropped = vec![baseline.output_rows().clone(), dropped];
-        let reader = Reader {
-            layout: self.layout.clone(),
-            predicate: self.predicate.clone(),
-            row_filter: self.row_filter(&context)?.map(Arc::new),
-            exact: self.exact_filter.as_ref().map(|filter| filter.predicate.clone()),
-            blocks: self.block_scan(dropped.clone(), &context)?,
-            dropped,
-            limit: self.limit,
-            bytes: MetricBuilder::new(&self.metrics).counter(flow::READ_BYTES, partition),
-            hits: MetricBuilder::new(&self.metrics).counter("cache_hits", partition),
-        };
-        let opening = async move {
-            let mut pieces: Vec<Piece> = Vec::new();
-            while let Some(batch) = work.try_next().await? {
-                pieces.extend(worklist::pieces(&batch)?);
-            }
-            let counted: Option<u64> = pieces.iter().map(|piece| piece.rows).sum();
-            let streams = match counted.filter(|_| reader.layout.projection.is_empty() && reader.exact.is_none()) {
-                Some(rows) => vec![rows_without_columns(rows, reader.limit, context.session_config().batch_size())],
-                None => reader.open(pieces, &context).await?,
-            };
-            Ok::<_, datafusion::error::DataFusionError>(futures::stream::iter(streams).flatten())
-        };
+        let rows = self.clone().open(partition, baseline.output_rows().clone(), context);
         let layout = self.layout.clone();
-        let rows = futures::stream::once(opening)
-            .try_flatten()
-            .map(move |batch| batch.and_then(|batch| layout.rename(&batch)));
+        let rows = rows.try_flatten_stream().map(move |batch| batch.and_then(|batch| layout.rename(&batch)));
         let rows = RecordBatchStreamAdapter::new(self.layout.output.clone(), rows);
         Ok(flow::metered(Box::pin(rows), baseline))
     }

@@ -10,6 +10,9 @@ use datafusion::error::Result;
 use datafusion::physical_expr::PhysicalExpr;
 use datafusion::physical_expr::expressions::Column;
 use lake_engine_base::EngineError;
+use lake_engine_base::nested::contains_type;
+use lake_engine_base::variant::variant_type;
+use lake_engine_parquet::decode::is_decodable;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
@@ -87,6 +90,13 @@ impl Layout {
         })
     }
 
+    /// The scan of the columns at these positions of the output.
+    pub(super) fn project(&self, positions: &[usize]) -> Result<Self> {
+        let output = Arc::new(self.output.project(positions)?);
+        let projection = positions.iter().filter_map(|position| self.projection.get(*position).copied()).collect();
+        Ok(Self { projection, output, ..self.clone() })
+    }
+
     /// `predicate` over the table's scan schema, turned to physical names and positions; `None` when it uses what
     /// files cannot be asked for.
     pub(super) fn to_source(
@@ -149,11 +159,17 @@ impl Layout {
         self.file.fields().get(*self.projection.get(position)?)
     }
 
-    /// Whether its rows can be made of blocks: it reads columns of files, by name, and none is nested.
+    /// Whether its rows can be made of blocks: it reads columns of files, by name, and our decoder knows their types.
     pub(super) fn has_blocks(&self) -> bool {
-        let mut stored = (0..self.projection.len()).filter_map(|position| self.stored_field(position)).peekable();
-        let is_flat = stored.peek().is_some() && stored.all(|field| !field.data_type().is_nested());
-        is_flat && self.row_number.is_none() && self.mapping != Mapping::Id
+        let is_known = |kind: &DataType| is_decodable(kind) && !contains_type(kind, &|part| *part == variant_type());
+        let mut read = self.projection.iter().filter_map(|index| self.read_schema().fields().get(*index)).peekable();
+        let are_known = read.peek().is_some() && read.all(|field| is_known(field.data_type()));
+        are_known && self.row_number.is_none() && self.mapping != Mapping::Id
+    }
+
+    /// The columns of the data files, with only the fields that are read.
+    pub(super) fn read_schema(&self) -> &SchemaRef {
+        self.narrowed.as_ref().unwrap_or(&self.file)
     }
 
     /// File columns and partition columns in one schema: what predicates are over.

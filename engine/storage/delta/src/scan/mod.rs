@@ -5,8 +5,8 @@
 //! what went wrong; `fields` finds a table's columns, and the fields inside them, in its files; `changes` plans what
 //! became of rows, and `row_ids` those that are copied. `plain` says in which portions files are read, `row_filter` for which rows columns are decoded, and
 //! `used_fields` which fields of structs. `cached` reads row groups from the cache of columns, for which `known` has what footers
-//! say, and `decoding` from files without nested columns. Both give `blocks`, in which `conditions` choose rows, also in place of
-//! an `exact_filter` above the scan.
+//! say, and `decoding` from files without lists and maps. Both give `blocks`, in which `conditions` choose rows, also in place of
+//! an `exact_filter` above the scan. `top_rows` finds such a condition for a sort with a limit.
 
 mod blocks;
 mod cached;
@@ -28,6 +28,7 @@ mod reader;
 mod readers;
 mod row_filter;
 mod row_ids;
+pub mod top_rows;
 mod used_fields;
 pub(crate) mod wire;
 

@@ -214,7 +214,7 @@ impl Reader {
         let number = |name: &String| -> FieldRef {
             Arc::new(Field::new(name, DataType::Int64, true).with_extension_type(RowNumber))
         };
-        let table = TableSchema::builder(self.layout.narrowed.as_ref().unwrap_or(&self.layout.file).clone())
+        let table = TableSchema::builder(self.layout.read_schema().clone())
             .with_table_partition_cols(self.layout.partitions.clone())
             .with_virtual_columns(self.layout.row_number.iter().map(number).collect::<Vec<_>>())
             .build();

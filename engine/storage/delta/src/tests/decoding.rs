@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use super::features::{add, field, metadata, protocol, write_file};
 use super::*;
 use crate::log::deletion_vectors::tests::inline;
+use crate::scan::{exact_filter, top_rows};
 
 /// The answer, and the rows that the scan has given and the bytes that it has read.
 async fn scanned(lake: &Lake, plan: Arc<dyn ExecutionPlan>) -> (Vec<String>, usize, usize) {
@@ -84,6 +85,56 @@ async fn the_filter_of_a_join_prunes_beside_a_condition_that_decides() {
     let sql = "SELECT t.n FROM (VALUES (50007), (50008)) AS few(v) JOIN t ON t.n = few.v WHERE t.k = 7";
     let (answer, rows, _) = scanned(&lake, lake.plan(DeltaTableProvider::new(table), sql).await).await;
     assert_eq!((answer, rows), (vec!["50007".to_owned()], 100));
+}
+
+#[tokio::test]
+async fn a_sort_with_a_limit_gets_only_the_rows_up_to_its_last_key() {
+    let lake = lake(2);
+    lake.session.sql("SET lake.cached_columns = false").await.unwrap();
+    let column = |value: fn(i64) -> Option<i64>| Arc::new((0..20_000).map(value).collect::<Int64Array>()) as ArrayRef;
+    let columns = [
+        ("n", column(Some)),
+        ("shuffled", column(|n| Some(n * 7_919 % 20_000))),
+        ("ties", column(|n| Some(n % 1_000))),
+        ("few_nulls", column(|n| (n % 10_000 != 5).then_some(n))),
+        ("few_values", column(|n| (n % 10_000 == 5).then_some(n))),
+        ("odd", column(|n| Some(n % 2))),
+    ];
+    let fields: Vec<Value> = columns.iter().map(|(name, _)| field(name, "long")).collect();
+    let rows = RecordBatch::try_from_iter(columns).unwrap();
+    let mut actions = vec![protocol(&[], &[]), metadata(json!(fields), &[], json!({}))];
+    for (name, first) in [("a.parquet", 0), ("b.parquet", 10_000)] {
+        actions.push(add(name, write_file(&lake, "t", name, &rows.slice(first, 10_000)), 10_000, None));
+    }
+    lake.hand_written("t", &[&actions]);
+    let table = lake.open("t").await;
+    for (clauses, given) in [
+        ("ORDER BY shuffled DESC NULLS LAST LIMIT 5", 5),
+        ("ORDER BY shuffled LIMIT 3 OFFSET 4", 7),
+        ("ORDER BY ties DESC, n LIMIT 5", 20),
+        ("ORDER BY few_nulls NULLS FIRST, n LIMIT 5", 5),
+        ("ORDER BY few_nulls NULLS FIRST, n LIMIT 1", 2),
+        ("ORDER BY few_values NULLS LAST, n LIMIT 2", 2),
+        ("ORDER BY few_values NULLS LAST, n LIMIT 3", 20_000),
+        ("WHERE odd = 1 AND ties > 500 ORDER BY shuffled LIMIT 5", 5),
+        ("WHERE n < 3 ORDER BY shuffled LIMIT 5", 3),
+        // The scan cannot apply this condition.
+        ("WHERE n % 2 = 1 ORDER BY shuffled LIMIT 5", 20_000),
+    ] {
+        let sql = format!("SELECT * FROM t {clauses}");
+        let expected = collect(lake.plan(DeltaTableProvider::new(table.clone()), &sql).await, lake.session.task_ctx());
+        let plan = lake.plan(DeltaTableProvider::new(table.clone()), &sql).await;
+        let plan = top_rows::put(exact_filter::put(plan).unwrap()).unwrap();
+        let found = collect(plan.clone(), lake.session.task_ctx()).await.unwrap();
+        assert_eq!(lines(&found), lines(&expected.await.unwrap()), "{sql}");
+        let mut scan = &plan;
+        while !scan.is::<DeltaFilesScanExec>() {
+            scan = scan.children()[0];
+        }
+        let metrics = scan.metrics().unwrap();
+        let dropped = metrics.sum_by_name("dropped_rows").unwrap().as_usize();
+        assert_eq!(metrics.output_rows().unwrap() - dropped, given, "{sql}");
+    }
 }
 
 /// `visit` has `url`, `added` and `device`, which has `kind`, `width` and the required `code`. The old file lacks `added` and `kind`,

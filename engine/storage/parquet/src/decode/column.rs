@@ -5,13 +5,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, UInt32Array, new_empty_array, new_null_array};
-use arrow::buffer::Buffer;
+use arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
 use arrow::compute::{concat, take};
 use arrow::datatypes::DataType;
 use bytes::Bytes;
 use datafusion::error::{DataFusionError, Result};
 use lake_kernels::blocks::{Block, Marks};
-use lake_kernels::page_decoder::{FixedType, PageDecoder, PlainDecoder, count_values};
+use lake_kernels::page_decoder::{FixedType, LevelDecoder, PageDecoder, PlainDecoder};
 use parquet::basic::Encoding;
 use parquet::column::page::{Page, PageReader};
 use parquet::errors::ParquetError;
@@ -30,7 +30,11 @@ pub(super) struct ColumnDecoder {
     pages: Box<dyn PageReader>,
     physical: PhysicalType,
     data_type: DataType,
-    is_nullable: bool,
+    /// The definition level of a row with a value.
+    max_level: u8,
+    is_field: bool,
+    /// Those of the last block of a field of structs; empty when all are the highest.
+    levels: Vec<u32>,
     dictionary: ArrayRef,
     /// The same with NULL as a last entry. Looking rows up in it takes longer.
     nullable_dictionary: Option<ArrayRef>,
@@ -66,7 +70,9 @@ impl ColumnDecoder {
             pages,
             physical,
             data_type: data_type.clone(),
-            is_nullable: column.max_def_level() > 0,
+            max_level: u8::try_from(column.max_def_level()).unwrap_or(u8::MAX),
+            is_field: column.path().parts().len() > 1,
+            levels: Vec::new(),
             dictionary: new_empty_array(data_type),
             nullable_dictionary: None,
             group_rows,
@@ -79,6 +85,7 @@ impl ColumnDecoder {
     pub(super) fn read(&mut self, rows: Range<usize>, wanted: &Marks) -> Result<Block> {
         let (mut indices, mut segments, mut has_null) = (Vec::new(), Vec::new(), false);
         let mut next = rows.start;
+        self.levels.clear();
         while next < rows.end {
             self.seek_page(next)?;
             let part = next..rows.end.min(self.rows.end);
@@ -98,17 +105,35 @@ impl ColumnDecoder {
                 // Each segment lists the strings of the dictionary, and they are counted once for each.
                 match segments.last_mut() {
                     Some((earlier, Segment::Indices)) => earlier.end = within.end,
-                    _ => segments.push((within, Segment::Indices)),
+                    _ => segments.push((within.clone(), Segment::Indices)),
                 }
             } else {
                 segments.push((within.clone(), Segment::Values(page.read_values(within.len())?)));
             }
+            self.keep_levels(within, rows.len());
         }
         let dictionary = if has_null { self.nullable_dictionary()? } else { Arc::clone(&self.dictionary) };
         if !indices.is_empty() && !segments.iter().any(|(_, segment)| matches!(segment, Segment::Values(_))) {
             return Ok(Block::from_indices(dictionary, indices));
         }
         join_segments(segments, &dictionary, &indices.into()).map(Block::from_array)
+    }
+
+    /// The rows of the last block that lack the struct around this field that has the definition level `level`.
+    pub(super) fn struct_nulls(&self, level: u32) -> Option<NullBuffer> {
+        let is_there = |row: usize| self.levels.get(row).is_some_and(|own| *own >= level);
+        Some(NullBuffer::new(BooleanBuffer::collect_bool(self.levels.len(), is_there)))
+            .filter(|own| own.null_count() > 0)
+    }
+
+    /// Notes the levels of what the page has just given to a block of so many `rows`.
+    fn keep_levels(&mut self, within: Range<usize>, rows: usize) {
+        if let CurrentPage::Open(page) = &self.page
+            && !page.last_levels().is_empty()
+        {
+            self.levels.resize(rows, u32::from(self.max_level));
+            self.levels.splice(within, page.last_levels().iter().copied());
+        }
     }
 
     /// Reads the remaining headers. A wrong count in that of a skipped page has shifted all later rows, and only the sum shows it.
@@ -177,7 +202,12 @@ impl ColumnDecoder {
         let levels = self.locate_levels(&page).filter(|levels| levels.end <= bytes.len());
         let levels = levels.ok_or_else(|| damaged("has a page whose levels cannot be read"))?;
         let values = bytes.slice(levels.end..);
-        let levels = self.is_nullable.then(|| Buffer::from(bytes.slice(levels)));
+        let levels = Buffer::from(bytes.slice(levels));
+        let levels = match self.max_level {
+            0 => None,
+            max if self.is_field => Some(LevelDecoder::of_field(levels, max)),
+            _ => Some(LevelDecoder::of_column(levels)),
+        };
         match page.encoding() {
             Encoding::PLAIN => self.plain(levels, values, self.rows.len()),
             Encoding::PLAIN_DICTIONARY | Encoding::RLE_DICTIONARY => {
@@ -191,7 +221,7 @@ impl ColumnDecoder {
     /// Where the definition levels are. The values follow them.
     fn locate_levels(&self, page: &Page) -> Option<Range<usize>> {
         match page {
-            Page::DataPage { .. } if !self.is_nullable => Some(0..0),
+            Page::DataPage { .. } if self.max_level == 0 => Some(0..0),
             Page::DataPage { buf, def_level_encoding: Encoding::RLE, .. } => {
                 Some(size_of::<u32>()..size_of::<u32>() + u32::from_le_bytes(*buf.first_chunk()?) as usize)
             }
@@ -202,11 +232,12 @@ impl ColumnDecoder {
         }
     }
 
-    fn plain(&self, levels: Option<Buffer>, values: Bytes, rows: usize) -> Result<PageDecoder> {
+    fn plain(&self, levels: Option<LevelDecoder>, values: Bytes, rows: usize) -> Result<PageDecoder> {
         if let PhysicalType::Fixed(fixed) = self.physical {
             return Ok(PageDecoder::plain(levels, PlainDecoder::new(values.into(), fixed, self.data_type.clone())));
         }
-        let count = levels.clone().map_or(Ok(rows), |levels| count_values(levels, rows))?;
+        let nulls = levels.clone().map_or(Ok(None), |mut levels| levels.read(rows))?;
+        let count = rows - nulls.map_or(0, |nulls| nulls.null_count());
         Ok(PageDecoder::decoded(levels, byte_arrays::decode(values, count, &self.data_type)?))
     }
 }

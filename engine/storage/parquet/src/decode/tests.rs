@@ -1,11 +1,13 @@
 //! Our decoder over files that the crate `parquet` has written.
 
-use arrow::array::{ArrayRef, BooleanArray, Int64Array, RecordBatch, StringViewArray};
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Int64Array, RecordBatch, StringViewArray, StructArray};
 use arrow::compute::{cast, concat_batches, filter_record_batch};
-use arrow::datatypes::{Field, Schema};
+use arrow::datatypes::{Field, Schema, TimeUnit};
 use datafusion::datasource::physical_plan::parquet::RowGroupAccess;
 use parquet::arrow::ArrowWriter;
-use parquet::basic::Compression;
+use parquet::basic::{Compression, Encoding};
 use parquet::data_type::{Int96, Int96Type};
 use parquet::file::metadata::{PageIndexPolicy, ParquetMetaDataReader};
 use parquet::file::properties::{WriterProperties, WriterPropertiesBuilder, WriterVersion};
@@ -29,7 +31,18 @@ fn every_type(values: &[Option<i64>]) -> RecordBatch {
     let timestamps = [None, Some("UTC".into())].map(|zone| T::Timestamp(TimeUnit::Microsecond, zone));
     let columns = types.iter().chain(&decimals).chain(&timestamps).map(|to| cast(&numbers, to).unwrap());
     let columns = columns.chain([cast(&strings, &T::BinaryView).unwrap(), strings]);
-    RecordBatch::try_from_iter(columns.enumerate().map(|(at, column)| (format!("c{at}"), column))).unwrap()
+    let mut columns: Vec<ArrayRef> = columns.collect();
+    let inner = structs(vec![cast(&columns[15], &T::Utf8).unwrap(), columns[7].clone()], values, 3);
+    columns.push(structs(vec![inner, columns[0].clone(), cast(&columns[15], &T::Binary).unwrap()], values, 5));
+    RecordBatch::try_from_iter(columns.into_iter().enumerate().map(|(at, column)| (format!("c{at}"), column))).unwrap()
+}
+
+/// They are NULL where the value is a multiple of `null_at`.
+fn structs(columns: Vec<ArrayRef>, values: &[Option<i64>], null_at: i64) -> ArrayRef {
+    let fields =
+        columns.iter().enumerate().map(|(at, own)| Field::new(format!("f{at}"), own.data_type().clone(), true));
+    let valid = values.iter().map(|value| value.is_none_or(|value| value % null_at != 0));
+    Arc::new(StructArray::new(fields.collect(), columns, Some(valid.collect())))
 }
 
 fn write(rows: &RecordBatch, properties: WriterPropertiesBuilder) -> Bytes {
@@ -114,7 +127,7 @@ proptest! {
 
     #[test]
     fn a_damaged_page_gives_valid_arrays_or_an_error_of_parquet(
-        values in values(), properties in properties(), column in 0..16_usize, changes in any::<[(usize, u8); 24]>(),
+        values in values(), properties in properties(), column in 0..17_usize, changes in any::<[(usize, u8); 24]>(),
         wanted in prop_oneof![Just(vec![true]), runs(any::<bool>())],
         index in prop::sample::select(vec![PageIndexPolicy::Skip, PageIndexPolicy::Optional]),
     ) {
@@ -150,6 +163,31 @@ fn timestamps_of_96_bits_are_microseconds_and_a_missing_column_is_null() {
     let found = read(&file, &footer(&file, PageIndexPolicy::Skip), schema, &vec![true; 3].into(), 2).unwrap();
     let expected = Int64Array::from_iter_values(written.iter().map(Int96::to_micros));
     assert_eq!(found.columns(), [cast(&expected, &instant).unwrap(), new_null_array(&instant, 3)]);
+}
+
+#[test]
+fn structs_have_the_wanted_fields_whatever_the_file_has() {
+    let numbers = |values: Vec<Option<i64>>| Arc::new(Int64Array::from(values)) as ArrayRef;
+    let field = |name: &str, is_nullable| Field::new(name, DataType::Int64, is_nullable);
+    let valid = || Some(vec![true, false, true].into());
+    let columns = vec![numbers(vec![None, None, Some(1)]), numbers(vec![Some(2), None, Some(3)])];
+    let written = StructArray::new(vec![field("unread", true), field("required", false)].into(), columns, valid());
+    let file = write(
+        &RecordBatch::try_from_iter([("s", Arc::new(written) as ArrayRef)]).unwrap(),
+        WriterProperties::builder(),
+    );
+    let footer = footer(&file, PageIndexPolicy::Skip);
+    let schema = |names: &[&str]| {
+        let fields: Fields = names.iter().map(|name| field(name, true)).collect();
+        Arc::new(Schema::new(vec![Field::new_struct("s", fields, true)]))
+    };
+    let found = read(&file, &footer, schema(&["added", "required"]), &vec![true; 3].into(), 2).unwrap();
+    let found = found.column(0).as_struct();
+    assert_eq!(found.columns(), [numbers(vec![None; 3]), numbers(vec![Some(2), None, Some(3)])]);
+    assert_eq!(found.nulls().cloned(), valid());
+    for names in [&["added"][..], &["required", "UNREAD"]] {
+        assert!(FileColumns::find(&footer, schema(names)).is_none(), "{names:?}");
+    }
 }
 
 #[test]
