@@ -7,11 +7,11 @@
 mod attempt;
 mod broadcasts;
 mod build_sides;
-mod compression;
 mod compute;
 mod failure;
 mod handover;
 mod held;
+mod map_output;
 mod operators;
 mod probe;
 mod pruning;

@@ -46,7 +46,6 @@ fn with_stages(config: SessionConfig) -> SessionConfig {
     config
         .set_str("ballista.planner.adaptive.enabled", "false")
         .set_str("ballista.shuffle.compression.codec", "none")
-        .set_str("ballista.shuffle.sort_based.batch_size", "65536")
         .set_bool("datafusion.optimizer.prefer_hash_join", true)
 }
 

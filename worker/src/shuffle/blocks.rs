@@ -4,14 +4,12 @@
 
 use std::collections::VecDeque;
 use std::fs::File;
-use std::io;
-use std::ops::Range;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use ballista_core::JobId;
 use ballista_core::execution_plans::create_shuffle_path;
-use ballista_core::execution_plans::sort_shuffle::{ShuffleIndex, get_index_path};
 use bytes::Bytes;
 use datafusion::common::runtime::SpawnedTask;
 use futures::stream::{self, BoxStream};
@@ -22,6 +20,7 @@ use lake_proto::{ErrorClass, ErrorCode, Fault, QueryId};
 use rustix::io::Errno;
 use tonic::Status;
 
+use super::index::{self, Extent};
 use crate::workdir;
 
 /// The Flight action whose body is a `FetchBlocks`.
@@ -76,7 +75,7 @@ impl StageFiles {
         match block.kind() {
             Kind::Passthrough => data(false),
             Kind::SortedPartition | Kind::SortedData => data(true),
-            Kind::SortedIndex => Ok(get_index_path(&data(true)?)),
+            Kind::SortedIndex => Ok(index::path(&data(true)?)),
             Kind::ResultRows => Ok(workdir::result_file(&self.shuffle, &self.query, self.stage, block.attempt)),
             Kind::Unspecified | Kind::Report => Err(io::ErrorKind::NotFound.into()),
         }
@@ -93,27 +92,75 @@ impl StageFiles {
         reads.map_ok(|chunks| stream::iter(chunks).map(Ok::<Bytes, Status>)).try_flatten().boxed()
     }
 
-    fn open(&self, block: &ShuffleBlock) -> io::Result<(File, Range<u64>)> {
+    fn open(&self, block: &ShuffleBlock) -> io::Result<OpenBlock> {
         let path = workdir::beneath(&self.shuffle, &self.path(block)?).ok_or(io::ErrorKind::NotFound)?;
-        open_block(&path, block)
+        OpenBlock::new(&path, block)
     }
 }
 
-/// The file, and the bytes of the block in it. Arrow's readers take a stream that ends early for a whole one, so the end
-/// of the block is checked here.
-pub(crate) fn open_block(path: &Path, block: &ShuffleBlock) -> io::Result<(File, Range<u64>)> {
-    let file = File::open(path)?;
-    let is_part = block.kind() == Kind::SortedPartition;
-    let range = if is_part { partition_range(path, block.partition)? } else { 0..file.metadata()?.len() };
-    if block.kind() == Kind::SortedIndex || (is_part && range.is_empty()) {
-        return Ok((file, range));
+/// A file, and the bytes of one block in it.
+pub(crate) struct OpenBlock {
+    file: File,
+    extents: Vec<Extent>,
+    /// Where each extent ends within the block.
+    ends: Vec<u64>,
+}
+
+impl OpenBlock {
+    /// Arrow's readers take a stream that ends early for a whole one, so the end of the block is checked here.
+    pub(crate) fn new(path: &Path, block: &ShuffleBlock) -> io::Result<Self> {
+        let file = File::open(path)?;
+        let extents = match block.kind() {
+            Kind::SortedPartition => index::extents(path, block.partition)?,
+            _ => Vec::from_iter(Some(0..file.metadata()?.len())),
+        };
+        if let Some(end) = extents.iter().map(|extent| extent.end).max().filter(|_| block.kind() != Kind::SortedIndex) {
+            let mut last = END_OF_STREAM;
+            file.read_exact_at(&mut last, end.saturating_sub(END_OF_STREAM.len() as u64))?;
+            if last != END_OF_STREAM {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+        let ends = extents.iter().scan(0_u64, |end, extent| {
+            *end = end.saturating_add(extent.end - extent.start);
+            Some(*end)
+        });
+        Ok(Self { file, ends: ends.collect(), extents })
     }
-    let mut end = END_OF_STREAM;
-    file.read_exact_at(&mut end, range.end.saturating_sub(END_OF_STREAM.len() as u64))?;
-    if end != END_OF_STREAM {
-        return Err(io::ErrorKind::UnexpectedEof.into());
+
+    /// The bytes of one extent after the other.
+    pub(crate) fn into_extents(self) -> impl Iterator<Item = io::Result<Bytes>> {
+        self.extents.into_iter().map(move |extent| {
+            let length = usize::try_from(extent.end - extent.start).map_err(io::Error::other)?;
+            let (mut file, mut bytes) = (&self.file, Vec::with_capacity(length));
+            file.seek(SeekFrom::Start(extent.start))?;
+            let is_whole = file.take(extent.end - extent.start).read_to_end(&mut bytes)? == length;
+            if is_whole && bytes.ends_with(&END_OF_STREAM) {
+                Ok(bytes.into())
+            } else {
+                Err(io::ErrorKind::UnexpectedEof.into())
+            }
+        })
     }
-    Ok((file, range))
+
+    fn len(&self) -> u64 {
+        self.ends.last().copied().unwrap_or(0)
+    }
+
+    /// `offset` counts within the block.
+    fn read_exact_at(&self, mut bytes: &mut [u8], mut offset: u64) -> io::Result<()> {
+        let first = self.ends.partition_point(|end| *end <= offset);
+        for (extent, end) in self.extents.iter().zip(&self.ends).skip(first) {
+            let left = end - offset;
+            let (part, rest) = bytes.split_at_mut(bytes.len().min(usize::try_from(left).unwrap_or(usize::MAX)));
+            self.file.read_exact_at(part, extent.end - left)?;
+            (bytes, offset) = (rest, *end);
+            if bytes.is_empty() {
+                break;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// The reader learns no path of this host. `not-found` discards outputs, so a shortage that passes has another class.
@@ -125,24 +172,12 @@ pub(crate) fn unreadable(error: &io::Error) -> Status {
     Fault::new(class, ErrorCode::ShuffleFetch, format!("the worker cannot read the shuffle file: {reason}")).into()
 }
 
-fn partition_range(data: &Path, partition: u64) -> io::Result<Range<u64>> {
-    let invalid = || io::Error::from(io::ErrorKind::InvalidData);
-    let index = ShuffleIndex::read_from_file(&get_index_path(data)).map_err(|_| invalid())?;
-    let partition = usize::try_from(partition).ok().filter(|partition| *partition < index.partition_count());
-    let (start, end) = index.get_partition_range(partition.ok_or_else(invalid)?);
-    match (u64::try_from(start), u64::try_from(end)) {
-        // The file begins with its schema.
-        (Ok(start @ 1..), Ok(end)) if start <= end => Ok(start..end),
-        _ => Err(invalid()),
-    }
-}
-
 struct Cursor {
     files: StageFiles,
     blocks: VecDeque<ShuffleBlock>,
     /// In the first block.
     offset: u64,
-    open: Option<(File, Range<u64>)>,
+    open: Option<OpenBlock>,
 }
 
 impl Cursor {
@@ -158,23 +193,23 @@ impl Cursor {
     fn read(&mut self) -> io::Result<Vec<Bytes>> {
         let mut chunks = Vec::new();
         while let Some(block) = self.blocks.front().filter(|_| chunks.len() < CHUNKS_PER_READ) {
-            let (file, range) = match self.open.take() {
+            let open = match self.open.take() {
                 Some(open) => open,
                 None => self.files.open(block)?,
             };
-            let left = (range.end - range.start).checked_sub(self.offset).ok_or(io::ErrorKind::InvalidInput)?;
+            let left = open.len().checked_sub(self.offset).ok_or(io::ErrorKind::InvalidInput)?;
             let length = usize::try_from(left.min(CHUNK_BYTES)).map_err(io::Error::other)?;
             // With room for the mark at its end.
             let mut bytes = vec![0_u8; length + 1];
             bytes.truncate(length);
-            file.read_exact_at(&mut bytes, range.start + self.offset)?;
+            open.read_exact_at(&mut bytes, self.offset)?;
             let is_last = left <= CHUNK_BYTES;
             chunks.push(Chunk::encode(bytes, is_last));
             if is_last {
                 self.blocks.pop_front();
                 self.offset = 0;
             } else {
-                self.open = Some((file, range));
+                self.open = Some(open);
                 self.offset += CHUNK_BYTES;
             }
         }
@@ -199,6 +234,27 @@ mod tests {
     fn a_worker_without_free_descriptors_has_not_lost_its_files() {
         let codes = [Errno::MFILE, Errno::NOENT].map(|errno| unreadable(&errno.into()).code());
         assert_eq!(codes, [tonic::Code::Unavailable, tonic::Code::NotFound]);
+    }
+
+    #[tokio::test]
+    async fn a_block_of_several_extents_is_read_from_any_offset() {
+        let directory = tempfile::tempdir().unwrap();
+        let files =
+            StageFiles { shuffle: directory.path().canonicalize().unwrap(), query: "q1".parse().unwrap(), stage: 1 };
+        let block = ShuffleBlock { attempt: 7, partition: 1, kind: Kind::SortedPartition.into() };
+        let path = files.path(&block).unwrap();
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        let data: Vec<u8> = (0..251_u8).cycle().take(200_000).chain(END_OF_STREAM).collect();
+        fs::write(&path, &data).unwrap();
+        fs::write(index::path(&path), index::encode(&[vec![], vec![150_000..200_008, 10..20, 30..100_000]])).unwrap();
+        let content = [&data[150_000..], &data[10..20], &data[30..100_000]].concat();
+        for offset in [0, 1, 50_008, 50_010, 50_018, 70_000, content.len()] {
+            let expected = [&content[offset..], &content[..]].concat();
+            assert!(read(&files, block, offset as u64).await.unwrap() == expected, "{offset}");
+        }
+        assert!(read(&files, ShuffleBlock { partition: 0, ..block }, 0).await.unwrap().is_empty());
+        fs::write(&path, &data[..160_000]).unwrap();
+        assert!(read(&files, block, 0).await.is_err());
     }
 
     #[tokio::test]

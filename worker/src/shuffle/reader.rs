@@ -4,15 +4,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::fs::File;
 use std::io::BufReader;
 use std::sync::{Arc, OnceLock};
 
 use arrow::array::RecordBatch;
 use arrow::ipc::reader::StreamReader;
 use ballista_core::client::BlockDataStream;
-use ballista_core::error::BallistaError;
 use ballista_core::execution_plans::ShuffleReaderExec;
-use ballista_core::execution_plans::sort_shuffle::{get_index_path, stream_sort_shuffle_partition};
 use ballista_core::extension::SessionConfigExt;
 use ballista_core::serde::scheduler::PartitionLocation;
 use bytes::Bytes;
@@ -34,7 +33,7 @@ use lake_proto::ErrorClass;
 use lake_proto::v1::shuffle_block::Kind;
 use lake_proto::v1::{Holder, ShuffleBlock};
 
-use super::blocks;
+use super::blocks::OpenBlock;
 use super::fetch::{Fetch, FetchError, Sources};
 use super::peers::WINDOW_BYTES;
 
@@ -91,13 +90,12 @@ impl FetchExec {
 
     fn open(&self, location: PartitionLocation, context: Arc<TaskContext>) -> Result<Batches> {
         let path = self.sources.files.path(&block(&location))?;
-        let (file, _) = blocks::open_block(&path, &block(&location))?;
+        let opened = OpenBlock::new(&path, &block(&location))?;
         if location.is_sort_shuffle {
-            let opened =
-                stream_sort_shuffle_partition(&path, &get_index_path(&path), location.partition_id.partition_id);
-            return Ok(opened.map_err(BallistaError::into_datafusion)?.boxed());
+            let bytes = stream::iter(opened.into_extents()).map_err(DataFusionError::from);
+            return Ok(stream::once(decode(bytes.boxed())).try_flatten().boxed());
         }
-        let batches = StreamReader::try_new(BufReader::new(file), None)?;
+        let batches = StreamReader::try_new(BufReader::new(File::open(&path)?), None)?;
         if compressed_shuffle::is_compressed(&batches.schema()) {
             return Ok(stream::iter(batches).map_err(DataFusionError::from).boxed());
         }

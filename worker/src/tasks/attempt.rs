@@ -4,7 +4,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ballista_core::execution_plans::ShuffleWriterExec;
-use ballista_executor::execution_engine::{DefaultExecutionEngine, ExecutionEngine};
 use bytes::Bytes;
 use datafusion::common::config::ConfigOptions;
 use datafusion::error::DataFusionError;
@@ -14,15 +13,15 @@ use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_operators::python::Task;
 use lake_engine_session::codec;
 use lake_engine_session::operators::substitute;
-use lake_proto::v1::{LaunchTask, ShuffleOutput, TaskDone, TaskMetrics};
+use lake_proto::v1::{LaunchTask, TaskDone, TaskMetrics};
 use lake_proto::{ErrorClass, QueryId};
 use lake_telemetry::trace;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tracing::Span;
 use tracing::field::Empty;
 
-use super::compression::Compression;
 use super::failure::Failed;
+use super::map_output::MapTarget;
 use super::probe::{Counters, ProbeExec, Watch};
 use super::query::Query;
 use super::result::{self, Rows};
@@ -149,52 +148,14 @@ async fn write_shuffle(
     context: Arc<TaskContext>,
 ) -> Result<Output, Failed> {
     let shuffle = attempt.work.shuffle();
-    let directory = path_text(&shuffle)?;
-    let number = index(attempt.number, "attempt")?;
-    let mut outputs = Vec::with_capacity(attempt.launch.output_partitions.len());
-    for partition in &attempt.launch.output_partitions {
-        outputs.push(index(*partition, "output partition")?);
-    }
     let options = context.session_config().options();
-    let probed = put_probe_below(attempt, plan, watch, options).map_err(|error| Failed::of_writer(error, &shuffle))?;
-    let compresses = attempt.launch.compresses || Compression::is_required(&probed);
-    let compression = if compresses { Compression::new(&probed) } else { Ok(None) };
-    let compression = compression.map_err(|error| Failed::of_writer(error, &shuffle))?;
-    let stage = DefaultExecutionEngine::new()
-        .create_query_stage_exec(
-            attempt.query.id.as_str().into(),
-            index(u64::from(attempt.stage), "stage")?,
-            number,
-            outputs,
-            compression.as_ref().map_or(probed, |compression| compression.writer.clone()),
-            &directory,
-            context.session_config(),
-        )
-        .map_err(|error| Failed::of_writer(error, &shuffle))?;
-    let mut written = match stage.execute_query_stage(number, context).await {
-        Ok(written) => written,
-        Err(error) => return Err(blame(watch, error, &shuffle)),
-    };
-    // With the writer, which is not below the probe.
-    let spilled_bytes = stage.collect_plan_metrics().iter().map(operators::spilled_bytes).sum();
-    let mut metrics = TaskMetrics { spilled_bytes, ..figures(watch) };
-    metrics.shuffle_write_bytes = match compression {
-        Some(compression) => compression.restore_sizes(&mut written),
-        None => written.iter().map(|partition| partition.num_bytes).sum(),
-    };
-    let mut outputs = Vec::with_capacity(written.len());
-    for partition in written {
-        metrics.shuffle_write_rows = metrics.shuffle_write_rows.saturating_add(partition.num_rows);
-        outputs.push(ShuffleOutput {
-            partition_id: partition.partition_id,
-            num_batches: partition.num_batches,
-            num_rows: partition.num_rows,
-            num_bytes: partition.num_bytes,
-            file_id: partition.file_id,
-            is_sort_shuffle: partition.is_sort_shuffle,
-            ..ShuffleOutput::default()
-        });
-    }
+    let input = probed_input(attempt, &plan, watch, options).map_err(|error| Failed::of_writer(error, &shuffle))?;
+    let files = StageFiles { shuffle: shuffle.clone(), query: attempt.query.id.clone(), stage: attempt.stage };
+    let target = MapTarget { files, attempt: attempt.number, launch: &attempt.launch };
+    let written = Box::pin(target.write(plan, input, context)).await;
+    let (outputs, shuffle_write_bytes) = written.map_err(|error| blame(watch, error, &shuffle))?;
+    let shuffle_write_rows = outputs.iter().map(|output| output.num_rows).sum();
+    let metrics = TaskMetrics { shuffle_write_bytes, shuffle_write_rows, ..figures(watch) };
     let outputs = lake_proto::map_status::compress(outputs);
     lake_proto::point::reached("task-after-shuffle");
     Ok(Output { done: TaskDone { outputs, ..TaskDone::default() }, metrics })
@@ -246,10 +207,9 @@ fn blame(watch: &Watch, error: DataFusionError, directory: &Path) -> Failed {
     }
 }
 
-#[expect(deprecated, reason = "Ballista's writers implement only the older of the two methods")]
-fn put_probe_below(
+fn probed_input(
     attempt: &Attempt,
-    writer: Arc<dyn ExecutionPlan>,
+    writer: &Arc<dyn ExecutionPlan>,
     watch: &Arc<Watch>,
     options: &ConfigOptions,
 ) -> Result<Arc<dyn ExecutionPlan>, DataFusionError> {
@@ -260,19 +220,7 @@ fn put_probe_below(
     };
     let pruned = pruning::put(Arc::clone(child), options)?;
     let probe = ProbeExec::new(with_own_operators(attempt, pruned)?, watch.clone());
-    let probe = if writer.is::<ShuffleWriterExec>() { probe.compacting() } else { probe };
-    writer.with_new_children(vec![Arc::new(probe)])
-}
-
-fn path_text(path: &Path) -> Result<String, Failed> {
-    path.to_str().map(str::to_owned).ok_or_else(|| {
-        let message = format!("work directory {} is not UTF-8: choose another --work-dir", path.display());
-        Failed::from(EngineError::new(ErrorClass::Internal, ErrorCode::WorkDir, message))
-    })
-}
-
-fn index(number: u64, what: &str) -> Result<usize, Failed> {
-    usize::try_from(number).map_err(|_| Failed::from(EngineError::internal(format!("{what} {number} is too large"))))
+    Ok(Arc::new(if writer.is::<ShuffleWriterExec>() { probe.compacting() } else { probe }))
 }
 
 /// The key of an attempt on this worker.

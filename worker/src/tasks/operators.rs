@@ -55,7 +55,7 @@ fn collect(plan: &Arc<dyn ExecutionPlan>, figures: &mut TaskMetrics) -> u64 {
         name: plan.name().to_owned(),
         output_rows: number(metrics.output_rows()),
         compute_ns: number(metrics.elapsed_compute()),
-        spilled_bytes: spilled_bytes(&metrics),
+        spilled_bytes: number(metrics.spilled_bytes()),
         spills: number(metrics.spill_count()),
     };
     if let Some(reader) = plan.downcast_ref::<FetchExec>() {
@@ -92,12 +92,6 @@ fn runs_its_inputs_elsewhere(plan: &Arc<dyn ExecutionPlan>) -> bool {
     let gathers = plan.is::<CoalescePartitionsExec>() || plan.is::<SortPreservingMergeExec>();
     let is_several = |input: &Arc<dyn ExecutionPlan>| input.properties().partitioning.partition_count() > 1;
     plan.is::<RepartitionExec>() || (gathers && plan.children().into_iter().any(is_several))
-}
-
-/// Bytes that went to local disk for want of memory. Shuffle writers count them under a name of their own.
-pub(super) fn spilled_bytes(metrics: &MetricsSet) -> u64 {
-    let of_writer = metrics.sum_by_name("spill_bytes").map(|bytes| bytes.as_usize());
-    number(metrics.spilled_bytes()).saturating_add(number(of_writer))
 }
 
 fn number(figure: Option<usize>) -> u64 {

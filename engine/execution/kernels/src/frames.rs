@@ -295,8 +295,8 @@ impl<'a> Input<'a> {
     }
 }
 
-/// A plan may be wrong about a column that is never NULL. Such rows pass an uncompressed shuffle, too.
-fn admitting_nulls(schema: &SchemaRef, columns: &[ArrayRef]) -> SchemaRef {
+/// The schema for these columns. A plan may be wrong about a column that is never NULL.
+pub fn admitting_nulls(schema: &SchemaRef, columns: &[ArrayRef]) -> SchemaRef {
     if schema.fields().iter().zip(columns).all(|(field, column)| field.is_nullable() || column.null_count() == 0) {
         return Arc::clone(schema);
     }

@@ -18,7 +18,22 @@ use arrow::error::{ArrowError, Result};
 /// # Errors
 /// Those of Arrow when it copies nested values.
 pub fn compact(batch: &RecordBatch) -> Result<RecordBatch> {
-    let columns = batch.columns().iter().map(compact_column).collect::<Result<Vec<ArrayRef>>>()?;
+    map_columns(batch, compact_column)
+}
+
+/// As [`compact`], for rows that are written next: the buffers of a column hold no more bytes than its strings have together.
+///
+/// # Errors
+/// As [`compact`].
+pub fn without_unused_strings(batch: &RecordBatch) -> Result<RecordBatch> {
+    map_columns(batch, |column| match column.as_string_view_opt() {
+        Some(strings) if string_bytes(&strings.to_data()) > strings.total_buffer_bytes_used() => copy_strings(column),
+        _ => compact_column(column),
+    })
+}
+
+fn map_columns(batch: &RecordBatch, map: fn(&ArrayRef) -> Result<ArrayRef>) -> Result<RecordBatch> {
+    let columns = batch.columns().iter().map(map).collect::<Result<Vec<ArrayRef>>>()?;
     if columns.iter().zip(batch.columns()).all(|(new, old)| Arc::ptr_eq(new, old)) {
         return Ok(batch.clone());
     }

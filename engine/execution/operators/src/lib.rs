@@ -12,6 +12,7 @@ mod coalesce;
 pub mod compressed_shuffle;
 mod group_keys;
 pub mod latest_rows;
+pub mod partitioner;
 pub mod python;
 pub mod quick_aggregates;
 pub mod ranges;

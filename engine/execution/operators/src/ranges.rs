@@ -27,7 +27,7 @@ use lake_engine_base::wire_node::{Expressions, WireNode, properties};
 use prost::Message;
 
 use self::sample::{Sample, comparable, key_columns, prefix};
-use crate::compressed_shuffle::routes;
+use crate::partitioner::routes;
 
 /// The last column of routed rows.
 pub const ROUTE_COLUMN: &str = "__lake_range";
