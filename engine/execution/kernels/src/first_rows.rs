@@ -2,8 +2,10 @@
 
 use std::hash::BuildHasher;
 
-use arrow::array::{ArrayRef, BooleanBufferBuilder};
+use arrow::array::{ArrayRef, BooleanArray, BooleanBufferBuilder, make_comparator};
 use arrow::buffer::BooleanBuffer;
+use arrow::compute::SortOptions;
+use arrow::compute::kernels::cmp::distinct;
 use arrow::error::ArrowError;
 use arrow::row::{RowConverter, Rows, SortField};
 use hashbrown::hash_table::Entry;
@@ -95,4 +97,23 @@ impl FirstRows {
     pub fn finish(mut self) -> BooleanBuffer {
         self.is_first.finish()
     }
+}
+
+/// Where a new key starts, among at least one row. `before` is the key of the row before them.
+///
+/// # Errors
+/// For keys that Arrow cannot compare.
+pub fn run_starts(keys: &[ArrayRef], before: Option<&[ArrayRef]>, rows: usize) -> Result<BooleanArray, ArrowError> {
+    let mut is_new = before.is_none();
+    for (key, before) in keys.iter().zip(before.unwrap_or_default()) {
+        is_new |= make_comparator(key.as_ref(), before.as_ref(), SortOptions::default())?(0, 0).is_ne();
+    }
+    let mut differs = BooleanBuffer::new_unset(rows - 1);
+    for key in keys {
+        differs = &differs | distinct(&key.slice(0, rows - 1), &key.slice(1, rows - 1))?.values();
+    }
+    let mut mask = BooleanBufferBuilder::new(rows);
+    mask.append(is_new);
+    mask.append_buffer(&differs);
+    Ok(BooleanArray::new(mask.finish(), None))
 }

@@ -51,17 +51,27 @@ pub fn put(plan: Plan) -> Result<Plan> {
         if !sorts || node.downcast_delegate().is_some() {
             return Ok(Transformed::no(node));
         }
-        let ours: Plan = Arc::new(SpillingSortExec { node, rank_limit: None, metrics: ExecutionPlanMetricsSet::new() });
+        let ours: Plan =
+            Arc::new(SpillingSortExec { node, needed: Needed::All, metrics: ExecutionPlanMetricsSet::new() });
         Ok(Transformed::yes(ours))
     });
     changed.data()
 }
 
-/// The sort, which may leave out the rows beyond the limit. `None` for other nodes.
-pub(crate) fn with_rank_limit(node: &Plan, limit: RankLimit) -> Option<Plan> {
+/// Which rows of a sort the nodes above it keep.
+#[derive(Debug, Clone)]
+pub(crate) enum Needed {
+    All,
+    UpToRank(RankLimit),
+    /// The first of those with the same values in these columns, which the sort brings together.
+    FirstOfKey(Arc<[usize]>),
+}
+
+/// The sort, which may leave out the rows that are not needed. `None` for other nodes.
+pub(crate) fn giving_only(node: &Plan, needed: Needed) -> Option<Plan> {
     let is_plain_sort = node.is::<SortExec>() && node.fetch().is_none() && node.downcast_delegate().is_none();
     let (node, metrics) = (Arc::clone(node), ExecutionPlanMetricsSet::new());
-    is_plain_sort.then(|| Arc::new(SpillingSortExec { node, rank_limit: Some(limit), metrics }) as Plan)
+    is_plain_sort.then(|| Arc::new(SpillingSortExec { node, needed, metrics }) as Plan)
 }
 
 /// The rows in this order. Equal rows come in any order.
@@ -80,7 +90,7 @@ pub(crate) fn sort(
 #[derive(Debug)]
 struct SpillingSortExec {
     node: Plan,
-    rank_limit: Option<RankLimit>,
+    needed: Needed,
     metrics: ExecutionPlanMetricsSet,
 }
 
@@ -88,11 +98,15 @@ impl SpillingSortExec {
     fn sort(&self, sort: &SortExec, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let mut rows = sort.input().execute(partition, Arc::clone(&context))?;
         if !sort.input().equivalence_properties().ordering_satisfy(sort.expr().clone())? {
-            if let Some(limit) = self.rank_limit.as_ref().filter(|_| !is_plain(&context)) {
+            let needed = if is_plain(&context) { &Needed::All } else { &self.needed };
+            if let Needed::UpToRank(limit) = needed {
                 rows = limit.filter(rows, &context, MetricBuilder::new(&self.metrics).elapsed_compute(partition))?;
             }
             let (order, spilled) = (sort.expr().clone(), SpillMetrics::new(&self.metrics, partition));
-            let sorter = Sorter::new(rows.schema(), order, sort.fetch(), context, &spilled, self.metrics.clone());
+            let mut sorter = Sorter::new(rows.schema(), order, sort.fetch(), context, &spilled, self.metrics.clone());
+            if let Needed::FirstOfKey(columns) = needed {
+                sorter.unique_by = Arc::clone(columns);
+            }
             let sorted = match sort.fetch() {
                 Some(_) => sorter.top_k(Arc::new(sort.clone()), partition, rows).boxed(),
                 None => sorter.sort(rows).boxed(),
@@ -137,7 +151,7 @@ impl ExecutionPlan for SpillingSortExec {
     /// It shares the metrics, as DataFusion's sort does.
     fn replace_children(self: Arc<Self>, children: Vec<Plan>, options: ReplaceChildrenOptions) -> Result<Plan> {
         let node = Arc::clone(&self.node).replace_children(children, options)?;
-        Ok(Arc::new(Self { node, rank_limit: self.rank_limit.clone(), metrics: self.metrics.clone() }))
+        Ok(Arc::new(Self { node, needed: self.needed.clone(), metrics: self.metrics.clone() }))
     }
 
     fn with_new_children(self: Arc<Self>, children: Vec<Plan>) -> Result<Plan> {
@@ -145,8 +159,8 @@ impl ExecutionPlan for SpillingSortExec {
     }
 
     fn reset_state(self: Arc<Self>) -> Result<Plan> {
-        let (node, rank_limit) = (Arc::clone(&self.node).reset_state()?, self.rank_limit.clone());
-        Ok(Arc::new(Self { node, rank_limit, metrics: ExecutionPlanMetricsSet::new() }))
+        let (node, needed) = (Arc::clone(&self.node).reset_state()?, self.needed.clone());
+        Ok(Arc::new(Self { node, needed, metrics: ExecutionPlanMetricsSet::new() }))
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {

@@ -4,6 +4,7 @@
 //! open frames, but works row by row. It is replaced where all calls are vectorized, and otherwise its rows are reserved.
 
 mod buffer;
+mod bypass;
 mod calls;
 mod cursors;
 mod frames;
@@ -24,10 +25,11 @@ use datafusion::error::Result;
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ChildrenPropertiesMode, InputOrderMode, ReplaceChildrenOptions};
-use futures::{StreamExt, TryStreamExt};
+use futures::StreamExt;
 use lake_engine_base::large_values::MAX_BATCH_BYTES;
 use parking_lot::Mutex;
 
+use self::bypass::Bypass;
 use self::calls::needs_later_peers;
 use self::whole_arrays::WholeArrays;
 use crate::side::Side;
@@ -58,38 +60,41 @@ fn choose(node: &Plan) -> Option<Operator> {
 
 /// DataFusion's operator, with memory reserved for the rows that wait for their results.
 fn execute_bounded(node: &Plan, input: SendableRecordBatchStream, resources: Resources) -> Result<Batches> {
-    let Some(origin) = node.children().pop() else { return internal_err!("a window has an input") };
+    let Some(bounded) = node.downcast_ref::<BoundedWindowAggExec>() else { return internal_err!("expected a window") };
+    let origin = bounded.input();
     let (context, time, memory) = (Arc::clone(&resources.context), resources.time.clone(), resources.unspillable());
-    let backlog = Arc::new(Mutex::new(Backlog::default()));
+    let bypass = Bypass::new(bounded.window_expr(), &origin.schema());
+    let backlog = Arc::new(Mutex::new(Backlog { batches: VecDeque::new(), bytes: 0, bypass }));
     let arriving = Arc::clone(&backlog);
     let input = input.map(move |batch| -> Result<RecordBatch> {
         let (batch, mut backlog) = (batch?, arriving.lock());
         // The operator copies these rows to append the batch. Like any operator, it holds one batch without asking.
         resources.require(&memory, 2 * backlog.bytes.saturating_sub(MAX_BATCH_BYTES))?;
         backlog.push(&batch);
-        Ok(batch)
+        backlog.bypass.detach(batch)
     });
     let side = Side::sorted(origin, 1);
     side.push(with_schema(origin.schema(), input));
     let options = ReplaceChildrenOptions::new(ChildrenPropertiesMode::Keep);
     let window = Arc::clone(node).replace_children(vec![side as Plan], options)?;
     let (rows, mut counted_nanos) = (window.execute(0, context)?, 0);
-    let rows = rows.map_ok(move |batch| {
-        backlog.lock().pop(batch.num_rows());
+    let rows = rows.map(move |batch| {
+        let (batch, mut backlog) = (batch?, backlog.lock());
+        backlog.pop(batch.num_rows());
         let nanos = window.metrics().and_then(|metrics| metrics.elapsed_compute()).unwrap_or(counted_nanos);
         time.add_duration(Duration::from_nanos((nanos - counted_nanos) as u64));
         counted_nanos = nanos;
-        batch
+        backlog.bypass.attach(batch)
     });
     Ok(rows.boxed())
 }
 
 /// The rows that went in and have not come out.
-#[derive(Default)]
 struct Backlog {
     /// For each batch, its remaining rows and the bytes of one.
     batches: VecDeque<(usize, usize)>,
     bytes: usize,
+    bypass: Bypass,
 }
 
 impl Backlog {

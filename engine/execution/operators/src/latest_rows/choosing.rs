@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, BooleanArray, BooleanBufferBuilder, RecordBatch, UInt64Array, make_comparator};
+use arrow::array::{ArrayRef, BooleanArray, RecordBatch, UInt64Array};
 use arrow::buffer::BooleanBuffer;
-use arrow::compute::kernels::cmp::distinct;
 use arrow::compute::{SortOptions, filter_record_batch};
 use arrow::datatypes::SchemaRef;
 use arrow::row::SortField;
@@ -20,7 +19,7 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt, future};
 use lake_engine_base::volatile::calls_volatile;
-use lake_kernels::first_rows::FirstRows;
+use lake_kernels::first_rows::{FirstRows, run_starts};
 
 use super::over;
 use crate::side::Side;
@@ -145,7 +144,7 @@ impl Choosing {
             let batch = batch?;
             let _timer = self.baseline.elapsed_compute().timer();
             let keys = values(&self.keys, &batch)?;
-            let mask = starts(&keys, before.as_deref(), batch.num_rows())?;
+            let mask = run_starts(&keys, before.as_deref(), batch.num_rows())?;
             before = Some(keys.iter().map(|key| key.slice(batch.num_rows() - 1, 1)).collect());
             Ok(filter_record_batch(&batch, &mask)?)
         });
@@ -155,20 +154,4 @@ impl Choosing {
 
 fn values(expressions: &[Arc<dyn PhysicalExpr>], batch: &RecordBatch) -> Result<Vec<ArrayRef>> {
     expressions.iter().map(|expression| expression.evaluate(batch)?.into_array(batch.num_rows())).collect()
-}
-
-/// Where a new key starts, among at least one row. `before` is the key of the row before them.
-fn starts(keys: &[ArrayRef], before: Option<&[ArrayRef]>, rows: usize) -> Result<BooleanArray> {
-    let mut is_new = before.is_none();
-    for (key, before) in keys.iter().zip(before.unwrap_or_default()) {
-        is_new |= make_comparator(key.as_ref(), before.as_ref(), SortOptions::default())?(0, 0).is_ne();
-    }
-    let mut differs = BooleanBuffer::new_unset(rows - 1);
-    for key in keys {
-        differs = &differs | distinct(&key.slice(0, rows - 1), &key.slice(1, rows - 1))?.values();
-    }
-    let mut mask = BooleanBufferBuilder::new(rows);
-    mask.append(is_new);
-    mask.append_buffer(&differs);
-    Ok(BooleanArray::new(mask.finish(), None))
 }

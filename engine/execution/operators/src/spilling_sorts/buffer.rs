@@ -12,6 +12,7 @@ use datafusion::error::Result;
 use datafusion::physical_expr::{LexOrdering, PhysicalExprRef};
 use datafusion::physical_plan::metrics::Time;
 use futures::{StreamExt, stream};
+use lake_kernels::first_rows::run_starts;
 use lake_kernels::sort::{MAX_BATCH_ROWS, SortKeys};
 use lake_kernels::views::{with_views, without_views};
 
@@ -61,8 +62,14 @@ impl SortBuffer {
         self.held_bytes + self.keys.bytes()
     }
 
-    /// The rows in their order. Each batch is gathered when it is asked for.
-    pub(super) async fn sort(self, schema: SchemaRef, mut batch_rows: usize) -> Result<Batches> {
+    /// The rows in their order. Each batch is gathered when it is asked for. With `unique_by`, rows may be left out that have the
+    /// same values in these columns as the row before them.
+    pub(super) async fn sort(
+        self,
+        schema: SchemaRef,
+        mut batch_rows: usize,
+        unique_by: Arc<[usize]>,
+    ) -> Result<Batches> {
         let Self { keys, batches, time, rows, .. } = self;
         let (sort_time, key_bytes) = (time.clone(), keys.bytes());
         let sort = move || {
@@ -75,7 +82,8 @@ impl SortBuffer {
             let _timer = time.timer();
             while start < rows {
                 let end = rows.min(start + batch_rows);
-                match gather(&schema, &batches, &sorted.positions(start..end)) {
+                let positions = first_of_runs(&batches, sorted.positions(start..end), &unique_by);
+                match positions.and_then(|positions| gather(&schema, &batches, &positions)) {
                     // The longest values may all be neighbours.
                     Err(ArrowError::OffsetOverflowError(_)) if batch_rows > 1 => batch_rows /= 2,
                     gathered => {
@@ -90,14 +98,32 @@ impl SortBuffer {
     }
 }
 
+/// Only the keys are gathered for this, so the other columns of the rows that are left out never move.
+fn first_of_runs(
+    batches: &[Vec<ArrayRef>],
+    positions: Vec<(usize, usize)>,
+    keys: &[usize],
+) -> Result<Vec<(usize, usize)>, ArrowError> {
+    if keys.is_empty() {
+        return Ok(positions);
+    }
+    let keys = keys.iter().map(|key| gather_column(batches, *key, &positions)).collect::<Result<Vec<_>, _>>()?;
+    let firsts = run_starts(&keys, None, positions.len())?;
+    Ok(firsts.values().set_indices().map(|row| positions[row]).collect())
+}
+
+fn gather_column(batches: &[Vec<ArrayRef>], at: usize, positions: &[(usize, usize)]) -> Result<ArrayRef, ArrowError> {
+    let parts: Vec<&dyn Array> = batches.iter().filter_map(|columns| Some(columns.get(at)?.as_ref())).collect();
+    interleave(&parts, positions)
+}
+
 fn gather(
     schema: &SchemaRef,
     batches: &[Vec<ArrayRef>],
     positions: &[(usize, usize)],
 ) -> Result<RecordBatch, ArrowError> {
     let column = |(at, field): (usize, &FieldRef)| {
-        let parts: Vec<&dyn Array> = batches.iter().filter_map(|columns| Some(columns.get(at)?.as_ref())).collect();
-        let gathered = interleave(&parts, positions)?;
+        let gathered = gather_column(batches, at, positions)?;
         match gathered.as_string_view_opt() {
             Some(strings) if *field.data_type() == DataType::Utf8 => without_views(strings),
             _ => Ok(gathered),

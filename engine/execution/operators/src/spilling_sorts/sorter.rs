@@ -45,6 +45,8 @@ type Batches = BoxStream<'static, Result<RecordBatch>>;
 pub(super) struct Sorter {
     order: LexOrdering,
     fetch: Option<usize>,
+    /// As for [`SortBuffer::sort`].
+    pub(super) unique_by: Arc<[usize]>,
     context: Arc<TaskContext>,
     metrics: ExecutionPlanMetricsSet,
     memory: Arc<Budget>,
@@ -67,7 +69,7 @@ impl Sorter {
         let guaranteed = if can_spill { guaranteed_bytes(&context) } else { usize::MAX };
         let (memory, empty_run) =
             (Arc::new(Budget { reservation, guaranteed }), SpilledRows::new(&context, spilled, schema));
-        Self { order, fetch, context, metrics, memory, empty_run, runs: Vec::new() }
+        Self { order, fetch, unique_by: Arc::new([]), context, metrics, memory, empty_run, runs: Vec::new() }
     }
 
     pub(super) async fn sort(mut self, input: SendableRecordBatchStream) -> Result<Batches> {
@@ -134,7 +136,7 @@ impl Sorter {
 
     fn sort_in_memory(&self, buffer: SortBuffer) -> BoxFuture<'static, Result<Batches>> {
         let batch_rows = self.batch_rows(buffer.rows, buffer.value_bytes);
-        buffer.sort(self.empty_run.schema(), batch_rows).boxed()
+        buffer.sort(self.empty_run.schema(), batch_rows, Arc::clone(&self.unique_by)).boxed()
     }
 
     fn plan(&self, rows: SendableRecordBatchStream) -> Plan {

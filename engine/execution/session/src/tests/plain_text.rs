@@ -1,12 +1,13 @@
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, BinaryViewArray, Int64Array, RecordBatch, StringViewArray};
-use arrow::datatypes::DataType;
+use arrow::array::{ArrayRef, AsArray, BinaryViewArray, Int64Array, RecordBatch, StringViewArray};
+use arrow::datatypes::{DataType, Int64Type};
 use arrow::util::pretty::pretty_format_batches;
 use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
 use datafusion::datasource::MemTable;
+use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, collect};
-use datafusion::prelude::SessionContext;
+use datafusion::prelude::{SessionContext, col};
 use lake_engine_optimizer::rules::plain_text::plain_type;
 use lake_engine_stores::{Profiles, Stores};
 
@@ -34,13 +35,15 @@ fn session_with_t(directory: &std::path::Path) -> SessionContext {
     session
 }
 
-/// The types that windows of the plan read.
+/// The types of the arguments and keys of the plan's windows.
 fn read_by_windows(plan: &Arc<dyn ExecutionPlan>) -> Vec<DataType> {
     let mut types = Vec::new();
     plan.apply(|node| {
-        if node.name().contains("WindowAgg") {
-            let input = node.children()[0].schema();
-            types.extend(input.fields().iter().map(|field| field.data_type().clone()));
+        let calls = (node.downcast_ref::<WindowAggExec>().map(WindowAggExec::window_expr))
+            .or_else(|| node.downcast_ref::<BoundedWindowAggExec>().map(BoundedWindowAggExec::window_expr));
+        for all in calls.unwrap_or_default().iter().map(|call| call.all_expressions()) {
+            let read = all.args.iter().chain(&all.partition_by_exprs).chain(&all.order_by_exprs);
+            types.extend(read.map(|value| value.data_type(&node.children()[0].schema()).unwrap()));
         }
         Ok(TreeNodeRecursion::Continue)
     })
@@ -110,4 +113,26 @@ async fn windows_on_windows_and_inside_subqueries_read_plain_columns_too() {
     let within = "SELECT n FROM t WHERE b IN \
         (SELECT b FROM (SELECT b, row_number() OVER (ORDER BY b DESC) rn FROM t) WHERE rn = 1)";
     assert_eq!(rows(within).await, ["1"]);
+}
+
+#[tokio::test]
+async fn a_streaming_window_holds_no_strings_of_the_rows_that_it_has_given() {
+    let directory = tempfile::tempdir().unwrap();
+    let session = session_with_t(directory.path());
+    let batch = |first: i64| {
+        let strings = StringViewArray::from_iter_values((first..first + 8_192).map(|row| format!("{row:050}")));
+        let numbers: ArrayRef = Arc::new(Int64Array::from_iter_values(first..first + 8_192));
+        RecordBatch::try_from_iter([("n", numbers), ("s", Arc::new(strings))]).unwrap()
+    };
+    let table = MemTable::try_new(batch(0).schema(), vec![(0..12).map(|at| batch(at * 8_192)).collect()]).unwrap();
+    session.register_table("long", Arc::new(table.with_sort_order(vec![vec![col("n").sort(true, false)]]))).unwrap();
+    let sql = "SELECT n, s, count(n) OVER (ORDER BY n RANGE BETWEEN 1 PRECEDING AND 5 FOLLOWING) FROM long";
+    let plan = session.sql(sql).await.unwrap().create_physical_plan().await.unwrap();
+    let batches = collect(crate::operators::substitute(plan).unwrap(), session.task_ctx()).await.unwrap();
+    assert_eq!(batches.iter().map(RecordBatch::num_rows).sum::<usize>(), 12 * 8_192);
+    for batch in batches {
+        let (numbers, strings) = (batch.column(0).as_primitive::<Int64Type>(), batch.column(1).as_string_view());
+        assert!(numbers.values().iter().zip(strings).all(|(number, string)| string == Some(&format!("{number:050}"))));
+        assert!(strings.data_buffers().iter().map(|buffer| buffer.len()).sum::<usize>() <= 2 * 50 * 8_192);
+    }
 }
