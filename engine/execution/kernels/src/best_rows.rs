@@ -10,6 +10,7 @@ use arrow::datatypes::DataType;
 use arrow::error::ArrowError;
 use arrow::row::{RowConverter, Rows, SortField};
 
+use crate::prefetch;
 use crate::top_rows::{PREFIX_BYTES, prefix};
 use crate::views::copy_strings;
 
@@ -80,7 +81,9 @@ impl BestRows {
         self.slots.resize(count, (0, 0));
         let (keys, this, mut changed) = (self.encode(columns)?, self.chunks.len(), Vec::new());
         self.prefixes.resize(if keys.is_some() { count } else { 0 }, 0);
-        for row in self.contenders(keys.as_ref(), groups, selection) {
+        let contenders = self.contenders(keys.as_ref(), groups, selection);
+        prefetch::load(&self.slots, contenders.iter().map(|row| groups[*row]));
+        for row in contenders {
             let group = groups[row];
             let wins = match &keys {
                 Some(keys) => self.take_lead(keys, row, group)?,

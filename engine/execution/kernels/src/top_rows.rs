@@ -5,6 +5,8 @@ use arrow::buffer::BooleanBuffer;
 use arrow::error::ArrowError;
 use arrow::row::{RowConverter, SortField};
 
+use crate::prefetch::{self, CHUNK_ROWS};
+
 pub(crate) const PREFIX_BYTES: usize = size_of::<u128>();
 
 /// A row is dropped when `limit` earlier rows of its group sort strictly before it. Only the first bytes of keys are compared,
@@ -40,6 +42,9 @@ impl TopRows {
         let keys: Vec<u128> = keys.iter().map(|key| prefix(key.data())).collect();
         self.heaps.resize(count * self.limit, u128::MAX);
         Ok(BooleanBuffer::collect_bool(keys.len(), |row| {
+            if row.is_multiple_of(CHUNK_ROWS) {
+                prefetch::load(&self.heaps, groups[row..].iter().take(CHUNK_ROWS).map(|group| group * self.limit));
+            }
             let heap = &mut self.heaps[groups[row] * self.limit..][..self.limit];
             let stays = keys[row] <= heap[0];
             if stays {

@@ -7,6 +7,7 @@ use arrow::error::ArrowError;
 use super::lanes::{self, LANES, Lane};
 use super::packing::Packing;
 use super::texts::Texts;
+use crate::prefetch::{self, CHUNK_ROWS};
 use crate::views::without_views;
 
 /// So the number of a group fits into a slot.
@@ -153,10 +154,22 @@ impl Groups {
         let bits = self.packing.bits;
         self.is_direct = bits <= DIRECT_BITS && (1_usize << bits) <= groups.saturating_mul(DIRECT_SLOTS);
         let slots = if self.is_direct { 1_usize << bits } else { (groups.max(1) * 4).next_power_of_two() };
+        // The old slots go first, so that both are never in memory together.
+        self.slots = Vec::new();
         self.slots = vec![0; slots];
-        let known = std::mem::take(&mut self.keys);
-        self.keys.reserve(groups * self.packing.width);
-        self.find(&known);
+        self.keys.reserve((groups * self.packing.width).saturating_sub(self.keys.len()));
+        let (width, mut number) = (self.packing.width, 0);
+        for keys in self.keys.chunks(CHUNK_ROWS * width) {
+            let places = if self.is_direct { direct_places(keys) } else { hashed_places(keys, width, slots) };
+            prefetch::load(&self.slots, places.iter().copied());
+            for mut at in places {
+                while self.slots[at] != 0 {
+                    at = (at + 1) & (slots - 1);
+                }
+                number += 1;
+                self.slots[at] = number;
+            }
+        }
     }
 
     fn find(&mut self, keys: &[u64]) -> Vec<usize> {
@@ -191,46 +204,63 @@ fn new_string_bytes(columns: &[ArrayRef], numbers: &[usize], known: usize) -> us
     bytes
 }
 
-#[expect(clippy::cast_possible_truncation, reason = "DIRECT_BITS and MOST_GROUPS are the limits")]
+#[expect(clippy::cast_possible_truncation, reason = "DIRECT_BITS is the limit")]
+fn direct_places(keys: &[u64]) -> Vec<usize> {
+    keys.iter().map(|key| *key as usize).collect()
+}
+
+/// Where the search for each key begins among so many slots.
+#[expect(clippy::cast_possible_truncation, reason = "hashes are cut on purpose")]
+#[inline(always)]
+fn hashed_places(keys: &[u64], width: usize, slots: usize) -> Vec<usize> {
+    let shift = u64::BITS - slots.trailing_zeros();
+    let mix = |hash: u64, word: &u64| {
+        let product = u128::from(hash ^ *word) * u128::from(SPREAD);
+        (product as u64) ^ ((product >> 64) as u64)
+    };
+    keys.chunks_exact(width).map(|key| (key.iter().fold(SPREAD, mix).wrapping_mul(SPREAD) >> shift) as usize).collect()
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "MOST_GROUPS is the limit")]
 fn find_directly(slots: &mut [u32], known: &mut Vec<u64>, keys: &[u64]) -> Vec<usize> {
-    let mut numbers = vec![0; keys.len()];
-    for (number, key) in numbers.iter_mut().zip(keys) {
-        let slot = &mut slots[*key as usize];
-        if *slot == 0 {
-            known.push(*key);
-            *slot = known.len() as u32;
+    let mut numbers = direct_places(keys);
+    for numbers in numbers.chunks_mut(CHUNK_ROWS) {
+        prefetch::load(slots, numbers.iter().copied());
+        for number in numbers {
+            let slot = &mut slots[*number];
+            if *slot == 0 {
+                known.push(*number as u64);
+                *slot = known.len() as u32;
+            }
+            *number = *slot as usize - 1;
         }
-        *number = *slot as usize - 1;
     }
     numbers
 }
 
 /// At most half of the slots are taken, so each search ends.
-#[expect(clippy::cast_possible_truncation, reason = "hashes are cut on purpose, and MOST_GROUPS is the limit")]
+#[expect(clippy::cast_possible_truncation, reason = "MOST_GROUPS is the limit")]
 #[inline(always)]
 fn find_by_hash(slots: &mut [u32], known: &mut Vec<u64>, keys: &[u64], width: usize) -> Vec<usize> {
-    let (last, shift) = (slots.len() - 1, u64::BITS - slots.len().trailing_zeros());
-    let mix = |hash: u64, word: &u64| {
-        let product = u128::from(hash ^ *word) * u128::from(SPREAD);
-        (product as u64) ^ ((product >> 64) as u64)
-    };
-    // All hashes come first, so that the processor can wait for several slots at once.
-    let start = |key: &[u64]| (key.iter().fold(SPREAD, mix).wrapping_mul(SPREAD) >> shift) as usize;
-    let mut numbers: Vec<usize> = keys.chunks_exact(width).map(start).collect();
-    for (number, key) in numbers.iter_mut().zip(keys.chunks_exact(width)) {
-        let mut at = *number;
-        *number = loop {
-            let Some(group) = (slots[at] as usize).checked_sub(1) else {
-                let new = known.len() / width;
-                known.extend_from_slice(key);
-                slots[at] = new as u32 + 1;
-                break new;
+    let (last, mut numbers) = (slots.len() - 1, hashed_places(keys, width, slots.len()));
+    for (numbers, keys) in numbers.chunks_mut(CHUNK_ROWS).zip(keys.chunks(CHUNK_ROWS * width)) {
+        prefetch::load(slots, numbers.iter().copied());
+        prefetch::load(known, numbers.iter().map(|at| (slots[*at] as usize).saturating_sub(1) * width));
+        for (number, key) in numbers.iter_mut().zip(keys.chunks_exact(width)) {
+            let mut at = *number;
+            *number = loop {
+                let Some(group) = (slots[at] as usize).checked_sub(1) else {
+                    let new = known.len() / width;
+                    known.extend_from_slice(key);
+                    slots[at] = new as u32 + 1;
+                    break new;
+                };
+                if known[group * width..][..width].iter().zip(key).all(|(one, other)| one == other) {
+                    break group;
+                }
+                at = (at + 1) & last;
             };
-            if known[group * width..][..width].iter().zip(key).all(|(one, other)| one == other) {
-                break group;
-            }
-            at = (at + 1) & last;
-        };
+        }
     }
     numbers
 }
