@@ -153,7 +153,7 @@ fn a_pinned_version_outlasts_a_vacuum_and_is_read_and_restored_by_its_name() -> 
     let sql = |text: &str| -> Result<Run> {
         Submit::new().program(binary("lake")?).args(["sql", text, "--output", "csv", "--job"]).arg(&job).run()
     };
-    let read = sql("SELECT count(*) AS n FROM bronze.numbers VERSION AS OF 'close'")?.succeeded()?;
+    let read = sql("SELECT count(id) AS n FROM bronze.numbers VERSION AS OF 'close'")?.succeeded()?;
     assert_eq!(read.stdout.lines().last(), Some("10"), "{}", read.stdout);
     assert_eq!(tables.json(&["diff", TABLE, "--from", "close"])?["added"], json!(20));
     assert_eq!(tables.json(&["restore", TABLE, "--pin", "close", "--dry-run"])?["restored_version"], json!(1));

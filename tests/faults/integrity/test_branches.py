@@ -284,7 +284,7 @@ sensitive = ["secret"]''')
         dev.execute("BEGIN; INSERT INTO s.t VALUES (31337, 'canary'); INSERT INTO s.u VALUES (1); COMMIT")
         dev.execute("CREATE TEMPORARY TABLE own AS SELECT * FROM s.t")
         production.execute("INSERT INTO s.t VALUES (4, 'a'), (5, 'a')")
-        assert [session.execute("SELECT count(*) FROM s.t").fetchone() for session in (production, dev)] == [(4,), (3,)]
+        assert [session.execute("SELECT count(id) FROM s.t").fetchone() for session in (production, dev)] == [(4,), (3,)]
         assert [flight_rows(gateway, "SELECT * FROM s.t", headers) for headers in ([], [(b"lake-branch", b"dev")])] == [4, 3]
         spark = SparkSession.builder.remote(f"sc://{gateway.ports['connect']}/;lake-branch=dev").create()
         spark.sql("INSERT INTO s.u VALUES (2)")
@@ -300,7 +300,7 @@ sensitive = ["secret"]''')
 
         assert "dev" in page("/branches") and "31337" in page("/branches/dev") and "canary" not in page("/branches/dev")
         assert branch(project, "publish", "dev")["tables"] == ["s.t", "s.u"]
-        assert production.execute("SELECT count(*) FROM s.t, s.u").fetchone() == (10,)
+        assert production.execute("SELECT count(t.id + u.id) FROM s.t, s.u").fetchone() == (10,)
         with pytest.raises(psycopg.Error, match="was published or dropped"):
             dev.execute("SELECT * FROM s.t")
 
@@ -313,7 +313,7 @@ def test_the_rights_of_today_hold_on_every_branch(project):
     with processes.Gateway(project.folder, project.folder / "warehouse", "--users", project.write("users", line.stdout),
                            programs=PROGRAMS) as gateway:
         sessions = [connect(gateway, on=name) for name in ("dev", "past")]
-        assert [session.execute("SELECT count(*) FROM s.t").fetchone() for session in sessions] == [(2,), (1,)]
+        assert [session.execute("SELECT count(id) FROM s.t").fetchone() for session in sessions] == [(2,), (1,)]
         sql(project, "REVOKE SELECT ON s.t FROM ann; GRANT SELECT ON s.closed TO bob")
         for session in sessions:
             for statement in ("TABLE s.t", "TABLE s.closed", "INSERT INTO s.t VALUES (3)"):

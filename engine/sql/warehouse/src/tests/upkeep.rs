@@ -9,7 +9,7 @@ async fn a_table_is_kept_in_order_by_statements_as_spark_has_them() {
         for id in 3..6 {
             client.run(&format!("INSERT INTO gold.sales VALUES ({id}, 'Cy', 0.5)")).await;
         }
-        let count = "SELECT count(*) AS n FROM gold.sales";
+        let count = "SELECT count(id) AS n FROM gold.sales";
         assert_eq!(client.run(count).await, ["5"]);
         let done = client.run("OPTIMIZE gold.sales WHERE id > 0").await;
         assert!(done[0].starts_with("merged "), "{language:?} {done:?}");
@@ -21,7 +21,7 @@ async fn a_table_is_kept_in_order_by_statements_as_spark_has_them() {
         assert_eq!(commits.len(), 3, "{commits:?}");
         let first = client.run("DESC HISTORY gold.sales").await;
         let oldest = first.last().and_then(|line| line.split('|').next()).unwrap().to_owned();
-        let rows = format!("SELECT count(*) AS n FROM gold.sales@v{}", oldest.parse::<i64>().unwrap() + 1);
+        let rows = format!("SELECT count(id) AS n FROM gold.sales@v{}", oldest.parse::<i64>().unwrap() + 1);
         let before = client.run(&rows).await;
 
         let trial = client.session.prepare("VACUUM gold.sales RETAIN 168 HOURS DRY RUN").await.unwrap();
