@@ -24,7 +24,8 @@ const ENTRY_BYTES: f64 = 32.0;
 const INNER_TIMES: f64 = 1.25;
 /// Of the other joins, whose two directions differ in more than size.
 const OTHER_TIMES: f64 = 4.0;
-/// In one process, a side may pass the setting for shared sides so many times, if the other has so many times its rows.
+/// In one process, a side may pass the setting for shared sides so many times, if the other has `TIMES_SMALLER` times its rows.
+const TIMES_SETTING: f64 = 32.0;
 const TIMES_SMALLER: f64 = 8.0;
 /// To send so much is taken to cost less than the further stage of any shuffle.
 const STAGE_BYTES: f64 = 8.0 * 1024.0 * 1024.0;
@@ -92,7 +93,7 @@ impl Side<'_> {
         let limit = if is_for_cluster(config) {
             if is_smaller(worker_count(config).max(2) as f64) { setting } else { setting.min(STAGE_BYTES / 2.0) }
         } else if is_smaller(TIMES_SMALLER) {
-            setting * TIMES_SMALLER
+            setting * TIMES_SETTING
         } else {
             setting
         };
