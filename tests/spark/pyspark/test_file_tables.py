@@ -188,6 +188,8 @@ def test_a_cached_table_keeps_its_rows_until_it_is_refreshed_or_written(spark):
     spark.catalog.cacheTable("t")
     assert spark.table("t").count() == 1
     for file in folder.glob("*.parquet"):
+        assert rows(spark.sql("SELECT a, _metadata.file_size, endswith(input_file_name(), '.parquet') FROM t")) == [
+            ("abc", file.stat().st_size, True)]
         file.unlink()
     assert rows(spark.table("t")) == [("abc",)]
     spark.catalog.refreshTable("t")

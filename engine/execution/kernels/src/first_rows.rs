@@ -99,11 +99,14 @@ impl FirstRows {
     }
 }
 
-/// Where a new key starts, among at least one row. `before` is the key of the row before them.
+/// Where a new key starts. `before` is the key of the row before them.
 ///
 /// # Errors
 /// For keys that Arrow cannot compare.
 pub fn run_starts(keys: &[ArrayRef], before: Option<&[ArrayRef]>, rows: usize) -> Result<BooleanArray, ArrowError> {
+    if rows == 0 {
+        return Ok(BooleanArray::from(Vec::<bool>::new()));
+    }
     let mut is_new = before.is_none();
     for (key, before) in keys.iter().zip(before.unwrap_or_default()) {
         is_new |= make_comparator(key.as_ref(), before.as_ref(), SortOptions::default())?(0, 0).is_ne();

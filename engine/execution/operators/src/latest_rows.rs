@@ -33,7 +33,7 @@ use lake_engine_base::switches::Switches;
 use lake_engine_base::volatile::{calls_volatile, window_function};
 
 use self::choosing::Choosing;
-use crate::spilling_sorts::{Needed, RankLimit, giving_only};
+use crate::spilling_sorts::{RankLimit, RowDemand, giving_only};
 
 /// Whether a node writes its rows into a table, which takes them in any order.
 pub type IsWriter = fn(&Arc<dyn ExecutionPlan>) -> bool;
@@ -82,7 +82,7 @@ fn thinned_sort(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>>
     let window = node.downcast_ref::<BoundedWindowAggExec>()?;
     let keys = window.window_expr().first()?.partition_by().iter();
     let columns = keys.map(|key| key.downcast_ref::<Column>().map(Column::index)).collect::<Option<_>>()?;
-    giving_only(window.input(), Needed::FirstOfKey(columns))
+    giving_only(window.input(), RowDemand::FirstOfKey(columns))
 }
 
 /// The sort below a window of one rank, of which only those up to `rows` are needed.
@@ -99,7 +99,7 @@ fn limited_sort(node: &Arc<dyn ExecutionPlan>, rows: usize) -> Option<Arc<dyn Ex
         && keys.iter().all(|key| has_type(key, is_key_type))
         && order.iter().all(|key| has_type(&key.expr, |kind| is_key_type(kind) || kind.is_floating()))
         && !calls_volatile(node);
-    giving_only(input, Needed::UpToRank(RankLimit { keys, order, rows })).filter(|_| is_covered)
+    giving_only(input, RowDemand::UpToRank(RankLimit { keys, order, rows })).filter(|_| is_covered)
 }
 
 fn for_inputs(node: &Arc<dyn ExecutionPlan>, above: &Above, is_writer: IsWriter) -> Above {

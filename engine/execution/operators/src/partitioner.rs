@@ -24,6 +24,8 @@ use crate::spilling::evaluate;
 const BATCH_ROWS: usize = 8_192;
 const MAX_BATCH_ROWS: usize = 2 * BATCH_ROWS;
 const MAX_BUFFER_BYTES: usize = 32 << 20;
+/// It keeps so much when the pool refuses, because each batch of a file has a header.
+const MIN_BUFFER_BYTES: usize = 2 << 20;
 /// The buffer takes at most one of so many parts of the memory pool.
 const POOL_PARTS: usize = 32;
 
@@ -90,7 +92,9 @@ impl Partitioner {
             rows += batch.num_rows();
             let bytes = used_bytes(&batch) + self.partitions * size_of::<usize>();
             self.buffer.push(self.divide(&batch)?);
-            let is_full = self.reservation.try_grow(bytes).is_err() || self.reservation.size() >= self.max_bytes;
+            let is_refused = self.reservation.try_grow(bytes).inspect_err(|_| self.reservation.grow(bytes)).is_err();
+            let is_full =
+                self.reservation.size() >= self.max_bytes.min(if is_refused { MIN_BUFFER_BYTES } else { usize::MAX });
             if is_full || rows >= BATCH_ROWS * self.partitions {
                 break;
             }

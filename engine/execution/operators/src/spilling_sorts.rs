@@ -52,7 +52,7 @@ pub fn put(plan: Plan) -> Result<Plan> {
             return Ok(Transformed::no(node));
         }
         let ours: Plan =
-            Arc::new(SpillingSortExec { node, needed: Needed::All, metrics: ExecutionPlanMetricsSet::new() });
+            Arc::new(SpillingSortExec { node, needed: RowDemand::All, metrics: ExecutionPlanMetricsSet::new() });
         Ok(Transformed::yes(ours))
     });
     changed.data()
@@ -60,7 +60,7 @@ pub fn put(plan: Plan) -> Result<Plan> {
 
 /// Which rows of a sort the nodes above it keep.
 #[derive(Debug, Clone)]
-pub(crate) enum Needed {
+pub(crate) enum RowDemand {
     All,
     UpToRank(RankLimit),
     /// The first of those with the same values in these columns, which the sort brings together.
@@ -68,7 +68,7 @@ pub(crate) enum Needed {
 }
 
 /// The sort, which may leave out the rows that are not needed. `None` for other nodes.
-pub(crate) fn giving_only(node: &Plan, needed: Needed) -> Option<Plan> {
+pub(crate) fn giving_only(node: &Plan, needed: RowDemand) -> Option<Plan> {
     let is_plain_sort = node.is::<SortExec>() && node.fetch().is_none() && node.downcast_delegate().is_none();
     let (node, metrics) = (Arc::clone(node), ExecutionPlanMetricsSet::new());
     is_plain_sort.then(|| Arc::new(SpillingSortExec { node, needed, metrics }) as Plan)
@@ -90,7 +90,7 @@ pub(crate) fn sort(
 #[derive(Debug)]
 struct SpillingSortExec {
     node: Plan,
-    needed: Needed,
+    needed: RowDemand,
     metrics: ExecutionPlanMetricsSet,
 }
 
@@ -98,13 +98,13 @@ impl SpillingSortExec {
     fn sort(&self, sort: &SortExec, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let mut rows = sort.input().execute(partition, Arc::clone(&context))?;
         if !sort.input().equivalence_properties().ordering_satisfy(sort.expr().clone())? {
-            let needed = if is_plain(&context) { &Needed::All } else { &self.needed };
-            if let Needed::UpToRank(limit) = needed {
+            let needed = if is_plain(&context) { &RowDemand::All } else { &self.needed };
+            if let RowDemand::UpToRank(limit) = needed {
                 rows = limit.filter(rows, &context, MetricBuilder::new(&self.metrics).elapsed_compute(partition))?;
             }
             let (order, spilled) = (sort.expr().clone(), SpillMetrics::new(&self.metrics, partition));
             let mut sorter = Sorter::new(rows.schema(), order, sort.fetch(), context, &spilled, self.metrics.clone());
-            if let Needed::FirstOfKey(columns) = needed {
+            if let RowDemand::FirstOfKey(columns) = needed {
                 sorter.unique_by = Arc::clone(columns);
             }
             let sorted = match sort.fetch() {

@@ -22,15 +22,15 @@ use parquet::file::metadata::ParquetMetaData;
 use self::chunk::ChunkRequest;
 use self::column::ColumnDecoder;
 pub(crate) use self::column::PhysicalType;
+pub(crate) use self::stored::ColumnLocation;
 use self::stored::Group;
-pub(crate) use self::stored::Stored;
 use crate::selection::BlockSource;
 
 /// Where and how one file has the columns of a scan.
 pub struct FileColumns {
     pub(crate) schema: SchemaRef,
     /// For each column.
-    pub(crate) stored: Vec<Stored>,
+    pub(crate) stored: Vec<ColumnLocation>,
 }
 
 /// Whether the decoder can give such a column: it has no list and no map. The rows that it skips are NULL, so all fields of
@@ -63,7 +63,7 @@ impl FileColumns {
         selection: Option<&RowSelection>,
     ) -> Result<RowGroupRequest<'a>> {
         let mut chunks = Vec::with_capacity(self.stored.len());
-        for leaf in self.stored.iter().flat_map(Stored::leaves) {
+        for leaf in self.stored.iter().flat_map(ColumnLocation::leaves) {
             chunks.push(ChunkRequest::new(footer, group, leaf, selection)?);
         }
         Ok(RowGroupRequest { columns: self, chunks })
@@ -126,7 +126,7 @@ impl BlockSource for RowGroupDecoder {
     }
 }
 
-/// Has the shape of a [`Stored`].
+/// Has the shape of a [`ColumnLocation`].
 enum Decoder {
     Missing(DataType),
     Leaf(Box<ColumnDecoder>),
@@ -136,18 +136,18 @@ enum Decoder {
 impl Decoder {
     /// `open` is called for each leaf in turn.
     fn for_fields(
-        stored: &[Stored],
+        stored: &[ColumnLocation],
         fields: &Fields,
         open: &mut dyn FnMut(PhysicalType, &DataType) -> Result<ColumnDecoder>,
     ) -> Result<Vec<Self>> {
         let mut decoders = Vec::with_capacity(stored.len());
         for (stored, field) in stored.iter().zip(fields) {
             decoders.push(match (stored, field.data_type()) {
-                (Stored::Leaf(_, physical), kind) => Self::Leaf(Box::new(open(*physical, kind)?)),
-                (Stored::Struct(level, stored), DataType::Struct(fields)) => {
+                (ColumnLocation::Leaf(_, physical), kind) => Self::Leaf(Box::new(open(*physical, kind)?)),
+                (ColumnLocation::Struct(level, stored), DataType::Struct(fields)) => {
                     Self::Struct(*level, fields.clone(), Self::for_fields(stored, fields, open)?)
                 }
-                (Stored::Missing | Stored::Struct(..), kind) => Self::Missing(kind.clone()),
+                (ColumnLocation::Missing | ColumnLocation::Struct(..), kind) => Self::Missing(kind.clone()),
             });
         }
         Ok(decoders)

@@ -20,7 +20,7 @@ use datafusion::physical_plan::metrics::{Count, ExecutionPlanMetricsSet};
 use lake_kernels::page_decoder::FixedType;
 use parquet::file::metadata::ParquetMetaData;
 
-use crate::decode::{FileColumns, PhysicalType, Stored};
+use crate::decode::{ColumnLocation, FileColumns, PhysicalType};
 
 /// A predicate over one file, with what its dynamic filters knew at one time.
 pub struct Pruner {
@@ -108,7 +108,7 @@ fn without_missing_columns(
 ) -> Result<PhysicalExprRef> {
     let mut nulls = HashMap::new();
     for (field, _) in
-        columns.schema.fields().iter().zip(&columns.stored).filter(|(_, own)| matches!(own, Stored::Missing))
+        columns.schema.fields().iter().zip(&columns.stored).filter(|(_, own)| matches!(own, ColumnLocation::Missing))
     {
         nulls.insert(field.name().as_str(), ScalarValue::try_new_null(field.data_type())?);
     }
@@ -126,7 +126,7 @@ fn statistics_schema(columns: &FileColumns, footer: &ParquetMetaData) -> SchemaR
     let mut fields = vec![unread; descriptor.root_schema().get_fields().len()];
     for (field, stored) in columns.schema.fields().iter().zip(&columns.stored) {
         let leaf = match stored {
-            Stored::Leaf(leaf, physical) if *physical != PhysicalType::Fixed(FixedType::Int96) => Some(*leaf),
+            ColumnLocation::Leaf(leaf, physical) if *physical != PhysicalType::Fixed(FixedType::Int96) => Some(*leaf),
             _ => None,
         };
         match leaf.and_then(|leaf| fields.get_mut(descriptor.get_column_root_idx(leaf))) {

@@ -17,13 +17,13 @@ pub struct LevelDecoder {
 
 impl LevelDecoder {
     /// For a nullable column. `bytes` lack their length.
-    pub fn of_column(bytes: Buffer) -> Self {
+    pub fn for_column(bytes: Buffer) -> Self {
         Self { decoder: HybridDecoder::new(bytes, 1), max: 1, last: None }
     }
 
     /// For a field of structs. `max` is at least 1.
     #[expect(clippy::cast_possible_truncation, reason = "a level has at most eight bits")]
-    pub fn of_field(bytes: Buffer, max: u8) -> Self {
+    pub fn for_field(bytes: Buffer, max: u8) -> Self {
         let width = (u8::BITS - max.leading_zeros()) as u8;
         Self { decoder: HybridDecoder::new(bytes, width), max: u32::from(max), last: Some(Vec::new()) }
     }

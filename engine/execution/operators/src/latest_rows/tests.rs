@@ -174,12 +174,17 @@ async fn rows_that_do_not_fit_are_spilled_by_the_sort() {
     // Each key has two rows that follow each other, and two more in the second half.
     let sql = "SELECT o FROM (SELECT o, row_number() OVER (PARTITION BY k ORDER BY o DESC) AS rn FROM \
                (SELECT value / 2 * 7919 % 30000 AS k, value % 1000003 AS o FROM range(120000))) WHERE rn = 1";
-    let plan = put_for(planned(&session, sql).await, true);
-    let batches = collect(Arc::clone(&plan), session.task_ctx()).await.unwrap();
-    let mut found: Vec<i64> =
-        batches.iter().flat_map(|batch| batch.column(0).as_primitive::<Int64Type>().values().to_vec()).collect();
-    found.sort_unstable();
-    assert!(found.into_iter().eq((60_001..120_000).step_by(2)));
-    assert!(ours(&plan).unwrap().input.metrics().unwrap().spill_count().unwrap() > 0);
-    assert_eq!(session.runtime_env().memory_pool.reserved(), 0);
+    for takes_any_order in [true, false] {
+        let plan = put_for(planned(&session, sql).await, takes_any_order);
+        let batches = collect(Arc::clone(&plan), session.task_ctx()).await.unwrap();
+        let mut found: Vec<i64> =
+            batches.iter().flat_map(|batch| batch.column(0).as_primitive::<Int64Type>().values().to_vec()).collect();
+        found.sort_unstable();
+        assert!(found.into_iter().eq((60_001..120_000).step_by(2)));
+        let sort = ours(&plan).unwrap().input.metrics().unwrap();
+        assert!(sort.spill_count().unwrap() > 0);
+        // Each run has left out the neighbours.
+        assert!(sort.output_rows().unwrap() < 70_000);
+        assert_eq!(session.runtime_env().memory_pool.reserved(), 0);
+    }
 }

@@ -58,12 +58,13 @@ impl CacheEntry {
         }
         let Some(source) = Box::pin(self.source(names, name)).await? else { return Ok(None) };
         let inputs = Inputs::from_table(&source)?;
-        let source = if source.is::<FileTable>() { scan_as_view(names, source)? } else { source };
+        let file_scan = source.is::<FileTable>().then(|| scan_as_view(names, source.clone())).transpose()?;
+        let source = file_scan.clone().unwrap_or(source);
         if !inputs.may_differ || !source.is::<PlannedView>() || !self.is_enabled.load(Ordering::Relaxed) {
             return Ok(Some(source));
         }
         let placer = Placer::new(names.warehouse.clone(), names.caller.user.clone(), Arc::default());
-        Ok(Some(Arc::new(CachedTable::pending(source, inputs.tables, slot, placer))))
+        Ok(Some(Arc::new(CachedTable::pending(source, inputs.tables, file_scan, slot, placer))))
     }
 
     async fn source(&self, names: &Arc<Names>, name: &TableName) -> Result<Option<Arc<dyn TableProvider>>> {

@@ -14,9 +14,12 @@ use lake_engine_delta::scan::file_columns::{MODIFIED, NAME, PATH, SIZE, URL};
 use lake_engine_operators::python;
 use lake_engine_session::planning::view::PlannedView;
 
+use crate::planner::cache::rows::CachedTable;
+
 /// The scan of a whole table with one more column: `_metadata` if it is a struct, or else the URL. `None` for other scans.
 pub(crate) fn scan_with_file(scan: &TableScan, column: &Field) -> Result<Option<LogicalPlan>> {
     let rows = source_as_provider(&scan.source)?;
+    let rows = rows.downcast_ref::<CachedTable>().and_then(|cached| cached.file_scan.clone()).unwrap_or(rows);
     let mut columns: Vec<Expr> = scan.projected_schema.columns().into_iter().map(Expr::Column).collect();
     // The rows of a Python function come from no file.
     if python::is_table(rows.as_ref()) && !column.data_type().is_nested() {

@@ -37,7 +37,7 @@ use super::pieces::Piece;
 use super::plain::Batches;
 use super::reader::{Reader, is_dynamic};
 use super::row_filter::RowFilter;
-use super::top_rows::TopRows;
+use super::top_rows::SortLimit;
 use super::wire;
 use crate::Snapshot;
 
@@ -53,7 +53,7 @@ pub struct DeltaFilesScanExec {
     /// These three are put in where the plan runs, and do not travel.
     exact_filter: Option<ExactFilter>,
     key_filters: Vec<KeyFilter>,
-    top_rows: Option<Arc<TopRows>>,
+    top_rows: Option<Arc<SortLimit>>,
     limit: Option<usize>,
     statistics: Arc<Statistics>,
     /// Known where the scan was planned, unless it reads chosen files.
@@ -161,7 +161,7 @@ impl DeltaFilesScanExec {
     }
 
     /// The same scan, which leaves out rows that `top` does not want. `None` when it cannot filter by that key.
-    pub(super) fn with_top_rows(&self, top: TopRows) -> Option<Self> {
+    pub(super) fn with_sort_limit(&self, top: SortLimit) -> Option<Self> {
         let key = self.layout.stored_field(top.column)?.data_type();
         // Rows that a node above still filters must not count. Floats lack NaN in their statistics.
         let is_exact = self.exact_filter.is_some() || self.conjuncts().into_iter().all(is_dynamic);
@@ -204,10 +204,10 @@ impl DeltaFilesScanExec {
     }
 
     /// The scan with the condition that a first pass over the key of `top` finds.
-    async fn bounded(self, top: &TopRows, bytes: Count, context: Arc<TaskContext>) -> Result<Self> {
+    async fn bounded(self, top: &SortLimit, bytes: Count, context: Arc<TaskContext>) -> Result<Self> {
         let Some(field) = self.layout.stored_field(top.column) else { return Ok(self) };
         let key = Arc::new(Column::new(field.name(), top.column));
-        let Some(condition) = top.condition(key, Arc::new(self.of_key(top.column)?), bytes, context).await? else {
+        let Some(condition) = top.condition(key, Arc::new(self.key_scan(top.column)?), bytes, context).await? else {
             return Ok(self);
         };
         let pruning = reassign_expr_columns(condition.clone(), &self.layout.source_schema())?;
@@ -222,7 +222,7 @@ impl DeltaFilesScanExec {
     }
 
     /// A scan of the same rows, with the column at `position` and then those of the exact filter.
-    fn of_key(&self, position: usize) -> Result<Self> {
+    fn key_scan(&self, position: usize) -> Result<Self> {
         let filtered = self.exact_filter.iter().flat_map(|exact| collect_columns(&exact.predicate));
         let others: BTreeSet<usize> =
             filtered.map(|column| column.index()).filter(|other| *other != position).collect();

@@ -46,7 +46,7 @@ type Bound = Option<ScalarValue>;
 
 /// What a sort wants of a scan. Partitions share the bound, as they share the dynamic filter of DataFusion's top-k.
 #[derive(Debug)]
-pub(super) struct TopRows {
+pub(super) struct SortLimit {
     /// Its position in the output of the scan.
     pub(super) column: usize,
     options: SortOptions,
@@ -64,7 +64,7 @@ pub fn put(plan: Plan) -> Result<Plan> {
         let Some(sort) = node.downcast_ref::<SortExec>() else { return Ok(Transformed::no(node)) };
         let (key, rows) = (sort.expr().first(), sort.fetch().filter(|rows| (1..=MAX_ROWS).contains(rows)));
         let Some((column, rows)) = position(&key.expr).zip(rows) else { return Ok(Transformed::no(node)) };
-        match limited(sort.input(), TopRows { column, options: key.options, rows, bound: Mutex::default() })? {
+        match limited(sort.input(), SortLimit { column, options: key.options, rows, bound: Mutex::default() })? {
             Some(input) => replace_children_if_necessary(node, vec![input]).map(Transformed::yes),
             None => Ok(Transformed::no(node)),
         }
@@ -73,14 +73,14 @@ pub fn put(plan: Plan) -> Result<Plan> {
 }
 
 /// `None` unless all rows of a scan come out of `node`, and have the key as a column.
-fn limited(node: &Plan, top: TopRows) -> Result<Option<Plan>> {
+fn limited(node: &Plan, top: SortLimit) -> Result<Option<Plan>> {
     if node.fetch().is_some() {
         return Ok(None);
     }
     if let Some(scan) = node.downcast_ref::<DeltaFilesScanExec>() {
         let is_large = scan.estimated_rows().is_some_and(|rows| rows / MIN_ROWS_PER_WANTED >= top.rows);
         let is_worthwhile = is_large && scan.layout().projection.len() >= MIN_COLUMNS;
-        return Ok(scan.with_top_rows(top).filter(|_| is_worthwhile).map(|scan| Arc::new(scan) as Plan));
+        return Ok(scan.with_sort_limit(top).filter(|_| is_worthwhile).map(|scan| Arc::new(scan) as Plan));
     }
     let below = if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
         projection.expr().get(top.column).and_then(|column| position(&column.expr))
@@ -90,7 +90,7 @@ fn limited(node: &Plan, top: TopRows) -> Result<Option<Plan>> {
         node.is::<CooperativeExec>().then_some(top.column)
     };
     let Some((column, input)) = below.zip(node.children().pop()) else { return Ok(None) };
-    let input = limited(input, TopRows { column, ..top })?;
+    let input = limited(input, SortLimit { column, ..top })?;
     input.map(|input| replace_children_if_necessary(Arc::clone(node), vec![input])).transpose()
 }
 
@@ -98,7 +98,7 @@ fn position(expression: &PhysicalExprRef) -> Option<usize> {
     expression.downcast_ref::<Column>().map(Column::index)
 }
 
-impl TopRows {
+impl SortLimit {
     /// What the wanted rows fulfill, over `key`. `keys` is a scan of the same rows whose first column is the key; its bytes are
     /// added to `bytes`.
     pub(super) async fn condition(
@@ -133,7 +133,11 @@ async fn last_key(
     let merge = SortPreservingMergeExec::new(order.into(), Arc::new(sort)).with_fetch(Some(rows));
     // The filter of the sort skips the row groups of a table that is sorted by the key.
     let plan = dynamic_filters::pushed_down(Arc::new(merge), context.session_config().options())?;
-    let batches = collect(Arc::clone(&plan), context).await?;
+    let batches = match collect(Arc::clone(&plan), context).await {
+        // This sort cannot spill long keys, as the query's own one can.
+        Err(error) if matches!(error.find_root(), DataFusionError::ResourcesExhausted(_)) => return Ok(None),
+        batches => batches?,
+    };
     let mut node = &plan;
     while let Some(input) = node.children().pop() {
         bytes.add(input.metrics().and_then(|own| own.sum_by_name(flow::READ_BYTES)).map_or(0, |sum| sum.as_usize()));

@@ -135,6 +135,15 @@ async fn a_sort_with_a_limit_gets_only_the_rows_up_to_its_last_key() {
         let dropped = metrics.sum_by_name("dropped_rows").unwrap().as_usize();
         assert_eq!(metrics.output_rows().unwrap() - dropped, given, "{sql}");
     }
+    // Without memory for the first pass, all rows go to the sort.
+    let plan = lake.plan(DeltaTableProvider::new(table), "SELECT * FROM t ORDER BY shuffled LIMIT 5").await;
+    let mut scan = top_rows::put(plan).unwrap();
+    while !scan.is::<DeltaFilesScanExec>() {
+        scan = scan.children()[0].clone();
+    }
+    let runtime = lake_engine_testing::session::runtime(1, &lake.path("spill")).unwrap();
+    let context = datafusion::execution::TaskContext::from(&lake.session).with_runtime(runtime);
+    assert_eq!(lines(&collect(scan, Arc::new(context)).await.unwrap()).len(), 20_000);
 }
 
 /// `visit` has `url`, `added` and `device`, which has `kind`, `width` and the required `code`. The old file lacks `added` and `kind`,

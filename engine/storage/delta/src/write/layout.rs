@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, RecordBatch};
-use arrow::datatypes::{Field, FieldRef, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, FieldRef, Schema, SchemaRef};
 use chrono::DateTime;
 use datafusion::execution::memory_pool::{MemoryLimit, MemoryPool};
 use delta_kernel::expressions::Scalar;
@@ -24,7 +24,7 @@ use super::align::with_views;
 use super::hidden_partitions::HiddenPartitions;
 use super::partitions::Partitions;
 use super::statistics::{NaNs, trimmed};
-use super::writer::{Series, Writer};
+use super::writer::{DataFileWriter, Series};
 use super::{Codec, PREFIX_LENGTH, Target, dictionaries};
 use crate::schema::rename::retype;
 
@@ -140,13 +140,22 @@ impl Layout {
     /// A new file of the partition with these values; nothing is stored yet of its first rows, `rows`.
     ///
     /// # Errors
-    /// `invalid-job` (code `object-path`) when a value cannot be part of a path.
+    /// `invalid-job` (code `object-path`) when a value cannot be part of a path, and (code `delta-type`) for a struct without fields.
     pub(super) fn open_file(
         &self,
         store: Arc<dyn ObjectStore>,
         values: Vec<(String, Scalar)>,
         rows: &RecordBatch,
-    ) -> Result<Writer> {
+    ) -> Result<DataFileWriter> {
+        let is_empty = |kind: &DataType| matches!(kind, DataType::Struct(fields) if fields.is_empty());
+        let mut columns = self.file_columns.iter().map(|index| self.target.schema.field(*index));
+        if let Some(column) = columns.find(|column| contains_type(column.data_type(), &is_empty)) {
+            let message = format!(
+                "column '{}' has a struct without fields, which Parquet cannot hold; give it one",
+                column.name()
+            );
+            return Err(EngineError::invalid("delta-type", message));
+        }
         let folders = hive_path(&values);
         let prefix = match self.target.prefix_length {
             Some(length) => random_prefix(length),
@@ -167,7 +176,7 @@ impl Layout {
         // The statistics of columns that are not wanted go afterwards.
         let indexed = usize::try_from(self.target.indexed_columns).ok().filter(|_| self.target.stats_columns.is_none());
         let logged = |(name, value): (String, Scalar)| (name, (!value.is_null()).then(|| value.serialize()));
-        Ok(Writer::new(Series {
+        Ok(DataFileWriter::new(Series {
             store,
             folder: prefix,
             partition_values: values.into_iter().map(logged).collect(),

@@ -29,7 +29,7 @@ use super::partitions::Partitions;
 use super::pending::PendingBatches;
 use super::statistics::NaNs;
 use super::uploads::{Failure, Uploads};
-use super::writer::Writer;
+use super::writer::DataFileWriter;
 use crate::log::stats::sketches::Sketches;
 
 /// Files open at once in one task.
@@ -72,7 +72,7 @@ struct ClosingFile {
 }
 
 struct OpenFile {
-    writer: Writer,
+    writer: DataFileWriter,
     rows: usize,
     held: usize,
     used: u64,

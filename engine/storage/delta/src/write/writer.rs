@@ -48,7 +48,7 @@ pub(super) struct Series {
 }
 
 /// Writes the rows of one partition into one file after the other.
-pub(super) struct Writer {
+pub(super) struct DataFileWriter {
     series: Series,
     id: Uuid,
     open: Option<OpenFile>,
@@ -63,7 +63,7 @@ struct OpenFile {
     upload: BufWriter,
 }
 
-impl Writer {
+impl DataFileWriter {
     pub(super) fn new(series: Series) -> Self {
         Self { series, id: Uuid::new_v4(), open: None, ending: None, adds: Vec::new() }
     }

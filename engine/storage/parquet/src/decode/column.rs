@@ -205,8 +205,8 @@ impl ColumnDecoder {
         let levels = Buffer::from(bytes.slice(levels));
         let levels = match self.max_level {
             0 => None,
-            max if self.is_field => Some(LevelDecoder::of_field(levels, max)),
-            _ => Some(LevelDecoder::of_column(levels)),
+            max if self.is_field => Some(LevelDecoder::for_field(levels, max)),
+            _ => Some(LevelDecoder::for_column(levels)),
         };
         match page.encoding() {
             Encoding::PLAIN => self.plain(levels, values, self.rows.len()),

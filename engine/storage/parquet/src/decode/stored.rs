@@ -12,13 +12,13 @@ use parquet::schema::types::{ColumnDescriptor, TypePtr};
 use super::column::PhysicalType;
 
 /// How a file has a column or a field.
-pub(crate) enum Stored {
+pub(crate) enum ColumnLocation {
     /// It is NULL.
     Missing,
     /// With its position among the leaves of the file.
     Leaf(usize, PhysicalType),
     /// With the definition level of the rows that have it. It has at least one leaf.
-    Struct(u32, Vec<Stored>),
+    Struct(u32, Vec<ColumnLocation>),
 }
 
 /// The columns of a file, or the fields of one of its structs.
@@ -31,7 +31,7 @@ pub(super) struct Group<'a> {
     pub(super) level: u32,
 }
 
-impl Stored {
+impl ColumnLocation {
     /// The positions of its leaves.
     pub(super) fn leaves(&self) -> Vec<usize> {
         match self {
@@ -44,7 +44,7 @@ impl Stored {
 
 impl Group<'_> {
     /// As [`super::FileColumns::find`].
-    pub(super) fn find(&self, wanted: &Fields) -> Option<Vec<Stored>> {
+    pub(super) fn find(&self, wanted: &Fields) -> Option<Vec<ColumnLocation>> {
         if self.nodes.len() != self.fields.len() {
             return None;
         }
@@ -60,17 +60,17 @@ impl Group<'_> {
             found.push(match by_name.get(field.name().as_str()) {
                 Some((node, stored, leaf)) => self.member(node, stored, *leaf, field.data_type())?,
                 None if lower_case_names.contains(&field.name().to_lowercase()) => return None,
-                None => Stored::Missing,
+                None => ColumnLocation::Missing,
             });
         }
         Some(found)
     }
 
-    fn member(&self, node: &TypePtr, stored: &DataType, leaf: usize, wanted: &DataType) -> Option<Stored> {
+    fn member(&self, node: &TypePtr, stored: &DataType, leaf: usize, wanted: &DataType) -> Option<ColumnLocation> {
         if let (DataType::Struct(fields), DataType::Struct(wanted), true) = (stored, wanted, node.is_group()) {
             let level = self.level + u32::from(node.get_basic_info().repetition() == Repetition::OPTIONAL);
             let group = Group { footer: self.footer, nodes: node.get_fields(), fields, first_leaf: leaf, level };
-            let found = Stored::Struct(level, group.find(wanted)?);
+            let found = ColumnLocation::Struct(level, group.find(wanted)?);
             // Only the levels of a leaf say which structs are NULL.
             return Some(found).filter(|found| !found.leaves().is_empty());
         }
@@ -78,7 +78,7 @@ impl Group<'_> {
         let mut chunks = self.footer.row_groups().iter().map(|group| group.columns().get(leaf));
         let is_known =
             u8::try_from(column.max_def_level()).is_ok() && chunks.all(|own| own.is_some_and(has_known_encodings));
-        Some(Stored::Leaf(leaf, physical_type(column, stored, wanted).filter(|_| is_known)?))
+        Some(ColumnLocation::Leaf(leaf, physical_type(column, stored, wanted).filter(|_| is_known)?))
     }
 }
 

@@ -43,21 +43,24 @@ pub(crate) struct CachedTable {
     rows: Arc<dyn TableProvider>,
     /// The folders of the Delta tables that they come from.
     pub(crate) tables: BTreeSet<String>,
+    /// The scan of a table of plain files, for queries that ask which file a row is from.
+    pub(crate) file_scan: Option<Arc<dyn TableProvider>>,
     pending: Option<(Arc<RowSlot>, Placer)>,
 }
 
 impl CachedTable {
     pub(crate) fn new(rows: Arc<dyn TableProvider>) -> Self {
-        Self { rows, tables: BTreeSet::new(), pending: None }
+        Self { rows, tables: BTreeSet::new(), file_scan: None, pending: None }
     }
 
     pub(crate) fn pending(
         query: Arc<dyn TableProvider>,
         tables: BTreeSet<String>,
+        file_scan: Option<Arc<dyn TableProvider>>,
         slot: Arc<RowSlot>,
         placer: Placer,
     ) -> Self {
-        Self { rows: query, tables, pending: Some((slot, placer)) }
+        Self { rows: query, tables, file_scan, pending: Some((slot, placer)) }
     }
 
     pub(crate) async fn from_rows(
@@ -77,8 +80,9 @@ impl CachedTable {
             return internal_err!("only a query is cached");
         };
         let (PlannedView { context, plan: query, .. }, tables) = (query, self.tables.clone());
+        let file_scan = self.file_scan.clone();
         if let Some(files) = Box::pin(placer.materialize(context, query, self.schema(), LABEL)).await? {
-            return Ok(Self { tables, ..Self::new(Arc::new(files)) });
+            return Ok(Self { tables, file_scan, ..Self::new(Arc::new(files)) });
         }
         let (plan, runtime) = (Box::pin(planning::physical_plan(context, query)).await?, placer.warehouse.share());
         // The query of a shared gateway would fail without its cluster.
@@ -93,7 +97,7 @@ impl CachedTable {
                 Arc::new(TaskContext::from(context).with_runtime(runtime.clone())),
             )?,
         };
-        Ok(Self { tables, ..Self::from_rows(rows, self.schema(), runtime).await? })
+        Ok(Self { tables, file_scan, ..Self::from_rows(rows, self.schema(), runtime).await? })
     }
 }
 

@@ -114,8 +114,8 @@ fn read(reader: ParquetRecordBatchReaderBuilder<Bytes>) -> RecordBatch {
     concat_batches(&schema, &batches).unwrap()
 }
 
-fn writer(store: &Arc<InMemory>, rows: &RecordBatch, file_bytes: u64) -> Writer {
-    Writer::new(Series {
+fn writer(store: &Arc<InMemory>, rows: &RecordBatch, file_bytes: u64) -> DataFileWriter {
+    DataFileWriter::new(Series {
         store: store.clone(),
         folder: Path::from("ours"),
         partition_values: HashMap::new(),
