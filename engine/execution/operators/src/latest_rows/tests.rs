@@ -183,8 +183,8 @@ async fn rows_that_do_not_fit_are_spilled_by_the_sort() {
         assert!(found.into_iter().eq((60_001..120_000).step_by(2)));
         let sort = ours(&plan).unwrap().input.metrics().unwrap();
         assert!(sort.spill_count().unwrap() > 0);
-        // Each run has left out the neighbours.
-        assert!(sort.output_rows().unwrap() < 70_000);
+        // Where the order counts, each run has left out the neighbours.
+        assert!(takes_any_order || sort.output_rows().unwrap() < 70_000);
         assert_eq!(session.runtime_env().memory_pool.reserved(), 0);
     }
 }

@@ -91,6 +91,8 @@ async fn the_filter_of_a_join_prunes_beside_a_condition_that_decides() {
 async fn a_sort_with_a_limit_gets_only_the_rows_up_to_its_last_key() {
     let lake = lake(2);
     lake.session.sql("SET lake.cached_columns = false").await.unwrap();
+    // A large table has enough partitions, so its filter follows the scan directly.
+    lake.session.sql("SET datafusion.optimizer.enable_round_robin_repartition = false").await.unwrap();
     let column = |value: fn(i64) -> Option<i64>| Arc::new((0..20_000).map(value).collect::<Int64Array>()) as ArrayRef;
     let columns = [
         ("n", column(Some)),
@@ -108,7 +110,7 @@ async fn a_sort_with_a_limit_gets_only_the_rows_up_to_its_last_key() {
     }
     lake.hand_written("t", &[&actions]);
     let table = lake.open("t").await;
-    for (clauses, given) in [
+    let cases = [
         ("ORDER BY shuffled DESC NULLS LAST LIMIT 5", 5),
         ("ORDER BY shuffled LIMIT 3 OFFSET 4", 7),
         ("ORDER BY ties DESC, n LIMIT 5", 20),
@@ -120,7 +122,10 @@ async fn a_sort_with_a_limit_gets_only_the_rows_up_to_its_last_key() {
         ("WHERE n < 3 ORDER BY shuffled LIMIT 5", 3),
         // The scan cannot apply this condition.
         ("WHERE n % 2 = 1 ORDER BY shuffled LIMIT 5", 20_000),
-    ] {
+    ];
+    for (has_dynamic_filter, (clauses, given)) in cases.into_iter().flat_map(|case| [(true, case), (false, case)]) {
+        let setting = format!("SET datafusion.optimizer.enable_topk_dynamic_filter_pushdown = {has_dynamic_filter}");
+        lake.session.sql(&setting).await.unwrap();
         let sql = format!("SELECT * FROM t {clauses}");
         let expected = collect(lake.plan(DeltaTableProvider::new(table.clone()), &sql).await, lake.session.task_ctx());
         let plan = lake.plan(DeltaTableProvider::new(table.clone()), &sql).await;
@@ -133,7 +138,9 @@ async fn a_sort_with_a_limit_gets_only_the_rows_up_to_its_last_key() {
         }
         let metrics = scan.metrics().unwrap();
         let dropped = metrics.sum_by_name("dropped_rows").unwrap().as_usize();
-        assert_eq!(metrics.output_rows().unwrap() - dropped, given, "{sql}");
+        let rows = metrics.output_rows().unwrap() - dropped;
+        // The sort's own filter can skip row groups besides.
+        assert!(rows == given || (has_dynamic_filter && rows < given), "{sql}: {rows}");
     }
     // Without memory for the first pass, all rows go to the sort.
     let plan = lake.plan(DeltaTableProvider::new(table), "SELECT * FROM t ORDER BY shuffled LIMIT 5").await;
