@@ -61,7 +61,7 @@ struct Flags {
     /// same login [default: none]
     #[arg(long, env = "LAKE_MASTER_GATEWAY", value_name = "URL")]
     gateway: Option<String>,
-    /// Port of Spark's submission REST API; 0 takes a free one [default: 6066; with tokens, none]
+    /// Port of Spark's submission REST API; 0 takes a free one. With tokens, only a named port is served [default: 6066]
     #[arg(long, env = "LAKE_MASTER_REST_PORT")]
     rest_port: Option<u16>,
     /// Do not serve Spark's submission REST API

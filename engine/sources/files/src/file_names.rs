@@ -167,16 +167,16 @@ fn scanned(scan: TableScan, call: FileCall) -> Result<LogicalPlan> {
     if scan.table_name.table().starts_with(dialect::STREAM_BATCH) {
         return refused();
     }
-    // An empty table stands for a source in a dry run, and for one without new files. A temporary one has cached rows.
-    let is_in_memory = rows.is::<EmptyTable>() || rows.is::<MemTable>() || rows.is::<GenerateSeriesTable>();
-    if is_in_memory || rows.table_type() == TableType::Temporary {
-        return without_file(LogicalPlan::TableScan(scan), call);
-    }
     let is_whole = scan.projection.is_none() && scan.filters.is_empty() && scan.fetch.is_none();
     let kind = if call.question == Question::Name { DataType::Utf8 } else { metadata_type() };
     let column = Field::new(call.column(), kind, true);
     if is_whole && let Some(plan) = (call.tables)(&scan, &column)? {
         return Ok(plan);
+    }
+    // An empty table stands for a source in a dry run, and for one without new files. A temporary one has cached rows.
+    let is_in_memory = rows.is::<EmptyTable>() || rows.is::<MemTable>() || rows.is::<GenerateSeriesTable>();
+    if is_in_memory || rows.table_type() == TableType::Temporary {
+        return without_file(LogicalPlan::TableScan(scan), call);
     }
     if let Some(files) = rows.downcast_ref::<FileTable>().filter(|_| is_whole) {
         let files = files.with_file_column(column);

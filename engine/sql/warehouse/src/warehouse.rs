@@ -2,6 +2,7 @@
 
 mod access;
 pub(crate) mod branches;
+pub(crate) mod cached_rows;
 mod entries;
 pub(crate) mod file_columns;
 pub(crate) mod materialized;

@@ -36,7 +36,6 @@ use self::commits::commit_request;
 pub(crate) use self::commits::{commit_rows, commit_tables};
 pub(crate) use self::conform::spelled;
 pub(crate) use self::save::inserted;
-use crate::planner::cache::rows::source_plan;
 use crate::planner::own_reads::reads_target;
 use crate::planner::transaction::Sight;
 use crate::session::Session;
@@ -44,6 +43,7 @@ use crate::session::write_settings::is_applied;
 use crate::statement::column_types::with_types;
 use crate::statement::query::Query;
 use crate::statement::write::TableWrite;
+use crate::warehouse::cached_rows::source_plan;
 use crate::warehouse::placement::Placement;
 
 /// Others that write a table while a statement does.

@@ -1,7 +1,5 @@
 //! A cached query as a table, which keeps its rows if they could differ in another run. Edge.
 
-pub(crate) mod rows;
-
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,10 +17,10 @@ use lake_engine_unnest::determinism::is_deterministic;
 use lake_job::{Language, TableName};
 use parking_lot::Mutex;
 
-use self::rows::{CachedTable, RowSlot};
 use super::names::Names;
 use super::view::{self, Planned, PlannedView};
 use crate::statement::query::Query;
+use crate::warehouse::cached_rows::{CachedTable, RowSlot};
 use crate::warehouse::placement::Placer;
 
 /// Aggregates whose result depends on the order in which rows arrive.

@@ -10,8 +10,8 @@ use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_delta::{DeltaTableProvider, Snapshot};
 use lake_proto::ErrorClass;
 
-use super::cache::rows::CachedTable;
 use super::view::PlannedView;
+use crate::warehouse::cached_rows::CachedTable;
 
 /// Whether `plan` reads the current rows of `target`, also through views, caches and subqueries.
 ///

@@ -20,8 +20,8 @@ use url::Url;
 
 use super::Session;
 use crate::planner::cache::CacheEntry;
-use crate::planner::cache::rows::CachedTable;
 use crate::statement::bound::BoundStatement;
+use crate::warehouse::cached_rows::CachedTable;
 use crate::{Upkeep, Work};
 use lake_engine_tables::catalog::FileStorage;
 

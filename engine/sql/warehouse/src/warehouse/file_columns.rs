@@ -14,7 +14,7 @@ use lake_engine_delta::scan::file_columns::{MODIFIED, NAME, PATH, SIZE, URL};
 use lake_engine_operators::python;
 use lake_engine_session::planning::view::PlannedView;
 
-use crate::planner::cache::rows::CachedTable;
+use crate::warehouse::cached_rows::CachedTable;
 
 /// The scan of a whole table with one more column: `_metadata` if it is a struct, or else the URL. `None` for other scans.
 pub(crate) fn scan_with_file(scan: &TableScan, column: &Field) -> Result<Option<LogicalPlan>> {

@@ -318,7 +318,8 @@ impl TableProvider for DeltaTableProvider {
             cache: session.runtime_env().cache_manager.get_file_metadata_cache(),
         };
         let tasks = session.config().target_partitions();
-        let is_count = projection.is_empty() && filters_exact && self.table().is_some() && !plain;
+        // Row ids are numbered in parallel only if the scan that counts has the pieces of the one that reads.
+        let is_count = projection.is_empty() && filters_exact && self.table().is_some() && !plain && !ordered_files;
         let counts = if is_count { plan_counts(&files, columns, tasks, size_factor as u64) } else { None };
         let pieces = match counts {
             Some(pieces) => pieces,

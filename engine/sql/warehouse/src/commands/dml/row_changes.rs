@@ -36,7 +36,6 @@ use lake_syntax::When;
 use crate::commands::char_types::fit_lengths;
 use crate::commands::dml::table_writer;
 use crate::commands::identity::check_outside_transaction;
-use crate::planner::cache::rows::source_plan;
 use crate::planner::names::Names;
 use crate::planner::target;
 use crate::planner::view::{Planned, as_stored, plan};
@@ -46,6 +45,7 @@ use crate::statement::bound::refused;
 use crate::statement::changes::{NUMBERED, RowChange};
 use crate::statement::column_types::table_fields;
 use crate::statement::{assignment, diagnostics};
+use crate::warehouse::cached_rows::source_plan;
 
 /// Counts the partners of a row of the table.
 const MATCH_NUMBER: &str = "_lake_match";

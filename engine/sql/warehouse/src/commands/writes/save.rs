@@ -25,13 +25,13 @@ use crate::commands::ddl::locations::{name_table, place_table};
 use crate::commands::dml::{check_not_temporary, table_writer};
 use crate::commands::file_tables::create::save_file_table;
 use crate::conditions::MISMATCH;
-use crate::planner::cache::rows::source_plan;
 use crate::planner::target::open;
 use crate::session::Session;
 use crate::statement::bound::{BoundStatement, refused};
 use crate::statement::inserts::Partition;
 use crate::statement::query::Query;
 use crate::statement::write::{Creation, Matching, SaveMode, TableWrite};
+use crate::warehouse::cached_rows::source_plan;
 
 /// The rows that make room for the new ones.
 #[derive(Debug, PartialEq, Eq)]

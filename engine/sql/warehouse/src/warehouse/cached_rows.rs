@@ -21,11 +21,11 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::PartitionStream;
 use datafusion::physical_plan::{ExecutionPlan, SpillManager, execute_stream};
 use futures::{TryStreamExt as _, stream};
+use lake_engine_session::planning::view::{PlannedView, view_plan};
 use lake_engine_session::{operators, planning};
 use lake_macros::async_impl;
 use tokio::sync::OnceCell;
 
-use crate::planner::view::{PlannedView, view_plan};
 use crate::warehouse::placement::Placer;
 
 /// Rows up to this size stay in memory, where no pool counts them.
