@@ -137,7 +137,10 @@ mod tests {
 
             let mut expected = vec![all.slice(0, 0); partitions];
             let mut theirs = BatchPartitioner::new_hash_partitioner(keys, partitions, Default::default()).unwrap();
-            let keep = |partition: usize, rows| Ok(drop(std::mem::replace(&mut expected[partition], rows)));
+            let keep = |partition: usize, rows| {
+                expected[partition] = rows;
+                Ok(())
+            };
             theirs.partition(all.clone(), keep).unwrap();
             let file = fs::read(&data).unwrap();
             for (partition, expected) in expected.iter().enumerate() {

@@ -43,6 +43,7 @@ const MIN_ROWS_PER_WANTED: usize = 1_000;
 type Plan = Arc<dyn ExecutionPlan>;
 /// `None` when any row may be wanted.
 type Bound = Option<ScalarValue>;
+type SharedBound = Shared<BoxFuture<'static, Result<Bound, Arc<DataFusionError>>>>;
 
 /// What a sort wants of a scan. Partitions share the bound, as they share the dynamic filter of DataFusion's top-k.
 #[derive(Debug)]
@@ -52,7 +53,7 @@ pub(super) struct SortLimit {
     options: SortOptions,
     rows: usize,
     /// Any partition drives it, so none depends on another being polled.
-    bound: Mutex<Option<Shared<BoxFuture<'static, Result<Bound, Arc<DataFusionError>>>>>>,
+    bound: Mutex<Option<SharedBound>>,
 }
 
 /// The plan with such scans. It runs after [`super::exact_filter::put`], in the process that runs the plan.
