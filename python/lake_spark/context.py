@@ -32,7 +32,7 @@ from lake_spark.variables import Accumulator, AccumulatorUpdates, Broadcast
 class SparkContext(Substitute):
     """At most one is active in a process. After `stop()` another one can start."""
 
-    _remedy = "use the SparkSession and data frames"
+    _remedy = "use the SparkSession and DataFrames"
     _alternatives = {
         "cancelJobGroup": "use spark.addTag() and spark.interruptTag()",
         **dict.fromkeys(("hadoopFile", "newAPIHadoopFile", "sequenceFile", "pickleFile", "binaryRecords"), "use spark.read"),

@@ -33,7 +33,7 @@ class Substitute:
 
     # Remedies by the name of the attribute, and the remedy for all others.
     _alternatives: ClassVar[dict[str, str]] = {}
-    _remedy: ClassVar[str] = "there is no JVM, so use data frames or Python's own libraries"
+    _remedy: ClassVar[str] = "there is no JVM, so use DataFrames or Python's own libraries"
 
     def __getattr__(self, name: str) -> Any:
         raise unsupported_attribute(f"{type(self).__name__}.{name}", self._alternatives.get(name, self._remedy))

@@ -35,7 +35,7 @@ class RDD(Substitute, Generic[T]):
 
     Methods have the names and meanings of PySpark's. Their functions travel, so they must not refer to `self`."""
 
-    _remedy = "make a data frame with toDF(), and use its calls"
+    _remedy = "make a DataFrame with toDF(), and use its calls"
     _alternatives = {
         **dict.fromkeys(("sample", "takeSample", "sampleByKey"), "use df.sample()"),
         **dict.fromkeys(("leftOuterJoin", "rightOuterJoin", "fullOuterJoin", "cogroup"), "use df.join()"),

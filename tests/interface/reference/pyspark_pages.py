@@ -108,8 +108,8 @@ def settings(rows: list[dict[str, Any]]) -> list[str]:
         *section("default-only", "Only with their default",
                  "With another value, a statement is refused if it has one of these words or features. `read:csv` is a reader of that "
                  "format, and `option:dateformat` the use of that option.", "setting", "default", "applies to", "remedy"),
-        *section("catalog", "Catalogues", "A statement that names such a catalogue is refused, but for "
-                 "[two kinds of Iceberg catalogue](../guides/iceberg.md#in-pyspark).", "setting"),
+        *section("catalog", "Catalogs", "A statement that names such a catalog is refused, but for "
+                 "[two kinds of Iceberg catalog](../guides/iceberg.md#in-pyspark).", "setting"),
         *section("warned", "With a warning", "These change no rows.", "setting", "warning"),
         *section("fails-instead", "Without effect, where Spark accepts more",
                  "These change no result. A statement that Spark accepts only with one of them may fail.", "setting", "default"),
