@@ -33,7 +33,7 @@ class BatchViews:
 
     def __init__(self, program: Any) -> None:
         self._program = program
-        # The plan of a data frame, or the text of a query.
+        # The plan of a DataFrame, or the text of a query.
         self.own: dict[str, Any] = {}
 
     def __getattr__(self, name: str) -> Any:

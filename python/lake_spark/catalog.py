@@ -14,7 +14,7 @@ class Catalog(catalog.Catalog):
         return JavaCatalog(self)
 
     def createTable(self, tableName: str, *arguments: Any, **options: Any) -> Any:
-        # The data frame of Connect would create the table again at each action.
+        # The DataFrame of Connect would create the table again at each action.
         super().createTable(tableName, *arguments, **options)
         return self._sparkSession.table(tableName)
 

@@ -1,4 +1,4 @@
-"""Puts the classes of this package under PySpark's names, and gives data frames their classic attributes."""
+"""Puts the classes of this package under PySpark's names, and gives DataFrames their classic attributes."""
 from __future__ import annotations
 
 import atexit
@@ -147,7 +147,7 @@ def check_column_names(frame_class: Any) -> None:
 
     def get_item(frame: Any, item: Any) -> Any:
         if isinstance(item, int) and isinstance(frame._session, SparkSession):
-            # Connect would give the column of this name in any data frame.
+            # Connect would give the column of this name in any DataFrame.
             name = frame.columns[item]
             return frame[name if name.isidentifier() else "`" + name.replace("`", "``") + "`"]
         if isinstance(item, str) and isinstance(frame._session, SparkSession):
@@ -187,7 +187,7 @@ class Pickled:
 
 
 def add_attribute(name: str, compute: Callable[[Any], Any]) -> None:
-    """Data frames of other Connect servers keep the attribute as PySpark has it."""
+    """DataFrames of other Connect servers keep the attribute as PySpark has it."""
     original = getattr(DataFrame, name, None)
 
     def get(frame: Any) -> Any:

@@ -1,4 +1,4 @@
-"""What classic Spark knows about a step of a data frame, and Connect does not send. Edge: reads the stack."""
+"""What classic Spark knows about a step of a DataFrame, and Connect does not send. Edge: reads the stack."""
 from __future__ import annotations
 
 import linecache
@@ -60,7 +60,7 @@ def site_tag() -> str:
 
 
 def drop(frame: Any, original: Callable[..., Any], *columns: Any) -> Any:
-    """A column of an unrelated data frame drops nothing. The gateway would find it by its name."""
+    """A column of an unrelated DataFrame drops nothing. The gateway would find it by its name."""
     def is_unrelated(column: Any) -> bool:
         theirs = getattr(column._expr, "_sources", {UNKNOWN}) if isinstance(column, Column) else {UNKNOWN}
         return UNKNOWN not in theirs and sources(frame._plan).isdisjoint({UNKNOWN, *theirs})
@@ -70,7 +70,7 @@ def drop(frame: Any, original: Callable[..., Any], *columns: Any) -> Any:
 
 
 def with_sources(get_column: Callable[[DataFrame, Any], Any]) -> Callable[[DataFrame, Any], Any]:
-    """Makes `df.name` or `df["name"]` note what its data frame reads."""
+    """Makes `df.name` or `df["name"]` note what its DataFrame reads."""
     def get(frame: DataFrame, name: Any) -> Any:
         column = get_column(frame, name)
         if isinstance(column, Column):

@@ -1,4 +1,4 @@
-"""What the settings of Iceberg's catalogues say about the warehouse and its stores."""
+"""What the settings of Iceberg's catalogs say about the warehouse and its stores."""
 from __future__ import annotations
 
 import os
@@ -11,7 +11,7 @@ S3_KEYS = {"s3.endpoint": "endpoint", "s3.access-key-id": "access.key", "s3.secr
 
 
 def implied_settings(settings: dict[str, str]) -> dict[str, str]:
-    """The keys of a catalogue's store as Hadoop's, the variables of `env:NAME`, and the folder of a default Hadoop catalogue as the warehouse."""
+    """The keys of a catalog's store as Hadoop's, the variables of `env:NAME`, and the folder of a default Hadoop catalog as the warehouse."""
     implied = {}
     for key, value in settings.items():
         if not (match := CATALOG_KEY.fullmatch(key)) or not settings.get(match[1], "").startswith("org.apache.iceberg."):
@@ -23,7 +23,7 @@ def implied_settings(settings: dict[str, str]) -> dict[str, str]:
         if name and bucket and not name.startswith("bucket."):
             implied[f"spark.hadoop.fs.s3a.bucket.{bucket[1]}.{name}"] = value
         elif name and not name.startswith("bucket."):
-            # The gateway gives these to the bucket of each table that it loads from the catalogue.
+            # The gateway gives these to the bucket of each table that it loads from the catalog.
             implied[f"{match[1]}.hadoop.fs.s3a.{name}"] = value
         elif name and f"spark.hadoop.fs.s3a.{name}" not in settings:
             implied[f"spark.hadoop.fs.s3a.{name}"] = value

@@ -123,7 +123,7 @@ class JavaSparkContext(Substitute):
         return self._context.applicationId
 
     def getPersistentRDDs(self) -> dict[int, Any]:
-        """The cached data frames stand for the RDDs that hold their rows."""
+        """The cached DataFrames stand for the RDDs that hold their rows."""
         cached = [frame for frame in self._context._cached_frames if frame.storageLevel.useMemory or frame.storageLevel.useDisk]
         return dict(enumerate(cached))
 
@@ -172,7 +172,7 @@ class JavaCatalog(Substitute):
 class JavaDataFrame(Substitute):
     """Gives the output of `show()` as a string."""
 
-    _remedy = "use the calls of the data frame itself, such as explain()"
+    _remedy = "use the calls of the DataFrame itself, such as explain()"
 
     def __init__(self, frame: Any) -> None:
         self._frame = frame

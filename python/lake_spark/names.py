@@ -1,4 +1,4 @@
-"""A data frame keeps the schema that was current when it was made, and refuses a global view that was replaced. Edge."""
+"""A DataFrame keeps the schema that was current when it was made, and refuses a global view that was replaced. Edge."""
 from __future__ import annotations
 
 import contextlib
@@ -86,7 +86,7 @@ class Names:
 def qualified(serialize: Callable[[Any], Any], tables: list[View], global_views: list[View], session: Any) -> Any:
     for view in global_views:
         if not view.is_current:
-            raise unsupported(f"a data frame that was made before global_temp.{view.name} was replaced", "use a temporary view, or another name")
+            raise unsupported(f"a DataFrame that was made before global_temp.{view.name} was replaced", "use a temporary view, or another name")
     READ_VIEWS.get(set()).update(tables)
     outdated = [table for table in tables if not table.is_current]
     if not outdated:

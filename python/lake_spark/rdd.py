@@ -1,4 +1,4 @@
-"""The calls of RDDs that programs with data frames still have. They are lazy. Those of a large data frame run on its workers."""
+"""The calls of RDDs that programs with DataFrames still have. They are lazy. Those of a large DataFrame run on its workers."""
 from __future__ import annotations
 
 import builtins
@@ -96,7 +96,7 @@ class RDD(Substitute, Generic[T]):
         def pair(entry: Any) -> tuple[Any, int]:
             index, position, item = entry
             if index >= count:
-                raise RuntimeError("the data frame of a numbered RDD has more partitions by now: call its .rdd again")
+                raise RuntimeError("the DataFrame of a numbered RDD has more partitions by now: call its .rdd again")
             return item, number(index, position)
 
         return placed.map(pair)._stage()
@@ -108,7 +108,7 @@ class RDD(Substitute, Generic[T]):
     def _in_program(self, call: str) -> RDD[T]:
         """The same items for a call that workers do not run."""
         if self._stage():
-            warn_of_one_host(f"{call}() of an RDD runs in the program: use a data frame")
+            warn_of_one_host(f"{call}() of an RDD runs in the program: use a DataFrame")
         return RDD(self.context, self._partitions, self._partition_count)
 
     def _partitions(self) -> Partitions:

@@ -1,4 +1,4 @@
-"""An RDD on the workers: a data frame, and the function that makes the items of each partition, which `mapInArrow` runs."""
+"""An RDD on the workers: a DataFrame, and the function that makes the items of each partition, which `mapInArrow` runs."""
 from __future__ import annotations
 
 import contextlib
@@ -96,7 +96,7 @@ class Stage:
 
 
 def partitions_on_workers(frame: Any) -> int | None:
-    """None for a data frame that is small, or that workers cannot compute. What is wrong with it is for its actions to report."""
+    """None for a DataFrame that is small, or that workers cannot compute. What is wrong with it is for its actions to report."""
     with contextlib.suppress(PySparkException):
         if frame.sparkSession.sparkContext._has_cluster:
             found = PLACEMENT.search(with_unique_names(frame).mapInArrow(lambda batches: batches, CHUNKS)._explain_string())

@@ -1,4 +1,4 @@
-"""`spark.read` as classic Spark has it: paths are resolved and errors raised at the call, and an RDD or a data frame of strings is a source."""
+"""`spark.read` as classic Spark has it: paths are resolved and errors raised at the call, and an RDD or a DataFrame of strings is a source."""
 from __future__ import annotations
 
 import copy
@@ -86,7 +86,7 @@ def to_strings(source: Any) -> list[str | None]:
     if isinstance(source, RDD):
         return [item.decode() if isinstance(item, bytes) else str(item) for item in source.collect()]
     if [field.dataType.typeName() for field in source.schema] != ["string"]:
-        raise AnalysisException(f"a reader takes a data frame of one column of strings, found {source.schema.simpleString()}: select it")
+        raise AnalysisException(f"a reader takes a DataFrame of one column of strings, found {source.schema.simpleString()}: select it")
     return [row[0] for row in source.collect()]
 
 

@@ -225,7 +225,7 @@ class SparkSession(ConnectSession):
         if verifySchema and isinstance(data, list) and isinstance(schema, StructType):
             data = list(verify_rows(schema, data))
         if isinstance(data, list) and data and not schema and all(isinstance(row, (tuple, list, dict)) and not row for row in data):
-            # PySpark 3 would lose the rows of a data frame without columns.
+            # PySpark 3 would lose the rows of a DataFrame without columns.
             return self.range(len(data)).select()
         return super().createDataFrame(data, schema)
 

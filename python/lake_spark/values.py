@@ -14,7 +14,7 @@ from pyspark.sql.types import ArrayType, MapType, StructType, _create_row
 
 
 def install(frame_class: Any, session_class: type) -> None:
-    """Data frames of other sessions than these stay as PySpark has them."""
+    """DataFrames of other sessions than these stay as PySpark has them."""
     by_arrow, copied_schema = frame_class.toPandas, vars(frame_class)["schema"]
 
     def is_for_program(frame: Any) -> bool:

@@ -1,4 +1,4 @@
-"""A data frame keeps the temporary views that it was made from, as in classic Spark. Edge.
+"""A DataFrame keeps the temporary views that it was made from, as in classic Spark. Edge.
 
 Connect looks names up at each action. So once a view is replaced or dropped, its readers send its definition with their plans.
 """
@@ -33,7 +33,7 @@ READ_VIEWS: ContextVar[set[View]] = ContextVar("read_views")
 @dataclass(eq=False)
 class View:
     name: str
-    # The plan of a data frame, or the text of a query. As in Spark, a text follows the views that it names.
+    # The plan of a DataFrame, or the text of a query. As in Spark, a text follows the views that it names.
     definition: Any
     reads: set[View] = field(default_factory=set)
     is_current: bool = True

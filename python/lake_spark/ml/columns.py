@@ -13,7 +13,7 @@ from lake_spark.ml.params import Params, require
 
 Attribute = dict[str, Any]
 NUMBER, VECTOR = NumericType, VectorUDT
-NO_ROWS = "the data frame has no rows: check its filters, and stages with handleInvalid=\"skip\""
+NO_ROWS = "the DataFrame has no rows: check its filters, and stages with handleInvalid=\"skip\""
 # The names of the columns that indexers have made in this program, to notice when one has lost its metadata.
 indexed_names: set[str] = set()
 

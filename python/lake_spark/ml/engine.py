@@ -44,7 +44,7 @@ def moments(rows: Any, weight: Any, vectors: Any, size: int) -> tuple[Array, Arr
     extended = vector("assemble", vectors, weight, inputs=[["features", size], ["weight", 1]], keep=False)
     sums = aggregate(rows, "moments", weight, weight, extended, features=size + 1)
     weights, means, squares = numpy.frombuffer(sums, "<f8").reshape(-1, 3).T
-    require(weights[-1], "the data frame has no rows: check its filters")
+    require(weights[-1], "the DataFrame has no rows: check its filters")
     # The engine has left out the zeros. The weighted mean of the weights is what Bessel's correction subtracts.
     shares, degrees = weights / weights[-1], weights[-1] - means[-1]
     variances = (squares + means**2 * weights * (1 - shares)) / degrees if degrees > 0 else 0 * squares

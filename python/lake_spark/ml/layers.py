@@ -1,4 +1,4 @@
-"""Appends the columns of a stage to a data frame. Edge.
+"""Appends the columns of a stage to a DataFrame. Edge.
 
 The usual pipeline has an indexer and an encoder for each of many columns, which is deeper than a query may be. So a long run of
 stages is rebuilt in layers, where each stage comes right after those whose columns it reads.

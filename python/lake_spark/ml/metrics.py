@@ -1,4 +1,4 @@
-"""The metrics of evaluators and summaries, as aggregates of data frames. Edge."""
+"""The metrics of evaluators and summaries, as aggregates of DataFrames. Edge."""
 from __future__ import annotations
 
 import collections
