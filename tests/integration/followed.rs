@@ -82,11 +82,11 @@ fn changes_come_once_when_the_driver_dies_between_its_commit_and_the_acknowledge
 
 #[test]
 fn the_example_counts_the_sales_that_the_shop_has() -> Result<()> {
-    let job = example("follow")?;
+    let job = project()?.join("tests/integration/followed/job.toml");
     let run = Submit::new().arg("--test").arg(&job).run()?.succeeded()?;
     assert!(run.stdout.starts_with("job follow: 1 test, 0 failed\n"), "{run}");
     let (server, workspace) = (Postgres::start()?, Workspace::new()?);
-    server.script("crm", &project()?.join("examples/follow/setup.sql"))?;
+    server.script("crm", &project()?.join("tests/integration/followed/setup.sql"))?;
     let root = workspace.url("lake");
     let submit = Submit::local().env("SHOP_URL", &server.url()).warehouse(&root).args(["--trigger", "once"]).arg(&job);
     for change in [

@@ -1,4 +1,4 @@
--- Input of the example: 200 sales of ten days. Everything is computed, so that every run of this script gives the same rows.
+-- Input of job.toml: 200 sales of ten days. Everything is computed, so that every run of this script gives the same rows.
 BEGIN;
 
 DROP TABLE IF EXISTS public.sales;
