@@ -6,7 +6,7 @@ import sys
 
 import delta_reader
 import pytest
-from conftest import PROGRAMS
+from conftest import PROGRAMS, ROOT
 from program_jobs import LAYERS, SESSION, TABLES, Project
 
 from lake_jobs.job import Job
@@ -37,6 +37,15 @@ def test_a_failed_run_leaves_no_row_and_its_repeat_doubles_none(project):
     assert project.counts() == [2, 2, 1] and project.rows("gold.days") == [("2026-03-01", 30)]
     assert [(step["table"], step["outcome"], step["rows_out"]) for step in outcome["steps"]] == [
         ("bronze.orders", "COMMITTED", 2), ("silver.orders", "COMMITTED", 2), ("gold.days", "COMMITTED", 1)]
+
+
+def test_the_example_gives_the_same_rows_when_an_earlier_day_runs_again(project):
+    shutil.copytree(ROOT / "examples/pyspark", project.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("warehouse", ".*"))
+    for day in ("2026-09-01", "2026-09-02", "2026-09-01"):
+        project.submit("--param", f"day={day}")
+    assert [len(project.rows(table)) for table in ("bronze.orders", "silver.orders")] == [220, 210]
+    assert [tuple(map(str, row)) for row in project.rows("gold.daily_revenue")] == [
+        ("2026-09-01", "90", "4950.00"), ("2026-09-02", "100", "5000.00")]
 
 
 def test_a_run_is_in_the_history_and_is_reproduced_and_undone(project):

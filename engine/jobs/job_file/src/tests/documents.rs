@@ -141,7 +141,7 @@ fn the_examples_of_the_project_are_valid() {
         if path.exists() {
             let options = LoadOptions::new(options().today, project().canonicalize().unwrap());
             let pipeline = load(&path, &options).unwrap_or_else(|errors| panic!("{errors}"));
-            assert!(!pipeline.tables.is_empty());
+            assert!(!pipeline.tables.is_empty() || pipeline.program.is_some());
         }
     }
 }
