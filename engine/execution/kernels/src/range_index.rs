@@ -15,7 +15,7 @@ use std::ops::Range;
 use arrow::buffer::NullBuffer;
 use hashbrown::HashTable;
 
-pub use self::search::{Pairs, Search};
+pub use self::search::Search;
 
 /// What an index and the points that it is made from take for a row, when keys have several rows each.
 pub const ROW_BYTES: usize = 64;

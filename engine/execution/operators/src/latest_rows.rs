@@ -81,12 +81,17 @@ fn put_below(
 fn thinned_sort(node: &Arc<dyn ExecutionPlan>) -> Option<Arc<dyn ExecutionPlan>> {
     let window = node.downcast_ref::<BoundedWindowAggExec>()?;
     let keys = window.window_expr().first()?.partition_by().iter();
-    let columns = keys.map(|key| key.downcast_ref::<Column>().map(Column::index)).collect::<Option<_>>()?;
-    giving_only(window.input(), RowDemand::FirstOfKey(columns))
+    let columns: Option<_> = keys.map(|key| key.downcast_ref::<Column>().map(Column::index)).collect();
+    giving_only(window.input(), RowDemand { rank_limit: rank_limit(node, 1), unique_by: columns.unwrap_or_default() })
 }
 
 /// The sort below a window of one rank, of which only those up to `rows` are needed.
 fn limited_sort(node: &Arc<dyn ExecutionPlan>, rows: usize) -> Option<Arc<dyn ExecutionPlan>> {
+    let needed = RowDemand { rank_limit: Some(rank_limit(node, rows)?), ..RowDemand::default() };
+    giving_only(node.children().first()?, needed)
+}
+
+fn rank_limit(node: &Arc<dyn ExecutionPlan>, rows: usize) -> Option<RankLimit> {
     let window = node.downcast_ref::<BoundedWindowAggExec>()?;
     let ([call], input) = (window.window_expr(), window.input()) else { return None };
     let (keys, order) = (call.partition_by().to_vec(), call.order_by().to_vec());
@@ -99,7 +104,7 @@ fn limited_sort(node: &Arc<dyn ExecutionPlan>, rows: usize) -> Option<Arc<dyn Ex
         && keys.iter().all(|key| has_type(key, is_key_type))
         && order.iter().all(|key| has_type(&key.expr, |kind| is_key_type(kind) || kind.is_floating()))
         && !calls_volatile(node);
-    giving_only(input, RowDemand::UpToRank(RankLimit { keys, order, rows })).filter(|_| is_covered)
+    is_covered.then_some(RankLimit { keys, order, rows })
 }
 
 fn for_inputs(node: &Arc<dyn ExecutionPlan>, above: &Above, is_writer: IsWriter) -> Above {

@@ -8,6 +8,7 @@
 //! Never here: scans and writes, which belong to the crate of their format.
 
 pub mod bounded_batches;
+mod chunks;
 mod coalesce;
 pub mod compressed_shuffle;
 mod group_keys;

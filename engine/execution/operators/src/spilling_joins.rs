@@ -3,18 +3,18 @@
 //! This node collects that side itself. When it fits, DataFusion's hash, nested-loop or cross join gets it. Otherwise both sides
 //! are divided into files by their keys, and each pair of files is joined by itself. What keys cannot divide is joined block by block.
 //!
-//! Where the condition has inequalities, rows in memory are sorted and searched instead: see `range_join`.
+//! A large side, and one whose condition has inequalities, get an index of ours instead: see `indexed_join`.
 //!
 //! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
 
 mod blocks;
 mod buckets;
 mod condition;
+mod indexed_join;
 mod joining;
 mod kept;
 mod key_filters;
 mod method;
-mod range_join;
 mod repeated_keys;
 mod spilled;
 mod table;

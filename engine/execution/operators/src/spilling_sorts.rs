@@ -52,19 +52,18 @@ pub fn put(plan: Plan) -> Result<Plan> {
             return Ok(Transformed::no(node));
         }
         let ours: Plan =
-            Arc::new(SpillingSortExec { node, needed: RowDemand::All, metrics: ExecutionPlanMetricsSet::new() });
+            Arc::new(SpillingSortExec { node, needed: RowDemand::default(), metrics: ExecutionPlanMetricsSet::new() });
         Ok(Transformed::yes(ours))
     });
     changed.data()
 }
 
 /// Which rows of a sort the nodes above it keep.
-#[derive(Debug, Clone)]
-pub(crate) enum RowDemand {
-    All,
-    UpToRank(RankLimit),
-    /// The first of those with the same values in these columns, which the sort brings together.
-    FirstOfKey(Arc<[usize]>),
+#[derive(Debug, Clone, Default)]
+pub(crate) struct RowDemand {
+    pub(crate) rank_limit: Option<RankLimit>,
+    /// Unless it is empty, only the first of the rows with the same values in these columns, which the sort brings together.
+    pub(crate) unique_by: Arc<[usize]>,
 }
 
 /// The sort, which may leave out the rows that are not needed. `None` for other nodes.
@@ -98,15 +97,13 @@ impl SpillingSortExec {
     fn sort(&self, sort: &SortExec, partition: usize, context: Arc<TaskContext>) -> Result<SendableRecordBatchStream> {
         let mut rows = sort.input().execute(partition, Arc::clone(&context))?;
         if !sort.input().equivalence_properties().ordering_satisfy(sort.expr().clone())? {
-            let needed = if is_plain(&context) { &RowDemand::All } else { &self.needed };
-            if let RowDemand::UpToRank(limit) = needed {
+            let needed = if is_plain(&context) { &RowDemand::default() } else { &self.needed };
+            if let Some(limit) = &needed.rank_limit {
                 rows = limit.filter(rows, &context, MetricBuilder::new(&self.metrics).elapsed_compute(partition))?;
             }
             let (order, spilled) = (sort.expr().clone(), SpillMetrics::new(&self.metrics, partition));
             let mut sorter = Sorter::new(rows.schema(), order, sort.fetch(), context, &spilled, self.metrics.clone());
-            if let RowDemand::FirstOfKey(columns) = needed {
-                sorter.unique_by = Arc::clone(columns);
-            }
+            sorter.unique_by = Arc::clone(&needed.unique_by);
             let sorted = match sort.fetch() {
                 Some(_) => sorter.top_k(Arc::new(sort.clone()), partition, rows).boxed(),
                 None => sorter.sort(rows).boxed(),

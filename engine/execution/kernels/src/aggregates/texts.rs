@@ -15,6 +15,7 @@ use hashbrown::{DefaultHashBuilder, HashTable};
 use super::groups::SPREAD;
 use super::lanes::{LANES, Lane};
 use crate::INLINE_BYTES;
+use crate::prefetch::{self, CHUNK_ROWS};
 
 /// A list of more texts does not stay in the cache, and its numbers save nothing.
 pub(super) const MOST_TEXTS: usize = 1 << 16;
@@ -54,6 +55,9 @@ impl Texts {
         let mut recent = vec![(0_u128, 0_i64); 1 << RECENT_BITS];
         let mut numbers = vec![0_i64; column.len()];
         for (row, (number, view)) in numbers.iter_mut().zip(column.views().iter().copied()).enumerate() {
+            if row.is_multiple_of(CHUNK_ROWS) {
+                prefetch::load_strings(column, row..column.len().min(row + CHUNK_ROWS));
+            }
             if column.is_null(row) {
                 continue;
             }

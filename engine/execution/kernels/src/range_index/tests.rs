@@ -10,6 +10,7 @@ use proptest::prelude::*;
 
 use super::ranks::{common_prefix, has_ranks, ranks};
 use super::*;
+use crate::join_pairs::RightMarks;
 
 type Point = (u64, i64, i64);
 
@@ -55,11 +56,12 @@ proptest! {
         }
         let index = RangeIndex::new(&points(&left), Some(&nulls));
         let (mut search, mut found) = (Search::new(points(&right)), Vec::new());
+        let mut marks = RightMarks::new(right.len());
         while let Some(pairs) = search.advance(&index, max_pairs) {
             let is_kept: BooleanBuffer = pairs.left.values().iter().copied().map(passes_filter).collect();
             let matches = pairs.filter(&is_kept);
-            search.mark(&matches);
-            let rows = search.with_unmatched(matches);
+            marks.mark(&matches);
+            let rows = marks.with_unmatched(matches);
             prop_assert!(rows.left.len() <= max_pairs);
             found.extend(rows.left.iter().zip(rows.right.values().iter().copied()));
         }

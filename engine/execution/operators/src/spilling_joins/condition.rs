@@ -9,8 +9,8 @@ use datafusion::physical_plan::ExecutionPlanProperties;
 use datafusion::physical_plan::empty::EmptyExec;
 use datafusion::physical_plan::joins::{CrossJoinExec, HashJoinExec, NestedLoopJoinExec, PartitionMode};
 
+use super::indexed_join::IndexCondition;
 use super::key_filters::KeyFilters;
-use super::range_join::RangeCondition;
 use super::{Plan, keeps_order, passes_order};
 
 pub(super) struct Join {
@@ -19,7 +19,7 @@ pub(super) struct Join {
     pub(super) left: Plan,
     pub(super) right: Plan,
     pub(super) kind: JoinType,
-    pub(super) ranges: Option<Arc<RangeCondition>>,
+    pub(super) indexed: Option<Arc<IndexCondition>>,
     /// Those of [`Self::plain`] are empty, because it may have only a part of the left rows.
     pub(super) key_filters: KeyFilters,
 }
@@ -33,8 +33,8 @@ impl Join {
         let kind = node.downcast_ref::<HashJoinExec>().map(HashJoinExec::join_type);
         let kind = kind.or(node.downcast_ref::<NestedLoopJoinExec>().map(NestedLoopJoinExec::join_type));
         let kind = kind.copied().unwrap_or(JoinType::Inner);
-        let ranges = RangeCondition::find(&node).map(Arc::new);
-        Ok(Self { node, left, right, kind, ranges, key_filters: KeyFilters::default() })
+        let indexed = IndexCondition::find(&node).map(Arc::new);
+        Ok(Self { node, left, right, kind, indexed, key_filters: KeyFilters::default() })
     }
 
     /// A join with the same condition, for sides that begin with the same columns. It has no projection and no limit, and

@@ -1,4 +1,4 @@
-//! Chooses how left rows in memory are joined: by a search in their ranges, or by DataFusion. Edge.
+//! Chooses how left rows in memory are joined: by an index of ours, or by DataFusion. Edge.
 
 use std::sync::Arc;
 
@@ -10,19 +10,19 @@ use futures::FutureExt;
 
 use super::Batches;
 use super::condition::Join;
-use super::range_join::{RangeProbe, RangeTable};
+use super::indexed_join::{IndexedProbe, IndexedTable};
 use super::repeated_keys::Reducer;
-use super::table::{Block, Probe, Table};
+use super::table::{Block, Probe, Table, dynamic_filter};
 use crate::spilling::{is_plain, offload};
 
-/// More rows may take more than a time slice to sort.
+/// More rows may take more than a time slice to index.
 const MAX_INLINE_ROWS: usize = 1 << 16;
 
 /// What tasks may share.
 #[derive(Debug, Clone)]
 pub(super) enum AnyTable {
     Plain(Arc<Table>),
-    Ranges(Arc<RangeTable>),
+    Indexed(Arc<IndexedTable>),
     /// Its right rows are reduced first.
     Reducing(Box<Self>, Arc<Reducer>),
 }
@@ -31,14 +31,14 @@ pub(super) enum AnyTable {
 #[derive(Clone)]
 pub(super) enum AnyProbe {
     Plain(Arc<Probe>),
-    Ranges(Arc<RangeProbe>),
+    Indexed(Arc<IndexedProbe>),
     Reducing { probe: Box<Self>, reducer: Arc<Reducer>, batch_rows: usize },
 }
 
 impl AnyTable {
     pub(super) async fn new(join: &Arc<Join>, mut block: Block, context: &Arc<TaskContext>) -> Result<Self> {
         let reducer = if is_plain(context) { None } else { Reducer::new(join, block.batches()) };
-        let is_quick = (join.ranges.is_none() && reducer.is_none()) || block.rows <= MAX_INLINE_ROWS;
+        let is_quick = (join.indexed.is_none() && reducer.is_none()) || block.rows <= MAX_INLINE_ROWS;
         let (join, context) = (Arc::clone(join), Arc::clone(context));
         let build = move || match reducer {
             Some(reducer) if reducer.side == JoinSide::Left => {
@@ -54,7 +54,7 @@ impl AnyTable {
     pub(super) async fn probe(self, join: &Join, context: &TaskContext) -> Result<AnyProbe> {
         match self {
             Self::Plain(table) => Probe::new(join, table, context).map(AnyProbe::Plain),
-            Self::Ranges(table) => RangeProbe::new(join, table, context).boxed().await.map(AnyProbe::Ranges),
+            Self::Indexed(table) => IndexedProbe::new(join, table, context).boxed().await.map(AnyProbe::Indexed),
             Self::Reducing(table, reducer) => {
                 let probe = Box::new(Box::pin(table.probe(join, context)).await?);
                 Ok(AnyProbe::Reducing { probe, reducer, batch_rows: context.session_config().batch_size() })
@@ -63,13 +63,15 @@ impl AnyTable {
     }
 
     fn build(join: &Join, block: Block, context: &TaskContext) -> Result<Self> {
-        if let Some(condition) = &join.ranges
-            && !is_plain(context)
-            && condition.is_worth_index(block.batches())?
-            && block.reserve_index(join, context)
-        {
-            let (rows, row_bytes, memory) = block.concat()?;
-            return Ok(Self::Ranges(Arc::new(condition.build_table(rows, row_bytes, memory)?)));
+        if let Some(condition) = join.indexed.as_ref().filter(|_| !is_plain(context)) {
+            if condition.is_worth_range_index(block.batches())? && block.reserve_index(join, context) {
+                return Ok(Self::Indexed(Arc::new(IndexedTable::of_ranges(condition, block)?)));
+            }
+            // Only DataFusion's join gives the scans of the right side the bounds of so many keys.
+            if dynamic_filter(join).is_none() && condition.is_worth_hash_index(block.batches(), context)? {
+                let key_sets = join.key_filters.collect(block.batches());
+                return Ok(Self::Indexed(Arc::new(IndexedTable::of_hashes(condition, block, key_sets)?)));
+            }
         }
         Table::new(join, block).map(Self::Plain)
     }
@@ -84,7 +86,7 @@ impl AnyProbe {
     ) -> Result<(Batches, Vec<Arc<Metric>>)> {
         match self {
             Self::Plain(probe) => probe.rows(partition, right).await,
-            Self::Ranges(probe) => Ok(probe.rows(partition, right)),
+            Self::Indexed(probe) => Ok(probe.rows(partition, right)),
             Self::Reducing { probe, reducer, batch_rows } => {
                 Box::pin(probe.rows(partition, reducer.reduce_stream(right, batch_rows))).await
             }

@@ -23,7 +23,7 @@ use lake_engine_base::volatile::calls_volatile;
 
 use super::blocks::assemble;
 use super::condition::Join;
-use super::range_join::{hashes, one_sided, side_read};
+use super::indexed_join::{hashes, one_sided, side_read};
 use crate::spill_files::{value_bytes, with_schema};
 use crate::spilling::evaluate;
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use arrow::compute::concat_batches;
 use arrow::datatypes::SchemaRef;
-use datafusion::common::utils::memory::RecordBatchMemoryCounter;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -26,6 +25,7 @@ use super::condition::Join;
 use super::kept::{compact, copy_bytes};
 use super::key_filters::KeySets;
 use super::{Batches, Plan, passes_order};
+use crate::chunks::HeldChunks;
 use crate::side::Side;
 use crate::spill_files::{guaranteed_bytes, holding, max_batch_bytes, unlimited, value_bytes, with_schema};
 use crate::yielding;
@@ -59,27 +59,30 @@ impl Block {
         let memory = MemoryConsumer::new("HashJoinInput").register(context.memory_pool());
         let (schema, batches) = (left.schema(), Vec::new());
         let mut block = Self { schema, batches, memory, copy_bytes: 0, rows: 0, is_last: false };
-        let (mut counter, guaranteed) = (RecordBatchMemoryCounter::new(), guaranteed_bytes(context));
-        let (row_bytes, is_ordered) = (table_row_bytes(join), join.is_ordered());
-        while let Some(batch) = left.try_next().await? {
+        let (row_bytes, is_ordered, guaranteed) = (table_row_bytes(join), join.is_ordered(), guaranteed_bytes(context));
+        let mut chunks = HeldChunks::new(context);
+        loop {
+            let Some(batch) = left.try_next().await? else {
+                block.is_last = true;
+                break;
+            };
             let batch = compact(batch)?;
-            let bytes = counter.count_batch(&batch) + batch.num_rows() * row_bytes;
             block.copy_bytes += copy_bytes(&batch);
             block.rows += batch.num_rows();
-            block.batches.push(batch);
-            let wanted = block.memory.size() + bytes;
+            chunks.push(batch);
+            let wanted = chunks.bytes() + block.rows * row_bytes;
             let is_granted = wanted > guaranteed
-                && (is_ordered || wanted + bytes <= free_bytes(context))
+                && (is_ordered || wanted + wanted.saturating_sub(block.memory.size()) <= free_bytes(context))
                 && has_room(block.copy_bytes + block.rows * row_bytes)
-                && block.memory.try_grow(bytes).is_ok();
+                && block.memory.try_resize(wanted).is_ok();
             if !is_granted {
-                block.memory.grow(bytes);
+                block.memory.resize(wanted);
                 if wanted > guaranteed {
-                    return Ok(block);
+                    break;
                 }
             }
         }
-        block.is_last = true;
+        block.batches = chunks.finish();
         Ok(block)
     }
 
@@ -111,6 +114,12 @@ impl Block {
         Ok((rows, sampled_row_bytes(&self.batches).unwrap_or(0), self.memory))
     }
 
+    /// As [`Self::concat`], without a copy.
+    pub(super) fn into_batches(self) -> (Vec<RecordBatch>, usize, MemoryReservation) {
+        let row_bytes = sampled_row_bytes(&self.batches).unwrap_or(0);
+        (self.batches, row_bytes, self.memory)
+    }
+
     /// Keeps the rows that `choose` leaves of all.
     pub(super) fn retain(&mut self, choose: impl FnOnce(RecordBatch) -> RecordBatch) -> Result<()> {
         let copy = self.memory.new_empty();
@@ -130,7 +139,7 @@ impl Block {
 
 /// Without keys, all pairs are the only other way. So such a block has room for its index from the start.
 fn table_row_bytes(join: &Join) -> usize {
-    match (join.hash(), &join.ranges) {
+    match (join.hash(), &join.indexed) {
         (Some(_), _) => ROW_BYTES,
         (None, Some(_)) => range_index::ROW_BYTES,
         (None, None) => 0,
@@ -285,7 +294,7 @@ pub(super) async fn fill_dynamic_filter(join: &Join, left: RecordBatch, config: 
 }
 
 /// What the join fills in for the scans below it. Only one that has all keys may do that.
-fn dynamic_filter(join: &Join) -> Option<Arc<DynamicFilterPhysicalExpr>> {
+pub(super) fn dynamic_filter(join: &Join) -> Option<Arc<DynamicFilterPhysicalExpr>> {
     let has_all_keys = join.probe_partitions() == join.right.output_partitioning().partition_count();
     let filter = join.hash()?.dynamic_expressions_produced().pop().filter(|_| has_all_keys)?;
     Arc::downcast(filter).ok()

@@ -9,6 +9,7 @@ use arrow::datatypes::{DataType, FieldRef, SchemaRef};
 use arrow::error::ArrowError;
 use datafusion::common::utils::memory::get_record_batch_memory_size;
 use datafusion::error::Result;
+use datafusion::execution::TaskContext;
 use datafusion::physical_expr::{LexOrdering, PhysicalExprRef};
 use datafusion::physical_plan::metrics::Time;
 use futures::{StreamExt, stream};
@@ -16,6 +17,7 @@ use lake_kernels::first_rows::run_starts;
 use lake_kernels::sort::{MAX_BATCH_ROWS, SortKeys};
 use lake_kernels::views::{with_views, without_views};
 
+use crate::chunks::Chunker;
 use crate::spill_files::value_bytes;
 use crate::spilling::{Batches, evaluate, offload};
 
@@ -25,7 +27,8 @@ const MAX_INLINE_KEY_BYTES: usize = 2 << 20;
 pub(super) struct SortBuffer {
     order: Vec<PhysicalExprRef>,
     keys: SortKeys,
-    /// The columns of each batch. Strings are views, which are gathered faster.
+    chunker: Chunker,
+    /// The columns of each chunk. Strings are views, which are gathered faster.
     batches: Vec<Vec<ArrayRef>>,
     time: Time,
     pub(super) rows: usize,
@@ -35,25 +38,40 @@ pub(super) struct SortBuffer {
 }
 
 impl SortBuffer {
-    pub(super) fn new(order: &LexOrdering, time: Time) -> Self {
+    pub(super) fn new(order: &LexOrdering, context: &TaskContext, time: Time) -> Self {
         let keys = SortKeys::new(order.iter().map(|key| key.options).collect());
         let order = order.iter().map(|key| key.expr.clone()).collect();
-        Self { order, keys, batches: Vec::new(), time, rows: 0, value_bytes: 0, held_bytes: 0 }
+        Self {
+            order,
+            keys,
+            chunker: Chunker::new(context),
+            batches: Vec::new(),
+            time,
+            rows: 0,
+            value_bytes: 0,
+            held_bytes: 0,
+        }
     }
 
-    pub(super) fn push(&mut self, batch: &RecordBatch) -> Result<()> {
-        let _timer = self.time.timer();
-        let (rows, bytes) = (batch.num_rows(), value_bytes(batch));
+    pub(super) fn push(&mut self, batch: RecordBatch) -> Result<()> {
+        let time = self.time.clone();
+        let _timer = time.timer();
+        let (rows, bytes) = (batch.num_rows(), value_bytes(&batch));
+        self.rows += rows;
+        self.value_bytes += bytes;
+        let strings = batch.columns().iter().filter(|column| *column.data_type() == DataType::Utf8).count();
+        self.held_bytes += bytes.min(get_record_batch_memory_size(&batch)) + strings * rows * size_of::<u128>();
+        self.chunker.push(batch).iter().try_for_each(|chunk| self.add(chunk))
+    }
+
+    fn add(&mut self, chunk: &RecordBatch) -> Result<()> {
+        let rows = chunk.num_rows();
         for start in (0..rows).step_by(MAX_BATCH_ROWS) {
-            let slice = batch.slice(start, MAX_BATCH_ROWS.min(rows - start));
+            let slice = chunk.slice(start, MAX_BATCH_ROWS.min(rows - start));
             let columns: Vec<ArrayRef> = slice.columns().iter().map(with_views).collect();
             self.keys.add(&evaluate(&self.order, &slice)?, &columns)?;
             self.batches.push(columns);
         }
-        self.rows += rows;
-        self.value_bytes += bytes;
-        let strings = batch.columns().iter().filter(|column| *column.data_type() == DataType::Utf8).count();
-        self.held_bytes += bytes.min(get_record_batch_memory_size(batch)) + strings * rows * size_of::<u128>();
         Ok(())
     }
 
@@ -65,11 +83,12 @@ impl SortBuffer {
     /// The rows in their order. Each batch is gathered when it is asked for. With `unique_by`, rows may be left out that have the
     /// same values in these columns as the row before them.
     pub(super) async fn sort(
-        self,
+        mut self,
         schema: SchemaRef,
         mut batch_rows: usize,
         unique_by: Arc<[usize]>,
     ) -> Result<Batches> {
+        self.chunker.flush().iter().try_for_each(|chunk| self.add(chunk))?;
         let Self { keys, batches, time, rows, .. } = self;
         let (sort_time, key_bytes) = (time.clone(), keys.bytes());
         let sort = move || {

@@ -75,11 +75,11 @@ impl Sorter {
     pub(super) async fn sort(mut self, input: SendableRecordBatchStream) -> Result<Batches> {
         let mut input = sliced(input, max_batch_bytes(self.context.session_config()));
         let time = MetricBuilder::new(&self.metrics).elapsed_compute(0);
-        let mut buffer = SortBuffer::new(&self.order, time.clone());
+        let mut buffer = SortBuffer::new(&self.order, &self.context, time.clone());
         while let Some(batch) = input.try_next().await? {
-            buffer.push(&batch)?;
+            buffer.push(batch)?;
             if !self.memory.resize(buffer.bytes()) {
-                let full = mem::replace(&mut buffer, SortBuffer::new(&self.order, time.clone()));
+                let full = mem::replace(&mut buffer, SortBuffer::new(&self.order, &self.context, time.clone()));
                 let sorted = self.sort_in_memory(full).await?;
                 self.spill(sorted).await?;
             }

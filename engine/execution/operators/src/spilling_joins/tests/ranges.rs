@@ -15,7 +15,7 @@ use datafusion::physical_plan::repartition::RepartitionExec;
 
 use super::seeded::{KINDS, lines};
 use super::*;
-use crate::spilling_joins::range_join::COMPARED_PAIRS;
+use crate::spilling_joins::indexed_join::COMPARED_PAIRS;
 
 const BATCH_ROWS: usize = 16;
 /// Of the columns `k`, `low`, `high` and `id`, with `l` or `r` before their names.

@@ -179,3 +179,31 @@ async fn a_repartition_whose_inputs_spill_at_once_does_not_deadlock() {
     assert_eq!(rows.len(), 1600);
     assert!(plan.metrics().unwrap().spill_count().unwrap() >= 100, "batches have shared their files");
 }
+
+#[tokio::test]
+async fn a_large_side_with_sparse_keys_gets_an_index_that_gives_the_rows_of_datafusion() {
+    let directory = tempfile::tempdir().unwrap();
+    // A side is large by the number of batches that it would fill.
+    let (config, runtime) = (session::local_config(1).with_batch_size(4), session::runtime(MUCH, directory.path()));
+    let session = session::session(config, runtime.unwrap(), Arc::new(Stores::default()));
+    let sparse =
+        |keys: std::ops::Range<i64>| -> Vec<_> { keys.map(|key| (key % 9 > 0).then_some(key << 40)).collect() };
+    for (seed, kind) in (0_u64..).zip(KINDS.into_iter().flat_map(|kind| [kind; 3])) {
+        let partitions = if seed % 3 == 2 { 3 } else { 1 };
+        let (left, right) = (side(seed, 1, 19, &sparse(-60..60)), side(!seed, partitions, 9, &sparse(0..120)));
+        let mut join = hash_join(left, right, kind).builder();
+        if seed % 3 > 0 {
+            join = join.with_filter(Some(less(1))).with_null_equality(NullEquality::NullEqualsNull);
+        }
+        let join = join.build_exec().unwrap();
+        let plan = put(Arc::clone(&join)).unwrap();
+        let (mut found, mut expected) = (lines(&session, &plan).await, lines(&session, &join).await);
+        if !matches!(kind, JoinType::Inner | JoinType::RightSemi | JoinType::RightAnti | JoinType::RightMark) {
+            found.sort();
+            expected.sort();
+        }
+        assert_eq!(found, expected, "seed {seed}: {kind}");
+        let is_of_datafusion = |plan: &Plan| plan.metrics().unwrap().sum_by_name("build_input_rows").is_some();
+        assert!(is_of_datafusion(&join) && !is_of_datafusion(&plan), "seed {seed}: {kind}");
+    }
+}

@@ -1,4 +1,4 @@
-//! Joins the partitions of one right side with a [`RangeTable`]. Edge.
+//! Joins the partitions of one right side with an [`IndexedTable`]. Edge.
 //!
 //! Rows come in the order of the right side. The matches of a row are in the order of the left side, as in DataFusion's
 //! joins. Left rows whose answer depends on all right rows follow in the partition that ends last.
@@ -21,26 +21,29 @@ use datafusion::physical_plan::metrics::{
     BaselineMetrics, Count, ExecutionPlanMetricsSet, Metric, MetricBuilder, Time,
 };
 use futures::{StreamExt, TryStreamExt, stream};
-use lake_kernels::range_index::{Pairs, Search};
+use lake_kernels::join_pairs::{Pairs, RightMarks};
 
+use super::IndexCondition;
 use super::inequalities::true_rows;
-use super::{RangeCondition, RangeTable};
+use super::table::{IndexedTable, Search};
+use crate::chunks::ChunkedRows;
 use crate::coalesce::coalesced;
 use crate::spill_files::{max_batch_bytes, with_schema};
+use crate::spilling::evaluate;
 use crate::spilling_joins::Batches;
 use crate::spilling_joins::blocks::assemble;
 use crate::spilling_joins::condition::{Join, marks_left};
 use crate::spilling_joins::table::{fill_dynamic_filter, row_bytes};
 use crate::yielding::time_sliced;
 
-/// The metric for the pairs that the index has left to the filter.
+/// The metric for the pairs that an index of ranges has left to the filter.
 pub(in crate::spilling_joins) const COMPARED_PAIRS: &str = "compared_pairs";
 /// The scans of the right side learn the keys of at most so many rows. That takes a hash table of its own.
 const MAX_FILTER_ROWS: usize = 1 << 17;
 
-pub(in crate::spilling_joins) struct RangeProbe {
-    table: Arc<RangeTable>,
-    condition: Arc<RangeCondition>,
+pub(in crate::spilling_joins) struct IndexedProbe {
+    table: Arc<IndexedTable>,
+    condition: Arc<IndexCondition>,
     kind: JoinType,
     schema: SchemaRef,
     /// Where each column of `schema` is from.
@@ -54,18 +57,21 @@ pub(in crate::spilling_joins) struct RangeProbe {
     open_partitions: AtomicUsize,
 }
 
-impl RangeProbe {
+impl IndexedProbe {
     pub(in crate::spilling_joins) async fn new(
         join: &Join,
-        table: Arc<RangeTable>,
+        table: Arc<IndexedTable>,
         context: &TaskContext,
     ) -> Result<Arc<Self>> {
-        let Some(condition) = join.ranges.clone() else {
-            return internal_err!("a join without ranges has an index");
+        let Some(condition) = join.indexed.clone() else {
+            return internal_err!("a join that no index can serve has one");
         };
-        let (config, rows) = (context.session_config(), table.rows.num_rows());
-        if rows <= MAX_FILTER_ROWS {
-            fill_dynamic_filter(join, table.rows.clone(), config).await?;
+        let (config, rows) = (context.session_config(), table.rows.len());
+        join.key_filters.publish(&table.key_sets);
+        if let [all] = table.rows.chunks()
+            && rows <= MAX_FILTER_ROWS
+        {
+            fill_dynamic_filter(join, all.clone(), config).await?;
         }
         let (_, all_columns) = build_join_schema(&join.left.schema(), &join.right.schema(), &join.kind);
         let marked_rows = if marks_left(join.kind) { rows } else { 0 };
@@ -110,10 +116,10 @@ impl RangeProbe {
         if u32::try_from(rows.num_rows()).is_err() {
             return internal_err!("a batch of a join has {} rows, expected fewer than 2^32", rows.num_rows());
         }
-        let (keys, points) = self.condition.right_points(&self.table, &rows)?;
-        let search = Search::new(points);
+        let keys = evaluate(&self.condition.right_keys, &rows)?;
+        let (search, marks) = (self.table.search(&self.condition, &rows, &keys)?, RightMarks::new(rows.num_rows()));
         let max_pairs = self.max_rows(row_bytes(&rows).unwrap_or(0));
-        Ok(RightBatch { rows, keys, search, max_pairs })
+        Ok(RightBatch { rows, keys, search, marks, max_pairs })
     }
 
     fn max_rows(&self, right_row_bytes: usize) -> usize {
@@ -123,27 +129,28 @@ impl RangeProbe {
     /// The candidates for which the join's condition is true.
     fn matches(&self, right: &RightBatch, mut pairs: Pairs) -> Result<Pairs> {
         // The index has a NULL key only where that equals NULL.
-        for (left_key, right_key) in self.table.keys.iter().zip(&right.keys) {
-            let is_equal = not_distinct(&take(left_key, &pairs.left, None)?, &take(right_key, &pairs.right, None)?)?;
+        for (at, right_key) in right.keys.iter().enumerate() {
+            let left_key = self.table.keys.select(&pairs.left).column(at)?;
+            let is_equal = not_distinct(&left_key, &take(right_key, &pairs.right, None)?)?;
             pairs = pairs.filter(is_equal.values());
         }
-        if pairs.left.is_empty() {
-            return Ok(pairs);
-        }
-        let (filter, left) = (&self.condition.filter, Some((&self.table.rows, &pairs.left)));
+        let Some(filter) = self.condition.filter.as_ref().filter(|_| !pairs.left.is_empty()) else { return Ok(pairs) };
+        let left = Some((&self.table.rows, &pairs.left));
         let columns = gather(filter.schema(), filter.column_indices(), left, Some((&right.rows, &pairs.right)), None)?;
         Ok(pairs.filter(&true_rows(filter.expression(), &columns)?))
     }
 
     /// What is known of the answer with these matches.
     fn answer(&self, right: &mut RightBatch, matches: Pairs) -> Result<RecordBatch> {
-        right.search.mark(&matches);
+        if !matches!(self.kind, JoinType::Inner | JoinType::Left) {
+            right.marks.mark(&matches);
+        }
         if marks_left(self.kind) {
             for row in matches.left.values() {
                 self.left_marks[row.as_usize()].store(true, Ordering::Relaxed);
             }
         }
-        let (search, finished) = (&right.search, matches.finished.clone());
+        let (marks, finished) = (&right.marks, matches.finished.clone());
         let joined = |pairs: Pairs| {
             let (left, right) = ((&self.table.rows, &pairs.left), (&right.rows, &pairs.right));
             gather(&self.schema, &self.columns, Some(left), Some(right), None)
@@ -152,10 +159,10 @@ impl RangeProbe {
             |rows: UInt32Array, marks| gather(&self.schema, &self.columns, None, Some((&right.rows, &rows)), marks);
         match self.kind {
             JoinType::Inner | JoinType::Left => joined(matches),
-            JoinType::Right | JoinType::Full => joined(search.with_unmatched(matches)),
-            JoinType::RightSemi => alone(search.matched(finished), None),
-            JoinType::RightAnti => alone(search.unmatched(finished), None),
-            JoinType::RightMark => alone(finished.clone().collect(), Some(search.marks(&finished))),
+            JoinType::Right | JoinType::Full => joined(marks.with_unmatched(matches)),
+            JoinType::RightSemi => alone(marks.matched(finished), None),
+            JoinType::RightAnti => alone(marks.unmatched(finished), None),
+            JoinType::RightMark => alone(finished.clone().collect(), Some(marks.marks(&finished))),
             JoinType::LeftSemi | JoinType::LeftAnti | JoinType::LeftMark => {
                 Ok(RecordBatch::new_empty(Arc::clone(&self.schema)))
             }
@@ -171,8 +178,9 @@ impl RangeProbe {
             JoinType::LeftSemi => (has_match, None),
             _ => (!&has_match, None),
         };
-        let kept = UInt32Array::from_iter_values(is_kept.set_indices_u32());
-        gather(&self.schema, &self.columns, Some((&self.table.rows.slice(rows.start, rows.len()), &kept)), None, marks)
+        let Ok(first) = u32::try_from(rows.start) else { return internal_err!("an index has 2^32 rows or more") };
+        let kept = UInt32Array::from_iter_values(is_kept.set_indices_u32().map(|row| first + row));
+        gather(&self.schema, &self.columns, Some((&self.table.rows, &kept)), None, marks)
     }
 }
 
@@ -180,11 +188,12 @@ struct RightBatch {
     rows: RecordBatch,
     keys: Vec<ArrayRef>,
     search: Search,
+    marks: RightMarks,
     max_pairs: usize,
 }
 
 struct Partition {
-    probe: Arc<RangeProbe>,
+    probe: Arc<IndexedProbe>,
     /// None after its end.
     right: Option<SendableRecordBatchStream>,
     current: Option<RightBatch>,
@@ -218,9 +227,11 @@ impl Partition {
     fn step(&mut self) -> Result<Option<RecordBatch>> {
         let (_timer, probe) = (self.time.timer(), &self.probe);
         if let Some(right) = &mut self.current
-            && let Some(pairs) = right.search.advance(&probe.table.index, right.max_pairs)
+            && let Some(pairs) = probe.table.advance(&mut right.search, right.max_pairs)
         {
-            self.compared.add(pairs.left.len());
+            if matches!(right.search, Search::Ranges(_)) {
+                self.compared.add(pairs.left.len());
+            }
             let matches = probe.matches(right, pairs)?;
             return probe.answer(right, matches).map(Some);
         }
@@ -234,32 +245,29 @@ impl Partition {
     }
 }
 
-/// The rows of a batch with these numbers.
-type Selection<'a> = Option<(&'a RecordBatch, &'a UInt32Array)>;
-
-/// The columns of a side without a selection are NULL.
+/// Each side comes with the numbers of its rows. The columns of a missing side are NULL.
 fn gather(
     schema: &SchemaRef,
     columns: &[ColumnIndex],
-    left: Selection<'_>,
-    right: Selection<'_>,
+    left: Option<(&ChunkedRows, &UInt32Array)>,
+    right: Option<(&RecordBatch, &UInt32Array)>,
     marks: Option<BooleanArray>,
 ) -> Result<RecordBatch> {
-    let rows = left.or(right).map_or(0, |(_, numbers)| numbers.len());
+    let rows = left.map(|(_, numbers)| numbers).or(right.map(|(_, numbers)| numbers)).map_or(0, UInt32Array::len);
+    let left = left.map(|(chunks, numbers)| chunks.select(numbers));
+    // Where each right row has one match, as with a foreign key, its columns need no copy.
+    let is_whole = right.is_some_and(|(batch, numbers)| {
+        batch.num_rows() == rows && numbers.values().iter().zip(0..).all(|(number, row)| *number == row)
+    });
     let mut arrays: Vec<ArrayRef> = Vec::with_capacity(columns.len());
     for (field, column) in schema.fields().iter().zip(columns) {
-        let selection = match (column.side, &marks) {
-            (JoinSide::Left, _) => left,
-            (JoinSide::Right, _) => right,
-            (JoinSide::None, Some(marks)) => {
-                arrays.push(Arc::new(marks.clone()));
-                continue;
-            }
-            (JoinSide::None, None) => return internal_err!("a join without marks has a column for them"),
-        };
-        arrays.push(match selection {
-            Some((batch, numbers)) => take(batch.column(column.index), numbers, None)?,
-            None => new_null_array(field.data_type(), rows),
+        arrays.push(match (column.side, &left, right, &marks) {
+            (JoinSide::Left, Some(left), ..) => left.column(column.index)?,
+            (JoinSide::Right, _, Some((batch, _)), _) if is_whole => Arc::clone(batch.column(column.index)),
+            (JoinSide::Right, _, Some((batch, numbers)), _) => take(batch.column(column.index), numbers, None)?,
+            (JoinSide::None, .., Some(marks)) => Arc::new(marks.clone()),
+            (JoinSide::None, .., None) => return internal_err!("a join without marks has a column for them"),
+            _ => new_null_array(field.data_type(), rows),
         });
     }
     assemble(schema, arrays, rows)
