@@ -152,7 +152,7 @@ struct Flags {
     /// Folders of this host or in object stores where PySpark programs may write files, and read them, separated by commas [default: none]
     #[arg(long, env = "LAKE_GATEWAY_ALLOW_WRITE", value_name = "DIR,...")]
     allow_write: Option<String>,
-    /// PostgreSQL servers that PySpark programs may read with an account of their own, separated by commas [default: none]
+    /// Database servers that PySpark programs may read with an account of their own, separated by commas [default: none]
     #[arg(long, env = "LAKE_GATEWAY_ALLOW_DATABASES", value_name = "HOST[:PORT],...")]
     allow_databases: Option<String>,
     /// Python with pyspark-client and pandas that runs the functions of PySpark programs, such as /opt/venv/bin/python. Its
@@ -165,7 +165,7 @@ struct Flags {
     /// The longest that such a function may take for a batch of rows or a group; 0 for no limit [default: 10m]
     #[arg(long, env = "LAKE_GATEWAY_PYTHON_TIMEOUT", value_name = "TIME")]
     python_timeout: Option<String>,
-    /// File with a line for each user, as 'lake gateway user NAME' prints it; read at each login
+    /// File with a line for each user, as 'lake gateway user NAME' prints it; read at each login and statement
     #[arg(long, env = "LAKE_GATEWAY_USERS", value_name = "FILE")]
     users: Option<PathBuf>,
     /// File with the provider of single sign-on (OpenID Connect)

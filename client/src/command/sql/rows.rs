@@ -11,8 +11,9 @@ use arrow::util::display::{ArrayFormatter, FormatOptions};
 use arrow::{csv, json};
 use futures::{Stream, StreamExt};
 use lake_engine_base::batches::with_text_keys;
-use lake_engine_base::parquet_file::ParquetWriter;
+use lake_engine_base::parquet_file::mark_gregorian;
 use lake_engine_base::{EngineError, ErrorCode};
+use lake_engine_parquet::encode::FileEncoder;
 use lake_engine_warehouse::with_calendar_intervals;
 use lake_proto::{ErrorClass, Fault};
 use parquet::file::properties::WriterProperties;
@@ -84,10 +85,10 @@ enum Kind {
     },
     Json(json::ArrayWriter<Out>),
     Csv(Box<csv::Writer<Out>>),
-    /// Made with the first rows.
+    /// The encoder is made with the first rows.
     Parquet {
-        out: Option<Out>,
-        writer: Option<Box<ParquetWriter<Out>>>,
+        out: Out,
+        encoder: Option<Box<FileEncoder>>,
     },
 }
 
@@ -99,7 +100,7 @@ impl Sink {
             Format::Table => Kind::Table { out, width, columns: Vec::new(), rows: Vec::new() },
             Format::Json => Kind::Json(json::WriterBuilder::new().with_explicit_nulls(true).build(out)),
             Format::Csv => Kind::Csv(Box::new(csv::WriterBuilder::new().with_header(true).build(out))),
-            Format::Parquet => Kind::Parquet { out: Some(out), writer: None },
+            Format::Parquet => Kind::Parquet { out, encoder: None },
         };
         Self { kind, is_over }
     }
@@ -120,14 +121,14 @@ impl Sink {
             }
             Kind::Json(writer) => writer.write(&with_text_keys(batch)?),
             Kind::Csv(writer) => writer.write(&without_nested(batch)?),
-            Kind::Parquet { out, writer } => {
-                if let Some(out) = out.take() {
-                    *writer = Some(Box::new(ParquetWriter::try_new(out, batch.schema(), WriterProperties::builder())?));
-                }
-                match writer {
-                    Some(writer) => Ok(writer.write(batch)?),
-                    None => Ok(()),
-                }
+            Kind::Parquet { out, encoder } => {
+                let properties = || mark_gregorian(WriterProperties::builder()).build();
+                let encoder = match encoder {
+                    Some(encoder) => encoder,
+                    None => encoder.insert(Box::new(FileEncoder::new(batch.schema(), properties())?)),
+                };
+                encoder.write(batch)?;
+                Ok(encoder.drain(out)?)
             }
         }
     }
@@ -147,11 +148,12 @@ impl Sink {
                 out.flush()?;
             }
             Kind::Csv(writer) => writer.into_inner().flush()?,
-            Kind::Parquet { writer: Some(mut writer), .. } => {
-                writer.finish()?;
-                writer.inner_mut().flush()?;
+            Kind::Parquet { mut out, encoder: Some(mut encoder) } => {
+                encoder.finish()?;
+                encoder.drain(&mut out)?;
+                out.flush()?;
             }
-            Kind::Parquet { writer: None, .. } => {}
+            Kind::Parquet { encoder: None, .. } => {}
         }
         Ok(())
     }

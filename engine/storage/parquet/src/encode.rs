@@ -5,7 +5,9 @@ mod column;
 pub mod leaves;
 mod segments;
 
+use std::io::{self, Write};
 use std::mem;
+use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, FieldRef, SchemaRef, TimeUnit};
@@ -17,10 +19,11 @@ use parquet::arrow::arrow_writer::ArrowRowGroupWriterFactory;
 use parquet::basic::{Compression, Type};
 use parquet::column::writer::ColumnCloseResult;
 use parquet::errors::Result;
-use parquet::file::metadata::ParquetMetaData;
+use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData};
 use parquet::file::properties::WriterProperties;
 use parquet::file::statistics::Statistics;
 use parquet::file::writer::SerializedFileWriter;
+use parquet::schema::types::{ColumnDescPtr, TypePtr};
 
 use self::chunk::Chunk;
 pub use self::column::ColumnEncoder;
@@ -47,15 +50,35 @@ impl FileEncoder {
     pub fn new(schema: SchemaRef, properties: WriterProperties) -> Result<Self> {
         let writer = ArrowWriter::try_new(Segments::default(), schema.clone(), Some(properties))?;
         let (file, factory) = writer.into_serialized_writer()?;
-        Ok(Self {
-            leaves: leaves(&schema),
-            schema,
-            file,
-            factory,
-            columns: Vec::new(),
-            rows: 0,
-            omitted_bounds: Vec::new(),
-        })
+        Ok(Self::over(schema, file, factory))
+    }
+
+    /// For a file whose schema is `stored`. Its values are encoded as those of `encoded`, which differs only in physical types
+    /// with the same bytes.
+    ///
+    /// # Errors
+    /// For a schema that is no group.
+    pub fn with_types(schema: SchemaRef, properties: WriterProperties, encoded: TypePtr, stored: TypePtr) -> Result<Self> {
+        let properties = Arc::new(properties);
+        let encoder = SerializedFileWriter::new(io::sink(), encoded, Arc::clone(&properties))?;
+        let factory = ArrowRowGroupWriterFactory::new(&encoder, Arc::clone(&schema));
+        Ok(Self::over(schema, SerializedFileWriter::new(Segments::default(), stored, properties)?, factory))
+    }
+
+    fn over(schema: SchemaRef, file: SerializedFileWriter<Segments>, factory: ArrowRowGroupWriterFactory) -> Self {
+        Self { leaves: leaves(&schema), schema, file, factory, columns: Vec::new(), rows: 0, omitted_bounds: Vec::new() }
+    }
+
+    /// Takes rows on this thread. Strings may be views.
+    pub fn write(&mut self, rows: &RecordBatch) -> Result<()> {
+        let mut start = 0;
+        while start < rows.num_rows() {
+            let (part, mut columns) = self.begin_write(&rows.slice(start, rows.num_rows() - start))?;
+            columns.iter_mut().try_for_each(|column| column.write(&part))?;
+            self.end_write(columns)?;
+            start += part.num_rows();
+        }
+        Ok(())
     }
 
     /// Begins to take rows, of which there is at least one. Answers with as many of the first ones as the open row group takes, and
@@ -84,6 +107,11 @@ impl FileEncoder {
     /// The next bytes of the file, as far as they are final.
     pub fn take(&mut self) -> Vec<Bytes> {
         self.file.inner_mut().take().into()
+    }
+
+    /// Writes what [`Self::take`] would give.
+    pub fn drain(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        self.take().iter().try_for_each(|bytes| out.write_all(bytes))
     }
 
     /// Ends the file, whose last bytes are then to be taken.
@@ -123,7 +151,7 @@ impl FileEncoder {
         let (column, properties) = (self.file.schema_descr().columns().get(leaf.chunk)?, self.file.properties());
         let physical = match (leaf.data_type(), column.physical_type()) {
             _ if properties.compression(column.path()) != Compression::SNAPPY => return None,
-            (DataType::Utf8, _) => Physical::Text,
+            (DataType::Utf8 | DataType::Utf8View, _) => Physical::Text,
             (DataType::Int32 | DataType::Date32 | DataType::Decimal128(..), Type::INT32) => Physical::Int32,
             (
                 DataType::Int64 | DataType::Timestamp(TimeUnit::Microsecond, _) | DataType::Decimal128(..),
@@ -153,6 +181,7 @@ impl FileEncoder {
 
     fn end_row_group(&mut self) -> Result<()> {
         self.rows = 0;
+        let stored = self.file.schema_descr().columns().to_vec();
         let mut group = self.file.next_row_group()?;
         let columns = mem::take(&mut self.columns).into_iter();
         let chunks = columns.flat_map(|column| column.chunks.into_iter().map(move |chunk| (chunk, column.has_nan)));
@@ -171,6 +200,10 @@ impl FileEncoder {
                 }
                 ChunkWriter::Other(writer) => {
                     let mut chunk = writer.close()?;
+                    let encoded = chunk.close().metadata.column_type();
+                    if let Some(column) = stored.get(index).filter(|column| column.physical_type() != encoded) {
+                        relabel(chunk.close_mut(), Arc::clone(column))?;
+                    }
                     omit_bounds(chunk.close_mut())?;
                     chunk.append_to_row_group(&mut group)?;
                 }
@@ -179,4 +212,20 @@ impl FileEncoder {
         group.close()?;
         Ok(())
     }
+}
+
+/// Makes a chunk one of another column. Its bounds go, because that type has another order.
+fn relabel(closed: &mut ColumnCloseResult, column: ColumnDescPtr) -> Result<()> {
+    let chunk = &closed.metadata;
+    closed.metadata = ColumnChunkMetaData::builder(column)
+        .set_compression_codec(chunk.compression_codec())
+        .set_encodings_mask(*chunk.encodings_mask())
+        .set_num_values(chunk.num_values())
+        .set_total_compressed_size(chunk.compressed_size())
+        .set_total_uncompressed_size(chunk.uncompressed_size())
+        .set_data_page_offset(chunk.data_page_offset())
+        .set_dictionary_page_offset(chunk.dictionary_page_offset())
+        .build()?;
+    closed.column_index = None;
+    Ok(())
 }

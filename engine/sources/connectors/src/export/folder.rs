@@ -99,6 +99,8 @@ pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: Sendab
         if destination.replaces_file { folders_above(&root).next().unwrap_or_default() } else { root.as_str() };
     let staging = destination.local.is_some().then(|| staging.to_owned());
     let mut files = PartFiles::new(stores, destination.store.clone(), to, staging)?;
+    // All rows pass through one file at a time, so the other cores would wait.
+    files.threads = tokio::runtime::Handle::current().metrics().num_workers();
     let count = Box::pin(write_parts(&mut files, to, &root, rows)).await?;
     Box::pin(destination.commit(files)).await.map(|()| count)
 }

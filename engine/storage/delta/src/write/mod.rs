@@ -17,6 +17,7 @@ mod exec;
 mod hidden_partitions;
 mod layout;
 mod outcome;
+mod parallel_encoding;
 mod partitions;
 mod pending;
 mod quarantine;
@@ -50,6 +51,7 @@ use crate::snapshot::table::Snapshot;
 pub use align::as_in_table;
 pub use exec::DeltaWriteExec;
 pub use outcome::{ExpectationCount, Written, is_actions};
+pub use parallel_encoding::encode_in_parallel;
 pub use quarantine::{QuarantineSpec, columns_of_rows, quarantine_columns};
 pub use samples::Samples;
 

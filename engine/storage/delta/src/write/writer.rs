@@ -3,7 +3,6 @@
 //! `lake_engine_parquet` makes the bytes of a file.
 
 use std::collections::HashMap;
-use std::iter;
 use std::sync::Arc;
 
 use arrow::array::RecordBatch;
@@ -12,23 +11,21 @@ use chrono::Utc;
 use datafusion::common::runtime::SpawnedTask;
 use deltalake_core::kernel::Add;
 use lake_engine_base::{EngineError, Result};
-use lake_engine_parquet::encode::{ColumnEncoder, FileEncoder};
+use lake_engine_parquet::encode::FileEncoder;
 use object_store::ObjectStore;
 use object_store::buffered::BufWriter;
 use object_store::path::Path;
-use parking_lot::Mutex;
 use parquet::errors::ParquetError;
 use parquet::file::properties::WriterProperties;
 use tokio::io::AsyncWriteExt;
 use uuid::Uuid;
 
+use super::parallel_encoding::encode_in_parallel;
 use super::summary::summary;
 use super::uploads::{PART_BYTES, UPLOADS_PER_FILE};
 
 /// Rows encoded between two looks at the size of a file.
 const ROWS_AT_ONCE: usize = 8192;
-/// Fewer values are encoded before another thread has woken up.
-const MIN_VALUES_PER_THREAD: usize = 8192;
 
 /// What all files of one writer have in common.
 pub(super) struct Series {
@@ -76,7 +73,7 @@ impl DataFileWriter {
             }
             let file = self.open.as_mut().ok_or_else(|| EngineError::internal("an open data file was lost"))?;
             let part = rows.slice(start, ROWS_AT_ONCE.min(rows.num_rows() - start));
-            encode(&mut file.encoder, part, self.series.threads).await?;
+            encode_in_parallel(&mut file.encoder, part, self.series.threads).await.map_err(unwritable)?;
             for bytes in file.encoder.take() {
                 file.upload.put(bytes).await?;
             }
@@ -144,38 +141,6 @@ impl DataFileWriter {
         self.ending = None;
         ended.map_err(|error| EngineError::internal(error.to_string()))?
     }
-}
-
-async fn encode(encoder: &mut FileEncoder, mut rows: RecordBatch, max_threads: usize) -> Result<()> {
-    while rows.num_rows() > 0 {
-        let (part, mut columns) = encoder.begin_write(&rows).map_err(unwritable)?;
-        rows = rows.slice(part.num_rows(), rows.num_rows() - part.num_rows());
-        let threads = max_threads.min(columns.len()).min(part.num_rows() * columns.len() / MIN_VALUES_PER_THREAD);
-        if threads > 1 {
-            columns = encode_at_once(columns, &part, threads).await?;
-        } else {
-            columns.iter_mut().try_for_each(|column| column.write(&part)).map_err(unwritable)?;
-        }
-        encoder.end_write(columns).map_err(unwritable)?;
-    }
-    Ok(())
-}
-
-/// Each task takes the next column when it is free, because columns differ much in their cost.
-async fn encode_at_once(columns: Vec<ColumnEncoder>, rows: &RecordBatch, threads: usize) -> Result<Vec<ColumnEncoder>> {
-    let waiting = Arc::new(Mutex::new(columns));
-    let spawn = |_| {
-        let (waiting, rows) = (Arc::clone(&waiting), rows.clone());
-        let columns = iter::from_fn(move || waiting.lock().pop());
-        SpawnedTask::spawn(async move {
-            columns.map(|mut column| column.write(&rows).map(|()| column)).collect::<Result<Vec<_>, ParquetError>>()
-        })
-    };
-    let mut written = Vec::new();
-    for task in Vec::from_iter((0..threads).map(spawn)) {
-        written.extend(task.await.map_err(|error| EngineError::internal(error.to_string()))?.map_err(unwritable)?);
-    }
-    Ok(written)
 }
 
 /// The usual conversion of such an error blames a file that was read.

@@ -68,6 +68,8 @@ fn count_leaves(kind: &DataType) -> usize {
         T::List(item) | T::LargeList(item) | T::FixedSizeList(item, _) | T::Map(item, _) => {
             count_leaves(item.data_type())
         }
+        T::ListView(item) | T::LargeListView(item) | T::RunEndEncoded(_, item) => count_leaves(item.data_type()),
+        T::Dictionary(_, values) => count_leaves(values),
         _ => 1,
     }
 }

@@ -6,9 +6,10 @@ use arrow::array::{Array, AsArray, RecordBatch, make_array};
 use arrow::datatypes::{DataType, Float32Type, Float64Type, Schema, SchemaRef};
 use arrow::json::writer::{LineDelimited, WriterBuilder};
 use lake_engine_base::batches::with_text_keys;
-use lake_engine_base::parquet_file::ParquetWriter;
+use lake_engine_base::parquet_file::mark_gregorian;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
+use lake_engine_parquet::encode::FileEncoder;
 use lake_job::ExportFormat;
 use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
@@ -21,7 +22,7 @@ pub(in crate::export) enum Encoder {
     Csv(CsvEncoder),
     /// With the columns that had NaN or infinity.
     Json(BTreeSet<String>),
-    Parquet(Box<ParquetWriter<Vec<u8>>>),
+    Parquet(Box<FileEncoder>),
     Workbook(Box<Workbook>),
 }
 
@@ -38,8 +39,7 @@ impl Encoder {
             ExportFormat::Json => Self::Json(BTreeSet::new()),
             ExportFormat::Parquet => {
                 let properties = WriterProperties::builder().set_compression(Compression::SNAPPY);
-                let writer = ParquetWriter::try_new(Vec::new(), columns.clone(), properties)?;
-                Self::Parquet(Box::new(writer))
+                Self::Parquet(Box::new(FileEncoder::new(columns.clone(), mark_gregorian(properties).build())?))
             }
             ExportFormat::Xlsx => Self::Workbook(Box::new(Workbook::new(columns)?)),
         })
@@ -65,7 +65,7 @@ impl Encoder {
             }
             Self::Parquet(writer) => {
                 writer.write(batch)?;
-                out.append(writer.inner_mut());
+                writer.drain(out)?;
             }
             Self::Workbook(workbook) => workbook.write(batch, out)?,
         }
@@ -93,7 +93,7 @@ impl Encoder {
             Self::Csv(_) | Self::Json(_) => {}
             Self::Parquet(mut writer) => {
                 writer.finish()?;
-                out.append(writer.inner_mut());
+                writer.drain(out)?;
             }
             Self::Workbook(workbook) => workbook.finish(out)?,
         }

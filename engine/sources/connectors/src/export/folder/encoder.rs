@@ -96,9 +96,9 @@ impl Encoder {
         Ok(Self { extension: format!("{extension}{suffix}"), body, options: options.clone(), compression, text })
     }
 
-    /// Appends what the rows give by now to `out`.
-    pub(super) async fn write(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
-        self.add(rows, out)?;
+    /// Appends what the rows give by now to `out`. Parquet is encoded on so many threads.
+    pub(super) async fn write(&mut self, rows: &RecordBatch, threads: usize, out: &mut Vec<u8>) -> Result<()> {
+        self.add(rows, threads, out).await?;
         if self.text.len() >= MEMBER_BYTES { self.flush_text(out).await } else { Ok(()) }
     }
 
@@ -117,7 +117,7 @@ impl Encoder {
         Ok(())
     }
 
-    fn add(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
+    async fn add(&mut self, rows: &RecordBatch, threads: usize, out: &mut Vec<u8>) -> Result<()> {
         let line_end = self.options.line_separator()?.unwrap_or("\n");
         match &mut self.body {
             Body::Csv(writer) => {
@@ -145,7 +145,7 @@ impl Encoder {
                 }
             }
             Body::Xml(encoder) => encoder.write(rows, &self.options, &mut self.text)?,
-            Body::Parquet(encoder) => encoder.write(rows, out)?,
+            Body::Parquet(encoder) => encoder.write(rows, threads, out).await?,
             Body::Orc(encoder) => encoder.write(rows, out)?,
         }
         Ok(())

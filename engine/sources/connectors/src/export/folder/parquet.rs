@@ -1,4 +1,4 @@
-//! Rows as a Parquet file with the physical types that Spark's settings ask for. Pure.
+//! Rows as a Parquet file with the physical types that Spark's settings ask for. Pure, though other threads help.
 
 use std::sync::Arc;
 
@@ -10,11 +10,13 @@ use lake_engine_base::Result;
 use lake_engine_base::batches::{plain, shaped};
 use lake_engine_base::dialect::COLUMN_METADATA;
 use lake_engine_base::nested::{contains_type, replace_in_batch};
-use lake_engine_base::parquet_file::{ParquetWriter, SPARK_SCHEMA, mark_gregorian};
+use lake_engine_base::parquet_file::{SPARK_SCHEMA, mark_gregorian};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::variant::{self, variant_type};
+use lake_engine_delta::write::encode_in_parallel;
 use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_files::spark::Options;
+use lake_engine_parquet::encode::FileEncoder;
 use parquet::arrow::{ArrowSchemaConverter, add_encoded_arrow_schema_to_metadata};
 use parquet::basic::{Compression, ConvertedType, GzipLevel, Repetition, Type as PhysicalType, ZstdLevel};
 use parquet::errors::Result as ParquetResult;
@@ -29,7 +31,7 @@ const DAY_MICROS: i64 = 86_400_000_000;
 
 pub(super) struct ParquetEncoder {
     pub(super) extension: &'static str,
-    writer: ParquetWriter<Vec<u8>>,
+    writer: FileEncoder,
     columns: SchemaRef,
     timestamps: TimestampType,
 }
@@ -81,21 +83,19 @@ impl ParquetEncoder {
             encoded = rewrite(&encoded, &legacy_type)?;
         }
         let stored = rewrite(&encoded, &int96_type)?;
-        let writer = ParquetWriter::try_with_types(Vec::new(), rows, properties, encoded, stored)?;
+        let writer = FileEncoder::with_types(rows, properties, encoded, stored)?;
         Ok(Self { extension, writer, columns, timestamps })
     }
 
-    pub(super) fn write(&mut self, rows: &RecordBatch, out: &mut Vec<u8>) -> Result<()> {
+    pub(super) async fn write(&mut self, rows: &RecordBatch, threads: usize, out: &mut Vec<u8>) -> Result<()> {
         let rows = replace_in_batch(&shaped(rows, &self.columns)?, &variant::encode)?;
-        self.writer.write(&self.timestamps.convert(&rows)?)?;
-        out.append(self.writer.inner_mut());
-        Ok(())
+        encode_in_parallel(&mut self.writer, self.timestamps.convert(&rows)?, threads).await?;
+        Ok(self.writer.drain(out)?)
     }
 
     pub(super) fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
         self.writer.finish()?;
-        out.append(self.writer.inner_mut());
-        Ok(())
+        Ok(self.writer.drain(out)?)
     }
 }
 

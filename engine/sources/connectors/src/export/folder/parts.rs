@@ -42,6 +42,8 @@ pub(super) struct PartFiles<'a> {
     /// It is in the name of each file.
     pub(super) id: Uuid,
     max_rows: usize,
+    /// How many may encode a file at once.
+    pub(super) threads: usize,
     open: Option<OpenPart>,
     uploads: Vec<Box<dyn MultipartUpload>>,
     /// Hidden and final names.
@@ -79,6 +81,7 @@ impl<'a> PartFiles<'a> {
             staging,
             id: Uuid::new_v4(),
             max_rows,
+            threads: 1,
             open: None,
             uploads,
             staged,
@@ -101,7 +104,7 @@ impl<'a> PartFiles<'a> {
             let count = rows.num_rows().min(self.max_rows - open.rows);
             open.rows += count;
             let buffered = open.buffer.len();
-            open.encoder.write(&rows.slice(0, count), &mut open.buffer).await?;
+            open.encoder.write(&rows.slice(0, count), self.threads, &mut open.buffer).await?;
             open.bytes += open.buffer.len() - buffered;
             for part in whole_parts(open.upload.as_mut(), &mut open.buffer) {
                 part.await?;
