@@ -279,7 +279,7 @@ pub struct Options {
     #[arg(long, value_name = "UUID", env = "LAKE_SUBMISSION_ID")]
     pub submission_id: Option<uuid::Uuid>,
 
-    /// The run of a scheduler that starts this one, as `NAMESPACE/JOB/RUN`: catalogues of lineage show the job below it.
+    /// The run of a scheduler that starts this one, as `NAMESPACE/JOB/RUN`: catalogs of lineage show the job below it.
     /// Left out with --submission-id, because each try of a scheduler has another one.
     #[arg(long, value_name = "RUN", env = "OPENLINEAGE_PARENT_ID")]
     pub parent_run: Option<String>,

@@ -29,7 +29,7 @@ PUBLIC_TYPES = ("SparkContext", "RDD", "DBUtils")
 FRAME_CALLS = ("sql", "table", "range", "createDataFrame")
 # The gateway refuses the calls of these three tables by what they send. `scripts/test reference` compares them with its answers.
 STATE_REMEDY = "use udf, pandas_udf, arrow_udf, mapInPandas or applyInPandas"
-REFUSED_CALLS = {"copyFromLocalToFs": "only functions of a data frame are run here", "registerJavaFunction": "write it in Python",
+REFUSED_CALLS = {"copyFromLocalToFs": "only functions of a DataFrame are run here", "registerJavaFunction": "write it in Python",
                  "registerJavaUDAF": "write it in Python", "transformWithState": STATE_REMEDY, "transformWithStateInPandas": STATE_REMEDY}
 LACKING_FUNCTIONS = ("counter_diff", "current_path", "from_protobuf", "input_file_block_length", "input_file_block_start",
                      "timestamp_nanos", "to_protobuf", "try_variant_array_append", "try_variant_insert", "try_variant_set", "unix_nanos",

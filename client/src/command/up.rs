@@ -4,7 +4,7 @@ mod daemon;
 
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Parser;
 use lake_proto::program::listen;
@@ -54,6 +54,14 @@ pub(crate) async fn run(options: &UpOptions) -> u8 {
         daemon.stop().await;
     }
     outcome.map_or_else(|fault| report_failure(fault, Output::Text), |()| 0)
+}
+
+/// The absolute path that daemons need, as a shell would find it. Links stay: that of a virtual environment leads out of it.
+fn locate(program: &Path) -> PathBuf {
+    let folders = std::env::var_os("PATH").filter(|_| program.components().count() == 1).unwrap_or_default();
+    let found = std::env::split_paths(&folders).map(|folder| folder.join(program)).find(|path| path.is_file());
+    let path = found.unwrap_or_else(|| program.to_owned());
+    std::path::absolute(&path).unwrap_or(path)
 }
 
 /// Until a signal comes, or one of the daemons ends.
@@ -123,12 +131,24 @@ impl UpOptions {
     }
 
     fn python(&self) -> impl Iterator<Item = OsString> {
-        self.python.iter().flat_map(|python| ["--python".into(), python.into()])
+        self.python.iter().flat_map(|python| ["--python".into(), locate(python).into()])
     }
 
     /// The usual one, or 0 for any.
     fn free_port(&self, usual: u16) -> u16 {
         let is_reserved = self.port.is_some_and(|port| port == 0 || port == usual);
         if !is_reserved && TcpListener::bind((Ipv4Addr::LOCALHOST, usual)).is_ok() { usual } else { 0 }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn python_is_found_by_its_name_or_by_a_relative_path() {
+        let shell = locate(Path::new("sh"));
+        assert!(shell.is_absolute() && shell.is_file(), "{shell:?}");
+        assert_eq!(locate(Path::new(".venv/bin/sh")), std::env::current_dir().unwrap().join(".venv/bin/sh"));
     }
 }

@@ -135,7 +135,7 @@ struct Flags {
     /// Port for clients of Spark Connect, such as PySpark, 0 for any [default: 15002]
     #[arg(long, env = "LAKE_GATEWAY_CONNECT_PORT", value_name = "PORT")]
     connect_port: Option<u16>,
-    /// Port for the pages, the Iceberg catalogue, /healthz and /metrics over HTTP, 0 for any [default: 8082]
+    /// Port for the pages, the Iceberg catalog, /healthz and /metrics over HTTP, 0 for any [default: 8082]
     #[arg(long, env = "LAKE_GATEWAY_HTTP_PORT", value_name = "PORT")]
     http_port: Option<u16>,
     /// More names under which the HTTP port may be asked for, separated by commas: another name in 'Host' is refused.

@@ -98,7 +98,7 @@ pub(super) async fn answer(client: &Client, asked: Option<Analyze>) -> Result<An
             let hash = i32::from_le_bytes(crc32fast::hash(text.as_bytes()).to_le_bytes());
             Analysis::SemanticHash(SemanticHash { result: hash })
         }
-        _ => return Err(unsupported("this question about a data frame", "look at it with spark.sql(…)")),
+        _ => return Err(unsupported("this question about a DataFrame", "look at it with spark.sql(…)")),
     })
 }
 

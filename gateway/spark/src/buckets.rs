@@ -46,7 +46,7 @@ impl BucketSpec {
             for name in names {
                 let is_same = |other: &String| other.to_lowercase() == name.to_lowercase();
                 let problem = if !columns.fields().iter().any(|field| is_same(field.name())) {
-                    "is not in the data frame"
+                    "is not in the DataFrame"
                 } else if partition_by.iter().any(is_same) {
                     "is a partition column"
                 } else if names.iter().filter(|other| is_same(other)).count() > 1 {

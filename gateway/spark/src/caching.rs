@@ -42,7 +42,7 @@ impl Client {
         let level = level.filter(|level| level.len() <= MAX_LEVEL_BYTES).map(Bytes::copy_from_slice);
         let mut frame = PersistedFrame { relation: relation.clone(), level, cached: None, table: None };
         if let Err(fault) = Box::pin(self.cache_frame(&mut frame)).await {
-            self.warn(format!("a data frame is not cached: {}", fault.message));
+            self.warn(format!("a DataFrame is not cached: {}", fault.message));
         }
         let is_cached = frame.cached.is_some();
         self.add_frame(key, frame);
@@ -182,7 +182,7 @@ impl Client {
         if frames.len() >= MAX_FRAMES
             && let Some((_, oldest)) = frames.pop_first()
         {
-            self.warn(format!("only the last {MAX_FRAMES} data frames stay cached: call unpersist() on the others"));
+            self.warn(format!("only the last {MAX_FRAMES} DataFrames stay cached: call unpersist() on the others"));
             self.release(&oldest);
         }
         frames.insert(key, frame);

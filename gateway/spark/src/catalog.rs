@@ -71,7 +71,7 @@ pub(super) async fn answer(client: &Client, asked: CatType) -> Result<Rows, Faul
         {
             Ok(Rows::none())
         }
-        CatType::SetCurrentCatalog(_) => Err(unsupported("another catalogue", "there is only spark_catalog")),
+        CatType::SetCurrentCatalog(_) => Err(unsupported("another catalog", "there is only spark_catalog")),
         CatType::ListCatalogs(asked) => {
             let names = || [CATALOG.to_owned()].into_iter().filter(|name| fits(name, asked.pattern.as_deref()));
             rows([("name", texts(names().map(Some))), ("description", texts(names().map(|_| None)))])

@@ -323,7 +323,7 @@ impl Client {
     pub(super) fn keep(&self, name: String, bytes: Bytes) -> Result<(), Fault> {
         let mut kept = self.kept.lock();
         if kept.values().map(Bytes::len).sum::<usize>() + bytes.len() > MOST_KEPT_BYTES {
-            let message = "the data frames of this session have more than 1 GiB of rows: write them into a table, and \
+            let message = "the DataFrames of this session have more than 1 GiB of rows: write them into a table, and \
                            begin a new session";
             return Err(Fault::new(ErrorClass::Resource, "spark-kept", message));
         }

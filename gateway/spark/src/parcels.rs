@@ -82,7 +82,7 @@ fn checked(name: String) -> Result<String, Fault> {
     if name.starts_with(ROWS) {
         return Ok(name);
     }
-    Err(unsupported(&format!("the file '{name}' of a client"), "only functions of a data frame are run here"))
+    Err(unsupported(&format!("the file '{name}' of a client"), "only functions of a DataFrame are run here"))
 }
 
 fn is_intact(chunk: &ArtifactChunk) -> bool {

@@ -39,7 +39,7 @@ impl Query {
 
     /// The tree of a data frame.
     pub(super) fn to_tree(&self) -> Result<ast::Query, Fault> {
-        self.tree.clone().ok_or_else(|| Fault::internal("a statement was taken for a data frame"))
+        self.tree.clone().ok_or_else(|| Fault::internal("a statement was taken for a DataFrame"))
     }
 
     /// Whether its plan may be written down: it has no code and no password.

@@ -214,7 +214,7 @@ async fn frame(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Frame
         Some(RelType::HtmlString(shown)) => (shown.input, Form::Html, shown.num_rows, shown.truncate),
         _ => return Ok(Frame { source: source(client, streams, bytes).await?, print: None }),
     };
-    let Some(input) = input else { return Err(unsupported("an empty data frame", INSTEAD)) };
+    let Some(input) = input else { return Err(unsupported("an empty DataFrame", INSTEAD)) };
     let count = |number: i32| usize::try_from(number).unwrap_or(0);
     let print = Print { form, rows: count(rows), truncate: count(truncate) };
     Ok(Frame { source: source(client, streams, &input).await?, print: Some(print) })
@@ -303,7 +303,7 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
             let function = Function::parse(&sent)?;
             if !matches!(function.kind, Kind::Values | Kind::Total) {
                 let what = format!("the Python function {} of whole rows in SQL", function.name);
-                return Err(unsupported(&what, "use it in a data frame"));
+                return Err(unsupported(&what, "use it in a DataFrame"));
             }
             Ok(Work::Function(Box::new(function)))
         }

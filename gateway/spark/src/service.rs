@@ -217,7 +217,7 @@ impl SparkConnectService for Service {
                 response.artifacts.push(parcel.summary);
             }
             if parcels.waiting() > MOST_WAITING_BYTES {
-                let message = "a data frame has more than 1 GiB of rows: write them into a table in parts";
+                let message = "a DataFrame has more than 1 GiB of rows: write them into a table in parts";
                 return Err(refusal(&Fault::new(ErrorClass::Resource, "spark-kept", message)));
             }
         }

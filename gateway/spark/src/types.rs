@@ -58,7 +58,7 @@ pub(super) fn create_statement(table: CreateTable) -> Statement {
 }
 
 fn nested_name(data_type: Option<&Bytes>, depth: usize) -> Result<String, Fault> {
-    let refusal = || unsupported("this type in a data frame", "use a type of SQL, at most 50 levels deep");
+    let refusal = || unsupported("this type in a DataFrame", "use a type of SQL, at most 50 levels deep");
     let data_type: DataType = decode(data_type.filter(|_| depth < MAX_DEPTH).ok_or_else(refusal)?)?;
     let within = |part: &Option<Bytes>| nested_name(part.as_ref(), depth + 1);
     Ok(match data_type.kind.ok_or_else(refusal)? {

@@ -109,7 +109,7 @@ async fn check(State(catalog): State<Arc<Catalog>>, mut request: Request, next: 
         request.extensions_mut().insert(caller);
         return next.run(request).await;
     }
-    let message = "this catalogue has users: send a valid name and password with the scheme Basic";
+    let message = "this catalog has users: send a valid name and password with the scheme Basic";
     Refusal(Fault::new(ErrorClass::Denied, ErrorCode::Login, message)).into_response()
 }
 

@@ -114,7 +114,7 @@ def test_a_rest_catalogue_is_listed_and_never_written(catalog, settings, start, 
     calls = [lambda: spark.range(1).writeTo("remote.db.c").create(), lambda: spark.range(1).write.saveAsTable("remote.db.c"),
              lambda: stream.toTable("remote.db.c").awaitTermination(20)]
     for write in [*(lambda statement=statement: spark.sql(statement) for statement in statements), *calls]:
-        with pytest.raises(Exception, match="REST catalogue remote"):
+        with pytest.raises(Exception, match="REST catalog remote"):
             write()
     assert not list(tmp_path.rglob("*.parquet"))
     with pytest.raises(Exception, match="gives no token") as refusal:

@@ -138,7 +138,7 @@ def test_the_default_catalogue_is_the_warehouse(start, tmp_path):
     spark.range(2).write.saveAsTable("main.db.u")
     assert assert_same_rows(tmp_path / "main/db/t", ["id"]) == [(1,)] and len(assert_same_rows(tmp_path / "main/db/u", ["id"])) == 2
     assert spark.table("main.db.t.snapshots").count() == 1
-    with pytest.raises(Exception, match="RENAME TO in a Hadoop catalogue"):
+    with pytest.raises(Exception, match="RENAME TO in a Hadoop catalog"):
         spark.sql("ALTER TABLE t RENAME TO other")
 
 

@@ -60,8 +60,8 @@ mod tests {
     #[test]
     fn a_check_that_fails_or_runs_out_of_time_is_one_warning() {
         assert!(warnings(Some(Ok(Vec::new()))).is_empty());
-        let failed = warnings(Some(Err(Fault::internal("the catalogue is damaged"))));
-        assert_eq!(failed, ["the job has finished, but its endpoints are not checked: the catalogue is damaged"]);
+        let failed = warnings(Some(Err(Fault::internal("the catalog is damaged"))));
+        assert_eq!(failed, ["the job has finished, but its endpoints are not checked: the catalog is damaged"]);
         let late = warnings(None);
         assert!(
             matches!(late.as_slice(), [line] if line.contains("not checked: that took longer than 10")),

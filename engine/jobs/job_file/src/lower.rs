@@ -182,11 +182,11 @@ impl Lowering<'_> {
                 format!("[connection.{name}] does not lead to Kafka: expected one with kind = \"kafka\"")
             }
             (spec::ConnectionKind::Iceberg, _) => {
-                format!("[connection.{name}] does not lead to a catalogue: expected one with kind = \"iceberg\"")
+                format!("[connection.{name}] does not lead to a catalog: expected one with kind = \"iceberg\"")
             }
             (_, spec::ConnectionKind::Iceberg) => {
                 format!(
-                    "[connection.{name}] leads to a catalogue of Iceberg, whose tables are only read, by sources of that kind"
+                    "[connection.{name}] leads to a catalog of Iceberg, whose tables are only read, by sources of that kind"
                 )
             }
             (_, spec::ConnectionKind::Kafka) if section == "export" => {

@@ -86,7 +86,7 @@ impl Query {
             ParseError::new(
                 Position::START,
                 ParseError::SYNTAX,
-                format!("cannot read the plan of a data frame: {reason}"),
+                format!("cannot read the plan of a DataFrame: {reason}"),
             )
         };
         let Some((VERSION, json)) = line.trim_start_matches(PREFIX).split_once(' ') else {

@@ -177,7 +177,7 @@ pub(crate) async fn run_command(session: &Session, statement: &BoundStatement) -
             let missing = || {
                 EngineError::not_found(
                     ErrorCode::Schema,
-                    format!("there is no catalogue '{name}': expected {own} [CATALOG_NOT_FOUND]"),
+                    format!("there is no catalog '{name}': expected {own} [CATALOG_NOT_FOUND]"),
                 )
             };
             // That is its name in Databricks.

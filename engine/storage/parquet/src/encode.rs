@@ -58,7 +58,12 @@ impl FileEncoder {
     ///
     /// # Errors
     /// For a schema that is no group.
-    pub fn with_types(schema: SchemaRef, properties: WriterProperties, encoded: TypePtr, stored: TypePtr) -> Result<Self> {
+    pub fn with_types(
+        schema: SchemaRef,
+        properties: WriterProperties,
+        encoded: TypePtr,
+        stored: TypePtr,
+    ) -> Result<Self> {
         let properties = Arc::new(properties);
         let encoder = SerializedFileWriter::new(io::sink(), encoded, Arc::clone(&properties))?;
         let factory = ArrowRowGroupWriterFactory::new(&encoder, Arc::clone(&schema));
@@ -66,7 +71,15 @@ impl FileEncoder {
     }
 
     fn over(schema: SchemaRef, file: SerializedFileWriter<Segments>, factory: ArrowRowGroupWriterFactory) -> Self {
-        Self { leaves: leaves(&schema), schema, file, factory, columns: Vec::new(), rows: 0, omitted_bounds: Vec::new() }
+        Self {
+            leaves: leaves(&schema),
+            schema,
+            file,
+            factory,
+            columns: Vec::new(),
+            rows: 0,
+            omitted_bounds: Vec::new(),
+        }
     }
 
     /// Takes rows on this thread. Strings may be views.

@@ -353,7 +353,7 @@ impl Stores {
     /// As [`Self::connection`].
     pub fn catalog_options(&self, name: &str) -> Result<BTreeMap<String, String>> {
         let Some(ConnectionProfile::Iceberg { url, options }) = self.declared(name)? else {
-            let message = format!("connection '{name}' to a catalogue of Iceberg is not declared");
+            let message = format!("connection '{name}' to a catalog of Iceberg is not declared");
             return Err(EngineError::invalid("connection", message));
         };
         let what = format!("connection '{name}'");

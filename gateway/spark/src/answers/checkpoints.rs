@@ -68,7 +68,7 @@ async fn store_as_cache(client: &Client, relation_id: &str, mut query: Query, co
         None => {
             let numbered = client.query_columns(&query).await?;
             let Answer::Rows(rows) = client.run_query(&query).await? else {
-                return Err(Fault::internal("a data frame has given no rows"));
+                return Err(Fault::internal("a DataFrame has given no rows"));
             };
             client.session.store_rows(rows, numbered).await?
         }

@@ -57,8 +57,8 @@ pub(crate) async fn run_statement(client: &Client, statement: &mut Statement) ->
         (Some(Catalog::Refused), _) => return Err(refused(catalog)),
         (Some(_), Request::Use) => {
             let remedy =
-                "name its tables with all parts, or set spark.sql.defaultCatalog to a catalogue of the type hadoop";
-            return Err(unsupported(&format!("USE of the catalogue {catalog}"), remedy));
+                "name its tables with all parts, or set spark.sql.defaultCatalog to a catalog of the type hadoop";
+            return Err(unsupported(&format!("USE of the catalog {catalog}"), remedy));
         }
         // A schema or a table of the warehouse may be called like a catalogue.
         (Some(_), Request::CreateNamespace { .. } | Request::DropNamespace { .. } | Request::DropTable { .. })
@@ -68,7 +68,7 @@ pub(crate) async fn run_statement(client: &Client, statement: &mut Statement) ->
         }
         (Some(_), _) if !client.warehouse.policy().has_process_rights => {
             return Err(unsupported(
-                &format!("this statement about the catalogue {catalog} on a shared gateway"),
+                &format!("this statement about the catalog {catalog} on a shared gateway"),
                 "run the program with spark-submit",
             ));
         }
@@ -144,7 +144,7 @@ fn keep_to_iceberg(client: &Client, catalogs: &Catalogs, statement: &mut Stateme
         }
         _ => return Ok(()),
     };
-    Err(unsupported(&format!("{refused} in a Hadoop catalogue"), "write CREATE OR REPLACE TABLE … AS SELECT"))
+    Err(unsupported(&format!("{refused} in a Hadoop catalog"), "write CREATE OR REPLACE TABLE … AS SELECT"))
 }
 
 /// A namespace or table of a Hadoop catalogue.
@@ -161,7 +161,7 @@ impl Folder<'_> {
         let missing =
             |what: &str| Fault::new(ErrorClass::NotFound, what, format!("there is no {what} {name}: check its name"));
         if !matches!(request, Request::ShowTables(_) | Request::ShowNamespaces(_)) {
-            self.stores.refuse_on_branch("a change of a Hadoop catalogue")?;
+            self.stores.refuse_on_branch("a change of a Hadoop catalog")?;
         }
         if let Request::DropTable { may_lack } = request {
             if self.is_table(&self.url).await? {

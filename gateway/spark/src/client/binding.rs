@@ -102,7 +102,7 @@ impl Client {
         let none = Catalogs::default();
         for name in statement.kind.table_names_mut() {
             if is_of_warehouse && name.len() > 2 && catalogs.table_folder(name)?.is_some() {
-                let remedy = "tables of this catalogue are read, written, created, altered and dropped";
+                let remedy = "tables of this catalog are read, written, created, altered and dropped";
                 return Err(unsupported(&format!("the name {} at this place", name.join(".")), remedy));
             }
             *name = self.bind_in(if is_of_warehouse { &none } else { catalogs }, name).await?;
@@ -129,7 +129,7 @@ impl Client {
             return Ok(());
         }
         self.warn(format!(
-            "there is no catalogue {catalog}: its tables are those of the warehouse, as under any other such name"
+            "there is no catalog {catalog}: its tables are those of the warehouse, as under any other such name"
         ));
         self.catalog_aliases.lock().record(catalog, schema, table)
     }

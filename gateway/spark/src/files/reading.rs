@@ -74,9 +74,8 @@ impl Reading {
             {
                 return Ok(table);
             }
-            client.warn(
-                "files of a data frame were changed or removed, which fails in Spark: read them again".to_owned(),
-            );
+            client
+                .warn("files of a DataFrame were changed or removed, which fails in Spark: read them again".to_owned());
         }
         let table = Arc::new(Box::pin(self.open(client)).await?);
         client.listings.insert(self, &table);

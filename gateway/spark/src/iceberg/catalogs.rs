@@ -155,7 +155,7 @@ impl Catalogs {
         }
         if let Some(part) = parts.iter().find(|part| !is_plain(part)) {
             return Err(unsupported(
-                &format!("the name '{part}' in a Hadoop catalogue"),
+                &format!("the name '{part}' in a Hadoop catalog"),
                 "use letters, digits, '_' and '-'",
             ));
         }
@@ -186,17 +186,17 @@ fn catalog(options: BTreeMap<String, String>, is_root: impl Fn(&str) -> bool) ->
 /// The refusal of a name in a catalogue of another type.
 pub(crate) fn refused(catalog: &str) -> Fault {
     unsupported(
-        &format!("the catalogue of {PREFIX}{catalog}"),
+        &format!("the catalog of {PREFIX}{catalog}"),
         "use one of the type hadoop, or rest to read, without default-namespace",
     )
 }
 
-/// The refusal of anything but a read of a REST catalogue's table.
+/// The refusal of anything but a read of a REST catalog's table.
 pub(crate) fn only_read(catalog: &str) -> Fault {
     unsupported(
-        &format!("this statement about the REST catalogue {catalog}, whose tables Lake reads and does not change,"),
-        "write into a catalogue of the type hadoop, or into spark_catalog with USING iceberg; Lake's gateway serves such tables as \
-         a REST catalogue",
+        &format!("this statement about the REST catalog {catalog}, whose tables Lake reads and does not change,"),
+        "write into a catalog of the type hadoop, or into spark_catalog with USING iceberg; Lake's gateway serves such tables as \
+         a REST catalog",
     )
 }
 

@@ -154,7 +154,7 @@ impl TableProvider for IcebergProvider {
     ) -> datafusion::error::Result<Arc<dyn ExecutionPlan>> {
         let rows = Box::pin(self.rows()).await?;
         if rows.schema().fields() != self.columns.fields() {
-            let message = "the Iceberg table has got other columns: make the view or data frame again";
+            let message = "the Iceberg table has got other columns: make the view or DataFrame again";
             return Err(EngineError::invalid(ErrorCode::ColumnsChanged, message).into());
         }
         rows.scan(session, projection, filters, limit).await

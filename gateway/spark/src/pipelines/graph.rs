@@ -115,8 +115,8 @@ impl Graph {
     /// `invalid-job` (code `spark-unsupported`) for a catalogue whose tables the pipeline would write elsewhere.
     pub(super) fn check_catalog(&self, catalog: &str) -> Result<(), Fault> {
         if self.foreign_catalogs.contains(&catalog.to_lowercase()) {
-            let remedy = "a pipeline reads and writes the warehouse: name spark_catalog, or a default catalogue of the type hadoop";
-            return Err(unsupported(&format!("a pipeline in the catalogue {catalog}"), remedy));
+            let remedy = "a pipeline reads and writes the warehouse: name spark_catalog, or a default catalog of the type hadoop";
+            return Err(unsupported(&format!("a pipeline in the catalog {catalog}"), remedy));
         }
         Ok(())
     }

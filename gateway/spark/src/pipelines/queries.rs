@@ -341,7 +341,7 @@ fn refused(lent: &Lendable) -> Fault {
         Lendable::Topics(_) | Lendable::Stream(_) | Lendable::Marker(_) => {
             ("spark.read of a topic", "read it with spark.readStream, into a streaming table")
         }
-        Lendable::Cached(_) => ("a cached data frame", "leave out cache()"),
+        Lendable::Cached(_) => ("a cached DataFrame", "leave out cache()"),
         Lendable::Known(_) | Lendable::Iceberg(_) => {
             ("the history or details of a table", "ask for them beside the pipeline")
         }

@@ -190,7 +190,7 @@ pub const SETTINGS: &[SettingRow] = &[
         keys: "type=hive|hadoop catalog-impl=org.apache.iceberg.hive.HiveCatalog|org.apache.iceberg.hadoop.HadoopCatalog",
         verdict: DefaultOnly {
             triggers: "table insert update delete merge",
-            remedy: "Lake commits to no other catalogue: unset it, and the gateway serves the tables as a REST catalogue",
+            remedy: "Lake commits to no other catalog: unset it, and the gateway serves the tables as a REST catalog",
         },
     },
     // `LEGACY` is honoured by the functions that take a pattern.

@@ -131,8 +131,8 @@ pub(crate) fn refusal(key: &str, value: &str, has_trigger: &impl Fn(&str) -> boo
         }
         Verdict::Catalog => {
             let catalog = key.strip_prefix(CATALOGS)?.to_lowercase();
-            let remedy = "use names such as schema.table; of Iceberg's catalogues there are the type hadoop, and rest for queries to read";
-            has_trigger(&format!("catalog:{catalog}")).then(|| unsupported(&format!("the catalogue of {key}"), remedy))
+            let remedy = "use names such as schema.table; of Iceberg's catalogs there are the type hadoop, and rest for queries to read";
+            has_trigger(&format!("catalog:{catalog}")).then(|| unsupported(&format!("the catalog of {key}"), remedy))
         }
         _ => None,
     }

@@ -224,7 +224,7 @@ impl Lending {
             }
         }
         if sources.is_empty() {
-            let message = "writeStream can be called only on a streaming data frame: use df.write";
+            let message = "writeStream can be called only on a streaming DataFrame: use df.write";
             return Err(EngineError::invalid("stream-query", message).into());
         }
         Ok(Self { sources, names, per_batch, lasting, stream_tables })

@@ -192,7 +192,7 @@ impl Translator<'_> {
             ExprType::UnresolvedNamedLambdaVariable(variable) => return Ok(self.column(&variable.name_parts.join("."))),
             ExprType::SubqueryExpression(subquery) => self.subquery(subquery)?,
             ExprType::SortOrder(_) => return Err(unsupported("asc() or desc() in this place", "use it in orderBy()")),
-            _ => return Err(unsupported("this expression of a data frame", INSTEAD)),
+            _ => return Err(unsupported("this expression of a DataFrame", INSTEAD)),
         };
         Ok(self.expr(expr))
     }
@@ -234,7 +234,7 @@ impl Translator<'_> {
             SubqueryType::Scalar => SubqueryKind::Scalar,
             SubqueryType::Exists => SubqueryKind::Exists,
             SubqueryType::In => SubqueryKind::In(self.values(&subquery.in_subquery_values)?),
-            _ => return Err(unsupported("a data frame as an argument", INSTEAD)),
+            _ => return Err(unsupported("a DataFrame as an argument", INSTEAD)),
         };
         let plan =
             self.frames.get(&subquery.plan_id).ok_or_else(|| unsupported("a subquery in this place", INSTEAD))?;

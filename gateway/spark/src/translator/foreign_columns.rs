@@ -30,7 +30,7 @@ impl Translator<'_> {
             _ => false,
         };
         let problem =
-            |id: ExprId| format!("the column {} is of a data frame that the query does not read", self.describe(id));
+            |id: ExprId| format!("the column {} is of a DataFrame that the query does not read", self.describe(id));
         // In a join or a subquery, one name may mean two columns.
         let has_one_scope = !self.has_plan(root, |plan| matches!(plan, Plan::Join(_)))
             && !expressions.iter().any(|id| matches!(self.tree[*id], Expr::Subquery { .. }));
@@ -41,7 +41,7 @@ impl Translator<'_> {
                 && (is_foreign(left) || is_foreign(right))
                 && self.describe(left).eq_ignore_ascii_case(&self.describe(right))
             {
-                let message = format!("{}: join the data frames [CANNOT_RESOLVE_DATAFRAME_COLUMN]", problem(left));
+                let message = format!("{}: join the DataFrames [CANNOT_RESOLVE_DATAFRAME_COLUMN]", problem(left));
                 return Err(Fault::new(ErrorClass::InvalidJob, ErrorCode::SqlPlan, message));
             }
             if is_foreign(id) {

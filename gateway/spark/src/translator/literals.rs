@@ -23,7 +23,7 @@ impl Translator<'_> {
     }
 
     fn nested_literal(&mut self, bytes: &Bytes, depth: usize) -> Result<ExprId, Fault> {
-        let refusal = || unsupported("this value in a data frame", INSTEAD);
+        let refusal = || unsupported("this value in a DataFrame", INSTEAD);
         let kind = decode::<Message>(bytes)?.literal_type.filter(|_| depth < MAX_DEPTH).ok_or_else(refusal)?;
         let (function, parts): (&str, Vec<Bytes>) = match kind {
             LiteralType::Array(array) => ("array", array.elements),

@@ -188,7 +188,7 @@ pub(super) fn argument_names(call: &Call) -> Result<Vec<Option<String>>, Fault> 
 
 fn function_of_kind(kind: Kind, sent: Option<&CommonInlineUserDefinedFunction>) -> Result<Function, Fault> {
     let function = sent.map(Function::parse).transpose()?.filter(|function| function.kind == kind);
-    function.ok_or_else(|| unsupported("a data frame of this Python function", "use mapInPandas() or applyInPandas()"))
+    function.ok_or_else(|| unsupported("a DataFrame of this Python function", "use mapInPandas() or applyInPandas()"))
 }
 
 fn key_name(index: usize) -> String {

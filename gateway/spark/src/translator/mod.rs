@@ -272,5 +272,5 @@ pub(crate) fn has_streams(relation: Bytes) -> Result<bool, Fault> {
 }
 
 fn empty_frame() -> Fault {
-    unsupported("an empty data frame", INSTEAD)
+    unsupported("an empty DataFrame", INSTEAD)
 }

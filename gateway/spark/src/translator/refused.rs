@@ -12,8 +12,8 @@ pub(crate) fn refusal(kind: &RelType) -> Fault {
         RelType::CommonInlineUserDefinedDataSource(_) => {
             ("a data source in Python", "send its rows with spark.createDataFrame(…)")
         }
-        RelType::Zip(_) => ("zip()", "join the data frames by a key"),
-        RelType::Parse(_) => ("reading CSV, JSON or XML from a data frame of texts", "read the files"),
+        RelType::Zip(_) => ("zip()", "join the DataFrames by a key"),
+        RelType::Parse(_) => ("reading CSV, JSON or XML from a DataFrame of texts", "read the files"),
         RelType::ApplyInPandasWithState(_) => ("applyInPandasWithState()", "keep the state in a table"),
         RelType::CachedLocalRelation(_) => {
             ("createDataFrame() with so many rows from this client", "use a newer client, or read the rows from files")
@@ -24,7 +24,7 @@ pub(crate) fn refusal(kind: &RelType) -> Fault {
         }
         RelType::ShowString(_) | RelType::HtmlString(_) => ("a query over the text of show()", INSTEAD),
         RelType::Catalog(_) => ("a query over an answer of spark.catalog", INSTEAD),
-        _ => ("this operation of a data frame", INSTEAD),
+        _ => ("this operation of a DataFrame", INSTEAD),
     };
     unsupported(what, instead)
 }

@@ -404,7 +404,7 @@ fn set_operation(step: &SetOperation, left: PlanId, right: PlanId) -> Result<Pla
         SetOpType::Union => SetOperator::Union,
         SetOpType::Intersect => SetOperator::Intersect,
         SetOpType::Except => SetOperator::Except,
-        SetOpType::Unspecified => return Err(unsupported("this operation of two data frames", INSTEAD)),
+        SetOpType::Unspecified => return Err(unsupported("this operation of two DataFrames", INSTEAD)),
     };
     let columns = match (step.by_name(), step.allow_missing_columns()) {
         (false, _) => ColumnMatching::ByPosition,

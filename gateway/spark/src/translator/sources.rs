@@ -278,7 +278,7 @@ impl Translator<'_> {
     fn chunks(&self, relation: &ChunkedCachedLocalRelation) -> Result<Rows, Fault> {
         let piece = |hash: &String| {
             let found = self.client.kept().get(&format!("{CACHE}{hash}")).cloned();
-            found.ok_or_else(|| unreadable(format!("the rows {hash} are not here any more: make the data frame again")))
+            found.ok_or_else(|| unreadable(format!("the rows {hash} are not here any more: make the DataFrame again")))
         };
         let schema = relation.schema_hash.as_ref().map(piece).transpose()?;
         let schema = schema.map(|text| String::from_utf8_lossy(&text).into_owned());

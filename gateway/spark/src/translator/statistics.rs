@@ -118,7 +118,7 @@ impl Translator<'_> {
                         let share = self.double(percent / 100.0);
                         self.call("percentile_approx", vec![number, share])
                     }
-                    _ => return Err(unsupported(&format!("the statistic `{statistic}` of a data frame"), INSTEAD)),
+                    _ => return Err(unsupported(&format!("the statistic `{statistic}` of a DataFrame"), INSTEAD)),
                 };
                 row.push(self.formula("CAST($1 AS STRING)", &[value])?);
             }

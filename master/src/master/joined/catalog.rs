@@ -65,7 +65,7 @@ impl Catalog {
         // A master that sees an empty folder in the place of the warehouse would let everybody do everything.
         if !objects.grants.binds_jobs() {
             let message = format!(
-                "this master does not find the catalogue of {}, whose grants runs obey: mount the warehouse, or repeat \
+                "this master does not find the catalog of {}, whose grants runs obey: mount the warehouse, or repeat \
                  'token join-grants'",
                 self.root
             );

@@ -21,7 +21,7 @@ fn the_connection_or_the_format_makes_a_source_an_iceberg_table() {
     assert_eq!(serde_json::from_str::<Pipeline>(&serde_json::to_string(&pipeline).unwrap()).unwrap(), pipeline);
     assert_eq!(pipeline.sources[0].input.location(), "remote/shop.eu.orders");
     assert_eq!(pipeline.tables[0].streams.reads.len(), 1);
-    let ConnectionProfile::Iceberg { options, .. } = &pipeline.connections["remote"] else { panic!("no catalogue") };
+    let ConnectionProfile::Iceberg { options, .. } = &pipeline.connections["remote"] else { panic!("no catalog") };
     assert_eq!(options["token"], Setting::Env("TOKEN".to_owned()));
 
     let pipeline = read(&job("", "format = \"iceberg\"\npath = \"s3://lake/t/\"", NEW_ROWS)).unwrap();

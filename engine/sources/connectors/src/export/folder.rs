@@ -300,7 +300,7 @@ async fn write_parts(
     let written: Vec<usize> = (0..numbers.unwrap_or(rows.schema().fields().len())).collect();
     let (columns, mut number) = (plain_columns(&rows.schema().project(&written)?), None);
     if to.options.strictness == Strictness::Spark {
-        check_names(columns.fields().iter().map(|field| field.name().as_str()), "the data frame")?;
+        check_names(columns.fields().iter().map(|field| field.name().as_str()), "the DataFrame")?;
     }
     let (layout, zone, mut count) = (Layout::new(&to.partition_by, &columns)?, to.options.zone()?, 0);
     while let Some(batch) = rows.try_next().await? {

@@ -31,7 +31,7 @@ pub(super) async fn read(session: &Session, table: u32, publication: &str) -> Re
     let Some(row) = rows.first() else { return Ok(None) };
     let text: String = get(row, 0)?;
     let mut catalog: Catalog = serde_json::from_str(&text)
-        .map_err(|error| EngineError::internal(format!("the catalogue of the database is not understood: {error}")))?;
+        .map_err(|error| EngineError::internal(format!("the catalog of the database is not understood: {error}")))?;
     // From version 15 on a table may be published with its schema.
     if let Some(found) = catalog.publication.as_mut().filter(|found| found.entry.is_none())
         && session.server_version >= 15

@@ -385,7 +385,7 @@ impl Resolver<'_> {
         let remedy = if self.is_sql(at) {
             "it may be one of several tables: put the name of its table before it, or rename one with AS"
         } else {
-            "several have this name: take it from its data frame, as in people.id, or give each data frame an alias"
+            "several have this name: take it from its DataFrame, as in people.id, or give each DataFrame an alias"
         };
         let message = format!("the column '{}' is ambiguous, because {remedy}", name.join("."));
         Err(self.error(at, "AMBIGUOUS_REFERENCE", message))

@@ -19,7 +19,7 @@ impl Resolver<'_> {
         let mut items: Vec<NamedExpr> = match of_frame {
             _ if !star.qualifier.is_empty() => self.qualified_star(at, star, scope)?,
             Some(items) if items.is_empty() => {
-                let message = "the columns of the data frame in df[\"*\"] are gone: select them in an earlier step";
+                let message = "the columns of the DataFrame in df[\"*\"] are gone: select them in an earlier step";
                 return Err(self.error(at, "CANNOT_RESOLVE_DATAFRAME_COLUMN", message));
             }
             Some(items) => items,

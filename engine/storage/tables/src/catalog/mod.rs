@@ -152,7 +152,7 @@ async fn objects(pipeline: &Pipeline, stores: &Arc<Stores>) -> Result<Arc<Object
     match found {
         // Then the job finds tables by their folders, as other programs do.
         Err(error) if error.class() == ErrorClass::Denied => {
-            tracing::debug!("the job may not read the catalogue of its warehouse: {error}");
+            tracing::debug!("the job may not read the catalog of its warehouse: {error}");
             Ok(Arc::default())
         }
         found => {

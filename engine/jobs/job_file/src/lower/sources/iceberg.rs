@@ -31,7 +31,7 @@ pub(super) fn source(written: &spec::Source, node: &Node, lowering: &mut Lowerin
                 "table",
                 node,
                 "source",
-                "'table' goes with the 'connection' of a catalogue, not with 'path'",
+                "'table' goes with the 'connection' of a catalog, not with 'path'",
             );
             let path = lowering.location(path, node.place_of("path"), "source.path");
             path.map(|path| IcebergAddress::Path(path.trim_end_matches('/').to_owned()))

@@ -45,7 +45,7 @@ impl RestCatalog {
             || option("rest.auth.type").is_some_and(|kind| !["none", "oauth2"].contains(&kind.to_lowercase().as_str()))
         {
             return Err(unsupported(
-                "a REST catalogue is asked with a 'token' or a 'credential' of OAuth2, or without a login",
+                "a REST catalog is asked with a 'token' or a 'credential' of OAuth2, or without a login",
             ));
         }
         let uri = web_address(stores, option("uri").unwrap_or_default())?;
@@ -82,7 +82,7 @@ impl RestCatalog {
             let moved = web_address(stores, moved)?;
             if uri.scheme() == "https" && moved.scheme() != "https" {
                 return Err(unsupported(
-                    "the catalogue sends its clients to an address without TLS: correct its 'uri' there",
+                    "the catalog sends its clients to an address without TLS: correct its 'uri' there",
                 ));
             }
             catalog.base = below(&moved, ["v1"]);
@@ -139,7 +139,7 @@ impl RestCatalog {
             page_url = url.clone();
             page_url.query_pairs_mut().append_pair("pageToken", token);
         }
-        Err(unsupported(format!("the catalogue's list has more than {MAX_PAGES} pages")))
+        Err(unsupported(format!("the catalog's list has more than {MAX_PAGES} pages")))
     }
 
     async fn log_in(&self, server: &Url, credential: &str, asked: &[(&str, &str)]) -> Result<String> {
@@ -151,7 +151,7 @@ impl RestCatalog {
             EngineError::new(
                 ErrorClass::Denied,
                 "http-denied",
-                "the catalogue gives no token: check its 'credential' and 'scope'",
+                "the catalog gives no token: check its 'credential' and 'scope'",
             )
         };
         match self.send(server, || self.client.post(server.clone()).headers(self.headers.clone()).form(&form)).await? {
@@ -166,7 +166,7 @@ impl RestCatalog {
     async fn get(&self, url: &Url) -> Result<Value> {
         let (status, body) = self.send(url, || self.client.get(url.clone()).headers(self.headers.clone())).await?;
         let message = |remedy: &str| {
-            format!("the catalogue answered {status} at {}{}; {remedy}", url.path(), said(&self.headers, &body))
+            format!("the catalog answered {status} at {}{}; {remedy}", url.path(), said(&self.headers, &body))
         };
         match status.as_u16() {
             200 => serde_json::from_slice(&body)
@@ -208,9 +208,8 @@ impl RestCatalog {
 }
 
 fn web_address(stores: &Stores, address: &str) -> Result<Url> {
-    let url =
-        Url::parse(address).map_err(|_| unsupported("a REST catalogue needs a 'uri' such as http://host:8181"))?;
-    check(stores.access(), &url, "check the catalogue's 'uri'").map(|()| url)
+    let url = Url::parse(address).map_err(|_| unsupported("a REST catalog needs a 'uri' such as http://host:8181"))?;
+    check(stores.access(), &url, "check the catalog's 'uri'").map(|()| url)
 }
 
 fn below<const N: usize>(url: &Url, segments: [&str; N]) -> Url {

@@ -70,7 +70,7 @@ impl TableLoader {
             IcebergAddress::Path(path) => IcebergTable::open(stores, &parse_url(path)?).await?.ok_or_else(|| {
                 let message = format!(
                     "there is no Iceberg table at {path}: expected a metadata file, or a folder with \
-                     metadata/version-hint.text; a table of a REST catalogue takes 'connection' and 'table'"
+                     metadata/version-hint.text; a table of a REST catalog takes 'connection' and 'table'"
                 );
                 EngineError::not_found(ErrorCode::Table, message)
             }),

@@ -182,7 +182,7 @@ impl Resolver<'_> {
     fn catalog_function(&self, at: NodeId, name: &str, argument: Typed) -> Result<Typed> {
         let Some(function) = self.session.scalar_functions().get(name) else {
             return Err(
-                self.unsupported(at, "objects of the catalogue cannot be named in a view: name them in the query")
+                self.unsupported(at, "objects of the catalog cannot be named in a view: name them in the query")
             );
         };
         self.typed(function.call(vec![argument.into_argument()]))
