@@ -3,14 +3,17 @@
 //! The allocator rounds a column of one batch up by half or more, and Arrow's coalescer leaves most of a buffer of strings empty.
 //! With huge pages, all of that is resident. And `interleave` visits each of its arrays for each batch that it makes.
 
+use std::collections::HashSet;
 use std::mem;
 use std::sync::Arc;
 
-use arrow::array::new_null_array;
-use arrow::array::{Array, ArrayRef, AsArray, GenericByteViewArray, RecordBatch, RecordBatchOptions, UInt32Array};
+use arrow::array::{
+    Array, ArrayRef, AsArray, GenericByteViewArray, RecordBatch, RecordBatchOptions, UInt32Array, new_null_array,
+};
+use arrow::buffer::Buffer;
 use arrow::compute::{concat_batches, interleave, take};
 use arrow::datatypes::{ByteViewType, DataType};
-use datafusion::common::utils::memory::RecordBatchMemoryCounter;
+use datafusion::common::utils::memory::{RecordBatchMemoryCounter, get_record_batch_memory_size};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::MemoryLimit;
@@ -46,7 +49,9 @@ impl Chunker {
     /// The chunks that are complete with this batch. If there are any, no rows are left waiting.
     pub(crate) fn push(&mut self, batch: RecordBatch) -> Vec<RecordBatch> {
         let (rows, bytes) = (batch.num_rows(), value_bytes(&batch));
-        if 2 * rows > self.max_rows || 2 * bytes > self.max_bytes {
+        // The slices of a large batch would be held twice until the last one has come.
+        let is_slice = get_record_batch_memory_size(&batch) > CHUNK_BATCHES * bytes;
+        if is_slice || 2 * rows > self.max_rows || 2 * bytes > self.max_bytes {
             return self.flush().into_iter().chain([batch]).collect();
         }
         self.pending.push(batch);
@@ -65,10 +70,12 @@ impl Chunker {
 }
 
 fn concat(batches: &[RecordBatch]) -> Option<RecordBatch> {
-    let [first, _, ..] = batches else { return None };
+    let [first, .., last] = batches else { return None };
     let chunk = concat_batches(first.schema_ref(), batches).ok()?;
-    let columns = chunk.columns().iter().map(|column| {
+    let columns = chunk.columns().iter().enumerate().map(|(at, column)| {
         let trimmed = match column.data_type() {
+            // Those of a dictionary, or of the other side of a join, would be copied again for each chunk.
+            DataType::Utf8View | DataType::BinaryView if share_strings(first.column(at), last.column(at)) => None,
             DataType::Utf8View => without_spare_bytes(column.as_string_view()),
             DataType::BinaryView => without_spare_bytes(column.as_binary_view()),
             _ => None,
@@ -79,7 +86,14 @@ fn concat(batches: &[RecordBatch]) -> Option<RecordBatch> {
     RecordBatch::try_new_with_options(chunk.schema(), columns.collect(), &options).ok()
 }
 
-/// `None` when a copy would save little. So strings that many rows share stay shared.
+fn share_strings(one: &ArrayRef, other: &ArrayRef) -> bool {
+    let (one, other) = (one.to_data(), other.to_data());
+    // The first buffer has the views.
+    let addresses: HashSet<_> = one.buffers().iter().skip(1).map(Buffer::data_ptr).collect();
+    other.buffers().iter().skip(1).any(|buffer| addresses.contains(&buffer.data_ptr()))
+}
+
+/// `None` when a copy would save little.
 fn without_spare_bytes<T: ByteViewType>(strings: &GenericByteViewArray<T>) -> Option<ArrayRef> {
     let mut buffers: Vec<_> =
         strings.data_buffers().iter().map(|buffer| (buffer.data_ptr(), buffer.capacity())).collect();
@@ -106,7 +120,12 @@ impl HeldChunks {
 
     pub(crate) fn push(&mut self, batch: RecordBatch) {
         self.waiting.count_batch(&batch);
-        for chunk in self.chunker.push(batch) {
+        let complete = self.chunker.push(batch);
+        self.add(complete);
+    }
+
+    fn add(&mut self, complete: Vec<RecordBatch>) {
+        for chunk in complete {
             self.waiting = RecordBatchMemoryCounter::new();
             self.complete.count_batch(&chunk);
             self.chunks.push(chunk);
@@ -117,9 +136,11 @@ impl HeldChunks {
         self.complete.memory_usage() + self.waiting.memory_usage()
     }
 
-    pub(crate) fn finish(mut self) -> Vec<RecordBatch> {
-        self.chunks.extend(self.chunker.flush());
-        self.chunks
+    /// With their bytes.
+    pub(crate) fn finish(mut self) -> (Vec<RecordBatch>, usize) {
+        let last = self.chunker.flush();
+        self.add(last);
+        (self.chunks, self.complete.memory_usage())
     }
 }
 
@@ -163,8 +184,8 @@ impl ChunkedRows {
     }
 
     fn locate(&self, row: usize) -> (usize, usize) {
-        let mut chunk = self.strides[row / STRIDE];
-        while row >= self.offsets[chunk + 1] {
+        let mut chunk = self.strides.get(row / STRIDE).copied().unwrap_or(0);
+        while self.offsets.get(chunk + 1).is_some_and(|end| row >= *end) {
             chunk += 1;
         }
         (chunk, row - self.offsets[chunk])
@@ -208,16 +229,27 @@ mod tests {
             (0..8192).for_each(|row| strings.append_value(format!("{number:08}{row:08}")));
             batch(strings.finish())
         };
-        let long = StringViewArray::from_iter_values(["x".repeat(100)]);
-        let shared = batch(take(&long, &UInt32Array::from(vec![0; 8192]), None).unwrap().as_string_view().clone());
-        for (batches, row_bytes) in [((0..16).map(roomy).collect(), 33), (vec![shared; 16], 17)] {
+        // One chunk has fewer bytes of them than they take, and all chunks have more.
+        let dimension = StringViewArray::from_iter_values((0..78_000).map(|row| format!("{row:0100}"))).gc();
+        let joined = take(&dimension, &UInt32Array::from_iter_values(0..8192), None).unwrap();
+        let shared = batch(joined.as_string_view().clone());
+        for (batches, row_bytes) in [((0..16).map(roomy).collect(), 33), (vec![shared; 16], 78)] {
             let (batches, mut held): (Vec<RecordBatch>, _) = (batches, HeldChunks::new(&TaskContext::default()));
             batches.iter().for_each(|batch| held.push(batch.clone()));
-            assert!(held.bytes() <= 16 * 8192 * row_bytes, "{}", held.bytes());
-            let (chunks, schema) = (held.finish(), batches[0].schema());
+            let ((chunks, bytes), schema) = (held.finish(), batches[0].schema());
+            assert!(bytes <= 16 * 8192 * row_bytes, "{bytes}");
             assert_eq!(chunks.len(), 2);
             assert_eq!(concat_batches(&schema, &chunks).unwrap(), concat_batches(&schema, &batches).unwrap());
         }
+    }
+
+    #[test]
+    fn the_slices_of_a_large_batch_are_counted_once() {
+        let numbers: ArrayRef = Arc::new(Int64Array::from(vec![7; 3_000_000]));
+        let whole = RecordBatch::try_from_iter([("number", numbers)]).unwrap();
+        let mut held = HeldChunks::new(&TaskContext::default());
+        (0..300).for_each(|slice| held.push(whole.slice(slice * 10_000, 10_000)));
+        assert_eq!((held.bytes(), held.finish().1), (24_000_000, 24_000_000));
     }
 
     #[test]

@@ -47,6 +47,9 @@ use self::key_filters::KeyFilters;
 type Plan = Arc<dyn ExecutionPlan>;
 type Batches = BoxStream<'static, Result<RecordBatch>>;
 
+/// The name of the node above a view that hides rows. The keys of a join pass it only to a scan right below it.
+pub const SECURITY_BARRIER: &str = "SecurityBarrierExec";
+
 /// Above this estimate per partition, a hash join sorts and merges instead, unless it [`spills_cheaply`].
 pub const MAX_BUILD_BYTES: usize = 1 << 30;
 

@@ -4,6 +4,8 @@
 //! (docs/design/access-control.md#security-barriers). `join_filters` has the one thing that it takes in by itself.
 
 mod join_filters;
+#[cfg(test)]
+mod tests;
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,8 +23,7 @@ use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Sta
 use lake_engine_base::plan_methods;
 use lake_engine_base::wire_node::{Expressions, WireNode, only_input};
 use lake_engine_operators::python::PythonMapExec;
-
-const NAME: &str = "SecurityBarrierExec";
+use lake_engine_operators::spilling_joins::SECURITY_BARRIER as NAME;
 
 type Plan = Arc<dyn ExecutionPlan>;
 

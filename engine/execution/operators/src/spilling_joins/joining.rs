@@ -1,6 +1,7 @@
 //! One left side while it is joined, with all partitions and tasks that share it. Edge.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use datafusion::common::{JoinSide, internal_err};
 use datafusion::error::{DataFusionError, Result};
@@ -134,7 +135,10 @@ async fn fetch(grace: GraceJoin, table: Arc<BroadcastTable>) -> Result<BuildSide
 async fn collect(grace: GraceJoin, mut left: SendableRecordBatchStream) -> Result<BuildSide<AnyTable>> {
     let block = Block::read(&grace.join, &mut left, &grace.context).await?;
     if block.is_last && (grace.join.is_ordered() || block.has_room_for_copy(&grace.context)) {
-        return AnyTable::new(&grace.join, block, &grace.context).await.map(BuildSide::InMemory);
+        let (time, started) = (MetricBuilder::new(&grace.metrics).subset_time("build_time", 0), Instant::now());
+        let table = AnyTable::new(&grace.join, block, &grace.context).await?;
+        time.add_elapsed(started);
+        return Ok(BuildSide::InMemory(table));
     }
     Buckets::write(&grace, JoinSide::Left, block.unread(left), 0).await.map(BuildSide::Spilled)
 }

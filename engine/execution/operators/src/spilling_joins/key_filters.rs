@@ -18,10 +18,10 @@ use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::physical_plan::{ChildrenPropertiesMode, ExecutionPlanProperties, ReplaceChildrenOptions};
 use lake_engine_base::key_filter::{KeyFilter, SharedKeys};
-use lake_engine_base::origins::{is_scan, origins};
+use lake_engine_base::origins::{is_filtered_scan, is_scan, origins};
 use lake_kernels::key_set::KeySet;
 
-use super::Plan;
+use super::{Plan, SECURITY_BARRIER};
 
 /// A set of more keys no longer fits the caches of a processor.
 const MAX_KEYS: usize = 1 << 21;
@@ -97,7 +97,9 @@ fn with_filter(node: &Plan, column: usize, keys: &SharedKeys) -> Result<Option<P
     }
     let passes_rows =
         node.is::<RepartitionExec>() || node.is::<CoalescePartitionsExec>() || node.is::<CooperativeExec>();
-    let sources = if passes_rows { vec![(0, vec![column])] } else { origins(node, &[column]) };
+    // A lookup of a stored integer cannot fail, so it tells nothing about hidden rows.
+    let is_policy = node.name() == SECURITY_BARRIER && node.children().into_iter().all(is_filtered_scan);
+    let sources = if passes_rows || is_policy { vec![(0, vec![column])] } else { origins(node, &[column]) };
     let (mut inputs, mut is_taken): (Vec<Plan>, _) = (node.children().into_iter().cloned().collect(), false);
     for (side, columns) in sources {
         if let Some((input, column)) = inputs.get_mut(side).zip(columns.first())

@@ -65,12 +65,12 @@ impl AnyTable {
     fn build(join: &Join, block: Block, context: &TaskContext) -> Result<Self> {
         if let Some(condition) = join.indexed.as_ref().filter(|_| !is_plain(context)) {
             if condition.is_worth_range_index(block.batches())? && block.reserve_index(join, context) {
-                return Ok(Self::Indexed(Arc::new(IndexedTable::of_ranges(condition, block)?)));
+                return Ok(Self::Indexed(Arc::new(IndexedTable::from_ranges(condition, block)?)));
             }
             // Only DataFusion's join gives the scans of the right side the bounds of so many keys.
             if dynamic_filter(join).is_none() && condition.is_worth_hash_index(block.batches(), context)? {
                 let key_sets = join.key_filters.collect(block.batches());
-                return Ok(Self::Indexed(Arc::new(IndexedTable::of_hashes(condition, block, key_sets)?)));
+                return Ok(Self::Indexed(Arc::new(IndexedTable::from_hashes(condition, block, key_sets)?)));
             }
         }
         Table::new(join, block).map(Self::Plain)

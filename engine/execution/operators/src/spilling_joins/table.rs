@@ -82,7 +82,9 @@ impl Block {
                 }
             }
         }
-        block.batches = chunks.finish();
+        let (batches, bytes) = chunks.finish();
+        block.batches = batches;
+        block.memory.resize(bytes + block.rows * row_bytes);
         Ok(block)
     }
 

@@ -18,7 +18,7 @@ use datafusion::execution::{SendableRecordBatchStream, TaskContext};
 use datafusion::physical_plan::joins::utils::{ColumnIndex, build_join_schema};
 use datafusion::physical_plan::limit::LimitStream;
 use datafusion::physical_plan::metrics::{
-    BaselineMetrics, Count, ExecutionPlanMetricsSet, Metric, MetricBuilder, Time,
+    BaselineMetrics, Count, ExecutionPlanMetricsSet, Metric, MetricBuilder, MetricValue, Time,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_kernels::join_pairs::{Pairs, RightMarks};
@@ -98,12 +98,18 @@ impl IndexedProbe {
         let metrics = ExecutionPlanMetricsSet::new();
         let baseline = BaselineMetrics::new(&metrics, partition);
         let (schema, fetch, batch_rows) = (Arc::clone(&self.schema), self.fetch, self.batch_rows);
+        let compared = self.table.has_ranges().then(|| MetricBuilder::new(&metrics).counter(COMPARED_PAIRS, partition));
+        if compared.is_none() {
+            // Workers read the time of a hash join from this, and other partitions may run DataFusion's.
+            let time = MetricValue::Time { name: "join_time".into(), time: baseline.elapsed_compute().clone() };
+            MetricBuilder::new(&metrics).with_partition(partition).build(time);
+        }
         let start = Partition {
             probe: self,
             right: Some(right),
             current: None,
             left_rows: 0..0,
-            compared: MetricBuilder::new(&metrics).counter(COMPARED_PAIRS, partition),
+            compared,
             time: baseline.elapsed_compute().clone(),
         };
         // Each step gives a batch, even an empty one, so a filter that rejects all pairs does not keep the thread.
@@ -199,7 +205,7 @@ struct Partition {
     current: Option<RightBatch>,
     /// Those that this partition has still to answer for.
     left_rows: Range<usize>,
-    compared: Count,
+    compared: Option<Count>,
     time: Time,
 }
 
@@ -229,8 +235,8 @@ impl Partition {
         if let Some(right) = &mut self.current
             && let Some(pairs) = probe.table.advance(&mut right.search, right.max_pairs)
         {
-            if matches!(right.search, Search::Ranges(_)) {
-                self.compared.add(pairs.left.len());
+            if let Some(compared) = &self.compared {
+                compared.add(pairs.left.len());
             }
             let matches = probe.matches(right, pairs)?;
             return probe.answer(right, matches).map(Some);

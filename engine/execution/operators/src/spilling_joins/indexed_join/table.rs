@@ -7,6 +7,7 @@ use arrow::datatypes::{Field, Schema};
 use datafusion::common::{JoinSide, internal_datafusion_err};
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::MemoryReservation;
+use datafusion::physical_expr::expressions::Column;
 use lake_kernels::hash_index::{self, HashIndex};
 use lake_kernels::join_pairs::Pairs;
 use lake_kernels::range_index::{self, Points, RangeIndex};
@@ -45,7 +46,7 @@ pub(super) enum Search {
 }
 
 impl IndexedTable {
-    pub(in crate::spilling_joins) fn of_ranges(condition: &IndexCondition, block: Block) -> Result<Self> {
+    pub(in crate::spilling_joins) fn from_ranges(condition: &IndexCondition, block: Block) -> Result<Self> {
         let (rows, row_bytes, memory) = block.concat()?;
         let (keys, columns) = (left_keys(condition, &rows)?, filter_columns(condition, JoinSide::Left, &rows)?);
         // A value may fail for a row that the filter never computes it for. Then the inequality rules no pair out.
@@ -61,7 +62,7 @@ impl IndexedTable {
     }
 
     /// The rows stay in their chunks, where DataFusion would copy them into one batch.
-    pub(in crate::spilling_joins) fn of_hashes(
+    pub(in crate::spilling_joins) fn from_hashes(
         condition: &IndexCondition,
         block: Block,
         key_sets: KeySets,
@@ -71,10 +72,16 @@ impl IndexedTable {
         memory.grow(key_sets.iter().map(|(_, set)| set.bytes()).sum());
         let keys = chunks.iter().map(|chunk| left_keys(condition, chunk)).collect::<Result<Vec<RecordBatch>>>()?;
         for keys in keys.iter().rev() {
+            let computed = keys.columns().iter().zip(&condition.left_keys).filter(|(_, key)| !key.is::<Column>());
+            memory.grow(computed.map(|(values, _)| values.get_array_memory_size()).sum());
             index.prepend(&hashes(keys.columns(), keys.num_rows())?, condition.unmatched_keys(keys.columns()).as_ref());
         }
         let (rows, keys) = (ChunkedRows::new(chunks), ChunkedRows::new(keys));
         Ok(Self { rows, keys, key_sets, row_bytes, index: Index::Hashes(index), _memory: memory })
+    }
+
+    pub(super) const fn has_ranges(&self) -> bool {
+        matches!(self.index, Index::Ranges(..))
     }
 
     /// Starts the search for these right rows, which have these keys.

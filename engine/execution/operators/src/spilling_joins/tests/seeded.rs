@@ -187,7 +187,7 @@ async fn a_large_side_with_sparse_keys_gets_an_index_that_gives_the_rows_of_data
     let (config, runtime) = (session::local_config(1).with_batch_size(4), session::runtime(MUCH, directory.path()));
     let session = session::session(config, runtime.unwrap(), Arc::new(Stores::default()));
     let sparse =
-        |keys: std::ops::Range<i64>| -> Vec<_> { keys.map(|key| (key % 9 > 0).then_some(key << 40)).collect() };
+        |keys: std::ops::Range<i64>| -> Vec<_> { keys.map(|key| (key % 9 != 0).then_some(key << 40)).collect() };
     for (seed, kind) in (0_u64..).zip(KINDS.into_iter().flat_map(|kind| [kind; 3])) {
         let partitions = if seed % 3 == 2 { 3 } else { 1 };
         let (left, right) = (side(seed, 1, 19, &sparse(-60..60)), side(!seed, partitions, 9, &sparse(0..120)));

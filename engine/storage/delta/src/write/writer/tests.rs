@@ -94,7 +94,7 @@ fn file_of(rows: &RecordBatch, slice_rows: usize, properties: WriterPropertiesBu
     for (turn, start) in (0..rows.num_rows()).step_by(slice_rows).enumerate() {
         let from = if turn.is_multiple_of(2) { &viewed } else { rows };
         let slice = from.slice(start, slice_rows.min(rows.num_rows() - start));
-        futures::executor::block_on(encode(&mut encoder, slice, 1)).unwrap();
+        futures::executor::block_on(encode_in_parallel(&mut encoder, slice, 1)).unwrap();
         file.extend_from_slice(&encoder.take().concat());
     }
     encoder.finish().unwrap();
@@ -250,7 +250,7 @@ async fn several_threads_write_the_bytes_of_one() {
     for threads in [1, 3] {
         let properties = snappy().set_max_row_group_row_count(Some(3_000)).build();
         let mut encoder = FileEncoder::new(rows.schema(), properties).unwrap();
-        encode(&mut encoder, rows.clone(), threads).await.unwrap();
+        encode_in_parallel(&mut encoder, rows.clone(), threads).await.unwrap();
         encoder.finish().unwrap();
         files.push(encoder.take().concat());
     }
