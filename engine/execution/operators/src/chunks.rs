@@ -230,14 +230,14 @@ mod tests {
             batch(strings.finish())
         };
         // One chunk has fewer bytes of them than they take, and all chunks have more.
-        let dimension = StringViewArray::from_iter_values((0..78_000).map(|row| format!("{row:0100}"))).gc();
+        let dimension = StringViewArray::from_iter_values((0..100_000).map(|row| format!("{row:020}"))).gc();
         let joined = take(&dimension, &UInt32Array::from_iter_values(0..8192), None).unwrap();
         let shared = batch(joined.as_string_view().clone());
-        for (batches, row_bytes) in [((0..16).map(roomy).collect(), 33), (vec![shared; 16], 78)] {
+        for batches in [(0..16).map(roomy).collect(), vec![shared; 16]] {
             let (batches, mut held): (Vec<RecordBatch>, _) = (batches, HeldChunks::new(&TaskContext::default()));
             batches.iter().for_each(|batch| held.push(batch.clone()));
             let ((chunks, bytes), schema) = (held.finish(), batches[0].schema());
-            assert!(bytes <= 16 * 8192 * row_bytes, "{bytes}");
+            assert!(bytes <= 16 * 8192 * 33, "{bytes}");
             assert_eq!(chunks.len(), 2);
             assert_eq!(concat_batches(&schema, &chunks).unwrap(), concat_batches(&schema, &batches).unwrap());
         }
