@@ -50,6 +50,7 @@ Commands:
 fn main() -> ExitCode {
     #[cfg(any(feature = "failpoints", debug_assertions))]
     lake_proto::point::arm();
+    lake_proto::host::avoid_ballooned_huge_pages();
     let arguments: Vec<OsString> = std::env::args_os().collect();
     let this = arguments.first().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     name_process(&this);

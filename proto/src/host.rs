@@ -49,6 +49,21 @@ pub fn allow_huge_pages() {
     }
 }
 
+/// Does without huge pages for good where the hypervisor takes the guest's free blocks of that size back. There, each new huge page
+/// must be faulted in by the host as well, while small pages mostly come from fragments that the guest has kept.
+pub fn avoid_ballooned_huge_pages() {
+    let is_chosen = std::env::var_os("MIMALLOC_ALLOW_THP").is_some();
+    let order = fs::read_to_string("/sys/module/page_reporting/parameters/page_reporting_order");
+    if !is_chosen && order.is_ok_and(|order| reports_only_blocks(&order)) {
+        let _ = set_thp_disable(true);
+    }
+}
+
+/// The kernel reports free blocks of `2^order` pages. Without a balloon the order is -1, or larger than that of a huge page.
+fn reports_only_blocks(order: &str) -> bool {
+    matches!(order.trim().parse::<u32>(), Ok(1..=9))
+}
+
 /// This process for a person who looks for it: `lake-worker (process 4711) on host 'a'`.
 pub fn this_process() -> String {
     let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
@@ -259,6 +274,12 @@ mod tests {
         allow_huge_pages();
         assert_eq!(get_thp_disable(), Ok(true));
         set_thp_disable(false).unwrap();
+    }
+
+    #[test]
+    fn only_a_registered_balloon_counts_as_reporting() {
+        let reports = ["9\n", "5\n", "0\n", "11\n", "-1\n", "4294967295\n", ""].map(reports_only_blocks);
+        assert_eq!(reports, [true, true, false, false, false, false, false]);
     }
 
     #[test]
