@@ -14,7 +14,7 @@ use arrow::array::{
     Array, ArrayRef, AsArray, BooleanArray, BooleanBufferBuilder, PrimitiveArray, StringViewArray, StructArray,
     UInt8Array, UInt16Array, UInt32Array,
 };
-use arrow::buffer::NullBuffer;
+use arrow::buffer::{BooleanBuffer, NullBuffer, ScalarBuffer};
 use arrow::compute::{filter, take};
 use arrow::datatypes::{
     ArrowPrimitiveType, DataType, Date32Type, Decimal128Type, Fields, Int8Type, Int16Type, Int32Type, Int64Type,
@@ -25,7 +25,8 @@ use hashbrown::HashMap;
 
 use self::codes::{Codes, Whole};
 pub use self::marks::{Marks, Rows, WantedEntries};
-use crate::simd::bounds;
+use self::marks::{WORD, bits};
+use crate::simd::{bounds, vectorize};
 use crate::views::compact_column;
 
 /// Texts get a dictionary when each stands for so many rows on average.
@@ -184,13 +185,11 @@ impl Block {
             (Form::Words { words, codes: Codes::U16(codes) }, Rows::All(_)) => {
                 take(words.as_ref(), &UInt16Array::new(codes.clone(), None), None)
             }
-            (Form::Words { words, codes: Codes::U32(codes) }, Rows::All(_)) => {
-                take(words.as_ref(), &UInt32Array::new(codes.clone(), None), None)
-            }
+            (Form::Words { words, codes: Codes::U32(codes) }, Rows::All(_)) => look_up(words, codes.clone()),
             (Form::Words { words, codes }, _) => {
                 let mut places: Vec<u32> = Vec::with_capacity(rows.count());
                 codes.widen(0, rows, &mut places);
-                take(words.as_ref(), &UInt32Array::from(places), None)
+                look_up(words, places.into())
             }
             (Form::Struct(fields, blocks, nulls), _) => {
                 let arrays = blocks.iter().map(|block| block.take(rows)).collect::<Result<_, _>>()?;
@@ -212,6 +211,21 @@ impl Block {
             }
         }
     }
+}
+
+/// Where NULL is the last word, its rows are found by their codes. Arrow would look up a bit for each row.
+fn look_up(words: &ArrayRef, codes: ScalarBuffer<u32>) -> Result<ArrayRef, ArrowError> {
+    let last = u32::try_from(words.len().saturating_sub(1)).unwrap_or(0);
+    if last == 0 || words.null_count() != 1 || words.is_valid(last as usize) {
+        return take(words.as_ref(), &UInt32Array::new(codes, None), None);
+    }
+    let mut marks = vec![0; codes.len().next_multiple_of(WORD)];
+    vectorize!(for (mark, code) in marks.iter_mut().zip(codes.iter()) {
+        *mark = u8::from(*code != last);
+    });
+    let valid: Vec<u64> = marks.as_chunks::<WORD>().0.iter().map(|marks| bits(marks).to_le()).collect();
+    let nulls = NullBuffer::new(BooleanBuffer::new(valid.into(), 0, codes.len()));
+    take(words.slice(0, last as usize).as_ref(), &UInt32Array::new(codes, Some(nulls)), None)
 }
 
 /// `None` when the values lie further apart than 64 bits can say.

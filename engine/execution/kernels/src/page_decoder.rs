@@ -6,6 +6,7 @@
 mod hybrid;
 mod levels;
 mod plain;
+mod spread;
 
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ use arrow::error::{ArrowError, Result};
 use self::hybrid::HybridDecoder;
 pub use self::levels::LevelDecoder;
 pub use self::plain::{FixedType, PlainDecoder};
+use self::spread::spread;
 use crate::simd::vectorize;
 
 /// The rows of one page that have not been read yet.
@@ -91,9 +93,7 @@ impl PageDecoder {
             return Err(damaged("has an index beyond its dictionary"));
         }
         let Some(nulls) = nulls else { return Ok(false) };
-        let present = present.to_vec();
-        indices.fill(entries);
-        scatter(present, &nulls, indices);
+        spread(indices, &nulls, entries);
         Ok(true)
     }
 
@@ -107,8 +107,8 @@ impl PageDecoder {
             Values::Indices(_) => return Err(damaged("has only indices")),
         };
         let Some(nulls) = nulls else { return Ok(present) };
-        let mut positions = vec![0; rows];
-        scatter(0.., &nulls, &mut positions);
+        let mut positions: Vec<u32> = (0..u32::try_from(rows).map_err(|_| damaged("has too many rows"))?).collect();
+        spread(&mut positions, &nulls, 0);
         take(&present, &UInt32Array::new(positions.into(), Some(nulls)), None)
     }
 
@@ -123,15 +123,6 @@ impl PageDecoder {
 fn split_off(values: &mut ArrayRef, count: usize) -> Result<ArrayRef> {
     let rest = values.slice(count.min(values.len()), values.len().checked_sub(count).ok_or_else(truncated)?);
     Ok(std::mem::replace(values, rest).slice(0, count))
-}
-
-/// Writes the values to the rows that are not NULL.
-fn scatter(values: impl IntoIterator<Item = u32>, nulls: &NullBuffer, rows: &mut [u32]) {
-    for (row, value) in nulls.valid_indices().zip(values) {
-        if let Some(slot) = rows.get_mut(row) {
-            *slot = value;
-        }
-    }
 }
 
 #[cold]

@@ -8,7 +8,7 @@ use super::{Block, Form};
 use crate::simd::vectorize;
 
 /// Marks that become one word of bits.
-const WORD: usize = 64;
+pub(super) const WORD: usize = 64;
 /// A product with it has the lowest bits of eight bytes side by side in its highest byte.
 const SIDE_BY_SIDE: u64 = 0x0102_0408_1020_4080;
 /// Runs of rows that are so long on average are copied whole, and not row by row.
@@ -205,7 +205,7 @@ fn runs(words: &[u64]) -> Vec<Range<usize>> {
     runs
 }
 
-fn bits(marks: &[u8; WORD]) -> u64 {
+pub(super) fn bits(marks: &[u8; WORD]) -> u64 {
     let eights = marks.as_chunks::<8>().0.iter().rev();
     eights.fold(0, |word, eight| (word << 8) | (u64::from_le_bytes(*eight).wrapping_mul(SIDE_BY_SIDE) >> 56))
 }

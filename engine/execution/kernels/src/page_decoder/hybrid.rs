@@ -1,6 +1,5 @@
 //! Decodes Parquet's mix of runs and packed bits (`RLE`). Pure.
 
-use arrow::array::BooleanBufferBuilder;
 use arrow::buffer::{BooleanBuffer, Buffer};
 use arrow::error::Result;
 
@@ -11,6 +10,10 @@ const GROUP: usize = 8;
 /// The widest group, and room to load eight bytes at its last value.
 const WINDOW_BYTES: usize = 40;
 const MAX_HEADER_BYTES: usize = 10;
+/// A run of up to so many values is written as if it had them all, which takes no loop.
+const SHORT_RUN: usize = 32;
+/// Bits that one load has at any offset within a byte.
+const LOADED_BITS: usize = 56;
 
 #[derive(Clone)]
 pub(super) struct HybridDecoder {
@@ -38,26 +41,32 @@ impl HybridDecoder {
     pub(super) fn read(&mut self, mut values: &mut [u32]) -> Result<()> {
         while !values.is_empty() {
             let (run, count) = self.advance(values.len())?;
-            let (part, rest) = values.split_at_mut(count);
-            match run {
-                Run::Repeated(value) => part.fill(value),
-                Run::Packed(bit) => unpack(&self.bytes, bit, self.width, part),
+            match (run, values.first_chunk_mut::<SHORT_RUN>()) {
+                (Run::Repeated(value), Some(short)) if count <= SHORT_RUN => *short = [value; SHORT_RUN],
+                (Run::Repeated(value), _) => values[..count].fill(value),
+                (Run::Packed(bit), _) => unpack(&self.bytes, bit, self.width, &mut values[..count]),
             }
-            values = rest;
+            values = &mut values[count..];
         }
         Ok(())
     }
 
     /// For a width of one.
+    #[expect(clippy::cast_possible_truncation, reason = "bits are cut into words")]
     pub(super) fn read_bits(&mut self, count: usize) -> Result<BooleanBuffer> {
-        let mut bits = BooleanBufferBuilder::new(count);
-        while bits.len() < count {
-            match self.advance(count - bits.len())? {
-                (Run::Repeated(value), length) => bits.append_n(length, value != 0),
-                (Run::Packed(bit), length) => bits.append_packed_range(bit..bit + length, &self.bytes),
-            }
+        let (mut words, mut done) = (vec![0_u64; count / 64 + 2], 0);
+        while done < count {
+            let (run, length) = self.advance(LOADED_BITS.min(count - done))?;
+            let bits = match run {
+                Run::Repeated(value) => u64::from(value != 0).wrapping_neg(),
+                Run::Packed(bit) => word_at(&self.bytes, bit),
+            };
+            let shifted = u128::from(bits & ((1 << length) - 1)) << (done % 64);
+            words[done / 64] |= (shifted as u64).to_le();
+            words[done / 64 + 1] = ((shifted >> 64) as u64).to_le();
+            done += length;
         }
-        Ok(bits.finish())
+        Ok(BooleanBuffer::new(words.into(), 0, count))
     }
 
     pub(super) fn skip(&mut self, mut count: usize) -> Result<()> {
@@ -93,7 +102,28 @@ impl HybridDecoder {
         Ok((run, count))
     }
 
+    #[inline]
     fn start_run(&mut self) -> Result<()> {
+        // Most runs are short, and far from the end.
+        if let Some(&[header @ ..0x80, a, b, c, d]) = self.bytes.get(self.next_header..).and_then(<[u8]>::first_chunk)
+            && self.width <= u32::BITS as usize
+        {
+            let (start, length) = (self.next_header + 1, usize::from(header >> 1));
+            let end = start + if header & 1 == 0 { self.width.div_ceil(8) } else { length * self.width };
+            if end <= self.bytes.len() {
+                let mask = [0, 0xff, 0xffff, 0xff_ffff, u32::MAX][self.width.div_ceil(8)];
+                (self.run, self.remaining) = match header & 1 {
+                    0 => (Run::Repeated(u32::from_le_bytes([a, b, c, d]) & mask), length),
+                    _ => (Run::Packed(start * 8), length * GROUP),
+                };
+                self.next_header = end;
+                return Ok(());
+            }
+        }
+        self.start_any_run()
+    }
+
+    fn start_any_run(&mut self) -> Result<()> {
         if self.width > u32::BITS as usize {
             return Err(damaged("has indices of more than 32 bits"));
         }
@@ -169,12 +199,18 @@ fn unpack_singly(bytes: &[u8], first_bit: usize, width: usize, values: &mut [u32
 #[inline(always)]
 #[expect(clippy::cast_possible_truncation, reason = "a value has at most 32 bits")]
 fn bits_at(bytes: &[u8], bit: usize, width: usize) -> u32 {
+    (word_at(bytes, bit) & ((1 << width) - 1)) as u32
+}
+
+/// At least [`LOADED_BITS`] from this one on. Those beyond the end are zero.
+#[inline(always)]
+fn word_at(bytes: &[u8], bit: usize) -> u64 {
     let rest = bytes.get(bit / 8..).unwrap_or_default();
     let word = match rest.first_chunk() {
         Some(word) => u64::from_le_bytes(*word),
         None => rest.iter().rev().fold(0, |word, byte| (word << 8) | u64::from(*byte)),
     };
-    ((word >> (bit % 8)) & ((1 << width) - 1)) as u32
+    word >> (bit % 8)
 }
 
 #[cfg(test)]
