@@ -24,7 +24,11 @@ use self::size::Size;
 use crate::map_output::ShuffleSize;
 
 /// Each task of a filtered stage has the keys in memory, with what was written beside them. Spilling them is costly.
-const MOST_BYTES: u64 = 32 << 20;
+const MAX_KEY_BYTES: u64 = 128 << 20;
+/// More bytes of keys are read only by a task that would shuffle as many without them.
+const CHEAP_KEY_BYTES: u64 = 32 << 20;
+/// What a shuffled row takes at least: a key and a value.
+const MIN_ROW_BYTES: u64 = 16;
 /// Each task of a filtered stage opens all parts of the stage that has the keys.
 pub(crate) const MOST_PARTS: u32 = 1_024;
 
@@ -62,7 +66,8 @@ pub(crate) fn put(
 
 /// Whether a filter saves more than its keys cost, of which `most` are worth it.
 pub(crate) fn is_worth_reading(keys: ShuffleSize, most: u64) -> bool {
-    keys.rows <= most && keys.bytes <= MOST_BYTES && keys.blocks <= u64::from(MOST_PARTS)
+    let max_bytes = most.saturating_mul(MIN_ROW_BYTES).clamp(CHEAP_KEY_BYTES, MAX_KEY_BYTES);
+    keys.rows <= most && keys.bytes <= max_bytes && keys.blocks <= u64::from(MOST_PARTS)
 }
 
 /// The plan of a task, in which the filters with keys of these stages let all rows pass. It keeps its operators, because
@@ -251,5 +256,24 @@ impl Work<'_> {
         let limit = self.filters.entry(stage).or_default().entry(keys.read.stage_id).or_insert(most);
         *limit = most.min(*limit);
         keys.filter(node, columns)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_larger_side_is_worth_more_bytes_of_keys() {
+        let keys = |mebibytes: u64| ShuffleSize { rows: 700_000, bytes: mebibytes << 20, blocks: 4 };
+        for (mebibytes, most, expected) in [
+            (30, 600_000, false),
+            (30, 1_000_000, true),
+            (40, 1_000_000, false),
+            (40, 6_000_000, true),
+            (130, u64::MAX, false),
+        ] {
+            assert_eq!(is_worth_reading(keys(mebibytes), most), expected, "{mebibytes} MiB, up to {most} rows");
+        }
     }
 }
