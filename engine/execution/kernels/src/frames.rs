@@ -5,7 +5,6 @@
 //!
 //! Frames are never stored beyond their query. A change of the format needs a new version of the plan codec.
 
-mod dictionary;
 mod numbers;
 mod string_codec;
 mod symbols;
@@ -27,6 +26,7 @@ use arrow::ipc::writer::StreamWriter;
 use zstd::bulk::{Compressor, Decompressor};
 
 use self::string_codec::StringCodec;
+use crate::dictionary;
 use crate::views::compact_column;
 
 const ZSTD_LEVEL: i32 = 1;

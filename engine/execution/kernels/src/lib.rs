@@ -11,6 +11,7 @@ pub mod blocks;
 pub mod calendar;
 pub mod csv;
 pub mod decimals;
+mod dictionary;
 pub mod distinct;
 pub mod first_rows;
 pub mod frames;

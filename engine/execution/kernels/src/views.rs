@@ -6,12 +6,14 @@
 use std::sync::Arc;
 
 use arrow::array::{
-    Array, ArrayData, ArrayRef, AsArray, GenericByteViewArray, RecordBatch, RecordBatchOptions, StringViewArray,
-    UInt64Array, make_array,
+    Array, ArrayData, ArrayRef, AsArray, GenericByteViewArray, Int16Array, RecordBatch, RecordBatchOptions,
+    StringViewArray, UInt64Array, make_array,
 };
 use arrow::compute::{cast, take};
 use arrow::datatypes::{ByteViewType, DataType};
 use arrow::error::{ArrowError, Result};
+
+use crate::dictionary;
 
 /// The same rows, in which views of any depth use at least half of their buffers.
 ///
@@ -67,6 +69,15 @@ pub fn copy_strings(column: &ArrayRef) -> Result<ArrayRef> {
         _ if string_bytes(&column.to_data()) == 0 => Ok(Arc::clone(column)),
         _ => map_children(column, copy_strings),
     }
+}
+
+/// The same strings, of which equal ones have equal views. So they are stored once, and groups and dictionaries find them without
+/// reading them. `None` for a column without long strings, or with many different ones.
+pub fn deduplicate(column: &ArrayRef) -> Option<ArrayRef> {
+    column.as_string_view_opt().filter(|strings| !strings.data_buffers().is_empty())?;
+    let (first_rows, codes) = dictionary::encode(column)?;
+    let entries = take(column.as_ref(), &first_rows, None).ok()?.as_string_view().gc();
+    take(&entries, &Int16Array::from(codes), None).ok()
 }
 
 /// Strings of the type `Utf8` as views, and any other column as it is. Short strings then need one access to memory, not two.

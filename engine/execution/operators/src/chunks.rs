@@ -17,6 +17,7 @@ use datafusion::common::utils::memory::{RecordBatchMemoryCounter, get_record_bat
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::MemoryLimit;
+use lake_kernels::views::deduplicate;
 
 use crate::spill_files::value_bytes;
 
@@ -76,7 +77,7 @@ fn concat(batches: &[RecordBatch]) -> Option<RecordBatch> {
         let trimmed = match column.data_type() {
             // Those of a dictionary, or of the other side of a join, would be copied again for each chunk.
             DataType::Utf8View | DataType::BinaryView if share_strings(first.column(at), last.column(at)) => None,
-            DataType::Utf8View => without_spare_bytes(column.as_string_view()),
+            DataType::Utf8View => deduplicate(column).or_else(|| without_spare_bytes(column.as_string_view())),
             DataType::BinaryView => without_spare_bytes(column.as_binary_view()),
             _ => None,
         };
@@ -241,6 +242,16 @@ mod tests {
             assert_eq!(chunks.len(), 2);
             assert_eq!(concat_batches(&schema, &chunks).unwrap(), concat_batches(&schema, &batches).unwrap());
         }
+    }
+
+    #[test]
+    fn a_chunk_stores_each_of_few_strings_once() {
+        let segment = |row: usize| (!row.is_multiple_of(7)).then(|| format!("customers of segment {}", row % 5));
+        let batches: Vec<RecordBatch> = (0..8).map(|_| batch((0..8192).map(segment).collect())).collect();
+        let chunk = concat(&batches).unwrap();
+        assert_eq!(chunk, concat_batches(&chunk.schema(), &batches).unwrap());
+        let buffers = chunk.column(0).as_string_view().data_buffers();
+        assert_eq!(buffers.iter().map(Buffer::len).sum::<usize>(), 5 * "customers of segment 0".len());
     }
 
     #[test]

@@ -11,6 +11,7 @@ use arrow::array::{Array, BinaryViewBuilder, StringViewArray};
 use arrow::error::ArrowError;
 
 use crate::INLINE_BYTES;
+use crate::prefetch::{self, CHUNK_ROWS};
 
 const KEY_BYTES: usize = 16;
 /// The last byte of a key is the length plus 1, or this for strings that the key does not hold whole.
@@ -51,6 +52,9 @@ impl StringMinMax {
         // A join repeats a value in consecutive rows.
         let mut previous = None;
         for (row, (&view, &group)) in values.views().iter().zip(groups).enumerate() {
+            if row.is_multiple_of(CHUNK_ROWS) {
+                prefetch::load_strings(values, row..values.len().min(row + CHUNK_ROWS));
+            }
             if values.is_null(row) {
                 continue;
             }

@@ -30,6 +30,8 @@ use crate::spilling::evaluate;
 /// One of so many left rows is sampled, and a key is frequent when the sample has it so often.
 const SAMPLE_STRIDE: usize = 16;
 const MIN_SAMPLED: usize = 8;
+/// Most keys have ten rows or more when one of so many sampled rows repeats another.
+const SAMPLED_PER_REPEAT: usize = 4;
 /// Right rows are reduced in chunks of this part of the left rows. A chunk meets each left row at most twice.
 const CHUNK_PARTS: usize = 8;
 /// No pool counts a chunk.
@@ -175,10 +177,31 @@ fn has_frequent_key(keys: &[PhysicalExprRef], batches: &[RecordBatch]) -> Result
         sample.extend(hashes(&keys, rows.len())?);
     }
     sample.sort_unstable();
-    Ok(sample.windows(MIN_SAMPLED).any(|run| run.first() == run.last()))
+    let repeats = sample.windows(2).filter(|pair| pair.first() == pair.last()).count();
+    let is_common = repeats >= MIN_SAMPLED.max(sample.len() / SAMPLED_PER_REPEAT);
+    Ok(is_common || sample.windows(MIN_SAMPLED).any(|run| run.first() == run.last()))
 }
 
 fn take_rows(batch: &RecordBatch, rows: &UInt64Array) -> Result<RecordBatch> {
     let columns = batch.columns().iter().map(|column| take(column, rows, None)).collect::<Result<_, _>>()?;
     assemble(batch.schema_ref(), columns, rows.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use arrow::array::Int64Array;
+    use datafusion::physical_expr::expressions::Column;
+
+    use super::*;
+
+    #[test]
+    fn keys_are_frequent_when_most_of_them_have_some_dozen_rows() {
+        for (rows_per_key, expected) in [(1, false), (2, false), (20, true)] {
+            let keys: ArrayRef =
+                Arc::new(Int64Array::from_iter_values((0..20_000).map(|row| row * 7_919 % 20_000 / rows_per_key)));
+            let batch = RecordBatch::try_from_iter([("key", keys)]).unwrap();
+            let is_frequent = has_frequent_key(&[Arc::new(Column::new("key", 0))], &[batch]).unwrap();
+            assert_eq!(is_frequent, expected, "{rows_per_key} rows of each key");
+        }
+    }
 }

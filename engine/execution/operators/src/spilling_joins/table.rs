@@ -5,6 +5,7 @@ use std::sync::Arc;
 use arrow::array::RecordBatch;
 use arrow::compute::concat_batches;
 use arrow::datatypes::SchemaRef;
+use datafusion::common::tree_node::TreeNode;
 use datafusion::error::Result;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryLimit, MemoryReservation};
 use datafusion::execution::{SendableRecordBatchStream, TaskContext};
@@ -18,6 +19,7 @@ use datafusion::physical_plan::{
 use datafusion::prelude::SessionConfig;
 use futures::{StreamExt, TryStreamExt, stream};
 use lake_engine_base::memory::has_room;
+use lake_engine_base::origins::is_scan;
 use lake_kernels::range_index;
 use parking_lot::Mutex;
 
@@ -296,8 +298,13 @@ pub(super) async fn fill_dynamic_filter(join: &Join, left: RecordBatch, config: 
 }
 
 /// What the join fills in for the scans below it. Only one that has all keys may do that.
+///
+/// DataFusion also gives a filter to a join that reads nothing but shuffles.
 pub(super) fn dynamic_filter(join: &Join) -> Option<Arc<DynamicFilterPhysicalExpr>> {
     let has_all_keys = join.probe_partitions() == join.right.output_partitioning().partition_count();
     let filter = join.hash()?.dynamic_expressions_produced().pop().filter(|_| has_all_keys)?;
+    if !join.right.exists(|node| Ok(is_scan(node) && node.name() != "ShuffleReaderExec")).ok()? {
+        return None;
+    }
     Arc::downcast(filter).ok()
 }
