@@ -139,6 +139,7 @@ impl Files {
         target: FolderTarget,
         found: Found,
         rows: SendableRecordBatchStream,
+        cores: usize,
     ) -> Result<(), Fault> {
         let stores = self.stores_for(&target.url, Right::Write)?.clone();
         let place = target.url.clone();
@@ -146,7 +147,7 @@ impl Files {
             if has_delta_table(&stores, &target.url, found).await? {
                 return Ok(false);
             }
-            save(&stores, &target, found, rows).await.map(|_| true)
+            save(&stores, &target, found, rows, cores).await.map(|_| true)
         });
         match writing.await {
             Err(error) if error.class() == ErrorClass::Denied && !is_in_store(&place) && !self.is_unrestricted() => {
@@ -283,7 +284,7 @@ mod tests {
                 partition_by: Vec::new(),
                 replaced_folders: Default::default(),
             };
-            let outcome = files.write(target, found, rows).await;
+            let outcome = files.write(target, found, rows, 1).await;
             let has_refused = outcome.as_ref().is_err_and(|fault| fault.kind() == ErrorCode::SparkUnsupported);
             assert!(has_refused == is_refused && outcome.is_err() == is_refused, "{folder} {found:?}: {outcome:?}");
             assert!(log.exists(), "{folder} {found:?}");

@@ -125,6 +125,11 @@ impl Warehouse {
         Ok(Arc::new(Self::over(tables, runtime, cores.max(1), policy)))
     }
 
+    /// How many cores a query may use in this process.
+    pub const fn cores(&self) -> usize {
+        self.cores
+    }
+
     fn over(tables: Arc<Tables>, runtime: Arc<RuntimeEnv>, cores: usize, policy: SessionPolicy) -> Self {
         Self {
             stores: tables.stores.clone(),

@@ -107,7 +107,8 @@ impl FileWrite {
         let rows = rows.inspect_ok(move |batch| {
             counter.fetch_add(u64::try_from(batch.num_rows()).unwrap_or(0), Ordering::Relaxed);
         });
-        client.files.write(target, found, Box::pin(RecordBatchStreamAdapter::new(schema, rows))).await?;
+        let rows = Box::pin(RecordBatchStreamAdapter::new(schema, rows));
+        client.files.write(target, found, rows, client.warehouse.cores()).await?;
         client.warehouse.record_files(&url, count.load(Ordering::Relaxed));
         Ok(())
     }

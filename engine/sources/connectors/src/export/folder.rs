@@ -88,19 +88,25 @@ pub enum Found {
 
 /// Writes the rows into the folder `to.url`: one file, or one for each value of the columns in `to.partition_by`, by which the rows
 /// must be ordered. `spark.read` sees all of the write or nothing, and other readers whole files. Returns the number of rows.
+/// All rows pass through one file at a time, which is encoded on at most `cores`.
 ///
 /// # Errors
 /// `conflict` (code `files-exist`) when there are files that are refused; `invalid-job` for columns that the format does not have;
 /// those of the rows and of the store.
-pub async fn save(stores: &Stores, to: &FolderTarget, found: Found, rows: SendableRecordBatchStream) -> Result<usize> {
+pub async fn save(
+    stores: &Stores,
+    to: &FolderTarget,
+    found: Found,
+    rows: SendableRecordBatchStream,
+    cores: usize,
+) -> Result<usize> {
     let Some(destination) = Destination::open(stores, to, found).await? else { return Ok(0) };
     let root = destination.place.to_string();
     let staging =
         if destination.replaces_file { folders_above(&root).next().unwrap_or_default() } else { root.as_str() };
     let staging = destination.local.is_some().then(|| staging.to_owned());
     let mut files = PartFiles::new(stores, destination.store.clone(), to, staging)?;
-    // All rows pass through one file at a time, so the other cores would wait.
-    files.threads = tokio::runtime::Handle::current().metrics().num_workers();
+    files.threads = cores;
     let count = Box::pin(write_parts(&mut files, to, &root, rows)).await?;
     Box::pin(destination.commit(files)).await.map(|()| count)
 }
@@ -448,14 +454,14 @@ mod tests {
             partition_by: partition_by.iter().map(|column| (*column).to_owned()).collect(),
         };
         let count = || std::fs::read_dir(&place).unwrap().count();
-        assert_eq!(save(&stores, &to(&[]), Found::Refuse, rows(&[1, 2])).await.unwrap(), 2);
-        let error = save(&stores, &to(&[]), Found::Refuse, rows(&[3])).await.unwrap_err();
+        assert_eq!(save(&stores, &to(&[]), Found::Refuse, rows(&[1, 2]), 1).await.unwrap(), 2);
+        let error = save(&stores, &to(&[]), Found::Refuse, rows(&[3]), 1).await.unwrap_err();
         assert_eq!((error.class(), error.code()), (ErrorClass::Conflict, "files-exist"));
-        assert_eq!(save(&stores, &to(&[]), Found::Leave, rows(&[3])).await.unwrap(), 0);
+        assert_eq!(save(&stores, &to(&[]), Found::Leave, rows(&[3]), 1).await.unwrap(), 0);
         assert_eq!(count(), 2);
-        save(&stores, &to(&[]), Found::Keep, rows(&[3])).await.unwrap();
+        save(&stores, &to(&[]), Found::Keep, rows(&[3]), 1).await.unwrap();
         assert_eq!(count(), 3);
-        save(&stores, &to(&["n"]), Found::Replace, rows(&[4, 5])).await.unwrap();
+        save(&stores, &to(&["n"]), Found::Replace, rows(&[4, 5]), 1).await.unwrap();
         let mut names: Vec<_> = std::fs::read_dir(&place).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         names.sort_unstable();
         assert_eq!(names, ["_SUCCESS", "n=4", "n=5"]);

@@ -6,20 +6,20 @@ use arrow::array::{ArrayRef, AsArray, FixedSizeBinaryArray, RecordBatch};
 use arrow::datatypes::{
     DataType, Field, FieldRef, Schema, SchemaRef, TimeUnit, TimestampMicrosecondType, TimestampMillisecondType,
 };
-use lake_engine_base::Result;
 use lake_engine_base::batches::{plain, shaped};
 use lake_engine_base::dialect::COLUMN_METADATA;
 use lake_engine_base::nested::{contains_type, replace_in_batch};
 use lake_engine_base::parquet_file::{SPARK_SCHEMA, mark_gregorian};
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::variant::{self, variant_type};
+use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::schema::definition::TableDefinition;
 use lake_engine_delta::write::encode_in_parallel;
 use lake_engine_files::spark::Options;
 use lake_engine_parquet::encode::FileEncoder;
 use parquet::arrow::{ArrowSchemaConverter, add_encoded_arrow_schema_to_metadata};
 use parquet::basic::{Compression, ConvertedType, GzipLevel, Repetition, Type as PhysicalType, ZstdLevel};
-use parquet::errors::Result as ParquetResult;
+use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::metadata::KeyValue;
 use parquet::file::properties::WriterProperties;
 use parquet::schema::types::{Type, TypePtr};
@@ -89,14 +89,19 @@ impl ParquetEncoder {
 
     pub(super) async fn write(&mut self, rows: &RecordBatch, threads: usize, out: &mut Vec<u8>) -> Result<()> {
         let rows = replace_in_batch(&shaped(rows, &self.columns)?, &variant::encode)?;
-        encode_in_parallel(&mut self.writer, self.timestamps.convert(&rows)?, threads).await?;
+        encode_in_parallel(&mut self.writer, self.timestamps.convert(&rows)?, threads).await.map_err(unwritable)?;
         Ok(self.writer.drain(out)?)
     }
 
     pub(super) fn finish(&mut self, out: &mut Vec<u8>) -> Result<()> {
-        self.writer.finish()?;
+        self.writer.finish().map_err(unwritable)?;
         Ok(self.writer.drain(out)?)
     }
+}
+
+/// The usual conversion would blame a file that is read.
+fn unwritable(error: ParquetError) -> EngineError {
+    EngineError::internal(format!("cannot encode a Parquet file: {error}"))
 }
 
 impl TimestampType {

@@ -112,7 +112,7 @@ async fn clear(session: &Session, storage: &FileStorage, columns: &SchemaRef, ta
         Box::pin(metastore.check_all_listed(&session.warehouse.tables, storage, columns)).await?;
     }
     let rows: SendableRecordBatchStream = Box::pin(EmptyRecordBatchStream::new(Arc::clone(columns)));
-    Box::pin(save(&session.warehouse.stores, target, Found::Replace, rows)).await.map(drop)
+    Box::pin(save(&session.warehouse.stores, target, Found::Replace, rows, 1)).await.map(drop)
 }
 
 async fn write_here(
@@ -132,7 +132,7 @@ async fn write_here(
         None => execute_stream(operators::substitute(here)?, session.task_context(&context))?,
     };
     session.warehouse.record_origin(&target.url, label);
-    let count = Box::pin(save(&session.warehouse.stores, target, found, rows)).await? as u64;
+    let count = Box::pin(save(&session.warehouse.stores, target, found, rows, session.warehouse.cores())).await? as u64;
     session.warehouse.record_files(&target.url, count);
     Ok(count)
 }
