@@ -42,6 +42,9 @@ const JOINED_STRINGS: &str = "spark.sql.legacy.consecutiveStringLiterals.enabled
 /// The setting for whether a JSON value that is read as a string keeps the spelling of its file.
 pub(super) const EXACT_JSON_STRINGS: &str = "spark.sql.json.enableExactStringParsing";
 
+/// The setting for whether a value of pandas that does not fit its type is an error.
+pub(super) const SAFE_PANDAS_CASTS: &str = "spark.sql.execution.pandas.convertToArrowArraySafely";
+
 /// What Spark 4 has changed, with the value that gives the behaviour of Spark 3.
 const SPARK_3_DEFAULTS: [(&str, &str); 5] = [
     (ANSI, "false"),
@@ -63,14 +66,14 @@ pub(super) struct Settings {
     pub(super) is_before_4_1: bool,
     /// Whether the client is older than Spark 4.2, where plain UDFs do not use Arrow by default.
     pub(super) is_before_4_2: bool,
-    /// Whether files without a format are Parquet, as in Spark. A shared gateway takes them for Delta tables.
-    defaults_to_parquet: bool,
+    /// A shared gateway has other defaults than Spark: files without a format are Delta tables, and casts from pandas may lose digits.
+    is_private: bool,
 }
 
 impl Settings {
     /// Those of a private gateway.
     pub(super) fn private() -> Self {
-        Self { defaults_to_parquet: true, ..Self::default() }
+        Self { is_private: true, ..Self::default() }
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&str> {
@@ -79,7 +82,8 @@ impl Settings {
             None if let Some((_, value)) = self.spark_3_defaults().find(|(known, _)| *known == key) => Some(value),
             None if key == JOINED_STRINGS && self.is_before_4_1 => Some("true"),
             None if key == "spark.sql.execution.pythonUDF.arrow.enabled" && self.is_before_4_2 => Some("false"),
-            None if key == "spark.sql.sources.default" && self.defaults_to_parquet => Some("parquet"),
+            None if key == "spark.sql.sources.default" && self.is_private => Some("parquet"),
+            None if key == SAFE_PANDAS_CASTS && self.is_private && !self.is_before_4_1 => Some("true"),
             None => Setting::find(key).default_value(),
         }
     }

@@ -100,6 +100,27 @@ def test_pandas_columns_that_arrow_refuses_are_converted_row_by_row(spark):
     assert spark.createDataFrame([[1, 2]], "ARRAY<INT>").first().value == [1, 2]
 
 
+def test_values_of_pandas_lose_digits_only_before_spark_4_1(spark):
+    spark.conf.set("spark.sql.execution.arrow.pyspark.enabled", "true")
+    is_safe = [int(number) for number in spark.version.split(".")[:2]] >= [4, 1]
+    times = spark.createDataFrame(pandas.DataFrame({"at": pandas.to_datetime([-1500, 1500], unit="ns", utc=True)}))
+    assert times.selectExpr("unix_micros(at)").collect() == [(-2 if is_safe else -1,), (1,)]
+    if is_safe:
+        with pytest.raises((TypeError, ValueError)):
+            spark.createDataFrame(pandas.DataFrame({"n": [1.5, 300.0]}), "n tinyint").collect()
+
+
+@pytest.mark.parametrize("format_name", ["csv", "json"])
+def test_an_offset_keeps_its_seconds_in_files(spark, tmp_path, format_name):
+    spark.conf.set("spark.sql.session.timeZone", "Asia/Kolkata")
+    path, text = str(tmp_path / "out"), "1900-01-01T00:00:00.000+05:21:10"
+    spark.sql("SELECT TIMESTAMP '1900-01-01' AS at").write.save(path, format_name)
+    assert text in spark.read.text(path).first().value
+    assert spark.read.load(path, format_name, "at timestamp").selectExpr("unix_seconds(at)").collect() == [(-2209008070,)]
+    casts = spark.sql(f"SELECT unix_seconds(timestamp('{text}')), string(CAST('{text}' AS timestamp_ntz))")
+    assert casts.collect() == [(-2209008070, "1900-01-01 00:00:00")]
+
+
 def test_a_view_that_sql_makes_of_a_stream_is_a_stream(spark, tmp_path):
     spark.range(4).write.parquet(str(tmp_path / "in"))
     spark.readStream.schema("id BIGINT").parquet(str(tmp_path / "in")).createOrReplaceTempView("arrivals")

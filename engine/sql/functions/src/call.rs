@@ -226,7 +226,7 @@ impl<'a> Call<'a> {
             return self.locals(at);
         }
         let (values, is_constant) = self.values(at)?;
-        Ok(Column { values: read(&values, "timestamp", |text| Some(written::local(text)?.0))?, is_constant })
+        Ok(Column { values: read(&values, "timestamp", written::wall_clock)?, is_constant })
     }
 
     /// Whether these are moments, or what clocks show.

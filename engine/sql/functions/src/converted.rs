@@ -287,7 +287,7 @@ impl Conversion {
             }
             _ if wanted_zone.is_some() => self.read(values, to, |text| written::instant(text, &self.zone))?,
             // A zone in the text is left out.
-            _ => self.read(values, to, |text| Some(written::local(text)?.0))?,
+            _ => self.read(values, to, written::wall_clock)?,
         };
         if *to == DataType::Date32 {
             return Ok(Arc::new(times.unary::<_, Date32Type>(day_of)));

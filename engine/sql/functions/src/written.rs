@@ -22,13 +22,34 @@ pub(super) fn date(text: &str) -> Option<i32> {
 
 /// The moment that a text says, in `zone` where it names none.
 pub(super) fn instant(text: &str, zone: &Zone) -> Option<i64> {
-    let (local, own) = local(text)?;
+    let Some((local, own)) = local(text) else {
+        let (start, seconds) = split_offset_seconds(text)?;
+        let (local, own) = local(start)?;
+        return Some(own?.instant(local) - seconds * MICROS_PER_SECOND);
+    };
     Some(own.as_ref().unwrap_or(zone).instant(local))
+}
+
+/// What a clock shows by the text, whatever zone that names.
+pub(super) fn wall_clock(text: &str) -> Option<i64> {
+    Some(local(text).or_else(|| local(split_offset_seconds(text)?.0))?.0)
+}
+
+/// A text that ends as `+05:21:10` without the seconds of its offset, and these with their sign. Offsets had seconds before there
+/// were standard times, but a [`Zone`] of a fixed offset has none.
+fn split_offset_seconds(text: &str) -> Option<(&str, i64)> {
+    let (start, seconds) = text.trim().rsplit_once(':')?;
+    let (seconds @ 0..60, "") = number(seconds, 2, 2)? else { return None };
+    match start.as_bytes() {
+        [.., b'+', _, _, b':', _, _] => Some((start, i64::from(seconds))),
+        [.., b'-', _, _, b':', _, _] => Some((start, -i64::from(seconds))),
+        _ => None,
+    }
 }
 
 /// Whether a cast reads the text as a date, and as a time.
 pub fn is_time(text: &str) -> bool {
-    local(text).is_some()
+    wall_clock(text).is_some()
 }
 
 /// `08:30` as `1970-01-01 08:30`. `None` for what is no time of day.
@@ -210,6 +231,10 @@ mod tests {
             ("1970-01-01T23:59:59.1234567Z", Some(86_399_123_456)),
             ("1970-01-01 1:2", Some(3_720_000_000)),
             ("1970-01-01 01:00:00+01:00", Some(0)),
+            ("1970-01-01T05:21:10.000+05:21:10", Some(0)),
+            ("1970-01-01T00:00:00-00:00:28", Some(28_000_000)),
+            ("1970-01-01T00:00:00+01:00:60", None),
+            ("1970-01-01 00:00:00:00", None),
             ("1970-01-01 24:00:00", None),
             ("1970-01-01 00:00:60", None),
             ("1970-01-01 00:00:000", None),

@@ -98,7 +98,7 @@ fn conversions(client: &Client) -> Conversions {
     let (zone, host_zone) = (client.time_zone(), client.host_time_zone());
     let settings = client.settings();
     let is_before_4_1 = settings.is_before_4_1;
-    let is_safe = settings.own().get("spark.sql.execution.pandas.convertToArrowArraySafely");
+    let is_safe = settings.own().get(crate::settings::SAFE_PANDAS_CASTS);
     let converts_safely = is_safe.map_or(!is_before_4_1, |value| value.trim().eq_ignore_ascii_case("true"));
     let batch_rows = settings.get("spark.sql.execution.arrow.maxRecordsPerBatch");
     let batch_rows = batch_rows.and_then(|rows| rows.trim().parse().ok()).unwrap_or(0);

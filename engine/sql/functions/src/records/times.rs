@@ -56,7 +56,8 @@ impl TimeParser {
 
     /// Microseconds since the epoch.
     pub fn timestamp(&self, text: &str) -> Option<i64> {
-        let (local, zone) = self.timestamp.as_ref().map_or_else(|| written::local(text), |by| by.read(text))?;
+        let Some(pattern) = &self.timestamp else { return written::instant(text, &self.zone) };
+        let (local, zone) = pattern.read(text)?;
         Some(zone.unwrap_or(self.zone).instant(local))
     }
 
@@ -82,7 +83,7 @@ impl TimeWriter {
         Ok(Self {
             zone: options.zone()?,
             date: Pattern::new(options.get("dateFormat").unwrap_or("yyyy-MM-dd"))?,
-            time: Pattern::new(options.get("timestampFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSSXXX"))?,
+            time: Pattern::new(options.get("timestampFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSSXXXXX"))?,
             wall_clock: Pattern::new(options.get("timestampNTZFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSS"))?,
         })
     }

@@ -91,7 +91,7 @@ fn plain(text: &str) -> DataType {
         text if double(text).is_some() => DataType::Float64,
         text if text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false") => DataType::Boolean,
         text if text.len() == DATE && written::date(text).is_some() => DataType::Date32,
-        text if text.len() > DATE && written::local(text).is_some() => timestamp(),
+        text if text.len() > DATE && written::wall_clock(text).is_some() => timestamp(),
         _ => DataType::Utf8,
     }
 }
