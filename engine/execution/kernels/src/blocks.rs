@@ -214,6 +214,8 @@ impl Block {
 }
 
 /// Where NULL is the last word, its rows are found by their codes. Arrow would look up a bit for each row.
+///
+/// Their codes then lie beyond the words, which `take` allows for an index that is NULL.
 fn look_up(words: &ArrayRef, codes: ScalarBuffer<u32>) -> Result<ArrayRef, ArrowError> {
     let last = u32::try_from(words.len().saturating_sub(1)).unwrap_or(0);
     if last == 0 || words.null_count() != 1 || words.is_valid(last as usize) {

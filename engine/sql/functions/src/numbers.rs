@@ -10,6 +10,7 @@ use datafusion::common::{exec_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use datafusion_spark::function::{bitwise, math};
+use lake_kernels::java_numbers::double_digits;
 
 use super::arguments::{Kind, takes};
 use super::call::Call;
@@ -254,10 +255,13 @@ fn format_number(call: &Call<'_>) -> Result<ArrayRef> {
     })
 }
 
-/// Java pads the shortest digits with zeros, and does not show those of the binary value.
+/// Java pads the digits that it prints with zeros, and does not show those of the binary value.
 fn fixed_point(value: f64, places: usize) -> String {
-    let shortest = value.to_string();
-    match shortest.split_once('.').unwrap_or((&shortest, "")) {
+    let printed = match double_digits(value) {
+        Some((digits, zeros @ 0..)) if digits != 0 => format!("{digits}{}", "0".repeat(zeros.unsigned_abs() as usize)),
+        _ => value.to_string(),
+    };
+    match printed.split_once('.').unwrap_or((&printed, "")) {
         (whole, fraction) if value.is_finite() && fraction.len() <= places => format!("{whole}.{fraction:0<places$}"),
         _ => format!("{value:.places$}"),
     }

@@ -13,12 +13,12 @@ use datafusion::logical_expr::ScalarUDF;
 use datafusion_spark::function::string::format_string::{
     ConversionSpecifier, ConversionType, FormatElement, Formatter, NumericParam,
 };
-use lake_kernels::java_numbers::{scientific_decimal, write_number};
+use lake_kernels::java_numbers::{double_digits, scientific_decimal, write_number};
 
 use super::arguments::{Kind, takes_many};
 use super::call::Call;
 use super::function::{function, gives};
-use super::rounding::{Middle, digits, round_double};
+use super::rounding::{Middle, round_double};
 
 /// Places of a number whose format names none.
 const DEFAULT_PLACES: i32 = 6;
@@ -122,7 +122,7 @@ fn write_rounded(mut how: ConversionSpecifier, number: f64, text: &mut String) -
         _ => number,
     };
     let precision = if let NumericParam::Literal(precision) = how.precision { precision } else { DEFAULT_PLACES };
-    if let Some((shortest, _)) = digits(number.abs()).filter(|_| number.is_normal())
+    if let Some((shortest, _)) = double_digits(number.abs()).filter(|_| number.is_normal())
         && significant_digits(how.conversion_type, precision, number) > EXACT_DIGITS
     {
         return write_padded(how, number, &shortest.to_string(), text);
@@ -175,7 +175,7 @@ fn write_padded(how: ConversionSpecifier, number: f64, shortest: &str, text: &mu
 
 /// The power of ten of a number's first digit.
 fn magnitude(number: f64) -> i32 {
-    let found =
-        digits(number).and_then(|(digits, last)| Some(i32::try_from(digits.abs().checked_ilog10()?).ok()? + last));
+    let found = double_digits(number)
+        .and_then(|(digits, last)| Some(i32::try_from(digits.abs().checked_ilog10()?).ok()? + last));
     found.unwrap_or(0)
 }

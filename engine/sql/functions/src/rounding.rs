@@ -10,6 +10,7 @@ use datafusion::common::cast::{as_float64_array, as_int32_array, as_int64_array}
 use datafusion::common::{ScalarValue, exec_datafusion_err, plan_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
+use lake_kernels::java_numbers::double_digits;
 
 use super::arguments::{Kind, cast_type};
 use super::call::Call;
@@ -192,7 +193,7 @@ pub(super) fn unscaled(value: f64, places: i32) -> Option<i128> {
     if let Some(units) = round_clear(value, places) {
         return Some(units as i128);
     }
-    let (digits, exponent) = digits(value)?;
+    let (digits, exponent) = double_digits(value)?;
     let dropped = -exponent - places;
     if dropped > 0 || digits == 0 {
         return Some(divide(digits, power(dropped), Middle::AwayFromZero));
@@ -211,20 +212,11 @@ fn round_clear(value: f64, places: i32) -> Option<f64> {
 }
 
 fn round_written(value: f64, places: i32, middle: Middle) -> Option<f64> {
-    let (digits, exponent) = digits(value)?;
+    let (digits, exponent) = double_digits(value)?;
     let dropped = -exponent - places;
     if dropped <= 0 {
         return Some(value);
     }
     let rounded = divide(digits, power(dropped), middle);
     format!("{rounded}e{}", -places).parse().ok()
-}
-
-/// The digits that a number is written with, and the power of ten of the last one.
-pub(super) fn digits(value: f64) -> Option<(i128, i32)> {
-    let written = format!("{value:e}");
-    let (digits, exponent) = written.split_once('e')?;
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let exponent = exponent.parse::<i32>().ok()? - i32::try_from(fraction.len()).ok()?;
-    Some((format!("{whole}{fraction}").parse().ok()?, exponent))
 }
