@@ -4,8 +4,10 @@ These tests pass on Spark 4.2, too, and those without XML or a data frame of str
 """
 import datetime
 import gzip
+import random
 from decimal import Decimal
 
+import pyarrow.parquet
 import pyspark
 import pytest
 from pyspark.errors import AnalysisException
@@ -72,6 +74,22 @@ def test_damaged_files_are_passed_over_only_on_request(spark, tmp_path):
         assert len(spark.read.load(str(tmp_path / format_name), format_name, "id bigint", ignoreCorruptFiles=True).collect()) == count
         with pytest.raises(Exception, match=r"z\.parquet|b\.csv\.gz"):
             spark.read.load(str(tmp_path / format_name), format_name, "id bigint").collect()
+
+
+def test_a_damaged_page_is_blamed_on_its_file(spark, tmp_path):
+    path, generator = tmp_path / "pages.parquet", random.Random(1)
+    amounts = pyarrow.array([Decimal(n % 11) if n % 5 else None for n in range(500)], pyarrow.decimal128(38, 2))
+    pyarrow.parquet.write_table(pyarrow.table({"amount": amounts}), path, compression="none", write_statistics=False)
+    whole, chunk = path.read_bytes(), pyarrow.parquet.read_metadata(path).row_group(0).column(0)
+    errors = []
+    for number in range(12):
+        at, damaged = generator.randrange(chunk.data_page_offset + 22, 4 + chunk.total_compressed_size), tmp_path / f"{number}.parquet"
+        damaged.write_bytes(whole[:at] + b"\xff" + whole[at + 1:])
+        try:
+            spark.read.parquet(str(damaged)).collect()
+        except Exception as error:
+            errors.append((damaged.name, str(error)))
+    assert errors and all(name in message for name, message in errors), errors
 
 
 def test_corrupt_files_are_ignored_by_inference_and_limits_are_not(spark, tmp_path):

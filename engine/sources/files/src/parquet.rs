@@ -3,6 +3,7 @@
 mod repair;
 
 use std::ops::Range;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
@@ -26,7 +27,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{FutureExt, StreamExt, TryStreamExt};
+use futures::{FutureExt, StreamExt};
 use lake_engine_base::error::{damage, find_classed, words};
 use lake_engine_base::parquet_file::SPARK_SCHEMA;
 use lake_engine_base::{EngineError, ErrorCode, Result};
@@ -313,7 +314,11 @@ pub(super) async fn read(
         .build();
     let rows = DataSourceExec::from_data_source(config).execute(0, context.clone())?;
     let file = read.file.clone();
-    let rows = rows.map_err(move |error| damaged(&file, error));
+    // The decoders of `parquet` panic at some damaged pages.
+    let rows = AssertUnwindSafe(rows).catch_unwind().map(move |batch| match batch {
+        Ok(batch) => batch.map_err(|error| damaged(&file, error)),
+        Err(_) => Err(file.bad("one of its pages is damaged")),
+    });
     if !is_renamed {
         return Ok(rows.boxed());
     }
