@@ -83,6 +83,9 @@ impl Settings {
             None if key == JOINED_STRINGS && self.is_before_4_1 => Some("true"),
             None if key == "spark.sql.execution.pythonUDF.arrow.enabled" && self.is_before_4_2 => Some("false"),
             None if key == "spark.sql.sources.default" && self.is_private => Some("parquet"),
+            None if key == "spark.sql.execution.arrow.pyspark.enabled" && self.is_private && self.is_before_4_2 => {
+                Some("false")
+            }
             None if key == SAFE_PANDAS_CASTS && self.is_private && !self.is_before_4_1 => Some("true"),
             None => Setting::find(key).default_value(),
         }

@@ -112,6 +112,7 @@ def test_values_of_pandas_lose_digits_only_before_spark_4_1(spark):
 
 @pytest.mark.parametrize("format_name", ["csv", "json"])
 def test_an_offset_keeps_its_seconds_in_files(spark, tmp_path, format_name):
+    """Spark 3.5 reads them, but loses them when it writes."""
     spark.conf.set("spark.sql.session.timeZone", "Asia/Kolkata")
     path, text = str(tmp_path / "out"), "1900-01-01T00:00:00.000+05:21:10"
     spark.sql("SELECT TIMESTAMP '1900-01-01' AS at").write.save(path, format_name)
@@ -119,6 +120,21 @@ def test_an_offset_keeps_its_seconds_in_files(spark, tmp_path, format_name):
     assert spark.read.load(path, format_name, "at timestamp").selectExpr("unix_seconds(at)").collect() == [(-2209008070,)]
     casts = spark.sql(f"SELECT unix_seconds(timestamp('{text}')), string(CAST('{text}' AS timestamp_ntz))")
     assert casts.collect() == [(-2209008070, "1900-01-01 00:00:00")]
+
+
+def test_large_floating_point_numbers_have_the_digits_of_java_17(spark):
+    numbers = spark.createDataFrame([(123456789.0, 1234567890123456789.0)], "f float, d double")
+    found = numbers.selectExpr("concat_ws('|', f, d, 2e23D)", "to_json(struct(f))", "string(CAST(d AS decimal(20,0)))", "format_number(d, 0)")
+    assert found.collect() == [("1.23456792E8|1.23456789012345677E18|1.9999999999999998E23", '{"f":1.23456792E8}', "1234567890123456770",
+                                "1,234,567,890,123,456,770")]
+
+
+@pytest.mark.parametrize("ansi", [False, True])
+def test_null_is_not_outside_an_empty_list_without_ansi_mode(spark, ansi):
+    spark.conf.set("spark.sql.ansi.enabled", ansi)
+    outside = spark.createDataFrame([(None,), (1,)], "n int").where(~F.col("n").isin([]))
+    if not (ansi and spark.version.startswith("3.")):
+        assert outside.count() == (2 if ansi else 1)
 
 
 def test_a_view_that_sql_makes_of_a_stream_is_a_stream(spark, tmp_path):

@@ -154,7 +154,11 @@ impl Resolver<'_> {
     pub(in crate::resolver) fn in_list(&mut self, at: NodeId, value: Expr, list: Vec<Expr>) -> Result<Expr> {
         let mut value = self.operand(value)?;
         let mut list = list.into_iter().map(|item| self.operand(item)).collect::<Result<Vec<_>>>()?;
-        let Some(first) = list.first() else { return Ok(lit(false)) };
+        let Some(first) = list.first() else {
+            // Without ANSI mode, it is not known whether NULL is in an empty list.
+            let is_legacy = self.dialect.mode == EvalMode::Legacy;
+            return Ok(if is_legacy { value.value.is_null().and(lit(ScalarValue::Boolean(None))) } else { lit(false) });
+        };
         infer_parameter(&mut value, &first.data_type);
         list.iter_mut().for_each(|item| infer_parameter(item, &value.data_type));
         let mut types = vec![value.data_type.clone()];
