@@ -8,6 +8,7 @@ Answer = dict[str, Any]
 FLOAT = re.compile(r"-?\d+\.\d+(e[-+]\d+)?|-?\d+e[-+]\d+")
 # Java's own functions may differ in their last digits, and so may sums in another order.
 RELATIVE_TOLERANCE = 1e-13
+JAVA_OBJECT = re.compile(r"\[B@[0-9a-f]{5,8}|java\.util\.GregorianCalendar\[")
 ANALYSIS_ERRORS = ("AnalysisException", "ParseException")
 
 
@@ -22,6 +23,8 @@ class Verdict(enum.Enum):
     OTHER_ERROR = "other error"
     # Spark refuses the query itself, so no program that moves has it.
     ACCEPTED = "accepted"
+    # Spark's answer is the address or the dump of a Java object, so it is another one in each run or each JVM.
+    UNDEFINED = "undefined"
     EQUAL = "equal"
 
 
@@ -30,6 +33,8 @@ def judge(spark: Answer, lake: Answer) -> Verdict:
         if "error" in lake:
             return Verdict.EQUAL if spark["error"] == lake["error"] else Verdict.OTHER_ERROR
         return Verdict.ACCEPTED if spark["error"] in ANALYSIS_ERRORS else Verdict.NO_ERROR
+    if any(JAVA_OBJECT.search(cell) for row in spark["rows"] for cell in row):
+        return Verdict.UNDEFINED
     if "error" in lake:
         return Verdict.REFUSED
     types = [",".join(answer.get("schema", [])) for answer in (spark, lake)]
