@@ -121,6 +121,7 @@ fn whole_number(number: u64, spacing: i32) -> Decimal {
 
 /// By the tangent at 1.5, so it may be one too high.
 #[expect(clippy::cast_possible_truncation, clippy::cast_precision_loss, reason = "53 bits, and a small result")]
+#[expect(clippy::approx_constant, reason = "the digits depend on where the estimate fails")]
 fn estimate_log10(significand: u64, magnitude: i32) -> i32 {
     let fraction = significand as f64 / (1_u64 << significand.ilog2()) as f64;
     ((fraction - 1.5) * 0.289_529_654 + 0.176_091_259 + f64::from(magnitude) * 0.301_029_995_663_981).floor() as i32
