@@ -4,6 +4,7 @@ import re
 from typing import Any
 
 import calls
+import draws
 from values import CSV, JSON, NUMERALS, POOLS, TIME_STRINGS, ZONES, choose_pool, choose_value
 
 Case = dict[str, Any]
@@ -82,7 +83,8 @@ def options(generator: random.Random, choices: list[dict[str, str]]) -> dict[str
 
 def read(generator: random.Random) -> Case:
     format_name = generator.choice(list(READ_OPTIONS))
-    scalars = generator.choice([NUMERALS, TIME_STRINGS])
+    drawn = [[draw(generator) for _ in range(3)] for draw in (draws.numeral, draws.time_string)]
+    scalars = generator.choice([NUMERALS, TIME_STRINGS, *drawn])
     fields = [f"{text},x" for text in scalars] if format_name == "csv" else [f'{{"a":"{text}"}}' for text in scalars]
     lines = generator.sample(generator.choice([fields, CSV if format_name == "csv" else JSON]), generator.choice([1, 2, 3]))
     schema = generator.choice(["", f"a {generator.choice(calls.TYPES)}, b string", f"a {generator.choice(calls.TYPES)}, _corrupt_record string"])

@@ -1,6 +1,10 @@
-"""Edge values of each type, as literals that Spark 3.5 and 4 both read."""
+"""Edge values and random values of each type, as literals that Spark 3.5 and 4 both read."""
 import random
+from collections.abc import Callable
 
+import draws
+
+RANDOM_SHARE = 0.5
 SUFFIXES = {"tinyint": "Y", "smallint": "S", "int": "", "bigint": "L", "float": "F", "double": "D"}
 
 
@@ -88,6 +92,34 @@ POOLS: dict[str, tuple[str, list[str]]] = {
                                           "named_struct('a', -1, 'b', '')"]),
     "structs": ("array<struct<d:date,v:array<double>>>", ["array(named_struct('d', DATE'2026-01-05', 'v', array(1e7D, NULL)), NULL)"]),
 }
+# By pool: a random value of its type.
+DRAWS: dict[str, Callable[[random.Random], str]] = {
+    "tinyint": lambda generator: f"{draws.integer(generator, 8)}Y",
+    "smallint": lambda generator: f"{draws.integer(generator, 16)}S",
+    "int": lambda generator: str(draws.integer(generator, 32)),
+    "small": lambda generator: str(generator.randint(-12, 24)),
+    "bigint": lambda generator: f"{draws.integer(generator, 64)}L",
+    "float": lambda generator: f"{draws.single(generator)}F",
+    "double": lambda generator: f"{draws.double(generator)}D",
+    "money": lambda generator: f"CAST({draws.decimal(generator, 10, 2)} AS decimal(10,2))",
+    "wide": lambda generator: f"CAST({draws.decimal(generator, 38, 18)} AS decimal(38,18))",
+    "whole": lambda generator: f"CAST({draws.decimal(generator, 38, 0)} AS decimal(38,0))",
+    "string": lambda generator: quoted(draws.text(generator)),
+    "numeral": lambda generator: quoted(draws.numeral(generator)),
+    "time_string": lambda generator: quoted(draws.time_string(generator)),
+    "json": lambda generator: quoted(draws.json_object(generator)),
+    "csv": lambda generator: quoted(draws.csv_line(generator)),
+    "binary": lambda generator: f"X'{draws.text(generator).encode().hex()}'",
+    "date": lambda generator: f"date'{draws.timestamp(generator).date()}'",
+    "timestamp": lambda generator: f"timestamp'{draws.timestamp(generator)}'",
+    "ntz": lambda generator: f"timestamp_ntz'{draws.timestamp(generator)}'",
+    "days": lambda generator: f"INTERVAL '{draws.day_time(generator)}' DAY TO SECOND",
+    "months": lambda generator: f"INTERVAL '{draws.integer(generator, 7)}-{generator.randrange(12)}' YEAR TO MONTH",
+    "ints": lambda generator: draw_array(generator, "small"),
+    "doubles": lambda generator: draw_array(generator, "double"),
+    "strings": lambda generator: draw_array(generator, "string"),
+    "timestamps": lambda generator: draw_array(generator, "timestamp"),
+}
 INTEGERS = ["tinyint", "smallint", "int", "bigint"]
 NUMBERS = [*INTEGERS, "float", "double", "double", "money", "wide", "whole"]
 SCALARS = [*NUMBERS, "boolean", "string", "numeral", "binary", "date", "timestamp", "ntz"]
@@ -108,4 +140,10 @@ def choose_pool(generator: random.Random, slot: str) -> str:
 
 def choose_value(generator: random.Random, pool: str) -> str:
     type_name, values = POOLS[pool]
-    return f"CAST(NULL AS {type_name})" if generator.random() < 0.08 else generator.choice(values)
+    if generator.random() < 0.08:
+        return f"CAST(NULL AS {type_name})"
+    return DRAWS[pool](generator) if pool in DRAWS and generator.random() < RANDOM_SHARE else generator.choice(values)
+
+
+def draw_array(generator: random.Random, pool: str) -> str:
+    return f"array({', '.join(choose_value(generator, pool) for _ in range(generator.randint(1, 6)))})"
