@@ -26,6 +26,7 @@ use super::function::{argument_type, function, gives_type_of};
 use super::rounding::unscaled;
 use super::times::{from_seconds, timestamp, wall_clock};
 use super::written;
+use crate::decimal_floats::{needs_exact_cast, to_floats};
 use crate::interval_units::{CALENDAR, DAY, Units, is_interval, qualified_type, replace_intervals};
 use crate::legacy_casts::numerals;
 use crate::{intervals, legacy_casts, string_casts, variant_type};
@@ -84,6 +85,15 @@ pub fn convert_constant(value: &ScalarValue, to: &DataType, zone: Zone) -> Resul
     ScalarValue::try_from_array(&conversion.of(&value.to_array()?, to)?, 0)
 }
 
+/// Arrow's cast, but with Spark's digits between decimals and floats. It is for aggregates that compute in doubles.
+pub(crate) fn cast_number(values: &ArrayRef, to: &DataType) -> Result<ArrayRef> {
+    let item = if let DataType::List(item) = to { item.data_type() } else { to };
+    if values.data_type().is_decimal() || item.is_decimal() {
+        return Conversion { zone: Zone::UTC, on_error: OnError::Fail, mode: EvalMode::Ansi }.of(values, to);
+    }
+    Ok(cast_with_options(values, to, &CastOptions { safe: false, ..CastOptions::default() })?)
+}
+
 /// The values of a column, with the intervals at any depth cast to `other`.
 pub(super) fn convert_intervals(values: &ArrayRef, column: &Field, other: &DataType) -> Result<ArrayRef> {
     let conversion = Conversion { zone: Zone::UTC, on_error: OnError::Fail, mode: EvalMode::Ansi };
@@ -118,7 +128,7 @@ pub fn is_converted(from: &DataType, to: &DataType) -> bool {
         (from, DataType::Timestamp(_, Some(_))) if from.is_numeric() => true,
         (DataType::Duration(_), DataType::Interval(_)) => true,
         (from, DataType::Boolean | DataType::Date32 | DataType::Timestamp(..)) => from.is_string(),
-        _ => false,
+        _ => needs_exact_cast(from, to),
     }
 }
 
@@ -169,6 +179,7 @@ impl Conversion {
             (DataType::Float32 | DataType::Float64, DataType::Decimal128(precision, scale)) => {
                 Arc::new(self.decimals(values, *precision, *scale)?)
             }
+            (from, to) if needs_exact_cast(from, to) => to_floats(values.as_primitive(), to),
             (from, DataType::Decimal128(precision, scale)) if from.is_string() => {
                 Arc::new(self.parse_decimals(values, *precision, *scale)?)
             }

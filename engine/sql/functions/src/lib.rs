@@ -34,6 +34,7 @@ mod csv;
 mod dates;
 mod day_times;
 mod ddl;
+mod decimal_floats;
 mod decimal_format;
 mod exponentials;
 mod formats;

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, Float64Array, StructArray};
-use arrow::compute::cast;
 use arrow::datatypes::{DataType, Field, Fields};
 use datafusion::common::cast::{as_float64_array, as_list_array};
 use datafusion::common::utils::SingleRowListArrayBuilder;
@@ -15,6 +14,7 @@ use datafusion::logical_expr::{Accumulator, AggregateUDF};
 
 use super::aggregate::{Aggregate, constant};
 use crate::arguments::{Kind, takes};
+use crate::converted::cast_number;
 use crate::java_random::Random;
 
 const SEED: i64 = 31_183;
@@ -104,7 +104,7 @@ impl Histogram {
 impl Accumulator for Histogram {
     fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
         let Some(values) = columns.first() else { return internal_err!("it takes a number") };
-        let values = cast(values, &DataType::Float64)?;
+        let values = cast_number(values, &DataType::Float64)?;
         as_float64_array(&values)?.iter().flatten().filter(|value| !value.is_nan()).for_each(|value| self.add(value));
         Ok(())
     }
@@ -132,7 +132,8 @@ impl Accumulator for Histogram {
         let Some(value) = fields.first().filter(|_| !self.bins.is_empty()) else {
             return ScalarValue::try_new_null(&self.kind);
         };
-        let columns: Vec<ArrayRef> = vec![cast(&self.centers(), value.data_type())?, Arc::new(self.heights())];
+        let centers: ArrayRef = Arc::new(self.centers());
+        let columns: Vec<ArrayRef> = vec![cast_number(&centers, value.data_type())?, Arc::new(self.heights())];
         let bins = StructArray::try_new(fields.clone(), columns, None)?;
         Ok(SingleRowListArrayBuilder::new(Arc::new(bins)).build_list_scalar())
     }

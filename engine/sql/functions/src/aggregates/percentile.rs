@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef};
-use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use datafusion::common::cast::{as_float64_array, as_int64_array, as_list_array};
 use datafusion::common::{ScalarValue, exec_err, internal_err, plan_err};
@@ -15,6 +14,7 @@ use self::groups::{ApproximateGroups, ExactGroups};
 use super::aggregate::{self, Aggregate, list};
 use super::summary::{Sample, Summary};
 use crate::arguments::{Kind, cast_type, takes};
+use crate::converted::cast_number;
 
 mod groups;
 
@@ -161,11 +161,12 @@ impl Parts {
         let Some(found) = self.parts.iter().map(|part| find(*part)).collect::<Option<Vec<f64>>>() else {
             return ScalarValue::try_new_null(kind);
         };
-        match found.as_slice() {
-            [] => ScalarValue::try_new_null(kind),
-            [one] if !self.is_array => ScalarValue::from(*one).cast_to(kind),
-            _ => list(found.iter().copied(), &DataType::Float64).cast_to(kind),
-        }
+        let doubles = match found.as_slice() {
+            [] => return ScalarValue::try_new_null(kind),
+            [one] if !self.is_array => ScalarValue::from(*one),
+            _ => list(found.iter().copied(), &DataType::Float64),
+        };
+        ScalarValue::try_from_array(&cast_number(&doubles.to_array()?, kind)?, 0)
     }
 }
 
@@ -317,7 +318,7 @@ impl Approximate {
 impl Accumulator for Approximate {
     fn update_batch(&mut self, columns: &[ArrayRef]) -> Result<()> {
         let Some(values) = columns.first() else { return internal_err!("it takes a number") };
-        let values = cast(values, &DataType::Float64)?;
+        let values = cast_number(values, &DataType::Float64)?;
         as_float64_array(&values)?.iter().flatten().for_each(|value| self.summary.add(value));
         Ok(())
     }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use arrow::array::{ArrayRef, BooleanArray, Float64Array, Int64Array, ListArray};
 use arrow::buffer::{NullBuffer, OffsetBuffer};
-use arrow::compute::{CastOptions, cast, cast_with_options};
 use arrow::datatypes::{ArrowNativeType, DataType, Field};
 use datafusion::common::cast::{as_float64_array, as_int64_array, as_list_array};
 use datafusion::common::{internal_err, resources_err};
@@ -14,6 +13,7 @@ use lake_kernels::group_lists::{flatten, lists, selection, singletons};
 use lake_kernels::grouped_numbers::{GroupedNumbers, sort_groups};
 
 use super::{Approximate, Find, Parts, Sample, Summary};
+use crate::converted::cast_number;
 
 pub(super) struct ExactGroups {
     numbers: GroupedNumbers,
@@ -170,7 +170,7 @@ impl GroupsAccumulator for ApproximateGroups {
         let mut summaries = self.take(emitted);
         let found =
             answers(&self.empty.parts, summaries.len(), |group, part| summaries.get_mut(group)?.quantile(part))?;
-        Ok(cast_with_options(&found, &self.empty.kind, &CastOptions { safe: false, ..CastOptions::default() })?)
+        cast_number(&found, &self.empty.kind)
     }
 
     fn size(&self) -> usize {
@@ -180,7 +180,7 @@ impl GroupsAccumulator for ApproximateGroups {
 
 fn doubles(arguments: &[ArrayRef]) -> Result<ArrayRef> {
     let Some(values) = arguments.first() else { return internal_err!("it takes a number") };
-    Ok(cast(values, &DataType::Float64)?)
+    cast_number(values, &DataType::Float64)
 }
 
 /// For each group one double, or an array of them; NULL without values. `find` gets a group and a part.
