@@ -40,11 +40,13 @@ const UNITS: [(&str, Unit); 11] = [
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
     vec![
         function("timestampdiff", takes(3, &[Kind::Text, Kind::Time, Kind::Time]), gives(DataType::Int64), |call| {
-            let (units, starts, ends) = (call.texts(0)?, call.locals(1)?, call.locals(2)?);
+            let (units, starts, ends, zone) = (call.texts(0)?, call.instants(1)?, call.instants(2)?, call.zone()?);
             call.compute::<Int64Type>(|row| {
                 let (Some(name), Some(start), Some(end)) = (units.get(row), starts.get(row), ends.get(row)) else {
                     return Ok(None);
                 };
+                // By way of the instant, a time that clocks skip becomes a later one.
+                let (start, end) = (zone.local(start), zone.local(end));
                 Ok(Some(match unit(name)? {
                     Unit::Micros(length) => (end - start) / length,
                     Unit::Days(length) => (end - start) / (length * MICROS_PER_DAY),

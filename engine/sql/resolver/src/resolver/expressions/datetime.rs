@@ -200,8 +200,8 @@ impl Resolver<'_> {
         let has_instant = sides.iter().any(|side| matches!(side.data_type, DataType::Timestamp(_, Some(_))));
         let common = if has_instant && &*self.dialect.time_zone == "UTC" { timestamp() } else { wall_clock() };
         let [end, start] = sides.map(|mut side| {
-            // A string may name a zone.
-            if has_instant && side.data_type.is_string() {
+            // A string may name a zone, and a day may begin after midnight.
+            if has_instant && (side.data_type.is_string() || side.data_type == DataType::Date32) {
                 side = Operand::new(self.convert_operand(at, side, &timestamp(), on_error)?, timestamp());
             }
             self.convert_operand(at, side, &common, on_error)
