@@ -41,6 +41,8 @@ fn split_offset_seconds(text: &str) -> Option<(&str, i64)> {
     let (start, seconds) = text.trim().rsplit_once(':')?;
     let (seconds @ 0..60, "") = number(seconds, 2, 2)? else { return None };
     match start.as_bytes() {
+        // No offset is beyond 18 hours.
+        [.., b'1', b'8', b':', _, _] if seconds > 0 => None,
         [.., b'+', _, _, b':', _, _] => Some((start, i64::from(seconds))),
         [.., b'-', _, _, b':', _, _] => Some((start, -i64::from(seconds))),
         _ => None,
@@ -232,6 +234,7 @@ mod tests {
             ("1970-01-01 1:2", Some(3_720_000_000)),
             ("1970-01-01 01:00:00+01:00", Some(0)),
             ("1970-01-01T05:21:10.000+05:21:10", Some(0)),
+            ("1970-01-01T18:00:01+18:00:01", None),
             ("1970-01-01T00:00:00-00:00:28", Some(28_000_000)),
             ("1970-01-01T00:00:00+01:00:60", None),
             ("1970-01-01 00:00:00:00", None),
