@@ -2,8 +2,10 @@
 
 mod repair;
 
+use std::any::Any;
+use std::future::ready;
 use std::ops::Range;
-use std::panic::AssertUnwindSafe;
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 
 use arrow::array::{RecordBatch, RecordBatchOptions};
@@ -27,7 +29,7 @@ use datafusion::physical_plan::ExecutionPlan;
 use datafusion::physical_plan::metrics::ExecutionPlanMetricsSet;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use lake_engine_base::error::{damage, find_classed, words};
 use lake_engine_base::parquet_file::SPARK_SCHEMA;
 use lake_engine_base::{EngineError, ErrorCode, Result};
@@ -39,7 +41,7 @@ use object_store::{OBJECT_STORE_COALESCE_DEFAULT, ObjectMeta, coalesce_ranges};
 use parking_lot::Mutex;
 use parquet::arrow::arrow_reader::ArrowReaderOptions;
 use parquet::arrow::async_reader::AsyncFileReader;
-use parquet::arrow::parquet_to_arrow_schema;
+use parquet::arrow::{ParquetRecordBatchStreamBuilder, parquet_to_arrow_schema};
 use parquet::errors::ParquetError;
 use parquet::file::metadata::{PageIndexPolicy, ParquetMetaData, ParquetMetaDataReader};
 use serde_json::Value;
@@ -273,9 +275,8 @@ pub(super) async fn read(
     context: &Arc<TaskContext>,
 ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
     let (footer, requests) = (read.footer.clone(), read.requests.clone());
-    let factory = ListedReader { file: read.file.clone(), footer, requests, whole: Arc::default() };
-    let table =
-        if read.has_other_case { read.named_as_in_the_file(factory.clone()).await? } else { read.table.clone() };
+    let reader = ListedReader { file: read.file.clone(), footer, requests, whole: Arc::default() };
+    let table = if read.has_other_case { read.named_as_in_the_file(reader.clone()).await? } else { read.table.clone() };
     let is_renamed = table != *read.table;
     let (groups, of) = read.groups;
     let access = (0..of).map(|group| if groups.contains(&group) { RowGroupAccess::Scan } else { RowGroupAccess::Skip });
@@ -296,7 +297,7 @@ pub(super) async fn read(
     options.global.coerce_int96_tz = Some(schema::UTC.to_owned());
     let mut source = ParquetSource::new(table)
         .with_table_parquet_options(options)
-        .with_parquet_file_reader_factory(Arc::new(factory));
+        .with_parquet_file_reader_factory(Arc::new(reader.clone()));
     // It names the columns as the table does, and only saves work.
     if let Some(predicate) = read.predicate.filter(|_| !is_renamed) {
         source = source.with_predicate(lossy_casts::keep(predicate, read.table)?);
@@ -313,11 +314,13 @@ pub(super) async fn read(
         .with_expr_adapter(Some(Arc::new(dates)))
         .build();
     let rows = DataSourceExec::from_data_source(config).execute(0, context.clone())?;
-    let file = read.file.clone();
-    // The decoders of `parquet` panic at some damaged pages.
-    let rows = AssertUnwindSafe(rows).catch_unwind().map(move |batch| match batch {
-        Ok(batch) => batch.map_err(|error| damaged(&file, error)),
-        Err(_) => Err(file.bad("one of its pages is damaged")),
+    let (file, groups) = (read.file.clone(), Arc::<[usize]>::from(groups));
+    let rows = AssertUnwindSafe(rows).catch_unwind().then(move |batch| {
+        let batch = batch.map(|batch| batch.map_err(|error| damaged(&file, error)));
+        match batch {
+            Ok(batch) => ready(batch).left_future(),
+            Err(panic) => blame_panic(reader.clone(), groups.to_vec(), panic).map(Err).boxed().right_future(),
+        }
     });
     if !is_renamed {
         return Ok(rows.boxed());
@@ -329,6 +332,21 @@ pub(super) async fn read(
         Ok(RecordBatch::try_new_with_options(output.clone(), batch.columns().to_vec(), &options)?)
     };
     Ok(rows.map(renamed).boxed())
+}
+
+/// The decoders of `parquet` panic at some damaged pages. A panic may also be ours, and `ignoreCorruptFiles` must not pass over
+/// a sound file for it. So the decoders read the row groups once more by themselves; if they can, the panic goes on.
+async fn blame_panic(reader: ListedReader, groups: Vec<usize>, panic: Box<dyn Any + Send>) -> EngineError {
+    let file = reader.file.clone();
+    let decode = async move {
+        let batches = ParquetRecordBatchStreamBuilder::new(reader).await?.with_row_groups(groups).build()?;
+        batches.try_for_each(|_| ready(Ok(()))).await
+    };
+    match AssertUnwindSafe(decode).catch_unwind().await {
+        Ok(Ok(())) => resume_unwind(panic),
+        Ok(Err(error)) => damaged(&file, error.into()),
+        Err(_) => file.bad("one of its pages is damaged"),
+    }
 }
 
 /// What a read error says about the file, unless a store or the memory pool is behind it.
