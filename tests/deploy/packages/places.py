@@ -1,4 +1,4 @@
-"""Where packages are tried: containers of Debian without a compiler, removed when they are left."""
+"""Where services are tried: containers of Debian without a compiler, removed when they are left."""
 import pathlib
 import re
 import subprocess
@@ -45,7 +45,6 @@ class Place:
         try:
             run("docker", "cp", package, f"{self.id}:/srv/")
             run("docker", "cp", ROOT / "examples/retail", f"{self.id}:/srv/retail")
-            run("docker", "cp", ROOT / "examples/pyspark/visits.py", f"{self.id}:/srv/")
             self.root("rm -rf /srv/retail/warehouse; chown -R user: /srv/retail")
             if self.root("command -v cc gcc clang cargo", check=False).stdout:
                 sys.exit("the container has a compiler: it shows nothing")
