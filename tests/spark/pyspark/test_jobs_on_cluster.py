@@ -185,3 +185,20 @@ def test_a_repeatable_program_starts_again_and_a_new_submission_id_repeats_a_bac
     for options, rows in [([], 4), (["--submission-id", SUBMISSION], 6), (["--submission-id", SUBMISSION], 6)]:
         project.submit("--master", cluster.url, "--backfill", "day=2026-03-01..2026-03-01", *options)
         assert project.counts()[0] == rows
+
+
+@pytest.mark.parametrize("job, format_name, folder", [
+    (TOGETHER, "delta", "os.path.dirname(os.path.realpath(__file__))"), ("", "delta", "'.'"), ("", "csv", "os.path.expanduser('~')")])
+def test_a_run_fails_that_leaves_its_output_in_a_folder_of_the_worker(cluster, project, job, format_name, folder):
+    write = f"""
+        out = os.path.join({folder}, "data/out")
+        spark.range(3).write.format("{format_name}").save(out)
+        append(spark.read.format("{format_name}").load(out), "gold.copy")
+    """
+    project.job(write, job=job)
+    done = project.lake("submit", "--master", cluster.url, "job.toml")
+    assert done.returncode == 2 and re.search("program-output.*data/out.*local:///", done.stdout + done.stderr, re.DOTALL), done
+    assert len(project.rows("gold.copy")) == (0 if job else 3)
+    if not job:
+        project.job(write + "    __import__('shutil').rmtree(out)\n", job=job)
+        project.submit("--master", cluster.url)

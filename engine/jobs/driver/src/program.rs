@@ -81,7 +81,7 @@ impl Attempt<'_> {
     /// Runs the program, unless an earlier attempt has run it to its end. Dropping the future kills it.
     ///
     /// # Errors
-    /// As [`failure::explain`]; those of the checks and of the publication. The class is retryable only where a second start
+    /// As [`failure::explain`] and [`failure::output_lost`]; those of the checks and of the publication. The class is retryable only where a second start
     /// doubles nothing.
     pub(crate) async fn execute(&self) -> Result<()> {
         let launch = Launch::new(&self.host, self.program, self.content)?;
@@ -142,6 +142,7 @@ impl Attempt<'_> {
                 self.driver.as_ref().filter(|_| self.is_on_worker()),
             )
         });
+        let ended = ended.and_then(|()| self.check_outputs(report, &folders));
         match branch {
             Some(branch) if is_staged => Box::pin(publication::finish(self, stores, &branch, ended)).await,
             Some(branch) if ended.is_ok() => {
@@ -160,6 +161,20 @@ impl Attempt<'_> {
                 ended
             }
         }
+    }
+
+    /// A path that is relative, or made of `__file__`, leads into a folder that the worker removes.
+    fn check_outputs(&self, report: &Report, folders: &Folders) -> Result<()> {
+        let Some(lost) = report.outputs().into_iter().find(|url| self.is_on_worker() && folders.contains(url)) else {
+            return Ok(());
+        };
+        let error = failure::output_lost(&lost);
+        // `spark-submit` leaves such files behind, too.
+        if !self.has_job_file {
+            tracing::warn!(error.code = error.code(), "{error}");
+            return Ok(());
+        }
+        Err(error)
     }
 
     async fn open_branch(&self, stores: &Arc<Stores>) -> Result<Option<Arc<Branch>>> {

@@ -52,6 +52,14 @@ pub(super) fn not_repeatable(cause: &str) -> EngineError {
     EngineError::invalid("program-not-repeatable", message)
 }
 
+pub(super) fn output_lost(url: &str) -> EngineError {
+    let message = format!(
+        "the program has written {url}, which the worker removes with the run: write to an absolute path or a URL, run the \
+         project where it is with main = \"local:///path\", or delete what is only temporary before the program ends"
+    );
+    EngineError::invalid("program-output", message)
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::process::ExitStatusExt as _;

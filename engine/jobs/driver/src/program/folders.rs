@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf, absolute};
 
+use lake_engine_stores::parse_url;
 use lake_proto::v1::ProgramFile;
 
 /// The folder with the files and the key of one launch. The worker removes it after a driver that was killed.
@@ -35,6 +36,14 @@ impl Folders {
 
     pub(super) fn files(&self) -> PathBuf {
         self.private.join("files")
+    }
+
+    /// Whether there is something at this URL that the worker will remove.
+    pub(super) fn contains(&self, url: &str) -> bool {
+        let path = parse_url(url).ok().filter(|url| url.scheme() == "file").and_then(|url| url.to_file_path().ok());
+        // Links may lead into the folder or out of it.
+        let [path, root] = [path, Some(self.root.clone())].map(|path| path?.canonicalize().ok());
+        path.zip(root).is_some_and(|(path, root)| path.starts_with(root))
     }
 
     /// The names must have passed [`lake_proto::v1::Program::check`].
