@@ -64,6 +64,15 @@ pub fn printed(json: &str) -> Cow<'_, str> {
     }
 }
 
+/// Variants as strings of their [`printed`] JSON; `None` for other values.
+pub fn to_strings(values: &ArrayRef) -> Option<ArrayRef> {
+    let structs = values.as_struct_opt().filter(|_| *values.data_type() == variant_type())?;
+    let texts = structs.column(0).as_string::<i32>().iter().enumerate();
+    Some(Arc::new(
+        texts.map(|(row, json)| json.filter(|_| structs.is_valid(row)).map(printed)).collect::<StringArray>(),
+    ))
+}
+
 /// Variants in the [`encoded_type`]; `None` for other values.
 ///
 /// # Errors

@@ -11,8 +11,9 @@ use arrow::util::display::{ArrayFormatter, FormatOptions};
 use arrow::{csv, json};
 use futures::{Stream, StreamExt};
 use lake_engine_base::batches::with_text_keys;
+use lake_engine_base::nested::replace_in_batch;
 use lake_engine_base::parquet_file::mark_gregorian;
-use lake_engine_base::{EngineError, ErrorCode};
+use lake_engine_base::{EngineError, ErrorCode, variant};
 use lake_engine_parquet::encode::FileEncoder;
 use lake_engine_warehouse::with_calendar_intervals;
 use lake_proto::{ErrorClass, Fault};
@@ -117,7 +118,7 @@ impl Sink {
                         }),
                     );
                 }
-                add_texts(rows, batch)
+                add_texts(rows, &replace_in_batch(batch, &|values| Ok(variant::to_strings(values)))?)
             }
             Kind::Json(writer) => writer.write(&with_text_keys(batch)?),
             Kind::Csv(writer) => writer.write(&without_nested(batch)?),
@@ -263,6 +264,13 @@ mod tests {
         assert!(text.starts_with(" id | name  | list\n") && text.contains("\n  2 | NULL  | NULL\n"), "{text}");
         assert!(written(Format::Parquet, vec![batch()], u64::MAX).await.0.starts_with("PAR1"));
         assert!(written(Format::Parquet, vec![], u64::MAX).await.0.starts_with("PAR1"));
+    }
+
+    #[tokio::test]
+    async fn a_table_shows_a_variant_as_its_json() {
+        let variants = variant::from_json(StringArray::from(vec![Some(r#"{"a":1}"#), None])).unwrap();
+        let (text, _) = written(Format::Table, vec![RecordBatch::try_from_iter([("v", variants)]).unwrap()], 2).await;
+        assert_eq!(text.lines().skip(2).map(str::trim).collect::<Vec<_>>(), [r#"{"a":1}"#, "NULL"], "{text}");
     }
 
     #[tokio::test]

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use arrow::array::RecordBatch;
 use arrow::util::pretty::pretty_format_batches_with_schema;
-use lake_engine_base::{EngineError, ErrorCode, Result};
+use lake_engine_base::nested::replace_in_batch;
+use lake_engine_base::{EngineError, ErrorCode, Result, variant};
 use lake_engine_delta::log::stats;
 use lake_engine_delta::{DeltaTable, DeltaTableProvider};
 use lake_engine_session::session::{local_config, runtime, session};
@@ -59,6 +60,8 @@ async fn rows(pipeline: &Pipeline, table: &str, limit: usize) -> Result<Shown> {
     let (batches, has_more) = first(batches, limit);
     let shown = batches.iter().map(RecordBatch::num_rows).sum();
     let logged: Option<u64> = if has_more { files.iter().map(stats::live_rows).sum() } else { None };
+    let readable = |batch| replace_in_batch(batch, &|values| Ok(variant::to_strings(values)));
+    let batches = batches.iter().map(readable).collect::<Result<Vec<_>, _>>()?;
     let rows = visible::lines(&pretty_format_batches_with_schema(columns, &batches)?.to_string());
     Ok(Shown { rows, extent: extent(shown, has_more, logged) })
 }
