@@ -159,12 +159,16 @@ fn is_for_role(target: &str) -> bool {
 /// The client that object_store would make, but for its rules about certificates: these also take one that has signed itself.
 fn client_trusting(bundle: &[CertificateDer<'static>], options: &ClientOptions) -> Result<HttpClient, String> {
     let trust = Trust::new([bundle, &tls::system_certificates()].concat(), true);
-    let limit = |key| options.get_config_value(&key).and_then(|text| humantime::parse_duration(&text).ok());
+    let limit = |key| {
+        let parse =
+            |text: String| humantime::parse_duration(&text).map_err(|_| format!("'{text}' is no duration such as 30s"));
+        options.get_config_value(&key).map(parse).transpose()
+    };
     let mut builder = reqwest::Client::builder().use_preconfigured_tls(tls::client_config(trust, None)?).http1_only();
-    if let Some(limit) = limit(ClientConfigKey::Timeout) {
+    if let Some(limit) = limit(ClientConfigKey::Timeout)? {
         builder = builder.timeout(limit);
     }
-    if let Some(limit) = limit(ClientConfigKey::ConnectTimeout) {
+    if let Some(limit) = limit(ClientConfigKey::ConnectTimeout)? {
         builder = builder.connect_timeout(limit);
     }
     // The size of an object is the length of its answer.
