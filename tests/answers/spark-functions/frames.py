@@ -200,6 +200,9 @@ class Frame:
     def printSchema(self) -> None:
         print(self.answer().schema())
 
+    def __repr__(self) -> str:
+        return f"DataFrame[{self.answer().types()}]"
+
 
 class Groups:
     def __init__(self, frame: Frame, keys: Iterable[Any], grouping: str) -> None:

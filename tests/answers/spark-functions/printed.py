@@ -14,6 +14,9 @@ import numpy
 import pyarrow
 from pyspark.sql import Row
 from pyspark.sql.pandas.types import from_arrow_schema
+from pyspark.sql.types import VariantVal
+
+STORED_VARIANT = "struct<value:binary,metadata:binary>"
 
 
 @dataclasses.dataclass
@@ -32,11 +35,17 @@ class Table:
     def schema(self) -> str:
         return str(from_arrow_schema(self.columns.rename_columns(self.names).schema).treeString())
 
+    def types(self) -> str:
+        fields = from_arrow_schema(self.columns.rename_columns(self.names).schema)
+        return ", ".join(f"{field.name}: {field.dataType.simpleString().replace(STORED_VARIANT, 'variant')}" for field in fields)
+
 
 def value(item: Any, kind: Any) -> Any:
     """An item of an Arrow column, as Spark's client gives it."""
     if item is None:
         return None
+    if pyarrow.types.is_struct(kind) and sorted(item) == ["metadata", "value"]:
+        return VariantVal(item["value"], item["metadata"]).toJson()
     if pyarrow.types.is_struct(kind):
         fields = [kind.field(number) for number in range(kind.num_fields)]
         return Row(*[field.name for field in fields])(*[value(item[field.name], field.type) for field in fields])
