@@ -18,8 +18,8 @@ from silver import JOBS, copy, tables
 
 PYTHON = CACHE / "clients/bin/python"
 MODULES = ["adbc_driver_flightsql", "pandas", "psycopg", "pyspark.sql.connect"]
-PACKAGES = ["adbc-driver-flightsql==1.13.0", "adbc-driver-manager==1.13.0", "pandas<3", "psycopg[binary]==3.3.9",
-            "pyarrow>=18", "pyspark-client==4.2.0"]
+PACKAGES = ["adbc-driver-flightsql==1.13.0", "adbc-driver-manager==1.13.0", "pandas<3", "psycopg[binary]==3.3.11",
+            "pyarrow>=18", "pyspark-client==4.3.0"]
 # For each figure that counts how often something is done.
 SECONDS = 10
 # Of a client that reads slowly, and how many times the table it asks for.
@@ -155,7 +155,8 @@ def short_query(place: Place, name: str, cluster: Cluster, kept: int, *options: 
         alone = measure(name, keys, SECONDS)
         with job_after_job(cluster, place.warehouse, kept):
             beside = measure(f"{name}_beside_job", keys, SECONDS)
-    return {f"{name}_ms": alone, f"{name}_beside_job_ms": beside}
+    p99_alone, p99_beside = (statistics.quantiles(place.runs[key], n=100, method="inclusive")[98] for key in (name, f"{name}_beside_job"))
+    return {f"{name}_ms": alone, f"{name}_beside_job_ms": beside, f"{name}_p99_beside_job_ratio": p99_beside / p99_alone}
 
 
 def queried(place: Place, tpch: pathlib.Path) -> Figures:

@@ -18,6 +18,7 @@ pub(crate) struct Round {
     is_at_batch: bool,
     /// Kept free for a task that was earlier in line and needs more cores than are free now.
     reserved: BTreeSet<WorkerId>,
+    is_overbooking: bool,
 }
 
 /// Workers that take tasks.
@@ -38,6 +39,19 @@ struct Slot {
 type Rank = (Reverse<u32>, WorkerId);
 
 impl Round {
+    /// A round that gives one task to each of these full workers. It follows no changes.
+    pub(crate) fn overbooking<'a>(workers: impl Iterator<Item = &'a WorkerId>) -> Self {
+        let mut round = Self { is_overbooking: true, ..Self::default() };
+        for id in workers {
+            round.for_all.set(id, Slot { cores: 1, free: 1 });
+        }
+        round
+    }
+
+    pub(crate) const fn is_overbooking(&self) -> bool {
+        self.is_overbooking
+    }
+
     /// Begins the next round: nothing is reserved, and all cores are open.
     pub(crate) fn begin(&mut self) {
         self.is_at_batch = false;

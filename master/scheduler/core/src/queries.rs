@@ -22,6 +22,7 @@ mod decommission;
 mod demand;
 mod health;
 mod launch;
+mod overbooking;
 mod reports;
 mod slow;
 
@@ -166,6 +167,7 @@ impl<O> Queries<O> {
                 break;
             }
         }
+        self.overbook(&mut actions);
         // In the same round, so that they get what waiting tasks leave, and nothing that is reserved for one.
         if let Some((query, attempts)) = stragglers {
             self.speculate(&query, &attempts, &mut round, &mut actions);
@@ -204,7 +206,7 @@ impl<O> Queries<O> {
             actions.push(Action::Refused { query: id, fault });
             return None;
         }
-        let query = match Query::new(definition) {
+        let query = match Query::new(definition, self.clock.now) {
             Ok(query) => query,
             Err(fault) => {
                 actions.push(Action::Refused { query: id, fault });

@@ -18,6 +18,8 @@ mod workers;
 pub(crate) struct Query<O> {
     pub(crate) id: QueryId,
     pub(crate) app: AppId,
+    /// When this leader has got it.
+    pub(crate) submitted_at: Duration,
     pub(crate) phase: Phase<O>,
 }
 
@@ -44,7 +46,7 @@ pub(crate) struct Graph<O> {
 impl<O> Query<O> {
     /// # Errors
     /// `internal` when the stages are not a graph with producers before consumers.
-    pub(crate) fn new(definition: QueryDefinition) -> Result<Self, Fault> {
+    pub(crate) fn new(definition: QueryDefinition, submitted_at: Duration) -> Result<Self, Fault> {
         let QueryDefinition { id, app, stages, cores_cap: _ } = definition;
         let invalid = |what: String| {
             Fault::new(ErrorClass::Internal, "stage-graph", format!("stages of query {id} are not a graph: {what}"))
@@ -79,7 +81,7 @@ impl<O> Query<O> {
             severe_stragglers: Vec::new(),
             after_silence: BTreeMap::new(),
         };
-        Ok(Self { id, app, phase: Phase::Running(graph) })
+        Ok(Self { id, app, submitted_at, phase: Phase::Running(graph) })
     }
 }
 

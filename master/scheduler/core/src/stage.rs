@@ -295,6 +295,12 @@ impl<O> Stage<O> {
         retry::cores(self.cores, self.memory_failures(index))
     }
 
+    /// Whether the task may run on a worker that is full. Python has only one process for each core, and a retry
+    /// needs the memory or the other worker that it waits for.
+    pub(crate) fn fits_extra_core(&self, index: TaskIndex) -> bool {
+        !self.needs_python && self.memory_failures(index) == 0 && self.avoid(index).is_some_and(BTreeSet::is_empty)
+    }
+
     /// Transient failures of the tasks that have any.
     pub(crate) fn failures(&self) -> impl Iterator<Item = (TaskIndex, u32)> {
         self.failed.iter().filter_map(move |index| Some((*index, self.tasks.get(index)?.failures)))

@@ -11,6 +11,7 @@ mod attempts;
 mod demand;
 mod handover;
 mod hosts;
+mod overbooking;
 mod pools;
 mod scale;
 
@@ -461,8 +462,9 @@ fn a_query_that_people_wait_for_gets_the_next_free_core() {
     table.submit("q", "a", vec![stage(1, &[], 1)]);
     table.submit("r", "b", vec![stage(1, &[], 1)]);
     assert!(table.event(Event::ApplicationPreferred { app: app("p") }).is_empty());
-    assert!(table.submit("s", "p", vec![stage(1, &[], 1)]).is_empty());
-    assert_eq!(table.ends(0, "q", 1, done()), ["finished q 1", "retired q", "launch s/1.0#1@w0"]);
+    assert_eq!(table.submit("s", "p", vec![stage(1, &[], 2)]), ["launch s/1.0#1@w0"], "on the extra core");
+    assert_eq!(table.ends(0, "q", 1, done()), ["finished q 1", "retired q"]);
+    assert_eq!(table.ends(0, "s", 1, done()), ["launch s/1.1#2@w0"]);
 }
 
 #[test]

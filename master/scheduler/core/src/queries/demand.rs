@@ -58,7 +58,7 @@ impl<O> Queries<O> {
 }
 
 /// The stages with tasks that lack nothing but cores.
-fn waiting_stages<O>(query: &Query<O>) -> Vec<&Stage<O>> {
+pub(super) fn waiting_stages<O>(query: &Query<O>) -> Vec<&Stage<O>> {
     let Phase::Running(graph) = &query.phase else { return Vec::new() };
     let stages = graph.launchable(&BTreeSet::new()).into_iter().filter_map(|id| graph.stages.get(&id));
     stages.filter(|stage| stage.waiting() > 0).collect()

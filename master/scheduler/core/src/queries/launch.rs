@@ -36,18 +36,23 @@ enum Step {
 impl<O> Queries<O> {
     pub(super) fn launch(&mut self, round: &mut Round, actions: &mut Vec<Action<O>>) {
         self.due_at = None;
-        let awaited = self.awaited_holders();
         round.begin();
         self.refresh_free_cores(round);
-        if round.is_over() {
-            return;
+        if !round.is_over() {
+            self.launch_queries(self.queries.keys().copied().collect(), round, actions);
         }
-        let mut line = Vec::with_capacity(self.queries.len());
-        for (turn, query) in &self.queries {
+    }
+
+    /// Divides the free cores of the round among these queries.
+    pub(super) fn launch_queries(&mut self, turns: Vec<Turn>, round: &mut Round, actions: &mut Vec<Action<O>>) {
+        let awaited = self.awaited_holders();
+        let mut line = Vec::with_capacity(turns.len());
+        for turn in turns {
+            let Some(query) = self.queries.get(&turn) else { continue };
             line.push(Cursor {
-                turn: *turn,
+                turn,
                 pool: self.ledger.shares.pool(&query.app).clone(),
-                needs_reservation: self.needs_reservation(*turn, query),
+                needs_reservation: self.needs_reservation(turn, query),
                 stages: None,
                 last: None,
             });
@@ -58,7 +63,9 @@ impl<O> Queries<O> {
             if round.is_over() {
                 continue;
             }
-            self.speculate_early(cursor.turn, round, actions);
+            if !round.is_overbooking() {
+                self.speculate_early(cursor.turn, round, actions);
+            }
             match self.launch_next(&mut cursor, &awaited, round, actions) {
                 Step::Launched if self.kept_cores == 0 && round.is_over() => return,
                 Step::Launched => {
@@ -74,7 +81,7 @@ impl<O> Queries<O> {
 
     /// Lets the round place on the cores that this query may use.
     pub(super) fn open_cores_for(&mut self, turn: Turn, round: &mut Round) {
-        if self.kept_cores > 0 {
+        if self.kept_cores > 0 && !round.is_overbooking() {
             self.refresh_free_cores(round);
             if turn.is_batch { round.keep() } else { round.open() }
         }
@@ -112,6 +119,9 @@ impl<O> Queries<O> {
                 break;
             }
             let Some(stage) = graph.stages.get(&id) else { continue };
+            if round.is_overbooking() && !stage.fits_extra_core(task) {
+                continue;
+            }
             let not_before = stage.not_before(task);
             if self.clock.now < not_before {
                 self.due_at = Some(self.due_at.map_or(not_before, |due| due.min(not_before)));

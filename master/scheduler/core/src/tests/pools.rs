@@ -1,5 +1,7 @@
 //! How pools, owners, applications and queries share cores.
 
+use std::time::Duration;
+
 use lake_proto::pools::Pool;
 
 use super::{Table, app, done, joined, stage, worker};
@@ -45,6 +47,7 @@ fn a_session_does_not_starve_the_jobs_of_another_pool() {
     assign(&mut table, "a", &Pool::new("etl", &[]), "ann");
     table.submit("s", "p", vec![stage(1, &[], 9)]);
     table.submit("q", "a", vec![stage(1, &[], 9)]);
+    table.now += Duration::from_secs(60);
     assert_eq!(table.ends(0, "s", 1, done()), ["launch q/1.0#1@w0"]);
     assert_eq!(table.ends(0, "q", 1, done()), ["launch s/1.1#2@w0"]);
 }
