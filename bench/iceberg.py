@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 MODULES = ["deltalake", "psycopg", "pyiceberg"]
-PACKAGES = ["deltalake==1.6.6", "psycopg[binary]==3.3.9", "pyiceberg[pyarrow,pyiceberg-core,sql-sqlite]==0.12.0"]
+PACKAGES = ["deltalake==1.8.0", "psycopg[binary]==3.3.11", "pyiceberg[pyarrow,pyiceberg-core,sql-sqlite]==0.12.0"]
 APPENDS = 10
 # The tables by name, with the number of their files.
 FILES = {"large_files": 10, "small_files": 1_000}

@@ -6,7 +6,7 @@
 #   docker build -t lake -f docker/Dockerfile docker
 #
 # Works with BuildKit and with the legacy builder.
-ARG RUST=rust:1.95-bookworm
+ARG RUST=rust:1.100-bookworm
 
 FROM ${RUST} AS tools
 # The image's glibc reads them (cli/build.rs).

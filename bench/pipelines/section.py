@@ -63,7 +63,7 @@ def chosen(arguments: argparse.Namespace) -> list[Workload]:
 def make_tables(arguments: argparse.Namespace) -> pathlib.Path:
     """Gives a warehouse that has the tables of the chosen workloads. Those that are there already stay."""
     python_with(PYTHON, ["deltalake", "duckdb", "pyarrow", "pyspark"],
-                ["deltalake==1.6.6", "duckdb==2.0.1", "pyarrow>=18", "pyspark-client==4.3.0", "pandas<3"])
+                ["deltalake==1.8.0", "duckdb==2.0.1", "pyarrow>=18", "pyspark-client==4.3.0", "pandas<3"])
     folder: pathlib.Path = arguments.data.resolve() / f"pipelines-of-{arguments.rows}"
     names = {"few_events", *(table for workload in chosen(arguments) for table in workload.tables)}
     call("tables", "make", folder / "input", arguments.rows, *sorted(names))

@@ -94,7 +94,7 @@ impl Gateway {
         let masters = |url: &String| Ok::<_, Fault>(Masters::new(url, MASTER_SEARCH)?.by(source::way(None, url)?));
         let masters = config.master.as_ref().map(masters).transpose()?;
         let users = Users::new(config.users.clone(), provider, warehouse.clone()).with_cluster(masters.clone());
-        let users = Some(users).filter(|_| config.has_logins());
+        let users = config.has_logins().then_some(users);
         let users_of = |protocol| users.as_ref().map(|users| users.for_protocol(protocol));
         warehouse.allow_outside(files.outside.clone());
         warehouse.limit(

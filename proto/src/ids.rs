@@ -74,23 +74,28 @@ macro_rules! id {
 
 id!(
     /// One submission, as seen by everybody but its driver.
-    AppId, "application"
+    AppId,
+    "application"
 );
 id!(
     /// The driver of one submission; Spark's `driverId`, also its `submissionId` on the REST port.
-    DriverId, "driver"
+    DriverId,
+    "driver"
 );
 id!(
     /// One life of a worker process; a worker that was declared lost gets a fresh one.
-    WorkerId, "worker"
+    WorkerId,
+    "worker"
 );
 id!(
     /// The id a client makes for a submission (UUIDv7), so that sending it twice is harmless.
-    SubmissionId, "submission"
+    SubmissionId,
+    "submission"
 );
 id!(
     /// One query of a driver: a fresh UUID, never used again, because shuffle files are named after it.
-    QueryId, "query"
+    QueryId,
+    "query"
 );
 
 #[cfg(test)]

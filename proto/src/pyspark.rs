@@ -145,7 +145,7 @@ impl v1::Program {
 
     /// The SHA-256 of its message, in hexadecimal digits.
     pub fn digest(&self) -> String {
-        format!("{:x}", Sha256::digest(self.encode_to_vec()))
+        Sha256::digest(self.encode_to_vec()).iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
     /// Checks that it can travel, and be unpacked below one folder.

@@ -30,7 +30,7 @@ class Entry:
 
     title: str
     page: pathlib.Path | None = None
-    children: list["Entry"] = dataclasses.field(default_factory=list)
+    children: list[Entry] = dataclasses.field(default_factory=list)
 
     def pages(self) -> Iterator[pathlib.Path]:
         if self.page:

@@ -12,7 +12,7 @@ from needs import python_with
 from pages import FENCED, INDEX, Entry, Link, Manual, replace_links
 
 HERE = pathlib.Path(__file__).resolve().parent
-GENERATOR = "zensical==0.1.6"
+GENERATOR = "zensical==0.1.9"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "lake"
 # Zensical fetches a script from a CDN for folders without a server, unless one of ours has this in its name.
 WORKER_SHIM = "assets/iframe-worker.js"

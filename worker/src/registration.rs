@@ -326,9 +326,9 @@ impl Registration {
         &self,
         outbound: &mpsc::Sender<WorkerMessage>,
         cursor: &mut u64,
-    ) -> Result<(), mpsc::error::SendError<WorkerMessage>> {
+    ) -> Result<(), mpsc::error::SendError<()>> {
         while let Some((seq, message)) = self.outbox.next_after(*cursor) {
-            outbound.send(message).await?;
+            outbound.reserve().await?.send(message);
             *cursor = seq;
         }
         Ok(())

@@ -170,8 +170,8 @@ mod tests {
             let read = |is_first: bool| -> Vec<&str> {
                 let lines = found.iter().filter_map(|line| match line {
                     Line::Same(line) => Some(*line),
-                    Line::Removed(line) => Some(*line).filter(|_| is_first),
-                    Line::Added(line) => Some(*line).filter(|_| !is_first),
+                    Line::Removed(line) => is_first.then_some(*line),
+                    Line::Added(line) => (!is_first).then_some(*line),
                     Line::LeftOut(_) => None,
                 });
                 lines.collect()

@@ -42,7 +42,7 @@ impl Known {
 /// Whether this is the password of a verifier, for clients that send it. Takes some milliseconds.
 pub(crate) fn accepts(verifier: &ScramSecret, password: &str) -> bool {
     let ScramSecret::Verifier { salt, iterations, server_key, .. } = verifier else { return false };
-    let salted = gen_salted_password(password, salt, *iterations);
+    let Ok(salted) = gen_salted_password(password, salt, *iterations) else { return false };
     hmac::verify(&hmac::Key::new(hmac::HMAC_SHA256, &salted), SERVER, server_key).is_ok()
 }
 

@@ -58,7 +58,7 @@ impl Files {
     /// their files do not know.
     pub fn new(config: &Config) -> Result<Self, Fault> {
         let warehouse = config.warehouse.strip_prefix("file://").unwrap_or(&config.warehouse);
-        let warehouse = Some(PathBuf::from(warehouse)).filter(|_| !warehouse.contains("://"));
+        let warehouse = (!warehouse.contains("://")).then(|| PathBuf::from(warehouse));
         let key = config.tls.as_ref().map(|(_, key)| key.clone());
         let own = [warehouse, Some(config.work_dir.clone()), config.users.clone(), key];
         let own: Vec<PathBuf> = own.into_iter().flatten().collect();

@@ -6,8 +6,8 @@ use proc_macro::TokenStream;
 use quote::{format_ident, quote};
 use syn::visit_mut::{self, VisitMut};
 use syn::{
-    Error, FnArg, Ident, ImplItem, ImplItemFn, ItemImpl, Lifetime, Path, Receiver, ReturnType, TypePath, TypeReference,
-    parse_macro_input, parse_quote,
+    Error, FnArg, Ident, ImplItem, ImplItemFn, ItemImpl, Lifetime, Path, Receiver, ReceiverKind, ReturnType, TypePath,
+    TypeReference, parse_macro_input, parse_quote,
 };
 
 /// As `#[async_trait]` on the implementation of a trait, for methods without generic parameters.
@@ -19,7 +19,7 @@ pub fn async_impl(_: TokenStream, item: TokenStream) -> TokenStream {
 }
 
 fn expand(mut block: ItemImpl) -> syn::Result<TokenStream> {
-    let Some((_, path, _)) = block.trait_.clone() else {
+    let Some((path, _)) = block.trait_.clone() else {
         return Err(Error::new_spanned(&block.self_ty, "expected the implementation of a trait"));
     };
     let name = |item: &ImplItem| if let ImplItem::Type(item) = item { Some(item.ident.clone()) } else { None };
@@ -104,7 +104,7 @@ impl VisitMut for ElidedLifetimes<'_> {
     }
 
     fn visit_receiver_mut(&mut self, receiver: &mut Receiver) {
-        if let Some((_, lifetime)) = &mut receiver.reference {
+        if let ReceiverKind::Reference(_, lifetime, _) = &mut receiver.kind {
             self.visit_lifetime_mut(lifetime.get_or_insert_with(|| parse_quote!('_)));
         }
     }

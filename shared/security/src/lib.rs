@@ -40,5 +40,5 @@ const ALPN_WITH_TOKEN: &[u8] = b"lake-token";
 
 /// The tree has two providers, so rustls has no default one.
 fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }

@@ -18,6 +18,7 @@ INSTALLED_BY = {
     "docker-engine": "one that answers `docker info`",
     "ip": "apt-get install iproute2",
     "java": "apt-get install default-jre-headless",
+    "java-17": "apt-get install openjdk-17-jre-headless",
     "jdbc": "apt-get install default-jdk-headless libpostgresql-jdbc-java",
     "micromamba": "the installer of conda-forge's packages, from mamba-org",
     "mvn": "apt-get install maven",
@@ -26,6 +27,7 @@ INSTALLED_BY = {
     "odbc": "apt-get install unixodbc odbc-postgresql",
     "openssl": "apt-get install openssl",
     "postgresql": "apt-get install postgresql",
+    "python3.11": "apt-get install python3.11-venv, or uv python install 3.11",
     "python3-venv": "apt-get install python3-venv",
     "root": "run it with sudo",
     "spark-golden-files": "see scripts/test spark-sql --help",
@@ -33,6 +35,8 @@ INSTALLED_BY = {
     "xxd": "apt-get install xxd",
 }
 FOR_BUILDING = ["cargo", "cc"]
+# For PySpark 3.5, dbt 1.11 and the Airflow of the image, which do not run on the Python of .python-version.
+OLDER_PYTHON = "python3.11"
 
 
 def is_there(name: str) -> bool:
@@ -46,6 +50,11 @@ def is_there(name: str) -> bool:
         return (ROOT.parent / "shared/suites/spark-sql/run").exists()
     if name == "jdbc":
         return shutil.which("javac") is not None and pathlib.Path("/usr/share/java/postgresql.jar").exists()
+    if name == "java-17":
+        return bool(java_17_homes())
+    if name == OLDER_PYTHON:
+        # A version manager has a program of this name also while that version is switched off.
+        return bool(shutil.which(name)) and subprocess.run([name, "-c", "import ensurepip"], capture_output=True).returncode == 0
     if name == "odbc":
         return any(pathlib.Path("/usr/lib").glob("*/odbc/psqlodbcw.so"))
     if name == "python3-venv":
@@ -58,6 +67,16 @@ def need(names: list[str]) -> None:
     missing = [name for name in dict.fromkeys(names) if not is_there(name)]
     if missing:
         sys.exit("missing on this machine:\n" + "\n".join(f"  {name}: {INSTALLED_BY[name]}" for name in missing))
+
+
+def java_17_homes() -> list[pathlib.Path]:
+    return sorted(java.parents[1] for java in pathlib.Path("/usr/lib/jvm").glob("*-17-*/bin/java"))
+
+
+def java_17() -> pathlib.Path:
+    """JAVA_HOME for servers that do not start on a later Java, and for Spark where its digits of floats are compared."""
+    need(["java-17"])
+    return java_17_homes()[0]
 
 
 def need_programs(folder: pathlib.Path, names: list[str]) -> None:
@@ -85,17 +104,17 @@ def has_modules(python: pathlib.Path, modules: list[str]) -> bool:
     return python.exists() and subprocess.run([python, "-c", program], capture_output=True).returncode == 0
 
 
-def python_with(python: pathlib.Path, modules: list[str], packages: list[str]) -> None:
-    """Makes the environment of this Python unless it has the modules."""
+def python_with(python: pathlib.Path, modules: list[str], packages: list[str], base: str = sys.executable) -> None:
+    """Makes the environment of this Python from `base`, unless it has the modules."""
     if has_modules(python, modules):
         return
     folder = python.parent.parent
     if python.exists() and not (folder / "pyvenv.cfg").exists():
         sys.exit(f"{python} lacks {' or '.join(modules)} and is no virtual environment: install them there, or unset "
                  "LAKE_TEST_PYTHON to have one made")
-    need(["python3-venv"])
+    need([OLDER_PYTHON if base == OLDER_PYTHON else "python3-venv"])
     print(f"installing {', '.join(packages)} in {folder}", flush=True)
-    subprocess.run([sys.executable, "-m", "venv", folder], check=True)
+    subprocess.run([base, "-m", "venv", folder], check=True)
     subprocess.run([python, "-m", "pip", "install", "--quiet", *packages], check=True)
 
 

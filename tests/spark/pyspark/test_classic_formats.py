@@ -34,6 +34,12 @@ def test_the_elements_of_xml_files_are_rows(spark, tmp_path):
     assert reader.schema("_id int, other string").load(str(tmp_path / "stock.xml")).collect() == [(1, None), (2, None), (3, None)]
 
 
+def test_xml_that_is_not_in_its_encoding_is_refused(spark, tmp_path):
+    (tmp_path / "rows.xml").write_text("<all><row><name>Müller</name></row></all>", encoding="latin-1")
+    with pytest.raises(Exception, match="is no XML"):
+        spark.read.format("xml").option("rowTag", "row").schema("name string").load(str(tmp_path / "rows.xml")).collect()
+
+
 def test_xml_that_is_longer_than_a_read_loses_no_row(spark, tmp_path):
     text = "<all>" + "".join(f"<row><id>{n}</id><text>{'ä&lt;' * (n % 200)}</text></row>" for n in range(30_000)) + "</all>"
     (tmp_path / "rows.xml").write_text(text)

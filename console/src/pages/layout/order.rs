@@ -91,7 +91,7 @@ fn inversions(mut pairs: Vec<(usize, usize)>) -> usize {
         let mut index = right + 1;
         while let Some(count) = tree.get_mut(index) {
             *count += 1;
-            index += index & index.wrapping_neg();
+            index += index.isolate_lowest_one();
         }
     }
     found

@@ -175,7 +175,7 @@ async fn tls_options(options: &Options, profile: &Connection) -> Result<Option<S
         return Ok(None);
     }
     // The driver takes the provider of the process, and rustls chooses none when two are compiled in.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let read = async |path: &std::path::Path| {
         profile.access.check(FileUse::Secret, path)?;
         let content = tokio::fs::read(path).await;

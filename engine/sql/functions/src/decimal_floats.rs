@@ -63,7 +63,7 @@ impl Divisor {
         let raised_by = unscaled.unsigned_abs().leading_zeros();
         let dividend = unscaled.unsigned_abs() << raised_by;
         let quotient = dividend / fives;
-        let lost_bits = u64::BITS - quotient.leading_zeros();
+        let lost_bits = quotient.bit_width() - u64::BITS;
         let is_inexact = quotient * fives != dividend || quotient.trailing_zeros() < lost_bits;
         let bits = u64::try_from(quotient >> lost_bits).ok()? | u64::from(is_inexact);
         let factor = f64::from_bits(u64::from(1023 + lost_bits - raised_by - self.scale) << 52);

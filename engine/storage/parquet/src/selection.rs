@@ -129,7 +129,7 @@ impl RowCondition {
     /// Counts a block of a pause. Returns whether the condition is applied to this one.
     fn start_block(&self) -> bool {
         let Test::Keys(keys, pause) = &self.test else { return true };
-        keys.lock().strong_count() > 0 && pause.fetch_update(Relaxed, Relaxed, |blocks| blocks.checked_sub(1)).is_err()
+        keys.lock().strong_count() > 0 && pause.try_update(Relaxed, Relaxed, |blocks| blocks.checked_sub(1)).is_err()
     }
 
     fn measure(&self, tested: usize, kept: usize) {

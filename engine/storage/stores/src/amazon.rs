@@ -123,7 +123,7 @@ mod tests {
     use object_store::path::Path as ObjectPath;
     use tokio_rustls::TlsAcceptor;
     use tokio_rustls::rustls::ServerConfig;
-    use tokio_rustls::rustls::crypto::ring;
+    use tokio_rustls::rustls::crypto::aws_lc_rs;
     use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 
     use super::super::connector::Connector;
@@ -197,7 +197,7 @@ mod tests {
         certificates(folder.path());
         let chain = CertificateDer::pem_file_iter(folder.path().join("server.pem")).unwrap().flatten().collect();
         let key = PrivateKeyDer::from_pem_file(folder.path().join("server.key")).unwrap();
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+        let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
         let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let tls = TlsAcceptor::from(Arc::new(config.with_single_cert(chain, key).unwrap()));
         let answer = |_| -> futures::future::BoxFuture<'static, _> {

@@ -10,7 +10,7 @@ use std::error::Error;
 use std::io;
 use std::sync::Arc;
 
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{ClientConfig, Error as TlsError, RootCertStore};
@@ -26,7 +26,7 @@ pub type ClientIdentity = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)
 /// What is wrong with the client's key, as the end of a sentence about it.
 pub fn client_config(trust: Trust, identity: Option<ClientIdentity>) -> Result<ClientConfig, String> {
     // A process may have two providers of cryptography, and rustls then refuses to choose.
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(aws_lc_rs::default_provider());
     let verifier = Arc::new(Verifier { trust, algorithms: provider.signature_verification_algorithms });
     let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.map_err(|error| error.to_string())?.dangerous().with_custom_certificate_verifier(verifier);

@@ -22,6 +22,7 @@ use pgwire::messages::data::DataRow;
 use pgwire::messages::response::TransactionStatus;
 use pgwire::messages::startup::ParameterStatus;
 use pgwire::tokio::server::{MaybeTls, PgWireMessageServerCodec};
+use sync_wrapper::SyncStream;
 use tokio_util::codec::Framed;
 
 use super::{copy_out, encoding};
@@ -166,10 +167,7 @@ fn response(connection: &Connection, answer: Answer, format: &Format) -> Result<
         Answer::Copy { rows, format } => {
             let (code, columns) = (copy_out::code(&format), rows.columns.fields().len());
             let lines = copy_out::lines(rows, format, zone, connection.interrupts.clone(), connection.copied.clone());
-            // With the code of binary it would add an end of its own.
-            let mut response = CopyResponse::new(0, columns, lines);
-            response.format = code;
-            Ok(Response::CopyOut(response))
+            Ok(Response::CopyOut(CopyResponse::new(code, columns, SyncStream::new(lines))))
         }
         Answer::Done { command, rows } => {
             let tag = Tag::new(&command);

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 #[derive(Debug, Default)]
 struct Image {
@@ -55,25 +55,25 @@ fn write(bytes: &mut Vec<u8>, offset: usize, data: &[u8]) {
 }
 
 impl StorageBackend for Disk {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.lock().seen.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let image = self.0.lock();
         let offset = usize::try_from(offset).unwrap();
         let bytes = image.seen.get(offset..offset + out.len());
-        out.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
+        out.copy_from_slice(bytes.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
         Ok(())
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let mut image = self.0.lock();
         image.seen.resize(usize::try_from(length).unwrap(), 0);
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut image = self.0.lock();
         image.syncs += 1;
         let length = image.seen.len();
@@ -84,7 +84,7 @@ impl StorageBackend for Disk {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut image = self.0.lock();
         let offset = usize::try_from(offset).unwrap();
         write(&mut image.seen, offset, data);

@@ -2,8 +2,6 @@
 //!
 //! PostgreSQL refuses to run as root; then it runs as the user `postgres` or `nobody`.
 
-#![expect(clippy::expect_used, clippy::panic, reason = "a fixture fails its test by a panic")]
-
 use std::io::{BufRead, BufReader, Read};
 use std::net::TcpListener;
 use std::os::unix::fs::chown;

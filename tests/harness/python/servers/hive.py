@@ -4,10 +4,11 @@ import socket
 import sys
 from collections.abc import Sequence
 
+from needs import java_17
 from processes import free_port
 
 from .install import from_maven
-from .server import JAVA, Server
+from .server import JAVA_OPTIONS, Server
 from .spark import RELEASES
 
 
@@ -36,7 +37,8 @@ class Metastore(Server):
         (folder / ("hive-site.xml" if major == 2 else "metastore-site.xml")).write_text(f"<configuration>{entries}</configuration>")
 
     def command(self) -> Sequence[object]:
-        return [*JAVA, "-Xmx600m", "-cp", f"{self.folder}:{self.jars}/*", "org.apache.hadoop.hive.metastore.HiveMetaStore", "-p", self.port]
+        return [java_17() / "bin/java", *JAVA_OPTIONS, "-Xmx600m", "-cp", f"{self.folder}:{self.jars}/*",
+                "org.apache.hadoop.hive.metastore.HiveMetaStore", "-p", self.port]
 
     def is_ready(self) -> bool:
         with socket.socket() as probe:

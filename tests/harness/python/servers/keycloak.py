@@ -9,7 +9,7 @@ from needs import need
 from processes import free_port, run
 
 from .install import install_once
-from .server import JAVA, Server, responds
+from .server import JAVA_OPTIONS, Server, responds
 
 VERSION = "26.5.6"
 
@@ -40,7 +40,7 @@ class Keycloak(Server):
         self.port = free_port()
         self.issuer = f"http://127.0.0.1:{self.port}/realms/{realm['realm']}"
         self.token_url, self.keys_url = (f"{self.issuer}/protocol/openid-connect/{name}" for name in ("token", "certs"))
-        self.environment = {"JAVA_OPTS": " ".join([*JAVA[1:], "-Xmx768m"])}
+        self.environment = {"JAVA_OPTS": " ".join([*JAVA_OPTIONS, "-Xmx768m"])}
 
     def command(self) -> Sequence[object]:
         return ["sh", "home/bin/kc.sh", "start-dev", "--import-realm", "--http-host", "127.0.0.1", "--http-port", self.port, "--cache", "local"]

@@ -12,7 +12,8 @@ from processes import ended_on_failure
 from waiting import waiter
 
 # These runs are short, and the optimising compiler would take a core from the tests.
-JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+JAVA_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+JAVA = ["java", *JAVA_OPTIONS]
 # Also when a signal ends a test. The kernel watches the starting thread, so that thread must outlive the server.
 ENDS_WITH_PARENT = ["setpriv", "--pdeathsig", "KILL"]
 

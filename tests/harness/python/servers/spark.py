@@ -1,9 +1,10 @@
 """Apache Spark with Delta Lake, in the process of a program."""
 import dataclasses
 import pathlib
+import sys
 from collections.abc import Sequence
 
-from needs import need, python_with
+from needs import OLDER_PYTHON, java_17, need, python_with
 from processes import CACHE
 
 from .install import from_maven
@@ -26,14 +27,16 @@ class Release:
     delta: str
     delta_artifact: str
     packages: tuple[str, ...]
+    base_python: str = sys.executable
 
     def python(self) -> pathlib.Path:
         python = CACHE / f"twins-{self.spark}/bin/python"
-        python_with(python, ["pyspark", "grpc", "pandas"], ["--no-compile", f"pyspark[connect]=={self.spark}", "pandas<3", *self.packages])
+        packages = ["--no-compile", f"pyspark[connect]=={self.spark}", "pandas<3", *self.packages]
+        python_with(python, ["pyspark", "grpc", "pandas"], packages, self.base_python)
         return python
 
 
-RELEASES = {3: Release("3.5.10", "3.3.3", "delta-spark_2.12", ("pyarrow<21", "numpy<2", "setuptools")),
+RELEASES = {3: Release("3.5.10", "3.3.3", "delta-spark_2.12", ("pyarrow<21", "numpy<2", "setuptools"), OLDER_PYTHON),
             4: Release("4.2.0", "4.4.1", "delta-spark_4.2_2.13", ("pyarrow",))}
 
 
@@ -48,4 +51,5 @@ def spark_environment(major: int, jars: Sequence[pathlib.Path] = (), is_timed: b
     resources = "--master local[2] --driver-memory 4g" if is_timed else f"--master local[1] --driver-java-options '{java}'"
     path = ":".join(f"{folder}/*" for folder in [delta, *jars])
     arguments = [resources, f"--driver-class-path '{path}'", *(f"--conf spark.{key}={value}" for key, value in settings), "pyspark-shell"]
-    return {"PYSPARK_SUBMIT_ARGS": " ".join(arguments), "PYSPARK_PYTHON": str(release.python()), "SPARK_LOCAL_IP": "127.0.0.1"}
+    return {"PYSPARK_SUBMIT_ARGS": " ".join(arguments), "PYSPARK_PYTHON": str(release.python()), "SPARK_LOCAL_IP": "127.0.0.1",
+            "JAVA_HOME": str(java_17())}

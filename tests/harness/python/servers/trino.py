@@ -6,10 +6,11 @@ import urllib.request
 from collections.abc import Sequence
 from typing import Any
 
+from needs import java_17
 from processes import free_port
 
 from .install import from_conda
-from .server import JAVA, Server, loopback, wait_for, write_properties
+from .server import JAVA_OPTIONS, Server, loopback, wait_for, write_properties
 from .stores import Minio
 
 
@@ -45,8 +46,8 @@ class Trino(Server):
         write_properties(folder / "etc/catalog/hive.properties", {"connector.name": "hive", **properties})
 
     def command(self) -> Sequence[object]:
-        return [*JAVA, "-Xmx1500m", "-Djdk.attach.allowAttachSelf=true", "-Dconfig=etc/config.properties", "-cp", self.home / "lib/*",
-                "io.trino.server.TrinoServer"]
+        return [java_17() / "bin/java", *JAVA_OPTIONS, "-Xmx1500m", "-Djdk.attach.allowAttachSelf=true",
+                "-Dconfig=etc/config.properties", "-cp", self.home / "lib/*", "io.trino.server.TrinoServer"]
 
     def is_ready(self) -> bool:
         return self.has_logged("SERVER STARTED")

@@ -282,7 +282,7 @@ impl Commits for Losing {
     }
 
     fn check(&self) -> lake_engine_base::Result<()> {
-        let left = self.0.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
+        let left = self.0.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1));
         left.map(|_| ()).map_err(|_| EngineError::unavailable("lease-expired", "another driver has the run"))
     }
 

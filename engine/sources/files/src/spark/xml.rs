@@ -80,7 +80,7 @@ impl RecordDecoder for ElementDecoder {
         // A window begins within the elements around the rows.
         reader.config_mut().check_end_names = false;
         reader.config_mut().allow_unmatched_ends = true;
-        let (mut records, mut consumed, mut depth, tag) = (Vec::new(), mark, 0_usize, self.tag.as_bytes());
+        let (mut records, mut consumed, mut depth, tag) = (Vec::new(), mark, 0_usize, self.tag.as_str());
         while records.len() < BATCH_ROWS {
             let ends_record = match reader.read_event() {
                 Ok(Event::Eof) if depth == 0 => break,

@@ -117,7 +117,7 @@ fn large_numbers(mut extra: &[u8]) -> Vec<u64> {
         let end = 4 + usize::try_from(length).unwrap_or(usize::MAX - 4);
         if kind == ZIP64_EXTRA {
             let numbers = extra.get(4..end).unwrap_or_default();
-            return numbers.chunks_exact(8).filter_map(|bytes| number(bytes, 0, 8)).collect();
+            return numbers.as_chunks().0.iter().copied().map(u64::from_le_bytes).collect();
         }
         extra = extra.get(end..).unwrap_or_default();
     }

@@ -150,22 +150,22 @@ impl Sheet<'_> {
     fn take(&mut self, event: Event<'_>) -> Result<(), String> {
         match &event {
             Event::Start(element) => match element.local_name().as_ref() {
-                b"row" => {
-                    let number = attribute(element, b"r")?.and_then(|number| number.parse().ok());
+                "row" => {
+                    let number = attribute(element, "r")?.and_then(|number| number.parse().ok());
                     (self.row, self.column) = (number.unwrap_or(self.row + 1), 0);
                 }
-                b"c" => self.cell = Some(self.open(element)?),
-                b"f" => {
+                "c" => self.cell = Some(self.open(element)?),
+                "f" => {
                     if let Some(cell) = &mut self.cell {
                         cell.has_formula = true;
                     }
                 }
-                b"mergeCell" => {
-                    let cells = attribute(element, b"ref")?.and_then(|cells| Range::parse(&cells));
+                "mergeCell" => {
+                    let cells = attribute(element, "ref")?.and_then(|cells| Range::parse(&cells));
                     self.merged.extend(cells.filter(|cells| cells.rows.0 < cells.rows.1));
                 }
-                b"rPh" => self.is_reading_aid = true,
-                b"is" => {
+                "rPh" => self.is_reading_aid = true,
+                "is" => {
                     if let Some(cell) =
                         self.cell.as_mut().filter(|cell| cell.kind == "inlineStr" || cell.value.is_empty())
                     {
@@ -173,17 +173,17 @@ impl Sheet<'_> {
                         cell.is_inline = true;
                     }
                 }
-                b"v" => self.reads = self.cell.as_ref().is_some_and(|cell| !cell.is_inline),
-                b"t" => {
+                "v" => self.reads = self.cell.as_ref().is_some_and(|cell| !cell.is_inline),
+                "t" => {
                     let is_value = self.cell.as_ref().is_some_and(|cell| cell.is_inline || cell.value.is_empty());
                     self.reads = is_value && !self.is_reading_aid;
                 }
                 _ => {}
             },
             Event::End(element) => match element.local_name().as_ref() {
-                b"rPh" => self.is_reading_aid = false,
-                b"v" | b"t" => self.reads = false,
-                b"c" => self.close(),
+                "rPh" => self.is_reading_aid = false,
+                "v" | "t" => self.reads = false,
+                "c" => self.close(),
                 _ => {}
             },
             event if self.reads => {
@@ -197,11 +197,11 @@ impl Sheet<'_> {
     }
 
     fn open(&mut self, element: &BytesStart<'_>) -> Result<Open, String> {
-        let at = attribute(element, b"r")?.and_then(|name| place(&name)).map_or(self.column, |(column, _)| column);
+        let at = attribute(element, "r")?.and_then(|name| place(&name)).map_or(self.column, |(column, _)| column);
         self.column = at + 1;
-        let style: Option<usize> = attribute(element, b"s")?.and_then(|style| style.parse().ok());
+        let style: Option<usize> = attribute(element, "s")?.and_then(|style| style.parse().ok());
         let form = style.and_then(|style| self.workbook.forms.get(style).copied()).unwrap_or(Form::Number);
-        let kind = attribute(element, b"t")?.unwrap_or_default();
+        let kind = attribute(element, "t")?.unwrap_or_default();
         Ok(Open { column: at, kind, form, value: String::new(), has_formula: false, is_inline: false })
     }
 

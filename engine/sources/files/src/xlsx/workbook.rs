@@ -81,18 +81,18 @@ impl Workbook {
         walk(part, |event| {
             if let Event::Start(element) = event {
                 match element.local_name().as_ref() {
-                    b"sheet" => {
-                        let id = attribute(&element, b"id")?.unwrap_or_default();
+                    "sheet" => {
+                        let id = attribute(&element, "id")?.unwrap_or_default();
                         let worksheet = parts.get(&id).filter(|(kind, _)| kind.ends_with("/worksheet"));
                         // Charts and macros have tabs, too.
                         if let Some((_, part)) = worksheet {
-                            let is_visible = attribute(&element, b"state")?.is_none_or(|state| state == "visible");
-                            let sheet = (attribute(&element, b"name")?.unwrap_or_default(), part.clone());
+                            let is_visible = attribute(&element, "state")?.is_none_or(|state| state == "visible");
+                            let sheet = (attribute(&element, "name")?.unwrap_or_default(), part.clone());
                             if is_visible { sheets.push(sheet) } else { hidden.push(sheet) }
                         }
                     }
-                    b"workbookPr" => {
-                        let value = attribute(&element, b"date1904")?;
+                    "workbookPr" => {
+                        let value = attribute(&element, "date1904")?;
                         counts_from_1904 = value.is_some_and(|value| value == "1" || value == "true");
                     }
                     _ => {}
@@ -137,7 +137,7 @@ pub(super) fn walk(
 }
 
 /// An attribute by its name without a prefix.
-pub(super) fn attribute(element: &BytesStart<'_>, name: &[u8]) -> Result<Option<String>, String> {
+pub(super) fn attribute(element: &BytesStart<'_>, name: &str) -> Result<Option<String>, String> {
     for attribute in element.attributes().with_checks(false) {
         let attribute = attribute.map_err(|error| format!("its XML is damaged: {error}"))?;
         if attribute.key.local_name().as_ref() == name {
@@ -154,13 +154,13 @@ pub(super) fn attribute(element: &BytesStart<'_>, name: &[u8]) -> Result<Option<
 pub(super) fn add_text(event: &Event<'_>, text: &mut String) -> Result<(), String> {
     let damaged = |error: &dyn std::fmt::Display| format!("its XML is damaged: {error}");
     match event {
-        Event::Text(part) => text.push_str(&part.xml10_content().map_err(|error| damaged(&error))?),
-        Event::CData(part) => text.push_str(&part.decode().map_err(|error| damaged(&error))?),
+        Event::Text(part) => text.push_str(&part.xml10_content()),
+        Event::CData(part) => text.push_str(part),
         Event::GeneralRef(reference) => match reference.resolve_char_ref().map_err(|error| damaged(&error))? {
             Some(character) => text.push(character),
             None => {
-                let name = reference.decode().map_err(|error| damaged(&error))?;
-                let known = resolve_predefined_entity(&name);
+                let name: &str = reference;
+                let known = resolve_predefined_entity(name);
                 text.push_str(known.ok_or_else(|| damaged(&format!("'&{name};' means nothing")))?);
             }
         },
@@ -204,15 +204,15 @@ fn relations(archive: &Archive, name: &str, folder: &str) -> Result<BTreeMap<Str
     let Some(part) = archive.part(name)? else { return Ok(relations) };
     walk(part, |event| {
         if let Event::Start(element) = event
-            && element.local_name().as_ref() == b"Relationship"
+            && element.local_name().as_ref() == "Relationship"
         {
-            let target = attribute(&element, b"Target")?.unwrap_or_default();
+            let target = attribute(&element, "Target")?.unwrap_or_default();
             let part = match target.strip_prefix('/') {
                 Some(absolute) => absolute.to_owned(),
                 None => format!("{folder}/{target}").trim_start_matches('/').to_owned(),
             };
-            let kind = attribute(&element, b"Type")?.unwrap_or_default();
-            relations.insert(attribute(&element, b"Id")?.unwrap_or_default(), (kind, part));
+            let kind = attribute(&element, "Type")?.unwrap_or_default();
+            relations.insert(attribute(&element, "Id")?.unwrap_or_default(), (kind, part));
         }
         Ok(())
     })?;
@@ -225,14 +225,14 @@ fn texts(archive: &Archive, name: &str) -> Result<Vec<String>, String> {
     walk(part, |event| {
         match &event {
             Event::Start(element) => match element.local_name().as_ref() {
-                b"t" => is_text = !is_reading_aid,
-                b"rPh" => is_reading_aid = true,
+                "t" => is_text = !is_reading_aid,
+                "rPh" => is_reading_aid = true,
                 _ => {}
             },
             Event::End(element) => match element.local_name().as_ref() {
-                b"t" => is_text = false,
-                b"rPh" => is_reading_aid = false,
-                b"si" => {
+                "t" => is_text = false,
+                "rPh" => is_reading_aid = false,
+                "si" => {
                     texts.push(unescaped(&text));
                     text.clear();
                 }
@@ -252,18 +252,18 @@ fn forms(archive: &Archive, name: &str) -> Result<Vec<Form>, String> {
     walk(part, |event| {
         match event {
             Event::Start(element) => match element.local_name().as_ref() {
-                b"numFmt" => {
-                    let code = attribute(&element, b"formatCode")?.unwrap_or_default();
-                    own.insert(attribute(&element, b"numFmtId")?.unwrap_or_default(), form_of_code(&code));
+                "numFmt" => {
+                    let code = attribute(&element, "formatCode")?.unwrap_or_default();
+                    own.insert(attribute(&element, "numFmtId")?.unwrap_or_default(), form_of_code(&code));
                 }
-                b"cellXfs" => is_of_cells = true,
-                b"xf" if is_of_cells => {
-                    let id = attribute(&element, b"numFmtId")?.unwrap_or_default();
+                "cellXfs" => is_of_cells = true,
+                "xf" if is_of_cells => {
+                    let id = attribute(&element, "numFmtId")?.unwrap_or_default();
                     forms.push(own.get(&id).copied().unwrap_or_else(|| form_of_number(id.parse().unwrap_or(0))));
                 }
                 _ => {}
             },
-            Event::End(element) if element.local_name().as_ref() == b"cellXfs" => is_of_cells = false,
+            Event::End(element) if element.local_name().as_ref() == "cellXfs" => is_of_cells = false,
             _ => {}
         }
         Ok(())

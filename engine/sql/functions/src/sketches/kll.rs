@@ -10,14 +10,15 @@ use datafusion::common::utils::SingleRowListArrayBuilder;
 use datafusion::common::{ScalarValue, exec_err, internal_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
-use datasketches::common::SearchCriteria;
-use datasketches::kll::{KllFloat, KllSketch, KllValue};
+use datasketches::codec::Value;
+use datasketches::common::{NonNanFloat, SearchCriteria};
+use datasketches::kll::KllSketch;
 
 use super::{Form, Input, Settings, Sketch, Start, joined, refused, unreadable};
 use crate::arguments::Kind;
 
 /// What a sketch is of.
-trait Item: KllValue + Ord + Debug + Display + Send + Sync + 'static {
+trait Item: Value + Clone + Ord + Debug + Display + Send + Sync + 'static {
     type Column: ArrowPrimitiveType;
     /// How the names of its functions end.
     const NAME: &'static str;
@@ -43,7 +44,7 @@ impl Item for i64 {
 
 macro_rules! float_item {
     ($number:ty, $column:ty, $name:literal) => {
-        impl Item for KllFloat<$number> {
+        impl Item for NonNanFloat<$number> {
             type Column = $column;
             const NAME: &'static str = $name;
 
@@ -61,11 +62,14 @@ float_item!(f32, Float32Type, "float");
 float_item!(f64, Float64Type, "double");
 
 pub(super) fn scalar() -> Vec<Arc<ScalarUDF>> {
-    [scalar_of::<i64>(), scalar_of::<KllFloat<f32>>(), scalar_of::<KllFloat<f64>>()].into_iter().flatten().collect()
+    [scalar_of::<i64>(), scalar_of::<NonNanFloat<f32>>(), scalar_of::<NonNanFloat<f64>>()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 pub(super) fn aggregates() -> Vec<(Form, Start)> {
-    let all = [aggregates_of::<i64>(), aggregates_of::<KllFloat<f32>>(), aggregates_of::<KllFloat<f64>>()];
+    let all = [aggregates_of::<i64>(), aggregates_of::<NonNanFloat<f32>>(), aggregates_of::<NonNanFloat<f64>>()];
     all.into_iter().flatten().collect()
 }
 

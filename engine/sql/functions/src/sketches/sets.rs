@@ -16,12 +16,16 @@ use datasketches::tuple::{
 };
 
 use super::inputs::{Mode, each_key};
-use super::summaries::{DOUBLE, INTEGER, Policy, Stored, Summary, THETA, combined, from_theta, read, written};
+use super::summaries::{DOUBLE, INTEGER, Stored, Summary, THETA, combined, from_theta, read, written};
 use super::{Compute, Form, Input, Settings, Sketch, Start, join, joined, refused, rounded, second_sketch};
 use crate::arguments::Kind;
 
 /// Spark's smallest sketch has half the keys of the smallest one that the library makes.
 const LEAST_SIZE: u8 = 5;
+
+type Create<S> = Box<dyn Fn() -> S + Send + Sync>;
+type Update<S> = Box<dyn Fn(&mut S, f64) + Send + Sync>;
+type Combine<S> = Box<dyn Fn(&mut S, &S) + Send + Sync>;
 
 pub(super) fn scalar() -> Vec<Arc<ScalarUDF>> {
     [scalar_of::<THETA>(), scalar_of::<INTEGER>(), scalar_of::<DOUBLE>()].into_iter().flatten().collect()
@@ -120,15 +124,21 @@ fn summary<const BYTES: usize>(bytes: &[u8], settings: &[ScalarValue]) -> Result
 
 fn union<const BYTES: usize>(settings: Settings) -> Result<Box<dyn Sketch>> {
     let size = settings.size::<u8>(4..=26, 12)?.max(LEAST_SIZE);
-    let policy = Policy::<BYTES>(settings.mode);
+    let mode = settings.mode;
+    let create: Create<Summary<BYTES>> = Box::new(move || Summary::new(mode));
+    let update: Update<Summary<BYTES>> = Box::new(move |summary, value| summary.update(mode, value));
     // Each group has both tables, so they begin small.
-    let added = TupleSketchBuilder::new(policy).lg_k(size).resize_factor(ResizeFactor::X2).build().map_err(refused)?;
-    let merged = TupleUnionBuilder::new(policy).lg_k(size).resize_factor(ResizeFactor::X2).build().map_err(refused)?;
-    Ok(Box::new(Union::<BYTES> { added, merged }))
+    let added = TupleSketchBuilder::default().lg_k(size).resize_factor(ResizeFactor::X2).build_with(create, update);
+    let merged = TupleUnionBuilder::default().lg_k(size).resize_factor(ResizeFactor::X2).build_with(combine(mode));
+    Ok(Box::new(Union::<BYTES> { added: added.map_err(refused)?, merged: merged.map_err(refused)? }))
+}
+
+fn combine<const BYTES: usize>(mode: Mode) -> Combine<Summary<BYTES>> {
+    Box::new(move |summary, other| summary.update(mode, other.value))
 }
 
 fn intersection<const BYTES: usize>(settings: Settings) -> Result<Box<dyn Sketch>> {
-    Ok(Box::new(Intersection::<BYTES>(TupleIntersection::new(Policy::<BYTES>(settings.mode)))))
+    Ok(Box::new(Intersection::<BYTES>(TupleIntersection::new(combine(settings.mode)))))
 }
 
 fn difference<const BYTES: usize>(_: Settings) -> Result<Box<dyn Sketch>> {
@@ -138,8 +148,8 @@ fn difference<const BYTES: usize>(_: Settings) -> Result<Box<dyn Sketch>> {
 #[derive(Debug)]
 struct Union<const BYTES: usize> {
     /// The values that are not in `merged` yet.
-    added: TupleSketch<Policy<BYTES>>,
-    merged: TupleUnion<Policy<BYTES>>,
+    added: TupleSketch<Summary<BYTES>, Create<Summary<BYTES>>, Update<Summary<BYTES>>>,
+    merged: TupleUnion<Summary<BYTES>, Combine<Summary<BYTES>>>,
 }
 
 impl<const BYTES: usize> Sketch for Union<BYTES> {
@@ -174,7 +184,7 @@ impl<const BYTES: usize> Sketch for Union<BYTES> {
 
 /// Of no sketch it would have all keys: that is NULL.
 #[derive(Debug)]
-struct Intersection<const BYTES: usize>(TupleIntersection<Policy<BYTES>>);
+struct Intersection<const BYTES: usize>(TupleIntersection<Summary<BYTES>, Combine<Summary<BYTES>>>);
 
 impl<const BYTES: usize> Sketch for Intersection<BYTES> {
     fn merge(&mut self, bytes: &[u8]) -> Result<()> {

@@ -5,12 +5,10 @@
 
 use datafusion::common::exec_err;
 use datafusion::error::Result;
-use datasketches::codec::{SketchBytes, SketchSlice};
+use datasketches::codec::{BytesReader, BytesWriter, Value};
 use datasketches::error::{Error, ErrorKind};
 use datasketches::theta::CompactThetaSketch;
-use datasketches::tuple::{
-    CompactTupleSketch, SummaryCombinePolicy, SummaryPolicy, SummaryUpdatePolicy, TupleSummaryValue,
-};
+use datasketches::tuple::CompactTupleSketch;
 
 use super::inputs::{MODES, Mode};
 use super::unreadable;
@@ -32,10 +30,6 @@ pub(super) struct Summary<const BYTES: usize> {
     pub(super) value: f64,
     mode: Mode,
 }
-
-/// Makes summaries, and puts them together.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Policy<const BYTES: usize>(pub(super) Mode);
 
 pub(super) fn read<const BYTES: usize>(bytes: &[u8]) -> Result<Stored<BYTES>> {
     if BYTES == THETA {
@@ -60,12 +54,12 @@ pub(super) fn from_theta<const BYTES: usize>(bytes: &[u8], mode: Mode) -> Result
     let sketch = CompactThetaSketch::deserialize(bytes).map_err(unreadable)?;
     let mut head = sketch.serialize();
     head.truncate(head.len().saturating_sub(sketch.num_retained() * size_of::<u64>()));
-    let mut tuple = SketchBytes::with_capacity(head.len() + sketch.num_retained() * (size_of::<u64>() + BYTES));
-    tuple.write(&with_family(head, TUPLE_FAMILY));
-    let summary = Policy::<BYTES>(mode).create();
+    let mut tuple = BytesWriter::with_capacity(head.len() + sketch.num_retained() * (size_of::<u64>() + BYTES));
+    tuple.write_slice(&with_family(head, TUPLE_FAMILY));
+    let summary = Summary::<BYTES>::new(mode);
     for entry in sketch.iter() {
         tuple.write_u64_le(entry.hash());
-        summary.serialize_value(&mut tuple);
+        summary.encode(&mut tuple);
     }
     Ok(tuple.into_bytes())
 }
@@ -79,43 +73,30 @@ pub(super) fn combined(mode: Mode, one: f64, other: f64) -> f64 {
     }
 }
 
-impl<const BYTES: usize> SummaryPolicy for Policy<BYTES> {
-    type Summary = Summary<BYTES>;
-
-    fn create(&self) -> Summary<BYTES> {
+impl<const BYTES: usize> Summary<BYTES> {
+    /// Of no value.
+    pub(super) fn new(mode: Mode) -> Self {
         let (least, most) = match BYTES {
             INTEGER => (f64::from(i32::MIN), f64::from(i32::MAX)),
             _ => (f64::NEG_INFINITY, f64::INFINITY),
         };
-        let value = match self.0 {
+        let value = match mode {
             Mode::Sum => 0.0,
             Mode::Min => most,
             Mode::Max => least,
             Mode::AlwaysOne => 1.0,
         };
-        Summary { value, mode: self.0 }
+        Self { value, mode }
+    }
+
+    pub(super) fn update(&mut self, mode: Mode, value: f64) {
+        let value = combined(mode, self.value, value);
+        *self = Self { value: if BYTES == INTEGER { f64::from(wrapped(value)) } else { value }, mode };
     }
 }
 
-impl<const BYTES: usize> SummaryUpdatePolicy<f64> for Policy<BYTES> {
-    fn update(&self, summary: &mut Summary<BYTES>, value: f64) {
-        let value = combined(self.0, summary.value, value);
-        *summary = Summary { value: if BYTES == INTEGER { f64::from(wrapped(value)) } else { value }, mode: self.0 };
-    }
-}
-
-impl<const BYTES: usize> SummaryCombinePolicy for Policy<BYTES> {
-    fn combine(&self, summary: &mut Summary<BYTES>, other: &Summary<BYTES>) {
-        self.update(summary, other.value);
-    }
-}
-
-impl<const BYTES: usize> TupleSummaryValue for Summary<BYTES> {
-    fn serialize_size(&self) -> usize {
-        BYTES
-    }
-
-    fn serialize_value(&self, bytes: &mut SketchBytes) {
+impl<const BYTES: usize> Value for Summary<BYTES> {
+    fn encode(&self, bytes: &mut BytesWriter) {
         match BYTES {
             THETA => return,
             INTEGER => bytes.write_i32_le(wrapped(self.value)),
@@ -124,11 +105,11 @@ impl<const BYTES: usize> TupleSummaryValue for Summary<BYTES> {
         bytes.write_u8(self.mode as u8);
     }
 
-    fn deserialize_value(cursor: &mut SketchSlice<'_>) -> Result<Self, Error> {
+    fn decode(cursor: &mut BytesReader<'_>) -> Result<Self, Error> {
         let value = match BYTES {
             THETA => return Ok(Self { value: 0.0, mode: Mode::Sum }),
-            INTEGER => f64::from(i32::deserialize_value(cursor)?),
-            _ => f64::deserialize_value(cursor)?,
+            INTEGER => f64::from(i32::decode(cursor)?),
+            _ => f64::decode(cursor)?,
         };
         match cursor.read_u8().ok().and_then(|number| MODES.get(usize::from(number)).copied()) {
             Some((_, mode)) => Ok(Self { value, mode }),

@@ -10,13 +10,13 @@ use quick_xml::events::Event;
 /// The characters of an event, if it has any.
 pub(crate) fn characters(event: &Event<'_>) -> Result<Option<String>> {
     Ok(match event {
-        Event::Text(part) => Some(part.xml10_content().map_err(|error| malformed(&error))?.into_owned()),
-        Event::CData(part) => Some(part.xml10_content().map_err(|error| malformed(&error))?.into_owned()),
+        Event::Text(part) => Some(part.xml10_content().into_owned()),
+        Event::CData(part) => Some(part.xml10_content().into_owned()),
         Event::GeneralRef(reference) => match reference.resolve_char_ref().map_err(|error| malformed(&error))? {
             Some(character) => Some(character.to_string()),
             None => {
-                let name = reference.decode().map_err(|error| malformed(&error))?;
-                let known = resolve_predefined_entity(&name).map(str::to_owned);
+                let name: &str = reference;
+                let known = resolve_predefined_entity(name).map(str::to_owned);
                 Some(known.ok_or_else(|| malformed(&format!("'&{name};' means nothing")))?)
             }
         },

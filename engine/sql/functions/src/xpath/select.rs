@@ -109,7 +109,7 @@ fn advance(path: &Path, parent: &[bool], element: &BytesStart<'_>) -> Vec<bool> 
     let is_exact = matches!(&*path.steps, [only] if only.is_descendant && only.predicate.is_none())
         && path.target == Target::Element;
     let matches = |step: &Step| match &step.name {
-        Some(wanted) if is_exact => name.as_ref() == wanted.as_bytes(),
+        Some(wanted) if is_exact => name.as_ref() == wanted,
         Some(wanted) => has_name(name, wanted),
         None => true,
     };
@@ -132,7 +132,7 @@ fn advance(path: &Path, parent: &[bool], element: &BytesStart<'_>) -> Vec<bool> 
 }
 
 fn has_name(name: QName<'_>, wanted: &str) -> bool {
-    name.as_ref() == wanted.as_bytes() || name.local_name().as_ref() == wanted.as_bytes()
+    name.as_ref() == wanted || name.local_name().as_ref() == wanted
 }
 
 /// The values of the attributes of this name. Those with different prefixes are sorted by them, as in Spark.

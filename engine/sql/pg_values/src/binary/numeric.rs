@@ -147,8 +147,8 @@ fn magnitude(digits: &[u8], weight: i16, scale: i8) -> Option<i128> {
     // `value` counts units of 10^(power + 4): one more base-10000 digit makes it units of 10^power.
     let mut value: i128 = 0;
     let mut power = 4 * i32::from(weight) + i32::from(scale);
-    for digit in digits.chunks_exact(2) {
-        let digit = i128::from(u16::from_be_bytes(digit.try_into().ok()?));
+    for digit in digits.as_chunks().0 {
+        let digit = i128::from(u16::from_be_bytes(*digit));
         match power {
             0.. => value = value.checked_mul(BASE)?.checked_add(digit)?,
             -3..0 => {

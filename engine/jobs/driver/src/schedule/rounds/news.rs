@@ -128,7 +128,7 @@ impl News {
         if let Some(Input::Table(known)) = self.inputs.get_mut(&table.to_string()) {
             // A new table is made in a commit of its own.
             let next = known.table.as_ref().map_or(1, |(table, _)| table.version() + 1);
-            known.ours = Some(*versions.end()).filter(|_| *versions.start() == next);
+            known.ours = (*versions.start() == next).then_some(*versions.end());
         }
     }
 

@@ -80,7 +80,7 @@ pub(crate) async fn place_table(
             if mode == CreateMode::OrReplace || !is_taken {
                 return Err(EngineError::invalid("table-location", message));
             }
-            *session.warning.lock() = Some(message).filter(|_| mode == CreateMode::IfNotExists);
+            *session.warning.lock() = (mode == CreateMode::IfNotExists).then_some(message);
         }
         Some(url) => {
             tables.check_location(&url)?;

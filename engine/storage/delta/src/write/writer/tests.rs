@@ -245,7 +245,7 @@ async fn files_end_at_their_size_and_all_are_stored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn several_threads_write_the_bytes_of_one() {
-    let rows = every_shape(&Vec::from_iter((-2_500..2_500).map(|number| Some(number).filter(|_| number % 11 != 0))));
+    let rows = every_shape(&Vec::from_iter((-2_500..2_500).map(|number| (number % 11 != 0).then_some(number))));
     let mut files = Vec::new();
     for threads in [1, 3] {
         let properties = snappy().set_max_row_group_row_count(Some(3_000)).build();
