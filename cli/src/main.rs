@@ -51,6 +51,10 @@ fn main() -> ExitCode {
     #[cfg(any(feature = "failpoints", debug_assertions))]
     lake_proto::point::arm();
     lake_proto::host::avoid_ballooned_huge_pages();
+    if let Err(fault) = lake_engine_base::java_version::init() {
+        eprintln!("error[{}/{}]: {}", fault.class, fault.code, fault.message);
+        return ExitCode::from(2);
+    }
     let arguments: Vec<OsString> = std::env::args_os().collect();
     let this = arguments.first().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     name_process(&this);

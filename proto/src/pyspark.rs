@@ -23,8 +23,11 @@ pub const FILE_LISTS: [&str; 4] = ["spark.submit.pyFiles", "spark.files", ARCHIV
 pub const ARCHIVES_SETTING: &str = "spark.archives";
 /// The setting with the file from which the program's environment is built.
 pub const REQUIREMENTS_SETTING: &str = "spark.lake.requirements";
+/// The variable with the version of Java whose digits floating-point numbers get.
+pub const JAVA_VERSION_VARIABLE: &str = "LAKE_JAVA_VERSION";
 /// Variables of a worker that are no secrets, and that its programs and the builds of their environments get.
-pub const HOST_VARIABLES: [&str; 12] = [
+pub const HOST_VARIABLES: [&str; 13] = [
+    JAVA_VERSION_VARIABLE,
     "LAKE_DEFAULT_WAREHOUSE",
     "LAKE_ENVIRONMENTS",
     "UV_CONFIG_FILE",

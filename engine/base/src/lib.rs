@@ -18,6 +18,7 @@ pub mod curve;
 pub mod dialect;
 pub mod error;
 pub mod flow;
+pub mod java_version;
 pub mod key_filter;
 pub mod large_values;
 pub mod malformed;

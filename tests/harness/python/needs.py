@@ -51,7 +51,7 @@ def is_there(name: str) -> bool:
     if name == "jdbc":
         return shutil.which("javac") is not None and pathlib.Path("/usr/share/java/postgresql.jar").exists()
     if name == "java-17":
-        return bool(java_17_homes())
+        return bool(java_homes("17"))
     if name == OLDER_PYTHON:
         # A version manager has a program of this name also while that version is switched off.
         return bool(shutil.which(name)) and subprocess.run([name, "-c", "import ensurepip"], capture_output=True).returncode == 0
@@ -69,14 +69,14 @@ def need(names: list[str]) -> None:
         sys.exit("missing on this machine:\n" + "\n".join(f"  {name}: {INSTALLED_BY[name]}" for name in missing))
 
 
-def java_17_homes() -> list[pathlib.Path]:
-    return sorted(java.parents[1] for java in pathlib.Path("/usr/lib/jvm").glob("*-17-*/bin/java"))
+def java_homes(version: str) -> list[pathlib.Path]:
+    return sorted(java.parents[1] for java in pathlib.Path("/usr/lib/jvm").glob(f"*-{version}-*/bin/java"))
 
 
 def java_17() -> pathlib.Path:
     """JAVA_HOME for servers that do not start on a later Java, and for Spark where its digits of floats are compared."""
     need(["java-17"])
-    return java_17_homes()[0]
+    return java_homes("17")[0]
 
 
 def need_programs(folder: pathlib.Path, names: list[str]) -> None:

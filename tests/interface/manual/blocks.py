@@ -8,7 +8,7 @@ from pages import Manual
 BLOCK = re.compile(r"^(?:<!-- (?P<mark>not run|file|output)(?:: (?P<value>[^\n]+))? -->\n)?```(?P<language>\w*)\n(?P<text>.*?\n)```$",
                    re.MULTILINE | re.DOTALL)
 # Lines that are left out of a block whose other lines run.
-LEFT_OUT = {r"(python3 -m venv .*)?pip install ": "installs packages", r"jupyter ": "needs Jupyter", r"scripts/(demo|test)\b": "compiles Lake"}
+LEFT_OUT = {r"(python3[.0-9]* -m venv .*)?pip install ": "installs packages", r"jupyter ": "needs Jupyter", r"scripts/(demo|test)\b": "compiles Lake"}
 
 
 @dataclasses.dataclass(frozen=True)

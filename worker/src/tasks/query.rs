@@ -121,6 +121,7 @@ fn config(message: &PrepareQuery, cores: usize, guard: &Guard) -> Result<Session
             Fault::new(ErrorClass::Internal, "profiles", message)
         })?
     };
+    lake_engine_base::java_version::check(&message.settings)?;
     let config = with_settings(cluster_config(cores), &message.settings);
     let places = Places::from_message(message.places.clone());
     let stores = Stores::new(profiles).with_retry_limit(RetryLimit::Short).with_guard(Some(guard)).with_places(places);

@@ -1,13 +1,43 @@
-//! Numbers as Java prints them, and so Spark. Pure.
+//! Numbers as Java prints them, and so Spark. Pure, but for the choice of [`Digits`].
 
 mod digits;
+mod shortest;
 
 use std::fmt::{self, Write as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use self::digits::{Binary, Decimal};
 
+static IS_SHORTEST: AtomicBool = AtomicBool::new(false);
+
+/// Java has changed the digits that it prints with version 19.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Digits {
+    Java17,
+    Shortest,
+}
+
+impl Digits {
+    /// Those of this process.
+    pub fn current() -> Self {
+        if IS_SHORTEST.load(Ordering::Relaxed) { Self::Shortest } else { Self::Java17 }
+    }
+
+    pub fn install(self) {
+        IS_SHORTEST.store(self == Self::Shortest, Ordering::Relaxed);
+    }
+
+    /// Of a finite number other than zero, without its sign and without zeros at the end.
+    fn of<T: Float>(self, value: T) -> Decimal {
+        match self {
+            Self::Java17 => decompose(value.into().abs(), T::PRECISION, T::MIN_EXPONENT).to_decimal().trim(),
+            Self::Shortest => shortest::to_decimal(value).trim(),
+        }
+    }
+}
+
 /// `f32` and `f64`.
-pub trait Float: Into<f64> + Copy {
+pub trait Float: Into<f64> + ryu::Float {
     /// Bits of the significand.
     const PRECISION: i32;
     /// The least positive number is 2 to this power.
@@ -24,12 +54,12 @@ impl Float for f64 {
     const MIN_EXPONENT: i32 = -1074;
 }
 
-/// Writes a number as Java 17 does: with an exponent from ten million on and below a thousandth, and always with a point.
+/// Writes a number as Java does: with an exponent from ten million on and below a thousandth, and always with a point.
 ///
 /// # Errors
 /// None: a string takes all.
 pub fn write_number<T: Float>(value: T, text: &mut String) -> fmt::Result {
-    write_double(value.into(), T::PRECISION, T::MIN_EXPONENT, text)
+    write_with(Digits::current(), value, text)
 }
 
 /// The digits that [`write_number`] gives a double, and the power of ten of the last one. Spark makes decimals of these. `None` for
@@ -38,11 +68,12 @@ pub fn double_digits(value: f64) -> Option<(i128, i32)> {
     if !value.is_finite() || value == 0.0 {
         return value.is_finite().then_some((0, 0));
     }
-    let Decimal { digits, exponent } = decompose(value.abs(), f64::PRECISION, f64::MIN_EXPONENT).to_decimal().trim();
+    let Decimal { digits, exponent } = Digits::current().of(value);
     Some((if value < 0.0 { -i128::from(digits) } else { i128::from(digits) }, exponent))
 }
 
-fn write_double(value: f64, precision: i32, min_exponent: i32, text: &mut String) -> fmt::Result {
+fn write_with<T: Float>(digits: Digits, number: T, text: &mut String) -> fmt::Result {
+    let value: f64 = number.into();
     if value.is_nan() {
         return text.write_str("NaN");
     }
@@ -50,7 +81,7 @@ fn write_double(value: f64, precision: i32, min_exponent: i32, text: &mut String
     if value.is_infinite() || value == 0.0 {
         return text.write_str(if value == 0.0 { "0.0" } else { "Infinity" });
     }
-    let Decimal { digits, exponent } = decompose(value.abs(), precision, min_exponent).to_decimal().trim();
+    let Decimal { digits, exponent } = digits.of(number);
     let (start, length) = (text.len(), digits.checked_ilog10().unwrap_or(0) + 1);
     write!(text, "{digits}")?;
     match exponent + length.cast_signed() - 1 {
@@ -106,6 +137,22 @@ mod tests {
         }
         for text in both.split(' ').chain(DOUBLES.split_whitespace()) {
             assert_eq!(print(text.parse::<f64>().unwrap()), text);
+        }
+    }
+
+    /// Java 25 prints each of these for the number that it is read as.
+    #[test]
+    fn numbers_have_the_digits_of_java_25() {
+        fn shortest(value: impl Float) -> String {
+            let mut text = String::new();
+            write_with(Digits::Shortest, value, &mut text).unwrap();
+            text
+        }
+        for text in "1.2345679E8 3.355445E7 1.4E-45 9.8E-45 1.0E-38 1.1754944E-38 2097152.2 -0.001 100.0".split(' ') {
+            assert_eq!(shortest(text.parse::<f32>().unwrap()), text);
+        }
+        for text in "1.0E23 2.0E23 4.9E-324 9.9E-324 1.0E-300 1.2345678901234568E18 -9.99E-4 1.0E15".split(' ') {
+            assert_eq!(shortest(text.parse::<f64>().unwrap()), text);
         }
     }
 

@@ -1,10 +1,11 @@
 """Apache Spark with Delta Lake, in the process of a program."""
 import dataclasses
+import os
 import pathlib
 import sys
 from collections.abc import Sequence
 
-from needs import OLDER_PYTHON, java_17, need, python_with
+from needs import OLDER_PYTHON, java_17, java_homes, need, python_with
 from processes import CACHE
 
 from .install import from_maven
@@ -52,4 +53,15 @@ def spark_environment(major: int, jars: Sequence[pathlib.Path] = (), is_timed: b
     path = ":".join(f"{folder}/*" for folder in [delta, *jars])
     arguments = [resources, f"--driver-class-path '{path}'", *(f"--conf spark.{key}={value}" for key, value in settings), "pyspark-shell"]
     return {"PYSPARK_SUBMIT_ARGS": " ".join(arguments), "PYSPARK_PYTHON": str(release.python()), "SPARK_LOCAL_IP": "127.0.0.1",
-            "JAVA_HOME": str(java_17())}
+            "JAVA_HOME": str(java_home())}
+
+
+def java_home() -> pathlib.Path:
+    """Of the Java whose digits Lake prints."""
+    version = os.environ.get("LAKE_JAVA_VERSION")
+    if not version:
+        return java_17()
+    homes = java_homes(version)
+    if not homes:
+        sys.exit(f"/usr/lib/jvm has no Java {version}: install it, or unset LAKE_JAVA_VERSION")
+    return homes[0]

@@ -12,6 +12,7 @@ use datafusion::physical_plan::SendableRecordBatchStream;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::prelude::SessionConfig;
 use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::java_version;
 use lake_engine_base::program_activity::Action;
 use lake_engine_base::redaction::{self, Redaction};
 use lake_engine_base::{EngineError, ErrorCode, Result};
@@ -152,6 +153,7 @@ impl ClusterRunner {
         let profiles =
             serde_json::to_vec(self.stores.profiles()).map_err(|error| EngineError::internal(error.to_string()))?;
         let mut settings = Vec::from_iter(query.config.to_key_value_pairs().into_iter().filter_map(setting));
+        settings.push(java_version::setting());
         if Redaction::current().is_enabled() {
             settings.push(v1::Setting { key: redaction::SETTING.to_owned(), value: true.to_string() });
         }
