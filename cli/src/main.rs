@@ -50,6 +50,7 @@ Commands:
 fn main() -> ExitCode {
     #[cfg(any(feature = "failpoints", debug_assertions))]
     lake_proto::point::arm();
+    lake_proto::heap::configure();
     lake_proto::host::avoid_ballooned_huge_pages();
     if let Err(fault) = lake_engine_base::java_version::init() {
         eprintln!("error[{}/{}]: {}", fault.class, fault.code, fault.message);

@@ -3,14 +3,23 @@
 //! Each thread owns some of mimalloc's pages. What other threads free in them stays resident until the owner purges.
 
 use std::cell::Cell;
-use std::hint::black_box;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use mimalloc::sys::{mi_option_arena_purge_min_size, mi_option_arena_purge_mult};
 
 static PURGES: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
     /// The last of [`PURGES`] that this thread took part in.
     static JOINED: Cell<u64> = const { Cell::new(0) };
+}
+
+/// By default mimalloc returns only whole huge pages, each of which one live buffer keeps resident, and waits four times its
+/// [delay](crate::program::PURGE_DELAY).
+pub fn configure() {
+    const MIN_PURGE_KIB: std::ffi::c_long = 64;
+    mimalloc::option_set(mi_option_arena_purge_min_size, MIN_PURGE_KIB);
+    mimalloc::option_set(mi_option_arena_purge_mult, 1);
 }
 
 /// Returns the free pages that this thread owns, or none does. Other threads follow at their next [`join_purge`].
@@ -22,11 +31,7 @@ pub fn purge() {
 /// Returns the free pages of this thread, if there was a [`purge`] since it last did.
 pub fn join_purge() {
     let purges = PURGES.load(Relaxed);
-    if JOINED.replace(purges) == purges {
-        return;
+    if JOINED.replace(purges) != purges {
+        mimalloc::collect(true);
     }
-    // mimalloc has no safe call for this, but does it before it lets an allocation fail.
-    let mut impossible: Vec<u8> = Vec::new();
-    let _ = impossible.try_reserve_exact(black_box(usize::MAX / 4));
-    black_box(&impossible);
 }

@@ -152,6 +152,7 @@ fn switch(text: &str) -> Result<(String, String), String> {
 }
 
 fn main() -> anyhow::Result<()> {
+    lake_proto::heap::configure();
     let arguments = Arguments::parse();
     let cores = match &arguments.command {
         Command::Tpch { cores, .. } | Command::WriteParquet { cores, .. } | Command::Statements { cores, .. } => *cores,

@@ -108,11 +108,12 @@ fn only_the_largest_query_is_a_victim_and_none_within_its_minimum() {
 }
 
 #[test]
-fn a_purge_returns_freed_pages_to_the_system() {
+fn a_purge_returns_freed_pages_between_live_ones_to_the_system() {
+    lake_proto::heap::configure();
     let resident = resident::Resident::open().unwrap();
-    let held = black_box(vec![vec![1_u8; MIB]; 256]);
+    let held = black_box(vec![vec![1_u8; MIB / 4]; 1024]);
     let before = resident.bytes();
-    drop(held);
+    let _live: Vec<_> = black_box(held.into_iter().step_by(6).collect());
     // It does nothing while another thread of the tests purges.
     let is_returned = (0..100).any(|_| {
         lake_proto::heap::purge();
