@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
 
-/// A runtime with one thread per core.
+/// A runtime with a thread for each task that may run, and a spare one.
 #[derive(Debug)]
 pub(super) struct Compute {
     threads: usize,
@@ -40,9 +40,9 @@ impl Compute {
             return Ok(runtime.handle().clone());
         }
         let built = runtime_builder()
-            // One more than there are cores: a merge that polls a spill's reader within one turn would keep the only
-            // thread from running that reader, for ever.
-            .worker_threads(self.threads + 1)
+            // One for the extra task of a short query, and a spare one: merges that poll a spill's reader within one
+            // turn would keep all threads from running that reader, for ever.
+            .worker_threads(self.threads + 2)
             .thread_name("compute")
             .build()
             .map_err(|error| EngineError::unavailable("threads", format!("cannot start compute threads: {error}")))?;

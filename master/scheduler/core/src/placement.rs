@@ -18,6 +18,8 @@ pub(crate) struct Round {
     is_at_batch: bool,
     /// Kept free for a task that was earlier in line and needs more cores than are free now.
     reserved: BTreeSet<WorkerId>,
+    /// Workers without a free core that run only batch work.
+    full_of_batch: BTreeSet<WorkerId>,
     is_overbooking: bool,
 }
 
@@ -48,6 +50,10 @@ impl Round {
         round
     }
 
+    pub(crate) const fn full_of_batch(&self) -> &BTreeSet<WorkerId> {
+        &self.full_of_batch
+    }
+
     pub(crate) const fn is_overbooking(&self) -> bool {
         self.is_overbooking
     }
@@ -68,6 +74,7 @@ impl Round {
         is_for_people: impl Fn(&AppId) -> bool,
     ) {
         for id in fleet.take_changed().into_iter().chain(ledger.take_changed()) {
+            self.full_of_batch.remove(&id);
             let Some(cores) = fleet.placeable_cores(&id) else {
                 self.for_all.remove(&id);
                 self.for_batch.remove(&id);
@@ -75,6 +82,9 @@ impl Round {
             };
             let free = cores.saturating_sub(ledger.used_on(&id));
             self.for_all.set(&id, Slot { cores, free });
+            if ledger.used_on(&id) == cores && !ledger.on_worker(&id).any(|(_, booking)| is_for_people(&booking.app)) {
+                self.full_of_batch.insert(id.clone());
+            }
             if kept > 0 {
                 let bookings = ledger.on_worker(&id).map(|(_, booking)| booking);
                 let held: u32 =

@@ -167,7 +167,7 @@ impl<O> Queries<O> {
                 break;
             }
         }
-        self.overbook(&mut actions);
+        self.overbook(&mut round, &mut actions);
         // In the same round, so that they get what waiting tasks leave, and nothing that is reserved for one.
         if let Some((query, attempts)) = stragglers {
             self.speculate(&query, &attempts, &mut round, &mut actions);

@@ -18,7 +18,7 @@ mod workers;
 pub(crate) struct Query<O> {
     pub(crate) id: QueryId,
     pub(crate) app: AppId,
-    /// When this leader has got it.
+    /// When this leader received it.
     pub(crate) submitted_at: Duration,
     pub(crate) phase: Phase<O>,
 }

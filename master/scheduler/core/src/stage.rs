@@ -295,10 +295,13 @@ impl<O> Stage<O> {
         retry::cores(self.cores, self.memory_failures(index))
     }
 
-    /// Whether the task may run on a worker that is full. Python has only one process for each core, and a retry
-    /// needs the memory or the other worker that it waits for.
+    /// Whether the task may run on one extra core of a full worker. Workers have no extra process of Python, and a retry
+    /// must wait for more memory or for another worker.
     pub(crate) fn fits_extra_core(&self, index: TaskIndex) -> bool {
-        !self.needs_python && self.memory_failures(index) == 0 && self.avoid(index).is_some_and(BTreeSet::is_empty)
+        // A task keeps its cores to its end, so a wider one is quicker if it waits for them.
+        const MAX_CORES: u32 = 4;
+        let is_retry = self.memory_failures(index) > 0 || !self.avoid(index).is_some_and(BTreeSet::is_empty);
+        self.cores <= MAX_CORES && !self.needs_python && !is_retry
     }
 
     /// Transient failures of the tasks that have any.

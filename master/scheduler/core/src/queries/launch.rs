@@ -87,7 +87,7 @@ impl<O> Queries<O> {
         }
     }
 
-    fn refresh_free_cores(&mut self, round: &mut Round) {
+    pub(super) fn refresh_free_cores(&mut self, round: &mut Round) {
         let is_for_people = |app: &AppId| self.applications.get(app).is_some_and(|known| !known.is_batch);
         round.follow(&mut self.fleet, &mut self.ledger, self.kept_cores, is_for_people);
     }

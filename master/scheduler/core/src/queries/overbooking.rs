@@ -16,10 +16,12 @@ use crate::query::{Phase, Query};
 
 /// An older query gets only its share, so that it cannot undo the weights of pools.
 const MAX_SHORT_QUERY_AGE: Duration = Duration::from_secs(5);
+/// Bounds the work of an event in a large cluster. Later events overbook further workers.
+const MAX_WORKERS_PER_EVENT: usize = 64;
 
 impl<O> Queries<O> {
     /// Launches the tasks of short queries that have found no free core.
-    pub(super) fn overbook(&mut self, actions: &mut Vec<Action<O>>) {
+    pub(super) fn overbook(&mut self, round: &mut Round, actions: &mut Vec<Action<O>>) {
         let interactive = self.queries.iter().take_while(|(turn, _)| !turn.is_batch);
         let short = interactive.filter(|(_, query)| self.is_short_and_waiting(query));
         let turns: Vec<Turn> = short.map(|(turn, _)| *turn).collect();
@@ -27,9 +29,10 @@ impl<O> Queries<O> {
         if turns.is_empty() || matches!(actions.last(), Some(Action::SizeStage { .. })) {
             return;
         }
-        let full = self.fleet.placeable().filter(|(id, worker)| self.can_overbook(id, worker.cores));
-        let mut round = Round::overbooking(full.map(|(id, _)| id));
-        self.launch_queries(turns, &mut round, actions);
+        self.refresh_free_cores(round);
+        let full = round.full_of_batch().iter().filter(|worker| self.can_overbook(worker));
+        let mut extra = Round::overbooking(full.take(MAX_WORKERS_PER_EVENT));
+        self.launch_queries(turns, &mut extra, actions);
     }
 
     fn is_short_and_waiting(&self, query: &Query<O>) -> bool {
@@ -37,13 +40,12 @@ impl<O> Queries<O> {
     }
 
     /// Trap: beside the task of another interactive query, short queries could keep a worker full for ever, and jobs would starve.
-    fn can_overbook(&self, worker: &WorkerId, cores: u32) -> bool {
-        self.ledger.used_on(worker) == cores
-            && self.ledger.on_worker(worker).all(|(attempt, booking)| self.is_plain_batch_task(&attempt, booking))
+    fn can_overbook(&self, worker: &WorkerId) -> bool {
+        self.ledger.on_worker(worker).all(|(attempt, booking)| self.is_batch_without_memory_failure(&attempt, booking))
     }
 
     /// A task that has run out of memory needs all that its worker has.
-    fn is_plain_batch_task(&self, attempt: &AttemptRef, booking: &Booking) -> bool {
+    fn is_batch_without_memory_failure(&self, attempt: &AttemptRef, booking: &Booking) -> bool {
         let Some(turn) = self.turns.get(&attempt.query).filter(|turn| turn.is_batch) else { return false };
         let Some(Query { phase: Phase::Running(graph), .. }) = self.queries.get(turn) else { return true };
         graph.stages.get(&booking.stage).is_none_or(|stage| stage.memory_failures(booking.task) == 0)

@@ -36,6 +36,12 @@ fn a_long_query_waits_for_its_share() {
 }
 
 #[test]
+fn a_query_for_many_cores_is_not_put_on_one() {
+    let mut table = full(&[8]);
+    assert!(table.submit("s", "p", vec![StageDefinition { cores: 8, ..stage(1, &[], 1) }]).is_empty());
+}
+
+#[test]
 fn short_queries_do_not_starve_a_job() {
     let mut table = full(&[1]);
     table.submit("s", "p", vec![stage(1, &[], 9)]);
