@@ -36,8 +36,10 @@ def test_the_elements_of_xml_files_are_rows(spark, tmp_path):
 
 def test_xml_that_is_not_in_its_encoding_is_refused(spark, tmp_path):
     (tmp_path / "rows.xml").write_text("<all><row><name>Müller</name></row></all>", encoding="latin-1")
-    with pytest.raises(Exception, match="is no XML"):
-        spark.read.format("xml").option("rowTag", "row").schema("name string").load(str(tmp_path / "rows.xml")).collect()
+    reader = spark.read.format("xml").option("rowTag", "row").schema("name string")
+    with pytest.raises(Exception, match="not in UTF-8"):
+        reader.load(str(tmp_path / "rows.xml")).collect()
+    assert reader.option("encoding", "ISO-8859-1").load(str(tmp_path / "rows.xml")).collect() == [("Müller",)]
 
 
 def test_xml_that_is_longer_than_a_read_loses_no_row(spark, tmp_path):

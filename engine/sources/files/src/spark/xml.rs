@@ -69,6 +69,11 @@ async fn read_records(file: OpenFile, options: &Options) -> Result<Batches> {
     text::decode(file, &Part::Whole, options, ElementDecoder { tag: row_tag(options)?.to_owned() }).await
 }
 
+/// A character that is cut off at the end does not count.
+fn has_invalid_utf8(bytes: &[u8]) -> bool {
+    str::from_utf8(bytes).is_err_and(|error| error.error_len().is_some())
+}
+
 struct ElementDecoder {
     tag: String,
 }
@@ -84,6 +89,11 @@ impl RecordDecoder for ElementDecoder {
         while records.len() < BATCH_ROWS {
             let ends_record = match reader.read_event() {
                 Ok(Event::Eof) if depth == 0 => break,
+                Err(quick_xml::Error::Encoding(_)) if has_invalid_utf8(window.bytes) => {
+                    let message =
+                        format!("'{}' is not in UTF-8: name its encoding with the option 'encoding'", place.file);
+                    return Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, message));
+                }
                 Ok(Event::Eof) | Err(_) if !window.is_last => break,
                 Ok(Event::Eof) | Err(_) => {
                     let offset = window.offset + consumed as u64;
