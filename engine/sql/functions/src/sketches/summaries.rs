@@ -35,7 +35,7 @@ pub(super) fn read<const BYTES: usize>(bytes: &[u8]) -> Result<Stored<BYTES>> {
     if BYTES == THETA {
         return Stored::<BYTES>::deserialize(&from_theta::<BYTES>(bytes, Mode::Sum)?).map_err(unreadable);
     }
-    let sketch = Stored::<BYTES>::deserialize(bytes).map_err(unreadable)?;
+    let (sketch, _) = Stored::<BYTES>::deserialize_frame(bytes).map_err(unreadable)?;
     // Nothing else says which type the summaries have.
     let head = bytes.first().map_or(0, |longs| usize::from(*longs) * size_of::<u64>());
     if bytes.len() != head + sketch.num_retained() * (size_of::<u64>() + BYTES) {
