@@ -26,6 +26,7 @@ x-store: &store
   AWS_ACCESS_KEY_ID: ${S3_ACCESS_KEY:?set S3_ACCESS_KEY to the access key of the store, for example S3_ACCESS_KEY=lake-local}
   AWS_SECRET_ACCESS_KEY: ${S3_SECRET_KEY:?set S3_SECRET_KEY to the secret key of the store, for example S3_SECRET_KEY=lake-local-secret}
   AWS_ALLOW_HTTP: "true"
+  LAKE_JAVA_VERSION: ${LAKE_JAVA_VERSION:-}
   # Docker gives containers the proxy of its own configuration, which does not reach the services.
   NO_PROXY: &direct localhost,127.0.0.1,s3,gateway,master,master-1,master-2,master-3,${LAKE_NO_PROXY:-}
   no_proxy: *direct

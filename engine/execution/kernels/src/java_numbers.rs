@@ -28,7 +28,7 @@ impl Digits {
     }
 
     /// Of a finite number other than zero, without its sign and without zeros at the end.
-    fn of<T: Float>(self, value: T) -> Decimal {
+    fn to_decimal<T: Float>(self, value: T) -> Decimal {
         match self {
             Self::Java17 => decompose(value.into().abs(), T::PRECISION, T::MIN_EXPONENT).to_decimal().trim(),
             Self::Shortest => shortest::to_decimal(value).trim(),
@@ -65,10 +65,19 @@ pub fn write_number<T: Float>(value: T, text: &mut String) -> fmt::Result {
 /// The digits that [`write_number`] gives a double, and the power of ten of the last one. Spark makes decimals of these. `None` for
 /// a number that is not finite.
 pub fn double_digits(value: f64) -> Option<(i128, i32)> {
+    double_digits_with(Digits::current(), value)
+}
+
+/// As [`double_digits`], for `DecimalFormat`, which has kept the older digits.
+pub fn decimal_format_digits(value: f64) -> Option<(i128, i32)> {
+    double_digits_with(Digits::Java17, value)
+}
+
+fn double_digits_with(digits: Digits, value: f64) -> Option<(i128, i32)> {
     if !value.is_finite() || value == 0.0 {
         return value.is_finite().then_some((0, 0));
     }
-    let Decimal { digits, exponent } = Digits::current().of(value);
+    let Decimal { digits, exponent } = digits.to_decimal(value);
     Some((if value < 0.0 { -i128::from(digits) } else { i128::from(digits) }, exponent))
 }
 
@@ -81,7 +90,7 @@ fn write_with<T: Float>(digits: Digits, number: T, text: &mut String) -> fmt::Re
     if value.is_infinite() || value == 0.0 {
         return text.write_str(if value == 0.0 { "0.0" } else { "Infinity" });
     }
-    let Decimal { digits, exponent } = digits.of(number);
+    let Decimal { digits, exponent } = digits.to_decimal(number);
     let (start, length) = (text.len(), digits.checked_ilog10().unwrap_or(0) + 1);
     write!(text, "{digits}")?;
     match exponent + length.cast_signed() - 1 {

@@ -10,7 +10,7 @@ use datafusion::common::{exec_err, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
 use datafusion_spark::function::{bitwise, math};
-use lake_kernels::java_numbers::double_digits;
+use lake_kernels::java_numbers::decimal_format_digits;
 
 use super::arguments::{Kind, takes};
 use super::call::Call;
@@ -257,7 +257,7 @@ fn format_number(call: &Call<'_>) -> Result<ArrayRef> {
 
 /// Java pads the digits that it prints with zeros, and does not show those of the binary value.
 fn fixed_point(value: f64, places: usize) -> String {
-    let printed = match double_digits(value) {
+    let printed = match decimal_format_digits(value) {
         Some((digits, zeros @ 0..)) if digits != 0 => format!("{digits}{}", "0".repeat(zeros.unsigned_abs() as usize)),
         _ => value.to_string(),
     };
