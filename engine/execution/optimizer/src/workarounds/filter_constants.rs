@@ -1,6 +1,6 @@
 //! Columns that DataFusion takes for constants behind a filter, and leaves out of every order. Pure.
 //!
-//! It solves `CAST(price AS INT) = 1` and `id DIV 4 = 1` for the column as if nothing were rounded. And it solves `k <= 0` by the
+//! It solves `x + 1024.0 = 1025.5` for a float `x` as if nothing were rounded. And it solves `k <= 0` by the
 //! bounds of the table, which a plan on the cluster no longer has, so a window there refuses its input. It does not look into calls.
 //!
 //! ```text
@@ -13,8 +13,7 @@ use arrow::datatypes::Schema;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::error::Result;
-use datafusion::logical_expr::Operator;
-use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr};
+use datafusion::physical_expr::expressions::BinaryExpr;
 use datafusion::physical_expr::intervals::utils::check_support;
 use datafusion::physical_expr::utils::collect_columns;
 use datafusion::physical_expr::{PhysicalExprRef, conjunction, split_conjunction};
@@ -95,11 +94,5 @@ fn constant_by_bounds(filter: &FilterExec) -> Result<Vec<PhysicalExprRef>> {
 
 /// Whether different inputs may give one result.
 fn rounds(part: &PhysicalExprRef, schema: &Schema) -> Result<bool> {
-    if let Some(cast) = part.downcast_ref::<CastExpr>() {
-        return Ok(!cast.is_bigger_cast(&cast.expr().data_type(schema)?));
-    }
-    match part.downcast_ref::<BinaryExpr>() {
-        Some(both) => Ok(*both.op() == Operator::Divide || part.data_type(schema)?.is_floating()),
-        None => Ok(false),
-    }
+    Ok(part.is::<BinaryExpr>() && part.data_type(schema)?.is_floating())
 }
