@@ -22,6 +22,8 @@ HOME = pathlib.Path("/reader")
 CLIENTS_PYTHON = CACHE / "manual-python/bin/python"
 EMPTY_FOLDERS = ["/data", "/etc/lake", "/jobs", "/run/secrets", "/srv/lake", "/var/lib/lake", str(HOME)]
 PYTHON_FOLDERS = ["/opt/functions", "/opt/python", "/opt/scripts"]
+# Not the folders themselves, because the host may keep its interpreters in one of them.
+PYTHON_LINKS = [pathlib.Path(folder, name) for folder in PYTHON_FOLDERS for name in ("bin", "lib", "pyvenv.cfg")]
 OWN_FILES = {
     "/etc/hosts": "127.0.0.1 localhost h1 g1 gate crm.internal db\n127.0.0.2 h2\n127.0.0.3 h3\n127.0.0.4 h4\n",
     "/etc/passwd": f"reader:x:{USER_ID}:{USER_ID}::{HOME}:/bin/bash\n",
@@ -34,7 +36,7 @@ def enter(folder: pathlib.Path) -> dict[str, str]:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     socket.sethostname("h1")
     mount("tmpfs", folder, kind="tmpfs")
-    mirror(pathlib.Path("/"), folder, [pathlib.Path(path) for path in [*EMPTY_FOLDERS, *PYTHON_FOLDERS, *OWN_FILES]])
+    mirror(pathlib.Path("/"), folder, [pathlib.Path(path) for path in [*EMPTY_FOLDERS, *PYTHON_LINKS, *OWN_FILES]])
     os.chroot(folder)
     os.chmod("/", 0o755)
     for path in EMPTY_FOLDERS:
@@ -54,11 +56,11 @@ def mirror(source: pathlib.Path, target: pathlib.Path, left_out: list[pathlib.Pa
         copy = target / path.name
         if path in left_out:
             continue
-        if path.is_symlink():
-            copy.symlink_to(os.readlink(path))
-        elif any(path in other.parents for other in left_out):
+        if any(path in other.parents for other in left_out):
             copy.mkdir()
             mirror(path, copy, left_out)
+        elif path.is_symlink():
+            copy.symlink_to(os.readlink(path))
         else:
             copy.mkdir() if path.is_dir() else copy.touch()
             mount(path, copy, flags=RECURSIVE_BIND)
@@ -85,7 +87,7 @@ def install_wheel() -> pathlib.Path:
         (programs / name).symlink_to(PROGRAMS / "lake")
     (programs / "pytest").write_text('#!/bin/sh\nexec python -m pytest "$@"\n')
     (programs / "pytest").chmod(0o755)
-    os.makedirs("/opt", exist_ok=True)
-    for path in PYTHON_FOLDERS:
-        os.symlink(environment, path)
+    for link in PYTHON_LINKS:
+        link.parent.mkdir(parents=True, exist_ok=True)
+        link.symlink_to(environment / link.name)
     return programs
