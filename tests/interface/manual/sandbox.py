@@ -23,7 +23,7 @@ CLIENTS_PYTHON = CACHE / "manual-python/bin/python"
 EMPTY_FOLDERS = ["/data", "/etc/lake", "/jobs", "/run/secrets", "/srv/lake", "/var/lib/lake", str(HOME)]
 PYTHON_FOLDERS = ["/opt/functions", "/opt/python", "/opt/scripts"]
 # Not the folders themselves, because the host may keep its interpreters in one of them.
-PYTHON_LINKS = [pathlib.Path(folder, name) for folder in PYTHON_FOLDERS for name in ("bin", "lib", "pyvenv.cfg")]
+PYTHON_LINKS = [f"{folder}/{name}" for folder in PYTHON_FOLDERS for name in ("bin", "lib", "pyvenv.cfg")]
 OWN_FILES = {
     "/etc/hosts": "127.0.0.1 localhost h1 g1 gate crm.internal db\n127.0.0.2 h2\n127.0.0.3 h3\n127.0.0.4 h4\n",
     "/etc/passwd": f"reader:x:{USER_ID}:{USER_ID}::{HOME}:/bin/bash\n",
@@ -87,7 +87,7 @@ def install_wheel() -> pathlib.Path:
         (programs / name).symlink_to(PROGRAMS / "lake")
     (programs / "pytest").write_text('#!/bin/sh\nexec python -m pytest "$@"\n')
     (programs / "pytest").chmod(0o755)
-    for link in PYTHON_LINKS:
+    for link in map(pathlib.Path, PYTHON_LINKS):
         link.parent.mkdir(parents=True, exist_ok=True)
         link.symlink_to(environment / link.name)
     return programs
