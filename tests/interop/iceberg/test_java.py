@@ -5,8 +5,8 @@ import subprocess
 from servers.install import from_maven
 from servers.server import JAVA
 
-ARTIFACTS = [*(f"org.apache.iceberg:iceberg-{name}:1.10.1" for name in ("core", "data", "parquet", "orc")),
-             *(f"org.apache.hadoop:hadoop-client-{name}:3.4.1" for name in ("api", "runtime"))]
+ARTIFACTS = [*(f"org.apache.iceberg:iceberg-{name}:1.12.0" for name in ("core", "data", "parquet", "orc")),
+             *(f"org.apache.hadoop:hadoop-client-{name}:3.5.0" for name in ("api", "runtime"))]
 
 
 def test_java_reads_a_table_whose_columns_and_partitioning_have_changed(spark, tmp_path):
