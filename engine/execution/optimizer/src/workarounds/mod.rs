@@ -14,6 +14,7 @@ mod flipped_comparisons;
 pub mod float_extremes;
 pub mod join_orderings;
 pub mod late_conditions;
+mod lead_ignoring_nulls;
 pub mod lossy_casts;
 pub mod merge_join_filters;
 pub mod null_safe_joins;

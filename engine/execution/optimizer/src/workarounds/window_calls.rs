@@ -22,6 +22,8 @@ use datafusion::logical_expr::{
 };
 use datafusion::physical_expr::PhysicalExpr;
 
+use super::lead_ignoring_nulls::WholePartition;
+
 /// Puts the functions of [`functions`] in place of DataFusion's, and what FILTER leaves out into the arguments.
 #[derive(Debug)]
 pub struct WindowCalls;
@@ -121,6 +123,8 @@ impl WindowUDFImpl for Taking {
     fn partition_evaluator(&self, arguments: PartitionEvaluatorArgs<'_>) -> Result<Box<dyn PartitionEvaluator>> {
         let (expressions, fields) = (arguments.input_exprs(), arguments.input_fields());
         let arguments = PartitionEvaluatorArgs::new(expressions, fields, false, self.ignores_nulls);
-        self.inner.partition_evaluator_factory(arguments)
+        let evaluator = self.inner.partition_evaluator_factory(arguments)?;
+        let looks_ahead = !evaluator.uses_window_frame() && !evaluator.is_causal();
+        if self.ignores_nulls && looks_ahead { Ok(Box::new(WholePartition::new(evaluator))) } else { Ok(evaluator) }
     }
 }
