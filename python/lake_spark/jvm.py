@@ -12,7 +12,7 @@ from pyspark.sql.connect.session import SparkSession
 
 from lake_spark import ddl, hadoop, hadoop_path, log4j
 from lake_spark.column_text import Printer
-from lake_spark.errors import Substitute, unsupported
+from lake_spark.errors import Substitute, UnsupportedError, unsupported
 
 if TYPE_CHECKING:
     from lake_spark.context import SparkContext
@@ -76,6 +76,12 @@ ALTERNATIVES = {
     "org.apache.hadoop.": "use Hadoop's FileSystem and Path, or pyarrow.fs",
     "": Substitute._remedy,
 }
+# What Spark's JVM has without further JAR files.
+SPARK_PACKAGES = ("java.", "javax.", "scala.", "org.apache.", "org.slf4j.", "io.delta.")
+
+
+class MissingClassError(UnsupportedError, TypeError):
+    """py4j takes a class that the JVM lacks for a package, and a call of that raises TypeError."""
 
 
 class JavaName:
@@ -99,7 +105,8 @@ class JavaName:
         return CLASSES.get(self._name, self._refuse)(*arguments)
 
     def _refuse(self, *_: object) -> NoReturn:
-        raise unsupported(f"_jvm.{self._name}", next(remedy for start, remedy in ALTERNATIVES.items() if self._name.startswith(start)))
+        error = unsupported(f"_jvm.{self._name}", next(remedy for start, remedy in ALTERNATIVES.items() if self._name.startswith(start)))
+        raise error if self._name.startswith(SPARK_PACKAGES) else MissingClassError(str(error))
 
 
 class JavaSparkContext(Substitute):

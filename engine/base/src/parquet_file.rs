@@ -1,15 +1,22 @@
-//! Parquet files whose footers do not mislead other readers. Pure.
+//! Parquet files whose footers and values mislead no reader. Pure.
 //!
 //! `parquet` leaves NaN out of the bounds of a column chunk. For Spark and DuckDB it is the largest number, so they would skip rows
 //! that match. A chunk with NaN therefore gets no bounds, as in Spark's own files.
 
-use arrow::array::{Array, AsArray, make_array};
+mod footer;
+
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, make_array};
 use arrow::datatypes::{DataType, Float32Type, Float64Type};
 use datafusion::parquet::column::writer::ColumnCloseResult;
 use datafusion::parquet::errors::Result;
 use datafusion::parquet::file::metadata::KeyValue;
 use datafusion::parquet::file::properties::WriterPropertiesBuilder;
 use datafusion::parquet::file::statistics::Statistics;
+
+pub use self::footer::correct_footer;
+use crate::nested::replace_in_batch;
 
 /// The key of a footer with the columns in Spark's JSON, of which only their metadata says more than the file.
 pub const SPARK_SCHEMA: &str = "org.apache.spark.sql.parquet.row.metadata";
@@ -23,14 +30,38 @@ pub fn mark_gregorian(properties: WriterPropertiesBuilder) -> WriterPropertiesBu
 
 /// Whether the column may have NaN at any depth. Values under a NULL count too.
 pub fn has_nan(column: &dyn Array) -> bool {
+    // Without an early exit the loops are vectorized.
     match column.data_type() {
-        DataType::Float32 => column.as_primitive::<Float32Type>().values().iter().any(|value| value.is_nan()),
-        DataType::Float64 => column.as_primitive::<Float64Type>().values().iter().any(|value| value.is_nan()),
+        DataType::Float32 => {
+            column.as_primitive::<Float32Type>().values().iter().fold(false, |found, value| found | value.is_nan())
+        }
+        DataType::Float64 => {
+            column.as_primitive::<Float64Type>().values().iter().fold(false, |found, value| found | value.is_nan())
+        }
         kind if kind.is_nested() || matches!(kind, DataType::Dictionary(..) | DataType::RunEndEncoded(..)) => {
             column.to_data().child_data().iter().any(|child| has_nan(make_array(child.clone()).as_ref()))
         }
         _ => false,
     }
+}
+
+/// The rows with one NaN for all. Arrow compares bits, so to it the NaN that x86 computes is less than every number.
+///
+/// # Errors
+/// When a nested column cannot be built again.
+pub fn with_canonical_nans(rows: RecordBatch) -> datafusion::error::Result<RecordBatch> {
+    if !rows.columns().iter().any(|column| has_nan(column.as_ref())) {
+        return Ok(rows);
+    }
+    replace_in_batch(&rows, &|values| Ok(canonical_nans(values)))
+}
+
+fn canonical_nans(values: &ArrayRef) -> Option<ArrayRef> {
+    if let Some(floats) = values.as_primitive_opt::<Float32Type>() {
+        return Some(Arc::new(floats.unary::<_, Float32Type>(|value| if value.is_nan() { f32::NAN } else { value })));
+    }
+    let doubles = values.as_primitive_opt::<Float64Type>()?;
+    Some(Arc::new(doubles.unary::<_, Float64Type>(|value| if value.is_nan() { f64::NAN } else { value })))
 }
 
 /// Takes the bounds of a chunk of floats out of footer and page index, and returns them. Other chunks stay as they are.

@@ -58,7 +58,7 @@ impl<'a> Fact<'a> {
             "format" if [READ, READ_STREAM].contains(&self.call) => format!("read:{}", self.format),
             "format" => format!("write:{}", self.format),
             "table" => "write:delta".to_owned(),
-            "option" => format!("option:{}", self.name.to_lowercase()),
+            "option" if self.call == READ_STREAM => format!("job:option:{}", self.name.to_lowercase()),
             "path" if !self.name.contains(":/") => PATH_WITHOUT_SCHEME.to_owned(),
             _ => settings::EVERY_STATEMENT.to_owned(),
         };

@@ -88,6 +88,7 @@ struct Options {
     user: String,
     password: Option<String>,
     ssl: Option<String>,
+    search_path: Option<String>,
     table: Option<String>,
     query: Option<String>,
     partition_by: Option<String>,
@@ -212,9 +213,7 @@ impl Options {
         }
         let ssl = options.ssl.take();
         let (scheme, parameters) = match product {
-            Product::Postgres => {
-                ("postgres", ssl.map(|mode| format!("?sslmode={}", encoded(&mode))).unwrap_or_default())
-            }
+            Product::Postgres => ("postgres", postgres_parameters(ssl, options.search_path.take())),
             Product::Mysql => ("mysql", mysql::parameters(scheme, &options.of_mysql, ssl)),
         };
         let url = format!("{scheme}://{}@{}/{database}{parameters}", encoded(&options.user), hosts.join(","));
@@ -239,6 +238,10 @@ impl Options {
             "password" => self.password = text(),
             "sslmode" => self.ssl = text(),
             "ssl" if value.eq_ignore_ascii_case("true") => self.ssl = Some("verify-full".to_owned()),
+            "currentschema" if self.product == Product::Mysql => {
+                return Err(unsupported("currentSchema with MySQL", "name the database in the url"));
+            }
+            "currentschema" => self.search_path = text(),
             "dbtable" => self.table = text(),
             "query" => self.query = text(),
             "partitioncolumn" => self.partition_by = text(),
@@ -264,6 +267,19 @@ impl Options {
         }
         Ok(())
     }
+}
+
+fn postgres_parameters(ssl_mode: Option<String>, search_path: Option<String>) -> String {
+    // The server splits its options at white space that has no backslash before it.
+    let escaped = |letter: char| (letter == '\\' || letter.is_whitespace()).then_some('\\').into_iter().chain([letter]);
+    let options =
+        search_path.map(|path| format!("-c search_path={}", path.chars().flat_map(escaped).collect::<String>()));
+    let given =
+        [("sslmode", ssl_mode), ("options", options)].into_iter().filter_map(|(name, value)| Some((name, value?)));
+    let parameter = |(index, (name, value)): (usize, (&str, String))| {
+        format!("{}{name}={}", if index == 0 { '?' } else { '&' }, encoded(&value))
+    };
+    given.enumerate().map(parameter).collect()
 }
 
 pub(super) fn refuse_other_databases(url: &str) -> Result<(), Fault> {

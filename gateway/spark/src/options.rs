@@ -5,10 +5,12 @@
 mod streams;
 mod table;
 
+use lake_job::closest;
 use lake_proto::Fault;
 
 pub use self::streams::STREAM_OPTIONS;
 use self::streams::WITHOUT_FILES;
+use self::table::DELTA;
 pub use self::table::OPTIONS;
 use crate::problem::unsupported;
 
@@ -35,7 +37,7 @@ pub enum Verdict {
     Only(&'static str, &'static str),
     /// It is refused with this remedy.
     Refused(&'static str),
-    /// Spark has no such option for files and ignores it. It is probably misspelt, so the program gets a warning.
+    /// Spark has no such option and ignores it. It is probably misspelt, so the program gets a warning.
     Unknown,
 }
 
@@ -77,10 +79,17 @@ pub fn verdict(format: &str, direction: Direction, option: &str) -> Verdict {
     if is_for_files && !option.contains('.') {
         return Verdict::Unknown;
     }
-    if WITHOUT_FILES.contains(&format) {
+    // Frameworks pass their own keys to Delta Lake. A misspelt `replaceWhere` would overwrite the whole table.
+    if WITHOUT_FILES.contains(&format) || (DELTA.contains(&format) && !option.contains('.') && !is_misspelt(option)) {
         return Verdict::Unknown;
     }
     Verdict::Refused("check its spelling, or leave it out")
+}
+
+fn is_misspelt(option: &str) -> bool {
+    let rows =
+        OPTIONS.iter().chain(STREAM_OPTIONS).filter(|row| row.formats.iter().any(|format| DELTA.contains(format)));
+    closest(option, rows.flat_map(|row| row.names.split_whitespace())).is_some()
 }
 
 /// The same for `spark.readStream` and `df.writeStream`.
@@ -152,7 +161,8 @@ mod tests {
         assert_eq!(verdict("parquet", Direction::Read, "header"), Verdict::NoEffect);
         assert_eq!(verdict("delta", Direction::Write, "header"), Verdict::NoEffect);
         assert_eq!(verdict("csv", Direction::Read, "headr"), Verdict::Unknown);
-        for (format, option) in [("csv", "io.some.key"), ("delta", "headr"), ("jdbc", "hostaddr")] {
+        assert_eq!(verdict("delta", Direction::Write, "my_note"), Verdict::Unknown);
+        for (format, option) in [("csv", "io.some.key"), ("delta", "replace_where"), ("jdbc", "hostaddr")] {
             assert!(matches!(verdict(format, Direction::Read, option), Verdict::Refused(_)), "{format} {option}");
         }
     }

@@ -109,7 +109,7 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
         Some(format) if format.eq_ignore_ascii_case("delta") => Matching::ByName,
         _ => Matching::LikeParquet,
     };
-    let options = write_options::parse(write.options.iter())?;
+    let options = write_options::parse(write.options.iter(), |warning| translator.client.warn(warning))?;
     let merge_schema = write.with_schema_evolution.then_some(true).or(options.merge_schema);
     let partition_by = write.partitioning_columns.clone();
     let mut wanted = TableWrite {
@@ -157,7 +157,7 @@ fn check_layout(write: &WriteOperation) -> Result<(), Fault> {
 /// As [`saved`].
 pub(super) async fn written_to(translator: &mut Translator<'_>, write: &WriteOperationV2) -> Result<Save, Fault> {
     of_tables(write.provider.as_deref())?;
-    let mut wanted = write_options::parse(write.options.iter())?;
+    let mut wanted = write_options::parse(write.options.iter(), |warning| translator.client.warn(warning))?;
     let mut transforms = Vec::new();
     for column in &write.partitioning_columns {
         let column = translator.value(Some(column))?;

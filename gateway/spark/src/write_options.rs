@@ -9,8 +9,11 @@ use super::options::{Direction, check};
 ///
 /// # Errors
 /// `invalid-job` for an option that is refused (code `spark-unsupported`), or has a value that it does not take (code `write-option`).
-pub(super) fn parse<'a>(options: impl Iterator<Item = (&'a String, &'a String)> + Clone) -> Result<TableWrite, Fault> {
-    check("delta", Direction::Write, options.clone())?;
+pub(super) fn parse<'a>(
+    options: impl Iterator<Item = (&'a String, &'a String)> + Clone,
+    warn: impl FnMut(String),
+) -> Result<TableWrite, Fault> {
+    check("delta", Direction::Write, options.clone())?.into_iter().for_each(warn);
     let (mut write, mut app_id, mut version) = (TableWrite::default(), None, None);
     for (option, value) in options {
         let flag = || choice(option, value, ["true", "false"]);

@@ -55,6 +55,8 @@ def test_loggers_follow_the_level_and_other_classes_are_refused(spark, capsys):
     assert "|  0|" in spark.range(1)._jdf.showString(5, 20, False)
     with pytest.raises(NotImplementedError, match="psycopg"):
         spark._jvm.java.sql.DriverManager.getConnection("jdbc:postgresql:shop")
+    with pytest.raises(TypeError, match="no JVM"):
+        spark._jvm.com.amazon.deequ.VerificationSuite()
     with pytest.raises(NotImplementedError, match="hdfs"):
         spark._jvm.org.apache.hadoop.fs.Path("hdfs:///in").getFileSystem(spark._jsc.hadoopConfiguration())
 

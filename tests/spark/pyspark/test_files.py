@@ -161,7 +161,15 @@ def test_jdbc_has_the_types_and_conversions_of_spark(spark):
         read = spark.read.jdbc(url, "t")
         assert rows(read.filter("state = 'open'").selectExpr("state", "string(at)")) == [("open  ", "2026-07-02 03:00:00")]
         assert read.filter("state NOT IN ('open', 'done')").count() == 0
+        assert [read.filter(f"state {operator} 'open'").count() for operator in (">", ">=", "<", "<=")] == [0, 1, 0, 1]
         assert dict(spark.read.option("preferTimestampNTZ", True).jdbc(url, "t").dtypes)["at"] == "timestamp_ntz"
+
+        server.sql('CREATE SCHEMA "my shop"')
+        in_shop = f"{url}&currentSchema=%22my+shop%22"
+        for mode in ("error", "append", "overwrite", "append"):
+            spark.sql("SELECT 1 AS id").write.jdbc(in_shop, "t", mode)
+        assert server.sql('SELECT (SELECT count(*) FROM "my shop".t), (SELECT count(*) FROM public.t)') == "2|1"
+        assert rows(spark.read.jdbc(in_shop, "t")) == rows(spark.read.jdbc(in_shop, "(SELECT * FROM t) q")) == [(1,), (1,)]
 
 
 def test_jdbc_writes_are_whole_or_nothing(spark):

@@ -77,6 +77,13 @@ def test_the_legacy_parser_and_the_time_zone_hold_in_views_too(spark, tmp_path):
     assert value(spark, "unix_timestamp('1970-1-1 0:0:7')") == 7
     (tmp_path / "days.csv").write_text("1/5/2020\n")
     assert spark.read.csv("days.csv", schema="d date", dateFormat="MM/dd/yyyy").first().d == datetime.date(2020, 1, 5)
+    for call in ("from_csv('1/5/2020'", """from_json('{"d": "1/5/2020"}'"""):
+        query = f"{call}, 'd date', map('dateFormat', 'MM/dd/yyyy')).d"
+        spark.conf.set("spark.sql.legacy.timeParserPolicy", "EXCEPTION")
+        with pytest.raises(errors.SparkUpgradeException):
+            value(spark, query)
+        spark.conf.set("spark.sql.legacy.timeParserPolicy", "LEGACY")
+        assert value(spark, query) == datetime.date(2020, 1, 5)
     spark.sql("SET TIME ZONE 'Asia/Tokyo'")
     assert spark.conf.get("spark.sql.session.timeZone") == "Asia/Tokyo"
     spark.range(1).select(F.hour(F.timestamp_seconds("id")).alias("h")).createTempView("hours")

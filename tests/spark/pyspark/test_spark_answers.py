@@ -208,3 +208,19 @@ def test_to_lets_no_null_into_a_not_null_column(spark):
     assert sorted(spark.table("v").to(schema).collect()) == [(0,), (1,)]
     with pytest.raises(PySparkException, match="NOT NULL column 'id'"):
         spark.sql("SELECT nullif(id, 1) AS id FROM v").to(schema).collect()
+
+
+def test_filled_columns_and_summaries_are_those_of_classic_spark(spark):
+    frame = spark.sql("SELECT int(NULL) AS n, double(NULL) AS x, 1 AS k, uuid() AS id")
+    assert [field.nullable for field in frame.fillna(0).schema] == [True, False, False, False]
+    assert [field.nullable for field in frame.fillna({"n": 0}).schema] == [False, True, False, False]
+    assert frame.fillna(0).first()[:3] == (0, 0.0, 1)
+    prices = spark.sql("SELECT * FROM VALUES (1.50), (2.00), (0.00)")
+    assert [row[1] for row in prices.summary("min", "25%", "50%").collect()] == ["0.00", "0.0", "1.5"]
+
+
+def test_an_option_of_a_framework_is_ignored_by_delta_unless_it_resembles_one_of_its_own(spark):
+    spark.range(2).write.option("my_note", "x").save("t", "delta")
+    with pytest.raises(PySparkException, match="spelling"):
+        spark.range(1).write.option("replace_where", "id = 0").save("t", "delta", "overwrite")
+    assert spark.read.option("my_note", "x").load("t", "delta").count() == 2

@@ -31,7 +31,7 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use lake_engine_base::error::{damage, find_classed, words};
-use lake_engine_base::parquet_file::SPARK_SCHEMA;
+use lake_engine_base::parquet_file::{SPARK_SCHEMA, correct_footer, with_canonical_nans};
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
 use lake_engine_optimizer::workarounds::old_dates::OldDates;
@@ -169,7 +169,7 @@ impl ListedReader {
             }
             Err(error) => return Err(error),
         };
-        Ok(Arc::new(repair::with_counted_rows(footer)))
+        correct_footer(Arc::new(footer))
     }
 }
 
@@ -316,7 +316,7 @@ pub(super) async fn read(
     let rows = DataSourceExec::from_data_source(config).execute(0, context.clone())?;
     let (file, groups) = (read.file.clone(), Arc::<[usize]>::from(groups));
     let rows = AssertUnwindSafe(rows).catch_unwind().then(move |batch| {
-        let batch = batch.map(|batch| batch.map_err(|error| damaged(&file, error)));
+        let batch = batch.map(|batch| batch.and_then(with_canonical_nans).map_err(|error| damaged(&file, error)));
         match batch {
             Ok(batch) => ready(batch).left_future(),
             Err(panic) => blame_panic(reader.clone(), groups.to_vec(), panic).map(Err).boxed().right_future(),

@@ -56,12 +56,13 @@ pub(super) fn padded_filter(filter: &Expr, columns: &[Column]) -> Option<String>
 }
 
 fn exact(condition: &Expr, columns: &[Column]) -> Option<String> {
+    use Operator::{Eq, Gt, GtEq, Lt, LtEq, NotEq};
     let padded = |operand: &Expr| filter::named(operand, columns).filter(|column| is_padded(Some(column)));
     match condition {
         Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::And | Operator::Or), right }) => {
             Some(format!("({} {op} {})", exact(left, columns)?, exact(right, columns)?))
         }
-        Expr::BinaryExpr(BinaryExpr { left, op: op @ (Operator::Eq | Operator::NotEq), right })
+        Expr::BinaryExpr(BinaryExpr { left, op: op @ (Eq | NotEq | Lt | LtEq | Gt | GtEq), right })
             if let Some(column) = padded(left) =>
         {
             Some(format!("{} {op} {}", column.expression(), string(right)?))

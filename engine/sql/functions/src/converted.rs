@@ -296,9 +296,12 @@ impl Conversion {
                 let midnight = |day: i32| self.zone.instant(i64::from(day).saturating_mul(MICROS_PER_DAY));
                 values.as_primitive::<Date32Type>().unary(midnight)
             }
-            _ if wanted_zone.is_some() => self.read(values, to, |text| written::instant(text, &self.zone))?,
-            // A zone in the text is left out.
-            _ => self.read(values, to, written::wall_clock)?,
+            _ => self.read(values, to, |text| match wanted_zone {
+                _ if self.mode == EvalMode::Legacy && written::has_zone_without_seconds(text) => None,
+                Some(_) => written::instant(text, &self.zone),
+                // A zone in the text is left out.
+                None => written::wall_clock(text),
+            })?,
         };
         if *to == DataType::Date32 {
             return Ok(Arc::new(times.unary::<_, Date32Type>(day_of)));

@@ -2,21 +2,44 @@
 
 use std::sync::Arc;
 
-use arrow::array::{Array, ArrayRef, AsArray, StructArray};
+use arrow::array::{Array, ArrayRef, AsArray, MapArray, StringArray, StructArray};
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
 use datafusion::common::exec_err;
 use datafusion::error::{DataFusionError, Result};
+use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, ErrorCode};
 
 use super::call::{Call, range};
+use crate::arguments::{Kind, takes};
+use crate::function::{function, gives_type_of};
 use crate::records::Options;
 
 /// Readers refuse a flag that is neither true nor false. Calls take these as false, because docs/compatibility.md
 /// keeps them accepted.
 const LENIENT_FLAGS: &str = "allowNumericLeadingZeros allowUnquotedFieldNames ignoreLeadingWhiteSpace ignoreTrailingWhiteSpace \
                              prefersDecimal primitivesAsString";
+
+/// It takes a map of options and the prefix of a parser policy, and puts that before the patterns among them.
+pub fn options_with_policy() -> Arc<ScalarUDF> {
+    function("options_with_policy", takes(2, &[Kind::Any, Kind::Any]), gives_type_of(0), |call| {
+        let (options, prefixes) = (call.array(0)?, call.texts(1)?);
+        let maps = options.as_map_opt().filter(|maps| maps.value_type().is_string());
+        let (Some(maps), Some(prefix)) = (maps, prefixes.get(0)) else { return Ok(options) };
+        let (names, values) = (cast(maps.keys(), &DataType::Utf8)?, cast(maps.values(), &DataType::Utf8)?);
+        let mark = |(name, value): (Option<&str>, Option<&str>)| {
+            let is_pattern =
+                Options::PATTERNS.iter().any(|pattern| name.is_some_and(|name| name.eq_ignore_ascii_case(pattern)));
+            Some(format!("{}{}", if is_pattern { prefix } else { "" }, value?))
+        };
+        let marked: StringArray = names.as_string::<i32>().iter().zip(values.as_string::<i32>()).map(mark).collect();
+        let sides = vec![maps.keys().clone(), cast(&marked, maps.value_type())?];
+        let (field, offsets, entries, nulls, is_sorted) = maps.clone().into_parts();
+        let entries = StructArray::try_new(entries.fields().clone(), sides, None)?;
+        Ok(Arc::new(MapArray::try_new(field, offsets, entries, nulls, is_sorted)?))
+    })
+}
 
 /// The options in the argument at an index, if there is one: a map that is the same for all rows. `timeZone` is that of the
 /// session unless the map has one.

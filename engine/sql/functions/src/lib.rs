@@ -40,6 +40,7 @@ mod exponentials;
 mod formats;
 mod function;
 mod hashes;
+mod hyper_log_log;
 pub mod interval_units;
 mod intervals;
 mod items;
@@ -103,6 +104,8 @@ pub use self::column_patterns::ColumnPattern;
 pub use self::conditions::common_type;
 pub use self::converted::{convert_constant, is_converted, with_field_names};
 pub use self::ddl::{arrow_type, read as read_type, write as write_type};
+pub use self::formats::options_with_policy;
+pub use self::hyper_log_log::hll_precision;
 pub use self::json::write::json_lines;
 pub use self::lambdas::with_map_sides;
 pub use self::padding::fit_blanks;
@@ -117,7 +120,7 @@ pub use self::time_windows::sliding_windows;
 pub use self::times::{DEFAULT_PATTERN, timestamp, wall_clock};
 pub use self::user_types::{has_user_type, unwrap_user_type};
 pub use self::variant::variant_type;
-pub use self::written::is_time;
+pub use self::written::{has_zone_without_seconds, is_time};
 pub use self::xml::{XmlInference, is_xml_name, write_xml_rows, xml_rows};
 
 /// What a session of version 2 has besides DataFusion's functions, and instead of those with the same name or alias.
@@ -184,6 +187,8 @@ pub fn all() -> Functions {
         csv::all(),
         xpath::all(),
         xml::all(),
+        vec![options_with_policy()],
+        hyper_log_log::all(),
         variant::all(),
         vectors::all(),
     ];

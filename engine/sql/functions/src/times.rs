@@ -39,6 +39,10 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             write_times(call, |row| seconds.get(row).map(|seconds| seconds.saturating_mul(MICROS_PER_SECOND)))
         }),
         function("to_timestamp to_timestamp_ltz", takes_written, time(), |call| read_times(call, OnError::Fail)),
+        function("strict_timestamp_string", takes(1, &[Kind::Text]), gives(DataType::Utf8), |call| {
+            let strings = call.texts(0)?;
+            Ok(call.cut_texts(|row| strings.get(row).filter(|string| !written::has_zone_without_seconds(string))))
+        }),
         function("try_to_timestamp", takes_written, time(), |call| read_times(call, OnError::Null)),
         function("unix_timestamp to_unix_timestamp", takes(1, &[Kind::Time, Kind::Text]), long(), |call| {
             if *call.array(0)?.data_type() == wall_clock() {

@@ -49,6 +49,20 @@ fn split_offset_seconds(text: &str) -> Option<(&str, i64)> {
     }
 }
 
+/// Whether a zone follows the hour or the minute, as in `2026-01-05T08:30Z`. Spark reads no such timestamp. Where it gives NULL,
+/// so do we; where it fails, the string is read.
+pub fn has_zone_without_seconds(text: &str) -> bool {
+    // Nearly all strings have their seconds here.
+    if let Some([b':', _, _, b':']) = text.as_bytes().get(13..17)
+        && text.as_bytes().get(15).is_some_and(u8::is_ascii_digit)
+    {
+        return false;
+    }
+    let Some(clock) = day(text.trim()).and_then(|(_, rest)| rest.strip_prefix([' ', 'T'])) else { return false };
+    let zone = clock.find(|character: char| !character.is_ascii_digit() && character != ':');
+    zone.and_then(|start| clock.get(..start)).is_some_and(|time| time.matches(':').count() < 2)
+}
+
 /// Whether a cast reads the text as a date, and as a time.
 pub fn is_time(text: &str) -> bool {
     wall_clock(text).is_some()

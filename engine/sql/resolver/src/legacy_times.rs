@@ -11,6 +11,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, Operator, binary_expr, lit};
 use datafusion::optimizer::AnalyzerRule as _;
 use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 pub use lake_engine_functions::TimeParserPolicy;
+use lake_engine_functions::options_with_policy;
 
 const UNIX_TIMESTAMP: &str = "unix_timestamp";
 /// Their second argument is a pattern. The variants that give NULL for an error have these within their names.
@@ -31,6 +32,13 @@ impl FunctionRewrite for LegacyPatterns {
     fn rewrite(&self, expression: Expr, _: &DFSchema, _: &ConfigOptions) -> Result<Transformed<Expr>> {
         let mut call = match expression {
             Expr::ScalarFunction(call) if follows_policy(call.func.name(), self.0) => call,
+            Expr::ScalarFunction(mut call) if let Some(index) = options_index(call.func.name()) => {
+                let Some(options) = call.args.get_mut(index) else {
+                    return Ok(Transformed::no(Expr::ScalarFunction(call)));
+                };
+                *options = options_with_policy().call(vec![options.clone(), lit(self.0.prefix())]);
+                return Ok(Transformed::yes(Expr::ScalarFunction(call)));
+            }
             other => return Ok(Transformed::no(other)),
         };
         if call.args.len() == 1 && call.func.name().contains(UNIX_TIMESTAMP) {
@@ -40,6 +48,15 @@ impl FunctionRewrite for LegacyPatterns {
             *pattern = binary_expr(lit(self.0.prefix()), Operator::StringConcat, pattern.clone());
         }
         Ok(Transformed::yes(Expr::ScalarFunction(call)))
+    }
+}
+
+/// The argument that has the options of a function of CSV, JSON or XML.
+fn options_index(name: &str) -> Option<usize> {
+    match name.strip_prefix("spark_")?.rsplit_once('_')? {
+        ("from", "csv" | "json" | "xml") => Some(2),
+        ("to" | "schema_of", "csv" | "json" | "xml") => Some(1),
+        _ => None,
     }
 }
 

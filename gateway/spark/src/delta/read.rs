@@ -15,8 +15,9 @@ use crate::options::{Direction, check};
 pub(crate) fn read_source<'a>(
     table: &str,
     options: impl Iterator<Item = (&'a String, &'a String)> + Clone,
+    warn: impl FnMut(String),
 ) -> Result<String, Fault> {
-    check("delta", Direction::Read, options.clone())?;
+    check("delta", Direction::Read, options.clone())?.into_iter().for_each(warn);
     let options = Options(options.map(|(key, value)| (key.to_lowercase(), value.as_str())).collect());
     let as_of = options.bound("versionAsOf", "timestampAsOf")?;
     if !options.flag("readChangeFeed")? && !options.flag("readChangeData")? {

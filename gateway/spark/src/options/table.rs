@@ -163,7 +163,7 @@ pub const OPTIONS: &[OptionRow] = &[
     ),
     row(KAFKA, READ, "maxOffsetsPerTrigger minOffsetsPerTrigger maxTriggerDelay", NoEffect),
     // PostgreSQL. Parameters of the URL count as options.
-    row(JDBC, BOTH, "url user password ssl sslmode dbtable", Honoured),
+    row(JDBC, BOTH, "url user password ssl sslmode currentSchema dbtable", Honoured),
     row(JDBC, READ, "query partitionColumn numPartitions preferTimestampNTZ", Honoured),
     row(JDBC, WRITE, "truncate cascadeTruncate createTableColumnTypes numPartitions stringtype", Honoured),
     row(JDBC, BOTH, "driver fetchsize batchsize lowerBound upperBound partitionColumn preferTimestampNTZ", NoEffect),
@@ -180,7 +180,6 @@ pub const OPTIONS: &[OptionRow] = &[
     ),
     row(JDBC, BOTH, "useUnicode characterEncoding permitMysqlScheme useCompression useLegacyDatetimeCode", NoEffect),
     row(JDBC, BOTH, "queryTimeout", Only("0", LEAVE_OUT)),
-    row(JDBC, BOTH, "currentSchema", Refused("write schema.table")),
     row(JDBC, BOTH, "sessionVariables", Refused("set the variables in the server, or leave them out")),
     row(JDBC, READ, "customSchema", Refused("cast the columns after the read")),
     row(JDBC, READ, "sessionInitStatement prepareQuery", Refused("put all of it into the option query")),

@@ -198,8 +198,8 @@ pub const SETTINGS: &[SettingRow] = &[
         prefix: "spark.sql.legacy.",
         keys: "timeParserPolicy=CORRECTED|EXCEPTION",
         verdict: DefaultOnly {
-            triggers: "option:dateformat option:timestampformat job:to_date job:to_timestamp job:unix_timestamp \
-                       job:try_to_date job:try_to_timestamp",
+            triggers: "job:option:dateformat job:option:timestampformat job:to_date job:to_timestamp \
+                       job:unix_timestamp job:try_to_date job:try_to_timestamp",
             remedy: "unset it, or convert strings with to_date or to_timestamp outside of streams",
         },
     },

@@ -18,6 +18,7 @@ use lake_syntax::{
 use super::partitioning::Scheme;
 use super::refused::refusal;
 use super::{Streams, Translated, Translator};
+use crate::client::Client;
 use crate::columns::{described_with_metadata, plain_columns, unreadable};
 use crate::databases::Database;
 use crate::delta::{Extension, extension, read_source};
@@ -147,7 +148,7 @@ impl Translator<'_> {
         };
         // A stream is read by a job, which knows no settings.
         if read.is_streaming {
-            self.triggers.extend(source.options.keys().map(|option| format!("option:{}", option.to_lowercase())));
+            self.triggers.extend(source.options.keys().map(|option| format!("job:option:{}", option.to_lowercase())));
         }
         let (table, format) = (self.data_source(source, streams)?, self.format(source.format.as_deref()));
         let mut frame = self.table(&table).await?;
@@ -166,7 +167,7 @@ impl Translator<'_> {
     ) -> Result<Translated, Fault> {
         let is_batch = self.job.is_none() && streams != Streams::NewRows;
         let found = if is_batch { IcebergRead::from_reader(self.client, name, options).await? } else { None };
-        let Some(read) = found else { return self.table(&delta_table(name, options, streams)?).await };
+        let Some(read) = found else { return self.table(&delta_table(self.client, name, options, streams)?).await };
         let alias = split_name(name).and_then(|mut parts| parts.pop()).unwrap_or_default();
         let lent = format!("{} AS {}", quote_parts(&self.lend_iceberg(read)), quote_name(&alias));
         Ok(Translated { description: format!("FROM {name}"), ..self.table(&lent).await? })
@@ -190,7 +191,7 @@ impl Translator<'_> {
                 let what = format!("spark.read.load() without a path, in the format '{format}',");
                 return Err(unsupported(&what, "name a path, or a table with spark.table(…)"));
             }
-            ("delta", [path]) => return delta_table(&by_path(path), &source.options, streams),
+            ("delta", [path]) => return delta_table(self.client, &by_path(path), &source.options, streams),
             ("delta", _) => return Err(unsupported("spark.read of several Delta tables", "unite them, with union()")),
             (_, paths) => {
                 let mut reading = Reading::new(&format, paths, source)?;
@@ -303,9 +304,14 @@ fn paths(source: &DataSource) -> Vec<String> {
     source.paths.iter().cloned().chain(path_option(&source.options).filter(|_| source.paths.is_empty())).collect()
 }
 
-fn delta_table(table: &str, options: &HashMap<String, String>, streams: Streams) -> Result<String, Fault> {
+fn delta_table(
+    client: &Client,
+    table: &str,
+    options: &HashMap<String, String>,
+    streams: Streams,
+) -> Result<String, Fault> {
     if streams != Streams::NewRows {
-        return read_source(table, options.iter());
+        return read_source(table, options.iter(), |warning| client.warn(warning));
     }
     options.keys().try_for_each(|option| check_table_option(option))?;
     Ok(format!("stream({table})"))

@@ -116,7 +116,12 @@ impl Translator<'_> {
                     ("stddev", _) => self.call("stddev", vec![number]),
                     (_, Some(Ok(percent))) => {
                         let share = self.double(percent / 100.0);
-                        self.call("percentile_approx", vec![number, share])
+                        let value = self.call("percentile_approx", vec![number, share]);
+                        if field.data_type().is_decimal() {
+                            self.formula("CAST($1 AS DOUBLE)", &[value])?
+                        } else {
+                            value
+                        }
                     }
                     _ => return Err(unsupported(&format!("the statistic `{statistic}` of a DataFrame"), INSTEAD)),
                 };

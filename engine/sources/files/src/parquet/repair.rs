@@ -1,7 +1,5 @@
 //! Footers of faulty writers that other programs read. Pure.
 
-use parquet::file::metadata::{FileMetaData, ParquetMetaData, ParquetMetaDataBuilder};
-
 /// Types of Thrift's compact protocol.
 const TRUE: u8 = 1;
 const FALSE: u8 = 2;
@@ -16,29 +14,6 @@ const STRUCT: u8 = 12;
 /// The field of `ColumnMetaData` that has a footer's only lists of 64-bit numbers. All others have 32 bits.
 const SIZE_STATISTICS: u64 = 16;
 const MAX_DEPTH: usize = 32;
-
-/// The footer with the number of rows that its row groups have. The reader's batches are no larger than that number.
-pub(super) fn with_counted_rows(footer: ParquetMetaData) -> ParquetMetaData {
-    let rows = footer.row_groups().iter().fold(0_i64, |rows, group| rows.saturating_add(group.num_rows()));
-    let file = footer.file_metadata();
-    if file.num_rows() == rows {
-        return footer;
-    }
-    let file = FileMetaData::new(
-        file.version(),
-        rows,
-        file.created_by().map(str::to_owned),
-        file.key_value_metadata().cloned(),
-        file.schema_descr_ptr(),
-        file.column_orders().cloned(),
-    );
-    let mut parts = footer.into_builder();
-    ParquetMetaDataBuilder::new(file)
-        .set_row_groups(parts.take_row_groups())
-        .set_column_index(parts.take_column_index())
-        .set_offset_index(parts.take_offset_index())
-        .build()
-}
 
 /// The bytes of a footer whose lists of whole numbers state the width that the format gives them. All widths have one encoding, so
 /// no value changes. `None` when they state it already, or the bytes are no footer.

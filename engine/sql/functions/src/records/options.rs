@@ -27,6 +27,9 @@ pub struct Options {
 }
 
 impl Options {
+    /// The options whose patterns follow the parser policy.
+    pub(crate) const PATTERNS: [&str; 2] = ["dateformat", "timestampformat"];
+
     /// Gives an option this value.
     pub fn set(&mut self, name: &str, value: &str) {
         self.values.insert(name.to_lowercase(), value.to_owned());
@@ -39,7 +42,7 @@ impl Options {
 
     /// Has the patterns of dates read by this policy.
     pub fn set_parser_policy(&mut self, policy: TimeParserPolicy) {
-        for name in ["dateformat", "timestampformat"] {
+        for name in Self::PATTERNS {
             if let Some(pattern) = self.values.get_mut(name) {
                 pattern.insert_str(0, &policy.prefix());
             }

@@ -102,7 +102,7 @@ impl ScalarParser {
 
     /// The type that Spark infers for a field of CSV.
     pub fn infer(&self, value: &str, prefers_date: bool) -> DataType {
-        match types::whole_number(value) {
+        match types::whole_number(with_ascii_digits(value).as_deref().unwrap_or(value)) {
             Some(kind) => kind,
             None if self.floating::<f64>(value).is_some() => DataType::Float64,
             None if prefers_date && self.is_date(value) => DataType::Date32,

@@ -56,7 +56,9 @@ impl TimeParser {
 
     /// Microseconds since the epoch.
     pub fn timestamp(&self, text: &str) -> Option<i64> {
-        let Some(pattern) = &self.timestamp else { return written::instant(text, &self.zone) };
+        let Some(pattern) = &self.timestamp else {
+            return written::instant(text, &self.zone).filter(|_| !written::has_zone_without_seconds(text));
+        };
         let (local, zone) = pattern.read(text)?;
         Some(zone.unwrap_or(self.zone).instant(local))
     }

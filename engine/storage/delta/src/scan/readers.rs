@@ -17,6 +17,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use lake_engine_base::column_cache::ColumnCache;
 use lake_engine_base::memory;
+use lake_engine_base::parquet_file::correct_footer;
 use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_stores::requests::{MAX_SMALL_FILE_BYTES, Requests, slice_of};
 use lake_proto::ErrorClass;
@@ -233,7 +234,8 @@ pub(super) async fn footer(
 ) -> lake_engine_base::Result<Arc<ParquetMetaData>> {
     // The decoder trusts the length that a footer gives itself, and panics when that is larger than the file.
     let read = AssertUnwindSafe(wanted.fetch_metadata()).catch_unwind().await;
-    match read.unwrap_or_else(|_| Err(ParquetError::General("its footer is damaged".to_owned()).into())) {
+    let read = read.unwrap_or_else(|_| Err(ParquetError::General("its footer is damaged".to_owned()).into()));
+    match read.and_then(|footer| Ok(correct_footer(footer)?)) {
         Ok(footer) => Ok(footer),
         Err(error) => Err(explained(store, meta, EngineError::from(error).within("footer")).await),
     }

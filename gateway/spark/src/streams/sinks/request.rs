@@ -117,7 +117,7 @@ impl SinkRequest {
                 return Err(invalid("the sink 'delta' has no path: name one in start(), or call toTable()".into()));
             }
         };
-        let options = write_options::parse(asked.options.iter())?;
+        let options = write_options::parse(asked.options.iter(), drop)?;
         let write = TableWrite {
             mode: SaveMode::Append,
             creation,

@@ -19,6 +19,34 @@ const POSIX_CLASSES: [(&str, &str); 13] = [
     ("XDigit", r"\d\p{Hex_Digit}"),
 ];
 
+/// The blocks of Unicode that patterns usually name. The crates know none.
+const BLOCKS: [(&str, u32, u32); 24] = [
+    ("BasicLatin", 0x0, 0x7F),
+    ("Latin1Supplement", 0x80, 0xFF),
+    ("LatinExtendedA", 0x100, 0x17F),
+    ("LatinExtendedB", 0x180, 0x24F),
+    ("CombiningDiacriticalMarks", 0x300, 0x36F),
+    ("Greek", 0x370, 0x3FF),
+    ("Cyrillic", 0x400, 0x4FF),
+    ("Hebrew", 0x590, 0x5FF),
+    ("Arabic", 0x600, 0x6FF),
+    ("Devanagari", 0x900, 0x97F),
+    ("Thai", 0xE00, 0xE7F),
+    ("LatinExtendedAdditional", 0x1E00, 0x1EFF),
+    ("GeneralPunctuation", 0x2000, 0x206F),
+    ("CurrencySymbols", 0x20A0, 0x20CF),
+    ("MiscellaneousSymbols", 0x2600, 0x26FF),
+    ("Dingbats", 0x2700, 0x27BF),
+    ("CJKSymbolsAndPunctuation", 0x3000, 0x303F),
+    ("Hiragana", 0x3040, 0x309F),
+    ("Katakana", 0x30A0, 0x30FF),
+    ("CJKUnifiedIdeographs", 0x4E00, 0x9FFF),
+    ("HangulSyllables", 0xAC00, 0xD7AF),
+    ("HalfwidthAndFullwidthForms", 0xFF00, 0xFFEF),
+    ("MiscellaneousSymbolsAndPictographs", 0x1_F300, 0x1_F5FF),
+    ("Emoticons", 0x1_F600, 0x1_F64F),
+];
+
 impl Translator<'_> {
     /// The class whose `[` was read.
     pub(super) fn class(&mut self) -> String {
@@ -115,6 +143,7 @@ impl Translator<'_> {
                 match POSIX_CLASSES.into_iter().find(|(known, _)| *known == name) {
                     Some((_, unicode)) if self.flags.has('U') => unicode.to_owned(),
                     Some(_) => format!("[:{}:]", name.to_lowercase()),
+                    None if let Some((first, last)) = block(&name) => format!(r"\x{{{first:X}}}-\x{{{last:X}}}"),
                     None => return Some(format!(r"\{letter}{{{name}}}")),
                 }
             }
@@ -141,4 +170,11 @@ impl Translator<'_> {
         self.rest = after;
         u32::from_str_radix(number, radix).ok()
     }
+}
+
+/// The first and last character of `InBasicLatin` or `block=BASIC_LATIN`.
+fn block(property: &str) -> Option<(u32, u32)> {
+    let name = ["In", "block=", "blk="].into_iter().find_map(|prefix| property.strip_prefix(prefix))?;
+    let name = name.replace([' ', '_', '-'], "");
+    BLOCKS.into_iter().find(|(known, ..)| known.eq_ignore_ascii_case(&name)).map(|(_, first, last)| (first, last))
 }

@@ -13,6 +13,7 @@ use lake_engine_functions::{try_average, try_sum};
 use lake_engine_optimizer::workarounds::ordered_aggregates::is_order_free;
 use lake_syntax::{self as ast, NodeId};
 
+use super::composed_aggregates::is_hashed_as_in_spark;
 use super::windows::{WindowSpec, null_treatment};
 use crate::resolver::scope::Scope;
 use crate::resolver::state::Resolver;
@@ -107,7 +108,13 @@ impl Resolver<'_> {
                 }
                 arguments.pop();
             }
-            // Of values that are there as often, `mode` gives the least one anyway. The accuracy of the estimate is fixed.
+            // Checkpoints of streams hold DataFusion's sketch, so they and jobs keep its estimate, with a deviation of 0.008.
+            ("approx_count_distinct", [value] | [value, _])
+                if !self.dialect.is_lenient && is_hashed_as_in_spark(&self.data_type(value)?) =>
+            {
+                return self.spark_distinct_estimate(at, value, arguments.get(1), clauses);
+            }
+            // Of values that are there as often, `mode` gives the least one anyway.
             ("mode" | "approx_count_distinct", [_, option]) => {
                 self.constant_argument(at, &format!("the second argument of {name}"), option)?;
                 arguments.pop();

@@ -5,10 +5,13 @@ use datafusion::common::ScalarValue;
 use datafusion::common::metadata::FieldMetadata;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, cast, lit, when};
+use lake_engine_functions::hll_precision;
 use lake_syntax::{self as ast, NodeId};
 
 use super::aggregates::Clauses;
 use crate::resolver::state::{Naming, Resolver};
+
+const DEFAULT_DEVIATION: f64 = 0.05;
 
 impl Resolver<'_> {
     pub(super) fn composed_aggregate(
@@ -86,6 +89,30 @@ impl Resolver<'_> {
         result.map(Some)
     }
 
+    /// `approx_count_distinct` with Spark's hash and registers.
+    pub(super) fn spark_distinct_estimate(
+        &mut self,
+        at: NodeId,
+        value: &Expr,
+        deviation: Option<&Expr>,
+        mut clauses: Clauses,
+    ) -> Result<Expr> {
+        let what = "the second argument of approx_count_distinct";
+        let deviation = deviation.map(|given| self.constant_argument(at, what, given)).transpose()?;
+        let deviation = match deviation.map(|given| given.cast_to(&DataType::Float64)) {
+            Some(Ok(ScalarValue::Float64(Some(deviation)))) => deviation,
+            _ => DEFAULT_DEVIATION,
+        };
+        let precision = lit(i32::from(hll_precision(deviation)));
+        let hash = self.function(at, "xxhash64", vec![value.clone()])?;
+        let entry = self.scalar_call(at, "hll_entry", vec![hash, precision.clone()])?;
+        clauses.is_distinct = false;
+        clauses.order_by.clear();
+        let entry = when(value.clone().is_not_null(), entry).end()?;
+        let entries = self.aggregate_udf_call(at, "collect_set", vec![entry], clauses)?;
+        self.scalar_call(at, "hll_estimate", vec![entries, precision])
+    }
+
     /// The aggregates of distinct values keep no order.
     fn sorted_set(&mut self, at: NodeId, name: &str, value: &Expr, mut clauses: Clauses) -> Result<Expr> {
         let (own, order) = (self.comparison_key(value.clone())?, std::mem::take(&mut clauses.order_by));
@@ -137,6 +164,15 @@ impl Resolver<'_> {
         }
         let count = self.aggregate_udf_call(at, "count", vec![ticks], clauses.clone())?;
         self.try_binary(at, result, ast::BinaryOp::Divide, count).map(Some)
+    }
+}
+
+pub(super) fn is_hashed_as_in_spark(data_type: &DataType) -> bool {
+    match data_type {
+        DataType::List(item) => is_hashed_as_in_spark(item.data_type()),
+        DataType::Struct(fields) => fields.iter().all(|field| is_hashed_as_in_spark(field.data_type())),
+        DataType::Boolean | DataType::Date32 | DataType::Decimal128(..) | DataType::Timestamp(..) => true,
+        plain => plain.is_signed_integer() || plain.is_floating() || plain.is_string() || plain.is_binary(),
     }
 }
 

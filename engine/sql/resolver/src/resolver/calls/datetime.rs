@@ -7,6 +7,7 @@ use datafusion::logical_expr::{Expr, cast, lit};
 use lake_engine_functions::{timestamp, wall_clock};
 use lake_syntax::NodeId;
 
+use crate::resolver::expressions::OnError;
 use crate::resolver::state::Resolver;
 
 impl Resolver<'_> {
@@ -80,6 +81,10 @@ impl Resolver<'_> {
                 if self.data_type(value)?.is_numeric() =>
             {
                 "timestamp_seconds"
+            }
+            ("try_to_timestamp", [value]) if self.data_type(value)?.is_string() => {
+                leading.push(self.strict_timestamp_string(value.clone(), OnError::Null)?);
+                return self.scalar_call(at, "try_to_timestamp", leading).map(Some);
             }
             ("make_timestamp" | "make_timestamp_ltz" | "try_make_timestamp" | "try_make_timestamp_ltz", _) => {
                 match arguments {

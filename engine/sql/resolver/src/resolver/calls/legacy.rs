@@ -4,7 +4,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, cast, lit};
-use lake_engine_functions::{DEFAULT_PATTERN, is_time, timestamp, wall_clock};
+use lake_engine_functions::{DEFAULT_PATTERN, has_zone_without_seconds, is_time, timestamp, wall_clock};
 use lake_syntax::NodeId;
 
 use super::arguments::string_literal;
@@ -16,7 +16,8 @@ impl Resolver<'_> {
         let count = arguments.len();
         for (index, argument) in arguments.iter_mut().enumerate() {
             let Some(wanted) = temporal_argument(function, index, count) else { continue };
-            if !self.data_type(argument)?.is_string() || string_literal(argument).is_some_and(is_time) {
+            let is_valid = |string: &str| is_time(string) && !has_zone_without_seconds(string);
+            if !self.data_type(argument)?.is_string() || string_literal(argument).is_some_and(is_valid) {
                 continue;
             }
             if matches!(function, "hour" | "minute" | "second") {

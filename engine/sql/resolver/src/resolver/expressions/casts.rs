@@ -12,7 +12,9 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
 use lake_engine_functions::interval_units::{MAX_TIME_PRECISION, Units, is_interval, time_metadata, units_metadata};
 use lake_engine_functions::legacy::{self, cast_depends_on_mode};
-use lake_engine_functions::{convert_constant, is_converted, timestamp, variant_type, with_field_names};
+use lake_engine_functions::{
+    convert_constant, has_zone_without_seconds, is_converted, timestamp, variant_type, with_field_names,
+};
 use lake_syntax::{self as ast, NodeId};
 
 use super::nested_intervals::has_nested_intervals;
@@ -169,7 +171,10 @@ impl Resolver<'_> {
     }
 
     fn cast_without_units(&self, at: NodeId, operand: Operand, to: &DataType, on_error: OnError) -> Result<Expr> {
-        let Operand { value, data_type: from } = operand;
+        let Operand { mut value, data_type: from } = operand;
+        if from.is_string() && matches!(to, DataType::Timestamp(..)) && on_error != OnError::Fail {
+            value = self.strict_timestamp_string(value, on_error)?;
+        }
         if let Expr::Literal(constant, _) = &value
             && let Some(folded) = self.fold_cast(constant, to)
         {
@@ -192,7 +197,10 @@ impl Resolver<'_> {
             let variant = self.kernel("variant_get", vec![array, lit("$[0]")])?;
             return when(value.is_not_null(), variant).end();
         }
-        if on_error == OnError::Legacy && !is_variant && cast_depends_on_mode(&from, to) {
+        // Spark's `try_cast` reads `1f` as a float, as its casts without ANSI mode do.
+        let is_legacy = on_error == OnError::Legacy
+            || (on_error == OnError::Null && from.is_string() && to.is_floating() && !self.dialect.is_lenient);
+        if is_legacy && !is_variant && cast_depends_on_mode(&from, to) {
             return legacy::cast(value, to);
         }
         if !is_variant && !is_castable(&from, to) {
@@ -204,6 +212,18 @@ impl Resolver<'_> {
         }
         let is_try = on_error == OnError::Null || is_variant && on_error == OnError::Legacy;
         Ok(if is_try { try_cast(value, to.clone()) } else { cast(value, to.clone()) })
+    }
+
+    /// The string, or NULL where it has a zone and no seconds. `try_cast` in a job reads these, and its tables rely on that.
+    pub(in crate::resolver) fn strict_timestamp_string(&self, value: Expr, on_error: OnError) -> Result<Expr> {
+        let constant = value.as_literal().or_else(|| nullable_constant(&value));
+        let is_needed = match constant {
+            Some(constant) => constant.try_as_str().flatten().is_some_and(has_zone_without_seconds),
+            // The legacy cast has the rule itself, but a constant would be folded before it.
+            None => on_error == OnError::Null,
+        };
+        let is_exempt = on_error == OnError::Null && self.dialect.is_lenient;
+        if is_needed && !is_exempt { self.kernel("strict_timestamp_string", vec![value]) } else { Ok(value) }
     }
 
     /// `None` where the cast fails, which it must do only if a row gets to it.

@@ -24,7 +24,7 @@ use datafusion::logical_expr::expr::Placeholder;
 use datafusion::logical_expr::{Expr, cast};
 use lake_syntax::{self as ast, BinaryOp, ExprId, NodeId};
 
-use self::operand::OnError;
+pub(super) use self::operand::OnError;
 pub(super) use self::operators::negate_condition;
 use super::collations::Strength;
 use super::scope::Scope;

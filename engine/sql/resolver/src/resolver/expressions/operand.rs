@@ -24,7 +24,7 @@ impl Operand {
 
 /// What an operator or a cast does with a value that has no result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum OnError {
+pub(in crate::resolver) enum OnError {
     Fail,
     /// As `try_add` and `try_cast`.
     Null,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, Filter, LogicalPlan, cast, lit};
+use datafusion::logical_expr::{Expr, Filter, LogicalPlan, cast, lit, try_cast};
 use lake_syntax::{BinaryOp, ExprId, PlanId};
 
 use crate::resolver::relation::{Attribute, Relation};
@@ -25,7 +25,10 @@ impl Resolver<'_> {
             let value = resolver.expression(*id, &Scope::empty())?;
             // Each of several values is meant for its column, whatever type that has.
             let value = if is_same_kind(&resolver.data_type(&value)?, data_type) {
-                resolver.explicit_cast(at.into(), value, data_type)?
+                let value = resolver.explicit_cast(at.into(), value, data_type)?;
+                // Classic PySpark sends a single number as a double, whose cast to an exact type may give NULL.
+                let is_exact = values.len() == 1 && data_type.is_numeric() && !data_type.is_floating();
+                if is_exact && !resolver.dialect.is_lenient { try_cast(value, data_type.clone()) } else { value }
             } else if values.len() > 1 && !data_type.is_nested() && !data_type.is_null() {
                 // A value that does not fit fills nothing.
                 let Ok(value) = resolver.explicit_cast(at.into(), value, data_type) else { return Ok(column) };

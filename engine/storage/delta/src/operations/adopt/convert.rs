@@ -9,6 +9,7 @@ use delta_kernel::engine::arrow_conversion::TryIntoKernel;
 use delta_kernel::schema::StructType;
 use deltalake_core::kernel::Add;
 use futures::{StreamExt, TryStreamExt, stream};
+use lake_engine_base::parquet_file::correct_footer;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::zone::Zone;
 use lake_engine_base::{EngineError, ErrorCode, Result};
@@ -153,7 +154,8 @@ async fn footer(root: Arc<dyn ObjectStore>, file: ObjectMeta) -> Result<(ObjectM
     let length = tail.first_chunk::<4>().filter(|_| tail.ends_with(b"PAR1")).ok_or_else(not_parquet)?;
     let start = end.checked_sub(u64::from(u32::from_le_bytes(*length))).ok_or_else(not_parquet)?;
     let bytes = root.get_range(&file.location, start..end).await?;
-    let metadata = ParquetMetaDataReader::decode_metadata(&bytes).map_err(|_| not_parquet())?;
+    let metadata =
+        correct_footer(Arc::new(ParquetMetaDataReader::decode_metadata(&bytes).map_err(|_| not_parquet())?))?;
     let descriptor = metadata.file_metadata().schema_descr();
     let stored = parquet_to_arrow_schema(descriptor, None)?;
     let instants =
