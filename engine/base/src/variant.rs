@@ -1,9 +1,10 @@
 //! Variants as plans have them, and as files and clients do. Pure.
 //!
 //! In a plan, a variant is compact JSON with sorted keys, in a struct beside a field without values, so it is never taken for a
-//! string. A number with an exponent is a double there. Outside it has Parquet's binary encoding.
+//! string. A number with an exponent is a double there, and blanks mark a [`TypedScalar`]. Outside it has Parquet's binary encoding.
 
 mod decoder;
+mod typed;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -21,6 +22,8 @@ use serde_json::value::RawValue;
 
 use self::decoder::ZERO_EXPONENT;
 pub use self::decoder::write_double;
+pub use self::typed::{TypedScalar, leading_blanks, local_time};
+use crate::zone::Zone;
 use crate::{EngineError, ErrorCode, Result};
 
 /// The type of variants in plans.
@@ -43,25 +46,39 @@ pub fn from_json(texts: StringArray) -> Result<ArrayRef, ArrowError> {
     Ok(Arc::new(StructArray::try_new_with_length(json_fields(), columns, nulls, rows)?))
 }
 
-/// The JSON of a variant as Spark prints it: without what only tells doubles and decimals from other numbers.
-pub fn printed(json: &str) -> Cow<'_, str> {
-    if !json.contains(ZERO_EXPONENT) && !json.contains(".0") {
+/// The JSON of a variant as Spark prints it: without what only marks types, and with timestamps in the zone.
+pub fn printed<'a>(json: &'a str, zone: &Zone) -> Cow<'a, str> {
+    if !json.contains(ZERO_EXPONENT) && !json.contains(".0") && !json.contains(' ') {
         return Cow::Borrowed(json);
     }
-    let (mut printed, mut is_quoted, mut characters) = (String::with_capacity(json.len()), false, json.chars());
-    loop {
-        let mark = [ZERO_EXPONENT, ".0"]
-            .into_iter()
-            .filter(|_| !is_quoted)
-            .find_map(|mark| characters.as_str().strip_prefix(mark));
-        if let Some(rest) = mark.filter(|rest| rest.is_empty() || rest.starts_with([',', ']', '}'])) {
-            characters = rest.chars();
+    let (mut printed, mut rest) = (String::with_capacity(json.len()), json);
+    while let Some((token, after)) = rest.split_at_checked(token_length(rest)).filter(|_| !rest.is_empty()) {
+        let blanks = leading_blanks(after);
+        let typed = TypedScalar::parse(token.trim_matches('"'), blanks);
+        match typed {
+            Some(TypedScalar::Timestamp(micros)) if let Some(time) = typed::with_offset(micros, zone) => {
+                printed.extend(["\"", &time, "\""]);
+            }
+            Some(_) => printed.push_str(token),
+            None => printed.push_str(token.strip_suffix(ZERO_EXPONENT).or(token.strip_suffix(".0")).unwrap_or(token)),
         }
-        let Some(character) = characters.next() else { return Cow::Owned(printed) };
-        is_quoted ^= character == '"';
-        printed.push(character);
-        printed.extend((character == '\\').then(|| characters.next()).flatten());
+        rest = after.trim_start_matches(' ');
     }
+    Cow::Owned(printed)
+}
+
+/// The bytes of the string, word or punctuation that the JSON begins with.
+fn token_length(json: &str) -> usize {
+    let Some(content) = json.strip_prefix('"') else {
+        return json.find([',', ':', '[', ']', '{', '}', ' ']).unwrap_or(json.len()).max(1);
+    };
+    let mut is_escaped = false;
+    let is_end = |byte: u8| {
+        let is_end = byte == b'"' && !is_escaped;
+        is_escaped = byte == b'\\' && !is_escaped;
+        is_end
+    };
+    content.bytes().position(is_end).map_or(json.len(), |end| end + 2)
 }
 
 /// Variants as strings of their [`printed`] JSON; `None` for other values.
@@ -69,7 +86,9 @@ pub fn to_strings(values: &ArrayRef) -> Option<ArrayRef> {
     let structs = values.as_struct_opt().filter(|_| *values.data_type() == variant_type())?;
     let texts = structs.column(0).as_string::<i32>().iter().enumerate();
     Some(Arc::new(
-        texts.map(|(row, json)| json.filter(|_| structs.is_valid(row)).map(printed)).collect::<StringArray>(),
+        texts
+            .map(|(row, json)| json.filter(|_| structs.is_valid(row)).map(|json| printed(json, &Zone::UTC)))
+            .collect::<StringArray>(),
     ))
 }
 
@@ -84,7 +103,8 @@ pub fn encode(values: &ArrayRef) -> datafusion::error::Result<Option<ArrayRef>> 
     let (mut encoded, mut dictionaries) = (BinaryBuilder::new(), BinaryBuilder::new());
     for (row, json) in structs.column(0).as_string::<i32>().iter().enumerate() {
         let mut builder = VariantBuilder::new();
-        append(json.filter(|_| structs.is_valid(row)).unwrap_or("null"), &mut builder)?;
+        let json = json.filter(|_| structs.is_valid(row)).unwrap_or("null");
+        append(json, json.trim_end(), &mut builder)?;
         let (dictionary, value) = builder.finish();
         encoded.append_value(value);
         dictionaries.append_value(dictionary);
@@ -96,7 +116,7 @@ pub fn encode(values: &ArrayRef) -> datafusion::error::Result<Option<ArrayRef>> 
 /// The variants of a column of a file, which has the fields `value` and `metadata`.
 ///
 /// # Errors
-/// `data-quality` (code `bad-record`) for damage, and for a value that JSON does not have.
+/// `data-quality` (code `bad-record`) for damage, and for a value of a type that Spark does not write.
 pub fn decode(stored: &StructArray, column: &str) -> Result<ArrayRef> {
     let refusal = |reason: String| {
         EngineError::new(
@@ -134,8 +154,14 @@ fn encoded_fields() -> Fields {
     Fields::from(vec![field("value"), field("metadata").with_metadata(mark)])
 }
 
-/// A tree of `serde_json` would round decimals to doubles.
-fn append(json: &str, builder: &mut impl VariantBuilderExt) -> Result<(), ArrowError> {
+/// `json` is a part of `whole`. A tree of `serde_json` would round decimals to doubles.
+fn append(whole: &str, json: &str, builder: &mut impl VariantBuilderExt) -> Result<(), ArrowError> {
+    let end = json.as_ptr().addr().saturating_sub(whole.as_ptr().addr()) + json.len();
+    let typed = TypedScalar::parse(json.trim_matches('"'), leading_blanks(whole.get(end..).unwrap_or_default()));
+    if let Some(value) = typed.as_ref().and_then(TypedScalar::to_variant) {
+        builder.append_value(value);
+        return Ok(());
+    }
     let invalid = |error: serde_json::Error| ArrowError::JsonError(error.to_string());
     match json.as_bytes().first() {
         Some(b'n') => builder.append_value(Variant::Null),
@@ -144,14 +170,14 @@ fn append(json: &str, builder: &mut impl VariantBuilderExt) -> Result<(), ArrowE
         Some(b'[') => {
             let mut list = builder.try_new_list()?;
             for element in serde_json::from_str::<Vec<&RawValue>>(json).map_err(invalid)? {
-                append(element.get(), &mut list)?;
+                append(whole, element.get(), &mut list)?;
             }
             list.finish();
         }
         Some(b'{') => {
             let mut object = builder.try_new_object()?;
             for (key, value) in serde_json::from_str::<BTreeMap<String, &RawValue>>(json).map_err(invalid)? {
-                append(value.get(), &mut ObjectFieldBuilder::new(&key, &mut object))?;
+                append(whole, value.get(), &mut ObjectFieldBuilder::new(&key, &mut object))?;
             }
             object.finish();
         }
@@ -189,7 +215,26 @@ mod tests {
         let variants = from_json(StringArray::from(vec![Some(json), None, Some("null")])).unwrap();
         let encoded = encode(&variants).unwrap().unwrap();
         assert_eq!(decode(encoded.as_struct(), "v").unwrap().to_data(), variants.to_data());
-        assert_eq!(printed(json), json.replace("1.0,", "1,").replace("1.5e0", "1.5"));
+        assert_eq!(printed(json, &Zone::UTC), json.replace("1.0,", "1,").replace("1.5e0", "1.5"));
+    }
+
+    #[test]
+    fn scalars_that_json_lacks_keep_their_types() {
+        use TypedScalar::{Binary, Date, Float, NonFinite, Timestamp, TimestampNtz};
+        let scalars =
+            [Date(-800_000), Timestamp(-880_000), TimestampNtz(0), Binary(vec![255]), Float(2.0), NonFinite(f64::NAN)];
+        let mut json = r#"["a\" ","#.to_owned();
+        for scalar in scalars {
+            scalar.write(&mut json).unwrap();
+            json.push(',');
+        }
+        json.push_str("0]");
+        let variants = from_json(StringArray::from(vec![json.as_str()])).unwrap();
+        let encoded = encode(&variants).unwrap().unwrap();
+        assert_eq!(decode(encoded.as_struct(), "v").unwrap().to_data(), variants.to_data());
+        let expected =
+            r#"["a\" ","-0221-09-04","1970-01-01 00:59:59.12+01:00","1970-01-01 00:00:00","/w==",2.0,"NaN",0]"#;
+        assert_eq!(printed(&json, &Zone::named("Europe/Vienna").unwrap()), expected);
     }
 
     #[test]

@@ -157,15 +157,23 @@ def test_variants_are_stored_in_their_binary_encoding(spark, properties):
     assert "metadata" not in add["stats"]
 
 
-def test_a_variant_that_json_cannot_hold_is_refused_and_not_made_a_string(spark):
+def test_a_variant_keeps_the_types_that_json_lacks_and_an_unknown_type_is_refused(spark):
     spark.sql("CREATE TABLE t USING delta AS SELECT 1 AS id, parse_json('12345678') AS v")
     file = TABLE / actions("add")[0]["path"]
-    # The first byte says that the four after it are a date, not an integer.
     content, integer = file.read_bytes(), b"\x14" + (12345678).to_bytes(4, "little")
+    # The first byte says what the four after it are: a date, and then a UUID.
     file.write_bytes(content.replace(integer, b"\x2c" + (18262).to_bytes(4, "little")))
-    with pytest.raises(PySparkException, match="has a date"):
-        spark.sql("UPDATE t SET id = 2")
-    assert spark.sql("SELECT id FROM t").collect() == [(1,)]
+    spark.sql("UPDATE t SET id = 2")
+    assert spark.sql("SELECT id, schema_of_variant(v), string(v) FROM t").collect() == [(2, "DATE", "2020-01-01")]
+    [stored] = pyarrow.parquet.read_table(TABLE / actions("add")[-1]["path"])["v"].to_pylist()
+    assert stored["value"] == b"\x2c" + (18262).to_bytes(4, "little")
+    other = TABLE.with_name("u")
+    spark.sql("CREATE TABLE u USING delta AS SELECT 1 AS id, parse_json('12345678') AS v")
+    [file] = other.glob("*.parquet")
+    file.write_bytes(file.read_bytes().replace(integer, b"\x50" + bytes(4)))
+    with pytest.raises(PySparkException, match="UUID"):
+        spark.sql("UPDATE u SET id = 2")
+    assert spark.sql("SELECT id FROM u").collect() == [(1,)]
 
 
 def test_schema_evolution_widens_what_the_delta_lake_of_the_client_reads(spark):

@@ -5,6 +5,8 @@
 use arrow::datatypes::{Decimal128Type, DecimalType};
 use lake_kernels::java_numbers::write_number;
 
+use super::TypedScalar;
+
 /// Ends a double that Java writes without an exponent. Java's own exponents have a capital letter.
 pub(super) const ZERO_EXPONENT: &str = "e0";
 /// As in Spark's parser.
@@ -83,7 +85,7 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    /// What JSON does not have is refused: as a string, it would be stored anew with another type.
+    /// What plans have no type for is refused: as a string, it would be stored anew with another type.
     fn scalar(&mut self, type_id: usize, body: &[u8]) -> Result<()> {
         match type_id {
             0 => self.json.push_str("null"),
@@ -92,19 +94,26 @@ impl Decoder<'_> {
             3..=6 => self.json.push_str(&signed(body, 1 << (type_id - 3))?.to_string()),
             7 => match f64::from_le_bytes(*body.first_chunk().ok_or(DAMAGED)?) {
                 number if number.is_finite() => write_double(number, self.json),
-                _ => return Err("has NaN or an infinity, which is not read: store it as a string"),
+                number => self.typed(&TypedScalar::NonFinite(number))?,
             },
             8..=10 => {
                 let (scale, digits) = body.split_first().filter(|(scale, _)| **scale <= MAX_SCALE).ok_or(DAMAGED)?;
                 self.decimal(signed(digits, 4 << (type_id - 8))?, *scale);
             }
             16 => self.quote(string(body, 4, 4 + unsigned(body, 0, 4)?)?),
-            14 => return Err("has a float, which is not read: store it as a double"),
-            15 | 20 => return Err("has a binary value, which is not read: store it as a string"),
-            11..=13 | 17..=19 => return Err("has a date or a time, which is not read: store it as a string"),
+            11 => self.typed(&TypedScalar::Date(i32::from_le_bytes(*body.first_chunk().ok_or(DAMAGED)?)))?,
+            12 => self.typed(&TypedScalar::Timestamp(i64::from_le_bytes(*body.first_chunk().ok_or(DAMAGED)?)))?,
+            13 => self.typed(&TypedScalar::TimestampNtz(i64::from_le_bytes(*body.first_chunk().ok_or(DAMAGED)?)))?,
+            14 => self.typed(&TypedScalar::Float(f32::from_le_bytes(*body.first_chunk().ok_or(DAMAGED)?)))?,
+            15 => self.typed(&TypedScalar::Binary(body.get(4..4 + unsigned(body, 0, 4)?).ok_or(DAMAGED)?.to_vec()))?,
+            17..=20 => return Err("has a time of day, nanoseconds or a UUID, which are not read: store a string"),
             _ => return Err(DAMAGED),
         }
         Ok(())
+    }
+
+    fn typed(&mut self, scalar: &TypedScalar) -> Result<()> {
+        scalar.write(self.json).ok_or("has a date beyond the year 262,142, which is not read: store a string")
     }
 
     fn decimal(&mut self, unscaled: i128, scale: u8) {

@@ -7,6 +7,7 @@ use arrow::buffer::OffsetBuffer;
 use arrow::datatypes::DataType;
 use datafusion::error::Result;
 use lake_engine_base::ml_vector;
+use lake_engine_base::zone::Zone;
 
 use crate::string_casts;
 use crate::user_types::unwrap_user_type;
@@ -37,7 +38,7 @@ pub(super) fn written(values: &ArrayRef, zone: &str) -> Result<Option<StringArra
         }
         DataType::Struct(_) if *values.data_type() == variant_type() => {
             let variants = Variants::new(values.as_ref())?;
-            (0..values.len()).map(|row| variants.json(row)).collect()
+            (0..values.len()).map(|row| variants.json(row, &Zone::UTC)).collect()
         }
         _ if let Some(inner) = unwrap_user_type(values.as_ref()) => {
             let texts = parts(inner)?;

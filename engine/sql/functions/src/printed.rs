@@ -67,7 +67,6 @@ fn write(how: ConversionSpecifier, value: &ScalarValue, text: &mut String) -> Re
             write_string(ConversionSpecifier { conversion_type, ..how }, if is_flag { "false" } else { "null" }, text);
             return Ok(());
         }
-        _ if is_flag && !matches!(value, ScalarValue::Boolean(_)) => return how.format(text, &ScalarValue::from(true)),
         _ if is_text && let Some(string) = value.try_as_str().flatten() => written.push_str(string),
         ScalarValue::Float32(Some(number)) if is_text => write_number(*number, &mut written)?,
         ScalarValue::Float64(Some(number)) if is_text => write_number(*number, &mut written)?,

@@ -1,18 +1,19 @@
 //! Variants: JSON values that were read once, as `parse_json` gives them. Pure.
 
-use std::cell::OnceCell;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, StringArray, StructArray};
 use arrow::compute::cast;
-use arrow::datatypes::DataType;
+use arrow::datatypes::{DataType, Field};
 use datafusion::common::{exec_datafusion_err, exec_err, plan_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
-use lake_engine_base::nested::replace_values;
+use lake_engine_base::nested::{replace_types, replace_values};
 use lake_engine_base::sql_type::sql_type;
 pub use lake_engine_base::variant::variant_type;
 use lake_engine_base::variant::{from_json, printed};
+use lake_engine_base::zone::Zone;
 use serde::de::IgnoredAny;
 
 use super::arguments::{Kind, cast_type, takes};
@@ -28,6 +29,7 @@ use super::records::json::tape::{self, Token, Value};
 use super::records::json::variant as text;
 
 mod convert;
+mod scalars;
 pub(super) mod schema;
 
 pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
@@ -52,11 +54,11 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         function("variant_values", takes_variant, gives(DataType::new_list(variant_type(), true)), values),
         function("is_variant_null", takes_variant, gives(DataType::Boolean), |call| {
             let variants = Variants::of(call, 0)?;
-            Ok(call.check(|row| Some(variants.json(row) == Some("null"))))
+            Ok(call.check(|row| Some(variants.stored(row) == Some("null"))))
         }),
         function("is_valid_variant", takes_variant, gives(DataType::Boolean), |call| {
             let variants = Variants::of(call, 0)?;
-            Ok(call.check(|row| variants.json(row).map(|json| parse_json(json).is_ok())))
+            Ok(call.check(|row| variants.stored(row).map(|json| parse_json(json).is_ok())))
         }),
         function("schema_of_variant", takes_variant, gives(DataType::Utf8), |call| {
             let variants = Variants::of(call, 0)?;
@@ -65,23 +67,12 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
             })
         }),
         function("to_variant_object", takes_nested, gives(variant_type()), |call| {
-            let texts = write::all_of(&replace_values(&call.array(0)?, &with_exponents)?, call)?;
-            variants(texts.iter().map(|json| json.map(parse_json).transpose()).collect::<Result<StringArray>>()?)
+            let texts = write::all_of(&replace_values(&call.array(0)?, &scalars::to_variants)?, call)?;
+            let too_deep = || exec_datafusion_err!("the value is nested too deeply for a variant");
+            let sorted = |json: &str| text::canonical_with_types(json).ok_or_else(too_deep);
+            variants(texts.iter().map(|json| json.map(sorted).transpose()).collect::<Result<StringArray>>()?)
         }),
     ]
-}
-
-/// Floating point numbers as JSON with an exponent, without which they would become decimals.
-fn with_exponents(values: &ArrayRef) -> Result<Option<ArrayRef>> {
-    if !values.data_type().is_floating() {
-        return Ok(None);
-    }
-    let json = |digits: &str| match digits.parse::<f64>().unwrap_or(f64::NAN) {
-        number if number.is_finite() => format!("{number:E}"),
-        number => format!("\"{}\"", number.to_string().replace("inf", "Infinity")),
-    };
-    variants(cast(values, &DataType::Utf8)?.as_string::<i32>().iter().map(|digits| digits.map(json)).collect())
-        .map(Some)
 }
 
 /// The elements of an array or the values of an object, for `variant_explode`.
@@ -110,7 +101,6 @@ fn variants(texts: StringArray) -> Result<ArrayRef> {
 pub(super) struct Variants {
     structs: StructArray,
     texts: StringArray,
-    printed: OnceCell<StringArray>,
 }
 
 impl Variants {
@@ -123,13 +113,17 @@ impl Variants {
             return exec_err!("{} is no variant", sql_type(values.data_type()));
         };
         let texts = cast(structs.column(0), &DataType::Utf8)?.as_string::<i32>().clone();
-        Ok(Self { structs: structs.clone(), texts, printed: OnceCell::new() })
+        Ok(Self { structs: structs.clone(), texts })
     }
 
     /// As Spark prints it.
-    pub(super) fn json(&self, row: usize) -> Option<&str> {
-        let texts = self.printed.get_or_init(|| self.texts.iter().map(|json| json.map(printed)).collect());
-        self.is_valid(row).then(|| texts.value(row))
+    pub(super) fn json(&self, row: usize, zone: &Zone) -> Option<Cow<'_, str>> {
+        self.stored(row).map(|json| printed(json, zone))
+    }
+
+    /// With the marks of its types.
+    pub(super) fn stored(&self, row: usize) -> Option<&str> {
+        self.is_valid(row).then(|| self.texts.value(row))
     }
 
     fn is_valid(&self, row: usize) -> bool {
@@ -137,7 +131,7 @@ impl Variants {
     }
 
     pub(super) fn value<'t, 'a>(&'a self, row: usize, tape: &'t mut Vec<Token<'a>>) -> Result<Option<Value<'t>>> {
-        let Some(json) = self.is_valid(row).then(|| self.texts.value(row)) else { return Ok(None) };
+        let Some(json) = self.stored(row) else { return Ok(None) };
         let value = JsonSyntax::WITHOUT_OPTIONS.parse(json, tape);
         value.map(Some).ok_or_else(|| exec_datafusion_err!("a variant is damaged"))
     }
@@ -173,25 +167,31 @@ fn gives_wanted(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
     }
 }
 
-/// Dates, times and binary values have no JSON of their own.
 fn takes_nested(types: &[DataType]) -> Result<Vec<DataType>> {
-    fn is_json(kind: &DataType) -> bool {
+    fn is_key(kind: &DataType) -> bool {
+        kind.is_numeric() || kind.is_string() || matches!(kind, DataType::Boolean | DataType::Null)
+    }
+    fn is_value(kind: &DataType) -> bool {
         match kind {
-            DataType::Struct(fields) => fields.iter().all(|field| is_json(field.data_type())),
-            DataType::List(item) | DataType::Map(item, _) => is_json(item.data_type()),
-            plain => plain.is_numeric() || plain.is_string() || matches!(plain, DataType::Boolean | DataType::Null),
+            DataType::Struct(fields) => fields.iter().all(|field| is_value(field.data_type())),
+            DataType::Map(entries, _) if let DataType::Struct(sides) = entries.data_type() => {
+                sides.first().is_some_and(|key| is_key(key.data_type()) || key.data_type().is_nested())
+                    && is_value(entries.data_type())
+            }
+            DataType::List(item) => is_value(item.data_type()),
+            plain => is_key(plain) || plain.is_binary() || matches!(plain, DataType::Date32 | DataType::Timestamp(..)),
         }
     }
     match types {
-        [kind] if kind.is_nested() && is_json(kind) => Ok(types.to_vec()),
-        _ => plan_err!("it takes an array, a map or a struct of strings, numbers and booleans; CAST others AS STRING"),
+        [kind] if kind.is_nested() && is_value(kind) => Ok(types.to_vec()),
+        _ => plan_err!("it takes an array, a map or a struct without intervals and times of day; CAST these AS STRING"),
     }
 }
 
 /// What is at the end of a path, as the wanted type. NULL where there is nothing.
 fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     let (variants, paths) = (Variants::of(call, 0)?, call.texts(1)?);
-    let (kind, mut last) = (call.gives(), Last::new());
+    let (kind, zone, mut last) = (call.gives(), call.zone()?, Last::new());
     let is_variant = *kind == variant_type();
     let (mut found, mut tape) = (Vec::with_capacity(call.rows), Vec::new());
     for row in 0..call.rows {
@@ -207,7 +207,7 @@ fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
         })?;
         found.push(match path::part(value, steps) {
             Some(part) if is_variant => Some(text::json(part)),
-            Some(part) if part.token.kind != tape::Kind::Null => match convert::to(part, kind) {
+            Some(part) if part.token.kind != tape::Kind::Null => match convert::to(part, kind, &zone) {
                 Some(converted) => Some(converted),
                 None if on_error == OnError::Null => None,
                 None => return Err(cast_error(&text::json(part), kind)),
@@ -218,7 +218,7 @@ fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     if is_variant {
         return self::variants(found.into_iter().collect());
     }
-    let values = read::from_records(&found, kind, &call_options(call, call.len(), "")?)?;
+    let values = read_converted(call, &found, kind)?;
     if on_error == OnError::Fail
         && let Some(part) =
             found.iter().enumerate().find_map(|(row, part)| part.as_ref().filter(|_| values.is_null(row)))
@@ -228,6 +228,17 @@ fn get(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     Ok(values)
 }
 
+/// The column for results of [`convert::to`].
+fn read_converted(call: &Call<'_>, records: &[Option<String>], kind: &DataType) -> Result<ArrayRef> {
+    let wrapper = DataType::Struct(vec![Field::new(convert::VARIANT_FIELD, DataType::Utf8, true)].into());
+    let readable = replace_types(kind, &|part| (*part == variant_type()).then(|| wrapper.clone()));
+    let values = read::from_records(records, &readable, &call_options(call, call.len(), "")?)?;
+    replace_values(&values, &|part| {
+        let json = part.as_struct_opt().filter(|_| *part.data_type() == wrapper).map(|own| own.column(0));
+        json.map(|json| variants(json.as_string::<i32>().clone())).transpose()
+    })
+}
+
 fn cast_error(json: &str, kind: &DataType) -> DataFusionError {
-    exec_datafusion_err!("{} is no {}; try_variant_get gives NULL for it", printed(json), sql_type(kind))
+    exec_datafusion_err!("{} is no {}; try_variant_get gives NULL for it", printed(json, &Zone::UTC), sql_type(kind))
 }

@@ -135,9 +135,11 @@ fn value(array: &dyn Array, row: usize, zone: &str) -> Result<String, ArrowError
             format!("[{}]", bytes.map(|byte| format!("{byte:02X}")).collect::<Vec<_>>().join(" "))
         }
         DataType::List(_) => format!("[{}]", all(&array.as_list::<i32>().value(row), zone)?.join(", ")),
-        DataType::Struct(_) if *array.data_type() == variant_type() => {
-            lake_engine_base::variant::printed(&value(array.as_struct().column(0), row, zone)?).into_owned()
-        }
+        DataType::Struct(_) if *array.data_type() == variant_type() => lake_engine_base::variant::printed(
+            &value(array.as_struct().column(0), row, zone)?,
+            &lake_engine_base::zone::Zone::UTC,
+        )
+        .into_owned(),
         _ if let Some(inner) = unwrap_user_type(array) => value(inner, row, zone)?,
         DataType::Struct(_) => {
             let fields = array.as_struct().columns().iter().map(|column| value(column, row, zone));

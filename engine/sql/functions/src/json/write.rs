@@ -22,8 +22,8 @@ struct Formats {
     times: TimeWriter,
     /// Fields that are NULL are written, too.
     keeps_nulls: bool,
-    /// Small decimals have no exponent, by which a variant would take them for doubles.
-    has_plain_decimals: bool,
+    /// Variants keep the marks of their types, and small decimals have no exponent, by which they would become doubles.
+    is_for_variant: bool,
 }
 
 /// Writes the value of a row, which is there.
@@ -34,7 +34,7 @@ pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> 
     let formats = Formats {
         times: TimeWriter::new(&call_options(call, call.len(), "")?)?,
         keeps_nulls: true,
-        has_plain_decimals: true,
+        is_for_variant: true,
     };
     let write = writer(values, &formats)?;
     let texts =
@@ -48,7 +48,7 @@ pub(crate) fn all_of(values: &ArrayRef, call: &Call<'_>) -> Result<StringArray> 
 /// For an invalid pattern, or a timestamp out of range.
 pub fn json_lines(rows: &RecordBatch, options: &Options, keeps_nulls: bool, line_end: &str) -> Result<String> {
     let rows: ArrayRef = Arc::new(StructArray::from(rows.clone()));
-    let formats = Formats { times: TimeWriter::new(options)?, keeps_nulls, has_plain_decimals: false };
+    let formats = Formats { times: TimeWriter::new(options)?, keeps_nulls, is_for_variant: false };
     let (write, mut text) = (writer(&rows, &formats)?, String::new());
     for row in 0..rows.len() {
         write(row, &mut text)?;
@@ -60,8 +60,8 @@ pub fn json_lines(rows: &RecordBatch, options: &Options, keeps_nulls: bool, line
 pub(super) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
     let values = call.array(0)?;
     if *values.data_type() == variant_type() {
-        let variants = Variants::new(&values)?;
-        return Ok(call.cut_texts(|row| variants.json(row)));
+        let (variants, zone) = (Variants::new(&values)?, call.zone()?);
+        return call.write_texts(|row, text| Ok(variants.json(row, &zone).map(|json| text.push_str(&json))));
     }
     if !values.data_type().is_nested() {
         return exec_err!("to_json takes a struct, an array or a map, not {}", values.data_type());
@@ -70,7 +70,7 @@ pub(super) fn to_json(call: &Call<'_>) -> Result<ArrayRef> {
     let formats = Formats {
         times: TimeWriter::new(&options)?,
         keeps_nulls: options.get("ignoreNullFields").is_some_and(|value| value.eq_ignore_ascii_case("false")),
-        has_plain_decimals: false,
+        is_for_variant: false,
     };
     let mut write = writer(&values, &formats)?;
     if options.get("pretty").is_some_and(|value| value.eq_ignore_ascii_case("true")) {
@@ -120,7 +120,12 @@ fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
         kind if *kind == variant_type() => {
             let variants = Variants::new(values)?;
             Box::new(move |row, text| {
-                text.push_str(variants.json(row).unwrap_or("null"));
+                let json = if formats.is_for_variant {
+                    variants.stored(row).map(Into::into)
+                } else {
+                    variants.json(row, formats.times.zone())
+                };
+                text.push_str(json.as_deref().unwrap_or("null"));
                 Ok(())
             })
         }
@@ -185,7 +190,7 @@ fn writer<'a>(values: &'a ArrayRef, formats: &'a Formats) -> Result<Write<'a>> {
         }
         kind => {
             let is_bare = kind.is_numeric() || *kind == DataType::Boolean;
-            let is_plain = formats.has_plain_decimals && kind.is_decimal();
+            let is_plain = formats.is_for_variant && kind.is_decimal();
             let texts = if is_plain { cast_strings(values, Zone::UTC)? } else { formats.times.texts(values)? };
             Box::new(move |row, text| {
                 let plain = texts.value(row);

@@ -90,6 +90,10 @@ impl TimeWriter {
         })
     }
 
+    pub(crate) const fn zone(&self) -> &Zone {
+        &self.zone
+    }
+
     /// The values of a column; all but dates and times as a cast has them without ANSI mode.
     pub(crate) fn texts(&self, column: &ArrayRef) -> Result<StringArray> {
         let (pattern, zone) = match column.data_type() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
+use lake_engine_base::variant::TypedScalar;
 use serde::{Deserialize, Serialize};
 
 use crate::records::json::tape::{Kind, Value};
@@ -18,14 +19,27 @@ pub(crate) enum Schema {
     Long,
     /// Its digits before and after the point.
     Decimal(usize, usize),
+    Float,
     Double,
     Text,
+    Binary,
+    Date,
+    TimestampNtz,
+    Timestamp,
     Array(Box<Schema>),
     Object(BTreeMap<String, Schema>),
 }
 
 pub(crate) fn of(value: Value<'_>) -> Schema {
     match value.token.kind {
+        _ if let Some(scalar) = value.typed_scalar() => match scalar {
+            TypedScalar::Date(_) => Schema::Date,
+            TypedScalar::Timestamp(_) => Schema::Timestamp,
+            TypedScalar::TimestampNtz(_) => Schema::TimestampNtz,
+            TypedScalar::Binary(_) => Schema::Binary,
+            TypedScalar::Float(_) => Schema::Float,
+            TypedScalar::NonFinite(_) => Schema::Double,
+        },
         Kind::Null => Schema::Void,
         Kind::Boolean => Schema::Boolean,
         Kind::String => Schema::Text,
@@ -53,8 +67,14 @@ impl Schema {
             (Self::Decimal(whole, fraction), Self::Long) | (Self::Long, Self::Decimal(whole, fraction)) => {
                 Self::Decimal(whole.max(20), fraction)
             }
-            (Self::Double, Self::Long | Self::Decimal(..)) | (Self::Long | Self::Decimal(..), Self::Double) => {
-                Self::Double
+            (Self::Float, Self::Long) | (Self::Long, Self::Float) => Self::Float,
+            (
+                Self::Long | Self::Decimal(..) | Self::Float | Self::Double,
+                Self::Long | Self::Decimal(..) | Self::Float | Self::Double,
+            ) => Self::Double,
+            (Self::Date, Self::TimestampNtz) | (Self::TimestampNtz, Self::Date) => Self::TimestampNtz,
+            (Self::Date | Self::TimestampNtz | Self::Timestamp, Self::Date | Self::TimestampNtz | Self::Timestamp) => {
+                Self::Timestamp
             }
             (Self::Array(one), Self::Array(other)) => Self::Array(Box::new(one.with(*other))),
             (Self::Object(mut fields), Self::Object(others)) => {
@@ -78,6 +98,11 @@ impl Display for Schema {
             Self::Long => formatter.write_str("BIGINT"),
             Self::Decimal(whole, fraction) => write!(formatter, "DECIMAL({},{fraction})", whole + fraction),
             Self::Double => formatter.write_str("DOUBLE"),
+            Self::Float => formatter.write_str("FLOAT"),
+            Self::Binary => formatter.write_str("BINARY"),
+            Self::Date => formatter.write_str("DATE"),
+            Self::TimestampNtz => formatter.write_str("TIMESTAMP_NTZ"),
+            Self::Timestamp => formatter.write_str("TIMESTAMP"),
             Self::Text => formatter.write_str("STRING"),
             Self::Array(item) => write!(formatter, "ARRAY<{item}>"),
             Self::Object(fields) => {

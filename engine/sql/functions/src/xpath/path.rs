@@ -22,6 +22,8 @@ pub(super) struct Step {
     /// Whether it follows `//`.
     pub(super) is_descendant: bool,
     pub(super) predicate: Option<Predicate>,
+    /// `[2]`: among the children of one element that have the name.
+    pub(super) position: Option<usize>,
 }
 
 /// `[@id]`, `[@id='a']` or `[@id=1]`.
@@ -47,6 +49,10 @@ impl Predicate {
         };
         self.literal.as_deref().is_none_or(equals)
     }
+}
+
+fn position(predicate: &str) -> Option<usize> {
+    predicate.strip_suffix(']')?.trim().parse().ok().filter(|_| !predicate.contains('+'))
 }
 
 fn unquoted(literal: &str) -> Option<&str> {
@@ -89,11 +95,12 @@ impl Path {
             if target != Target::Element {
                 return Err(unsupported());
             }
-            let (part, predicate) = match part.split_once('[') {
-                Some((name, rest)) if name == "*" || is_name(name) => {
-                    (name, Some(Predicate::parse(rest).ok_or_else(unsupported)?))
-                }
-                _ => (part, None),
+            let (part, predicate, position) = match part.split_once('[') {
+                Some((name, rest)) if name == "*" || is_name(name) => match position(rest) {
+                    Some(position) => (name, None, Some(position)),
+                    None => (name, Some(Predicate::parse(rest).ok_or_else(unsupported)?), None),
+                },
+                _ => (part, None, None),
             };
             match part {
                 "" => {
@@ -102,10 +109,12 @@ impl Path {
                 }
                 "." => continue,
                 "text()" if !is_descendant => target = Target::Text,
-                "*" => steps.push(Step { name: None, is_descendant, predicate }),
+                "*" => steps.push(Step { name: None, is_descendant, predicate, position }),
                 _ => match part.strip_prefix('@') {
                     Some(name) if is_name(name) && !is_descendant => target = Target::Attribute(name.to_owned()),
-                    None if is_name(part) => steps.push(Step { name: Some(part.to_owned()), is_descendant, predicate }),
+                    None if is_name(part) => {
+                        steps.push(Step { name: Some(part.to_owned()), is_descendant, predicate, position })
+                    }
                     _ => return Err(unsupported()),
                 },
             }

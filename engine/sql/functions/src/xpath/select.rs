@@ -52,6 +52,8 @@ pub(super) fn select(path: &Path, xml: &str) -> Result<Nodes> {
     let mut nodes = Nodes::default();
     // For the document and each open element, flag `n` says whether the first `n` steps can lead to it.
     let mut states: Vec<Vec<bool>> = vec![(0..=path.steps.len()).map(|count| count == 0).collect()];
+    // For the same nodes, number `n` counts the children so far that have the name of step `n`.
+    let mut counts: Vec<Vec<usize>> = vec![Vec::new()];
     let mut has_root = false;
     loop {
         let event = reader.read_event().map_err(|error| malformed(&error))?;
@@ -72,7 +74,9 @@ pub(super) fn select(path: &Path, xml: &str) -> Result<Nodes> {
             Event::Eof if states.len() > 1 => return Err(malformed(&"an element is not closed")),
             Event::Eof => return Ok(nodes),
             Event::Start(element) => {
-                let state = advance(path, state, element);
+                let mut siblings = counts.pop().unwrap_or_default();
+                let state = advance(path, state, &mut siblings, element);
+                counts.extend([siblings, Vec::new()]);
                 match &path.target {
                     Target::Element if is_selected(&state) => nodes.start(),
                     Target::Attribute(name) if is_selected(&state) => {
@@ -92,6 +96,7 @@ pub(super) fn select(path: &Path, xml: &str) -> Result<Nodes> {
                     nodes.end();
                 }
                 states.pop();
+                counts.pop();
             }
             _ => {}
         }
@@ -103,10 +108,10 @@ fn is_selected(state: &[bool]) -> bool {
 }
 
 /// The state of an element from that of its parent. It matches the next step, or is skipped by a `//`.
-fn advance(path: &Path, parent: &[bool], element: &BytesStart<'_>) -> Vec<bool> {
+fn advance(path: &Path, parent: &[bool], siblings: &mut Vec<usize>, element: &BytesStart<'_>) -> Vec<bool> {
     let name = element.name();
     // Spark ignores the prefixes of a document, except where the whole path is `//name`.
-    let is_exact = matches!(&*path.steps, [only] if only.is_descendant && only.predicate.is_none())
+    let is_exact = matches!(&*path.steps, [only] if only.is_descendant && only.predicate.is_none() && only.position.is_none())
         && path.target == Target::Element;
     let matches = |step: &Step| match &step.name {
         Some(wanted) if is_exact => name.as_ref() == wanted,
@@ -117,11 +122,14 @@ fn advance(path: &Path, parent: &[bool], element: &BytesStart<'_>) -> Vec<bool> 
         attributes(element, &predicate.attribute)
             .is_ok_and(|values| values.iter().any(|value| predicate.accepts(value)))
     };
-    let matched = path
-        .steps
-        .iter()
-        .zip(parent)
-        .map(|(step, is_reached)| *is_reached && matches(step) && step.predicate.as_ref().is_none_or(fulfils));
+    siblings.resize(path.steps.len(), 0);
+    let matched = path.steps.iter().zip(parent).zip(siblings).map(|((step, is_reached), count)| {
+        let has_name = *is_reached && matches(step);
+        *count += usize::from(has_name);
+        has_name
+            && step.position.is_none_or(|position| position == *count)
+            && step.predicate.as_ref().is_none_or(fulfils)
+    });
     let skipped = path.steps.iter().zip(parent).map(|(step, is_reached)| *is_reached && step.is_descendant);
     [false]
         .into_iter()

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use lake_engine_base::Result;
+use lake_engine_base::variant::{TypedScalar, leading_blanks};
 
 use crate::records::Options;
 
@@ -41,6 +42,8 @@ pub(crate) struct Token<'a> {
     pub(crate) name: Cow<'a, str>,
     /// The content of a string; of any other value, its JSON as the file has it.
     pub(crate) text: Cow<'a, str>,
+    /// The blanks behind a scalar, which in a variant mark its type.
+    pub(crate) blanks: u8,
     /// How many tokens are within it.
     inner: usize,
 }
@@ -65,6 +68,11 @@ impl<'a> Value<'a> {
 
     pub(crate) fn name(self) -> &'a str {
         &self.token.name
+    }
+
+    /// Only for a part of a variant.
+    pub(crate) fn typed_scalar(self) -> Option<TypedScalar> {
+        TypedScalar::parse(self.text(), self.token.blanks)
     }
 
     /// The items of an array, or the members of an object.
@@ -149,7 +157,7 @@ impl<'a> Parser<'a> {
             }
         };
         let (at, start) = (tape.len(), self.rest);
-        tape.push(Token { kind, name, text, inner: 0 });
+        tape.push(Token { kind, name, text, blanks: leading_blanks(start), inner: 0 });
         if matches!(kind, Kind::Object | Kind::Array) {
             self.children(kind, depth + 1, tape)?;
             let inner = tape.len() - at - 1;

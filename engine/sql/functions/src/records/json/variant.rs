@@ -4,14 +4,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use arrow::datatypes::DECIMAL128_MAX_PRECISION;
-use lake_engine_base::variant::write_double;
+use lake_engine_base::variant::{TypedScalar, write_double};
 
 use super::tape::{JsonSyntax, Kind, Value};
 
+type Typing = fn(Value<'_>) -> Option<TypedScalar>;
+
 /// `None` for what is no JSON, is nested too deeply, or has a number beyond doubles. Of equal keys the last one counts.
 pub(crate) fn canonical(json: &str) -> Option<String> {
+    rewrite(json, |_| None)
+}
+
+/// The same for JSON of our own, whose blanks mark types.
+pub(crate) fn canonical_with_types(json: &str) -> Option<String> {
+    rewrite(json, |value| value.typed_scalar())
+}
+
+fn rewrite(json: &str, typed: Typing) -> Option<String> {
     let mut text = String::with_capacity(json.len());
-    write(JsonSyntax::WITHOUT_OPTIONS.parse(json, &mut Vec::new())?, &mut text)?;
+    write(JsonSyntax::WITHOUT_OPTIONS.parse(json, &mut Vec::new())?, typed, &mut text)?;
     Some(text)
 }
 
@@ -33,8 +44,9 @@ pub(crate) fn decimal_digits(number: &str) -> Option<(&str, &str)> {
     (fits && !number.contains(['e', 'E'])).then_some((whole, fraction))
 }
 
-fn write(value: Value<'_>, text: &mut String) -> Option<()> {
+fn write(value: Value<'_>, typed: Typing, text: &mut String) -> Option<()> {
     match value.token.kind {
+        _ if let Some(scalar) = typed(value) => scalar.write(text)?,
         Kind::Null | Kind::Boolean => text.push_str(value.text()),
         Kind::String => write!(text, "{}", serde_json::Value::from(value.text())).ok()?,
         Kind::Integer | Kind::Float => match decimal_digits(value.text()) {
@@ -52,7 +64,7 @@ fn write(value: Value<'_>, text: &mut String) -> Option<()> {
             text.push('[');
             for (index, element) in value.children().enumerate() {
                 text.extend((index > 0).then_some(','));
-                write(element, text)?;
+                write(element, typed, text)?;
             }
             text.push(']');
         }
@@ -62,7 +74,7 @@ fn write(value: Value<'_>, text: &mut String) -> Option<()> {
             for (index, (name, member)) in members.into_iter().enumerate() {
                 text.extend((index > 0).then_some(','));
                 write!(text, "{}:", serde_json::Value::from(name)).ok()?;
-                write(member, text)?;
+                write(member, typed, text)?;
             }
             text.push('}');
         }
@@ -72,9 +84,9 @@ fn write(value: Value<'_>, text: &mut String) -> Option<()> {
 
 /// The JSON of a part of a variant.
 pub(crate) fn json(value: Value<'_>) -> String {
-    if value.token.kind == Kind::String {
-        serde_json::Value::from(value.text()).to_string()
-    } else {
-        value.text().to_owned()
-    }
+    let text = match value.token.kind {
+        Kind::String => serde_json::Value::from(value.text()).to_string(),
+        _ => value.text().to_owned(),
+    };
+    text + &" ".repeat(value.token.blanks.into())
 }
